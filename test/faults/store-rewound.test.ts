@@ -76,7 +76,11 @@ it('an older copy of Redis put back is noticed, and what it forgot is done', asy
   // Their messages were gone, and Redis did not know that they were done.
   const done = () => w.client.tasks({ states: ['completed'], limit: 100 });
   await eventually(done, (found) => found.length === TASKS, { withinMs: 60_000 });
-  expect([...executions.values()]).toEqual(tasks.map(() => 2));
+  // The copy has no lease of the agent either. Until it has joined again, a manager takes back the tasks that it finds running there.
+  for (const { id } of tasks) {
+    expect(executions.get(id)).toBeGreaterThanOrEqual(2);
+    expect(executions.get(id)).toBeLessThanOrEqual(2 + w.seen('task.rescued', { task: id }).length);
+  }
   // Its view of the queues may be some seconds old.
   await eventually(
     () => audit(w.client.instance),
