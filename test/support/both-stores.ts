@@ -13,7 +13,8 @@ import { emptyModel, type Index, type TaskModel } from '../../src/features/tasks
 import type { RunPart } from '../../src/features/tasks/model/submit-run.js';
 import { chunkRun, runHead } from '../../src/features/tasks/redis/arguments.js';
 import { readyTasks } from '../../src/features/tasks/redis/replies.js';
-import { BATCH, scripts } from '../../src/features/tasks/redis/store.js';
+import { scripts } from '../../src/features/tasks/redis/scripts.js';
+import { BATCH } from '../../src/features/tasks/redis/store.js';
 import type { StoredSchedule } from '../../src/features/tasks/schedules/store.js';
 import type { NewRun, StoreNotice, SubmitContext } from '../../src/features/tasks/store-types.js';
 import { eventually } from './eventually.js';

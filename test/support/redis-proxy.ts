@@ -1,7 +1,7 @@
 // A proxy in front of Redis that sees commands and replies (RESP 2 and 3), and which reply answers which command: the answer to a
 // script can be lost after the deed is done.
 import type { Script } from '../../src/base/redis/script.js';
-import { scripts } from '../../src/features/tasks/redis/store.js';
+import { scripts } from '../../src/features/tasks/redis/scripts.js';
 import { type Protocol, type Splitter, type Way, WireProxy } from './wire-proxy.js';
 
 export interface RedisUnit {

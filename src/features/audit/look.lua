@@ -1,5 +1,5 @@
 #!lua flags=no-writes
--- All that is stored of some tasks, each at one moment. Put after common.lua and limits.lua of the tasks.
+-- All that is stored of some tasks, each at one moment. Put after common.lua of the tasks.
 --
 -- ARGV[4..], per task; '' where not known:
 --   id
@@ -61,7 +61,7 @@ for i = 4, #ARGV, 6 do
   local first_tasks_wait = exists(PREFIX .. ':dependents:{' .. run .. '}') == 1
     and redis.call('ZSCORE', PREFIX .. ':releasing', run)
   local is_leased = holder ~= '' and redis.call('ZSCORE', PREFIX .. ':instances', holder)
-  local is_forgotten = task.state == 'limited' and task.limit and needs_check(task.limit)
+  local is_forgotten = task.state == 'limited' and task.limit and limits().needs_check(task.limit)
   local flags = {
     exists(PREFIX .. ':body:' .. name),
     exists(PREFIX .. ':outcome:' .. name),
@@ -86,14 +86,14 @@ for i = 4, #ARGV, 6 do
     uniques[1] = unique
   end
   for _, limit in ipairs({ task.limit or '', limit_seen ~= task.limit and limit_seen or '' }) do
-    if limit ~= '' and has(using_key(limit), id) then slots[#slots + 1] = limit end
+    if limit ~= '' and has(limits().using_key(limit), id) then slots[#slots + 1] = limit end
   end
   local own_line = task.limit and 'p' .. task.priority .. ':{' .. task.limit .. '}:' .. (task.tenant or '') or ''
   for _, line in ipairs({ own_line, line_seen ~= own_line and line_seen or '' }) do
     local class, limit, tenant = string.match(line, '^p([0-3]):{(.-)}:(.*)$')
-    if class and redis.call('ZSCORE', waiting_key(limit, class, tenant), id) then
+    if class and redis.call('ZSCORE', limits().waiting_key(limit, class, tenant), id) then
       lines[#lines + 1] = line
-      if redis.call('ZSCORE', turns_key(limit, class), tenant) then turns[#turns + 1] = line end
+      if redis.call('ZSCORE', limits().turns_key(limit, class), tenant) then turns[#turns + 1] = line end
     end
   end
   answers[#answers + 1] = {

@@ -7,15 +7,15 @@ import type { PriorityClass } from '../../base/priority.js';
 import { loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../list.js';
-import { TASK_LOCKS } from '../locks/task-locks.js';
 import { RUN, TASK } from '../tasks/keys.js';
+import { LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
 import { isConfirmed, RECHECK_MS } from '../tasks/rules/outbox.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import { type TaskReply, toTaskSnapshot } from './replies.js';
 import type { AuditStore, DependencySnapshot, RunSnapshot, TaskSnapshot, TaskSubject, UnclaimedTask } from './store.js';
 import { walkAll } from './walk.js';
 
-const look = loadScript('features/audit', 'look', ['../tasks/redis/common', TASK_LOCKS, '../tasks/limits/limits']);
+const look = loadScript('features/audit', 'look', ['../tasks/redis/common', ...LIMITS_AND_LOCKS]);
 const edges = loadScript('features/audit', 'edges', ['../tasks/redis/common']);
 
 /** Tasks in one call of a script. Redis needs a few ms for them. */

@@ -99,7 +99,7 @@ local function admit(budget, ready)
   for _, id in ipairs(redis.call('ZRANGE', UNLOCKED, 0, budget - 1)) do
     redis.call('ZREM', UNLOCKED, id)
     redis.call('ZREM', LOCK_TASKS, id)
-    local task = read_for_dispatch(id)
+    local task = read_task(id)
     if task.state == 'limited' then
       budget = budget - 1
       place_ready(id, task, ready)

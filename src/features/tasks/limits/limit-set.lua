@@ -7,7 +7,7 @@
 --   per_ms: span of time that the tokens are for
 -- Reply: "set" | "changed"
 local limit, concurrency, tokens, per_ms = unpack(ARGV, 4, 7)
-local key = limit_key(limit)
+local key = limits().limit_key(limit)
 local is_known = redis.call('HEXISTS', key, LIMIT.concurrency) == 1 or redis.call('HEXISTS', key, LIMIT.tokens) == 1
 if concurrency == '' then
   redis.call('HDEL', key, LIMIT.concurrency)
@@ -22,9 +22,9 @@ else
   redis.call('HSET', key, LIMIT.tokens, tokens, LIMIT.per_ms, per_ms)
   local latest = now + tonumber(per_ms)
   if (tonumber(redis.call('HGET', key, LIMIT.spent_until) or '') or 0) > latest then
-    redis.call('HSET', key, LIMIT.spent_until, exactly(latest))
+    redis.call('HSET', key, LIMIT.spent_until, limits().exactly(latest))
   end
 end
-redis.call('SADD', LIMITS, limit)
-if has_waiting(limit) then check_limit_at(limit, now) end
+redis.call('SADD', limits().LIMITS, limit)
+if limits().has_waiting(limit) then limits().check_limit_at(limit, now) end
 return is_known and 'changed' or 'set'

@@ -1,5 +1,5 @@
--- Limits: which tasks may run at once, and in which order those that wait come in (docs/adr/0009). Put after common.lua
--- before every script that makes tasks ready or ends them. Tasks without a limit do not use it.
+-- Limits: which tasks may run at once, and in which order those that wait come in (docs/adr/0009). A module: scripts
+-- call limits().take_slot_or_wait(...), see common.lua.
 --
 -- A task that is ready or running holds a slot of its limit. Others wait in lines: one for each class and tenant,
 -- served in turns. A limit may also have a rate, in tokens per span of time: each task that comes in spends one.
@@ -107,7 +107,7 @@ local function needs_check(key) return ms_until_room(key) ~= 0 and not redis.cal
 -- Takes a slot for a task, or puts it into its line. While tasks wait, others queue up behind them, even if there is
 -- room.
 -- -> true if it may run
-function take_slot_or_wait(id, key, class, tenant)
+local function take_slot_or_wait(id, key, class, tenant)
   if not has_waiting(key) then
     local wait, spent_until = ms_until_room(key)
     if not wait then
@@ -125,7 +125,7 @@ local function free_slot(id, key)
 end
 
 -- For a task that ends: it gives up its slot or its place in the line. `state`: where it was until now.
-function leave_limit(id, key, state, class)
+local function leave_limit(id, key, state, class)
   if state == 'limited' then
     leave_line(id, key, class, redis.call('HGET', key_of('task', id), TASK.tenant) or '')
   elseif state == 'ready' or state == 'running' then
@@ -147,7 +147,7 @@ local function admit(key, budget, ready)
     end
     local id = take_first_waiting(key)
     budget = budget - 1
-    local task = id and read_for_dispatch(id)
+    local task = id and read_task(id)
     if task and task.state == 'limited' then
       take_slot(id, key, spent_until)
       place_ready(id, task, ready)
@@ -160,7 +160,6 @@ end
 local function admit_freed(budget, ready)
   for _, key in ipairs(freed) do budget = admit(key, budget, ready) end
   freed = {}
-  if locks_in_use then budget = locks_in_use.admit_new(budget, ready) end
   return budget
 end
 
@@ -171,3 +170,24 @@ local function admit_later()
   end
   freed = {}
 end
+
+return {
+  LIMITS = LIMITS,
+  limit_key = limit_key,
+  using_key = using_key,
+  turns_key = turns_key,
+  waiting_key = waiting_key,
+  has_waiting = has_waiting,
+  check_limit_at = check_limit_at,
+  exactly = exactly,
+  take_slot_anyway = take_slot_anyway,
+  join_line = join_line,
+  leave_line = leave_line,
+  needs_check = needs_check,
+  take_slot_or_wait = take_slot_or_wait,
+  free_slot = free_slot,
+  leave_limit = leave_limit,
+  admit = admit,
+  admit_freed = admit_freed,
+  admit_later = admit_later,
+}

@@ -5,13 +5,13 @@ import { readHash } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../list.js';
-import { TASK_LOCKS } from '../../locks/task-locks.js';
 import type { TaskStoreOptions } from '../redis/repairs.js';
+import { LIMITS_AND_LOCKS } from '../redis/scripts.js';
 import { LIMIT } from './keys.js';
 import { waitForToken } from './rules.js';
 import type { LimitDefinition, LimitPlace, LimitState, LimitStore, Rate, TenantWaiting } from './store.js';
 
-const script = (name: string) => loadScript('features/tasks/limits', name, ['../redis/common', TASK_LOCKS, 'limits']);
+const script = (name: string) => loadScript('features/tasks/limits', name, ['../redis/common', ...LIMITS_AND_LOCKS]);
 const scripts = { set: script('limit-set'), clear: script('limit-clear'), place: script('limit-place') };
 const CLASSES = [0, 1, 2, 3] as const satisfies readonly PriorityClass[];
 /** Tenants that are returned per priority class. */

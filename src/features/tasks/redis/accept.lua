@@ -1,18 +1,27 @@
--- Stores a task that is its own run. Put after common.lua and limits.lua by the scripts that take such tasks. They call
+-- Stores a task that is its own run. Put after common.lua by the scripts that take such tasks. They call
 -- `write_accepted` at their end.
 local RUNS, DEADLINES, TIMERS = PREFIX .. ':runs', PREFIX .. ':deadlines', PREFIX .. ':timers'
 local UNIQUES, WINDOWS = PREFIX .. ':uniques', PREFIX .. ':windows'
 
 -- -> the place of what follows the task that begins at ARGV[i]
-local function skip(i) return i + 15 + ARGV[i + 14] end
+local function skip(i) return i + 6 + ARGV[i + 4] + ARGV[i + 5] end
 
-local new_runs = {}
-local function write_accepted() write_index('ZADD', new_runs) end
+local into_sorted_sets, into_sets = {}, {}
+local function write_accepted()
+  write_index('ZADD', into_sorted_sets)
+  write_index('SADD', into_sets)
+end
+
+local NO_OPTIONS = { '', '', '', '', '', '', '', '', '', '' }
 
 -- ARGV[i..], as `acceptedTask` in arguments.ts writes it; '' where unset:
 --   id
 --   body: the message
 --   class
+--   direct: its capability, if an agent with a free slot may get it at once
+--   how many arguments its options have: all of them, or 0 if none is set
+--   how many arguments its record has
+-- Its options:
 --   not_before: ms
 --   deadline: ms
 --   limit
@@ -22,19 +31,18 @@ local function write_accepted() write_index('ZADD', new_runs) end
 --   unique: digest of its unique key
 --   span: until when it holds that key: 's' its start | 'f' its end | so many ms
 --   locks: names of the locks it needs, one per line
---   direct: its capability, if an agent with a free slot may get it at once
 --   timeout: ms an attempt may take; only read with `direct`
---   size: how many arguments follow; field, value, field, value ... of its record, stored as they are
+-- Its record: field, value, field, value ..., stored as they are
 -- -> the place of what follows in ARGV, after one of:
---   {"accepted", 1 if it is ready | 0}
---   {"accepted", 2, instance of the agent that has it, token}
+--   "ready" | "waits" | "running <instance of the agent that has it> <token>": it is stored
 --   {"duplicate"}: the same was submitted before
 --   {"conflict"}: something else has this id
 --   {"deduplicated", id of the task that holds the unique key}
 local function accept(i)
-  local id, body, class, not_before, deadline, limit, tenant = unpack(ARGV, i, i + 6)
-  local approval, digest, unique, span, locks, direct, timeout = unpack(ARGV, i + 7, i + 13)
-  local first, following = i + 15, skip(i)
+  local id, body, class, direct, option_count = unpack(ARGV, i, i + 4)
+  local first, following = i + 6 + option_count, skip(i)
+  local options = option_count == '0' and NO_OPTIONS or { unpack(ARGV, i + 6, first - 1) }
+  local not_before, deadline, limit, tenant, approval, digest, unique, span, locks, timeout = unpack(options)
   local name = tag(id)
   local key, body_key = PREFIX .. ':task:' .. name, PREFIX .. ':body:' .. name
   -- Only an id that the client chose can be that of a run of several tasks. Such a task has a digest.
@@ -51,7 +59,7 @@ local function accept(i)
     local known = HMGET(key, TASK.submitted_at, TASK.digest)
     return { (known.submitted_at and (known.digest or '') == digest) and 'duplicate' or 'conflict' }, following
   end
-  collect(new_runs, RUNS, now, id)
+  collect(into_sorted_sets, RUNS, NOW, id)
   if deadline ~= '' then redis.call('ZADD', DEADLINES, deadline, id) end
   if unique ~= '' then
     local window = tonumber(span)
@@ -65,31 +73,31 @@ local function accept(i)
   elseif not_before ~= '' and tonumber(not_before) > now then
     state = 'scheduled'
     redis.call('ZADD', TIMERS, not_before, id)
-  elseif limit ~= '' and not take_slot_or_wait(id, limit, class, tenant) then
+  elseif limit ~= '' and not limits().take_slot_or_wait(id, limit, class, tenant) then
     state = 'limited'
   elseif locks ~= '' and not task_locks().take_or_wait(id, locks, class) then
     state = 'limited'
   else
     local is_over = deadline ~= '' and tonumber(deadline) <= now
-    local holder = direct ~= '' and not is_over and assign(id, direct, tonumber(class))
+    local holder = direct ~= '' and not is_over and free_agents().assign(id, direct, tonumber(class), into_sets)
     if holder then
-      local token = string.format('%.0f', now_us)
-      redis.call('HSET', key, TASK.state, 'running', TASK.submitted_at, now, TASK.ready_at, now, TASK.started_at, now,
-        TASK.attempt, 1, TASK.token, token, TASK.holder, holder, unpack(ARGV, first, following - 1))
+      local token = digits(now_us)
+      redis.call('HSET', key, TASK.state, 'running', TASK.submitted_at, NOW, TASK.ready_at, NOW, TASK.started_at, NOW,
+        TASK.attempt, '1', TASK.token, token, TASK.holder, holder, unpack(ARGV, first, following - 1))
       if timeout ~= '' then
         local ends = now + tonumber(timeout)
         if deadline ~= '' then ends = math.min(ends, tonumber(deadline)) end
         redis.call('ZADD', DEADLINES, ends, id)
       end
-      return { 'accepted', 2, holder, token }, following
+      return 'running ' .. holder .. ' ' .. token, following
     end
     -- The caller knows what it sent, so it needs no description of the task.
-    redis.call('ZADD', ready_key(class), now + DISPATCH_MS, id)
-    redis.call('HSET', key, TASK.state, 'ready', TASK.submitted_at, now, TASK.ready_at, now,
+    collect(into_sorted_sets, ready_key(class), digits(now + DISPATCH_MS), id)
+    redis.call('HSET', key, TASK.state, 'ready', TASK.submitted_at, NOW, TASK.ready_at, NOW,
       unpack(ARGV, first, following - 1))
-    return { 'accepted', 1 }, following
+    return 'ready', following
   end
-  redis.call('HSET', key, TASK.state, state, TASK.submitted_at, now, unpack(ARGV, first, following - 1))
+  redis.call('HSET', key, TASK.state, state, TASK.submitted_at, NOW, unpack(ARGV, first, following - 1))
   if approval ~= '' then ask_for_approval(id, now) end
-  return { 'accepted', 0 }, following
+  return 'waits', following
 end

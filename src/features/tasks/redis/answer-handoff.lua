@@ -25,5 +25,5 @@ else
   note_answer(id, number, answer)
 end
 local ready = {}
-target_ended(id, target, ready)
+suspended().target_ended(id, target, ready)
 return { 'answered', ready }

@@ -1,18 +1,17 @@
 // The tasks that a person has to approve: a list in Redis, which the scripts of tasks keep.
 import type { Redis } from 'ioredis';
-import { type Argument, loadReader, loadScript, type Reply, type Script } from '../../../base/redis/script.js';
+import type { Argument, Reply, Script } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../list.js';
-import { TASK_LOCKS } from '../../locks/task-locks.js';
 import { aboutApprovals } from '../rules/approvals.js';
 import type { TaskStore } from '../store.js';
 import type { WaitingForApproval } from '../store-types.js';
 import { taskPages } from './pages.js';
+import { taskReader, taskScript } from './scripts.js';
 
-const SHARED = ['common', TASK_LOCKS, '../limits/limits'];
 const scripts = {
-  look: loadReader('features/tasks/redis', 'approvals', SHARED),
-  find: loadScript('features/tasks/redis', 'find-approvals', SHARED),
+  look: taskReader('approvals'),
+  find: taskScript('find-approvals'),
 };
 /** How many entries to read at once. */
 const PAGE = 200;

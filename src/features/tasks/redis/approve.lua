@@ -23,7 +23,7 @@ if task.state == 'suspended' then
         redis.call('HSET', key_of('once', id), answer, string.format('{"at":%.0f', now) .. remark .. '}')
         -- There is room for so many keys, and nobody reads these any more.
         redis.call('HDEL', key_of('once', id), '#question:' .. key, '#risk:' .. key)
-        target_ended(id, target, ready)
+        suspended().target_ended(id, target, ready)
         answered = true
       else
         others = true

@@ -57,7 +57,7 @@ export function chunkRun(tasks: readonly NewTask[]): Argument[][] {
 }
 
 /** The fields of a task's hash: field, value, field, value, ... */
-export function taskFields(task: NewTask): Argument[] {
+export function taskFields(task: NewTask): (string | number)[] {
   return hashArguments(TASK, {
     capability: task.capability,
     priority: task.priority,
@@ -76,7 +76,7 @@ export function taskFields(task: NewTask): Argument[] {
 }
 
 /** The fields of the hash that all tasks of one call have in common. `own`: their run. */
-export function contextFields({ owner, traceparent, root, hops }: SubmitContext, own: string): Argument[] {
+export function contextFields({ owner, traceparent, root, hops }: SubmitContext, own: string): (string | number)[] {
   return hashArguments(TASK, {
     owner,
     traceparent,
@@ -103,12 +103,21 @@ export function acceptedTask(task: NewTask, context: SubmitContext, digest: stri
   // A key that is held for a given time is not freed when the task ends, so the task does not store it.
   if (unique !== undefined && typeof unique.until === 'string')
     record.push(TASK.unique.stored, `${unique.until[0]}:${unique.digest}`);
-  return [
-    ...[task.id, task.body, task.priority, task.notBefore ?? '', task.deadlineAt ?? '', task.limit ?? ''],
-    ...[task.tenant ?? '', task.requiresApproval ? 1 : '', digest, unique?.digest ?? ''],
-    ...[unique === undefined ? '' : span(unique), task.locks?.join('\n') ?? ''],
-    ...[assigns && isAssignable(task) ? task.capability : '', task.timeoutMs ?? '', record.length, ...record],
+  const options = [
+    task.notBefore ?? '',
+    task.deadlineAt ?? '',
+    task.limit ?? '',
+    task.tenant ?? '',
+    task.requiresApproval ? 1 : '',
+    digest,
+    unique?.digest ?? '',
+    unique === undefined ? '' : span(unique),
+    task.locks?.join('\n') ?? '',
+    task.timeoutMs ?? '',
   ];
+  const sent = options.every((option) => option === '') ? [] : options;
+  const direct = assigns && isAssignable(task) ? task.capability : '';
+  return [task.id, task.body, task.priority, direct, sent.length, record.length].concat(sent, record);
 }
 
 function span({ until }: UniqueClaim): string | number {

@@ -1,21 +1,22 @@
--- Gives ready tasks to agents with free slots. Put after grant.lua and free-agents.lua.
---
--- `ready`: as describe() makes its entries. Those that an agent gets have two more values: the instance, and the grant.
--- `except`: ids of tasks that are to go through their queue.
-local function assign_ready(ready, except)
-  for _, described in ipairs(ready) do
-    local id, capability, class, _, body, _, _, _, assigned_to, least_connections = unpack(described)
-    if assigned_to == '' and least_connections == '' and #body <= MOST_BYTES and not except[id]
-      and may_assign(capability) then
-      local task = read_for_grant(id)
-      local keeps_key = task.unique and string.sub(task.unique, 1, 1) == 's'
-      if not is_late(task.deadline_at) and not task.locks and not keeps_key then
-        local instance = assign(id, capability, class)
-        if instance then
-          described[12] = instance
-          described[13] = grant(id, instance, task, true)
-        end
-      end
-    end
+-- Gives ready tasks to agents with free slots. Put after grant.lua.
+
+-- RabbitMQ keeps the message to an agent in memory: larger bodies go through a queue.
+local MOST_BYTES = 65536
+
+-- `described`: as describe() makes it. If an agent gets the task, it has two more values: the instance, and the grant.
+-- -> whether one did
+local function assign_task(described)
+  local id, capability, class, _, body = unpack(described, 1, 5)
+  local task = described.record
+  local keeps_key = task.unique and string.sub(task.unique, 1, 1) == 's'
+  if task.assigned_to or task.least_connections or task.locks or keeps_key or #body > MOST_BYTES
+    or is_late(task.deadline_at) then
+    return false
   end
+  local instance = free_agents().assign(id, capability, class)
+  if not instance then return false end
+  if task.state == 'ready' then redis.call('ZREM', ready_key(task.priority), id) end
+  described[12] = instance
+  described[13] = begin_attempt(id, instance, task)
+  return true
 end

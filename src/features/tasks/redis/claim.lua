@@ -8,7 +8,7 @@
 --   attempt: which one the message was made for
 --   copy: the mark of a message that was sent again | 0: it is the first
 -- Reply, per claim:
---   {"granted", attempt, token, failed attempts, most attempts, ms it was ready for, deadline | 0}
+--   a grant, as grant.lua writes it
 --   {"held", instance that runs it, 1 if that instance claims with a second copy of the message | 0}
 --   {"obsolete", state}: the message is of no use any more
 --   {"unknown"}
@@ -27,9 +27,8 @@ local function differ(a, b) return a ~= '' and b ~= '' and a ~= b end
 
 -- With which copy of the message the bus-only agent began that runs the task. -> attempt and mark of that copy, ''
 -- where not known
-local function begun_with(task, id)
-  local began_with = redis.call('HGET', key_of('task', id), TASK.began_with) or ''
-  local token, attempt, copy = string.match(began_with, '^(%S+) (%S*) (%S*)$')
+local function begun_with(task)
+  local token, attempt, copy = string.match(task.began_with or '', '^(%S+) (%S*) (%S*)$')
   -- Of an earlier attempt: a version that does not write the field granted this one.
   if token ~= task.token then return '', '' end
   return attempt, copy
@@ -38,16 +37,16 @@ end
 -- A bus-only agent acks a message only when its task is done. If the broker delivers that message again, the agent has
 -- dropped the task. A valid lease does not prove the contrary, since the agent may have restarted. A redelivered copy
 -- other than the one it began with proves nothing.
-local function is_given_up(task, id, redelivered, attempt, copy)
+local function is_given_up(task, redelivered, attempt, copy)
   if task.state ~= 'running' or redelivered ~= '1' or not is_bus_only(task.holder) then return false end
-  local begun_attempt, begun_copy = begun_with(task, id)
+  local begun_attempt, begun_copy = begun_with(task)
   return not differ(begun_attempt, attempt) and not differ(begun_copy, copy)
 end
 
 -- A message was sent twice, and both copies came to the same bus-only agent.
-local function is_second_copy(task, id, holder, attempt, copy)
+local function is_second_copy(task, holder, attempt, copy)
   if task.holder ~= holder or not is_bus_only(holder) then return false end
-  local begun_attempt, begun_copy = begun_with(task, id)
+  local begun_attempt, begun_copy = begun_with(task)
   return not differ(begun_attempt, attempt) and differ(begun_copy, copy)
 end
 
@@ -56,10 +55,13 @@ local answers = {}
 -- was given up while it was paused, or is dead and its claim came late. With the lease 1, which has ended, managers
 -- take its tasks back at once.
 local leased = {}
-for i = 4, #ARGV, 6 do
+-- Changes of the lists of running and of ready tasks, written at the end.
+local now_held, not_ready = {}, {}
+-- The claim that begins at ARGV[i].
+local function claim(i)
   local id, holder, redelivered, deaths, attempt, copy = unpack(ARGV, i, i + 5)
   local key = key_of('task', id)
-  local task = read_for_grant(id)
+  local task = read_task(id)
   local answer
   if not task.state then
     answer = { 'unknown' }
@@ -78,10 +80,10 @@ for i = 4, #ARGV, 6 do
       end
       task.state = 'limited'
     end
-    if not late and is_given_up(task, id, redelivered, attempt, copy) then
+    if not late and is_given_up(task, redelivered, attempt, copy) then
       redis.call('SREM', PREFIX .. ':held:' .. task.holder, id)
       redis.call('HINCRBY', key, TASK.lost_attempts, 1)
-      add_to_history(id, task.attempt, task.holder, redis.call('HGET', key, TASK.started_at),
+      add_to_history(id, task.attempt, task.holder, task.started_at,
         '{"code":"AGENT_LOST","message":"It was delivered again: its agent gave it up without a report."}')
       task.state = 'ready'
     end
@@ -92,35 +94,44 @@ for i = 4, #ARGV, 6 do
     -- A bus-only agent reports a task when it has begun already. If it were refused because the limit is reached, the
     -- task would run twice.
     if task.state == 'limited' and not task.locks and is_bus_only(holder) and not late then
-      local waiting = HMGET(key, TASK.limit, TASK.tenant)
-      leave_line(id, waiting.limit, task.priority, waiting.tenant or '')
-      take_slot_anyway(id, waiting.limit)
+      limits().leave_line(id, task.limit, task.priority, task.tenant or '')
+      limits().take_slot_anyway(id, task.limit)
       task.state, task.ready_at = 'ready', now
       redis.call('HSET', key, TASK.ready_at, now)
     end
     if task.state == 'ready' and not late then
-      local granted = grant(id, holder, task)
+      -- Its first grant has shown that the caller may write the list of this holder.
+      if leased[holder] then
+        answer = begin_attempt(id, holder, task)
+        collect(now_held, PREFIX .. ':held:' .. holder, id)
+        collect(not_ready, ready_key(task.priority), id)
+      else
+        answer = grant(id, holder, task)
+      end
       if is_due then
         redis.call('ZREM', PREFIX .. ':timers', id)
         redis.call('HSET', key, TASK.ready_at, task.ready_at)
       end
       if is_bus_only(holder) then
         -- It needs no lease: its tasks come back when the broker delivers their messages again.
-        local _, token = unpack(granted)
-        redis.call('HSET', key, TASK.began_with, string.format('%.0f %s %s', token, attempt, copy))
-        redis.pcall('SET', PREFIX .. ':queued:' .. redis.call('HGET', key, TASK.capability), now + QUEUED_MS, 'PX',
-          QUEUED_MS)
+        redis.call('HSET', key, TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
+        redis.pcall('SET', PREFIX .. ':queued:' .. task.capability, now + QUEUED_MS, 'PX', QUEUED_MS)
       elseif not leased[holder] then
         leased[holder] = true
         redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)
       end
-      answer = { 'granted', unpack(granted) }
     elseif task.state == 'running' then
-      answer = { 'held', task.holder, is_second_copy(task, id, holder, attempt, copy) and 1 or 0 }
+      answer = { 'held', task.holder, is_second_copy(task, holder, attempt, copy) and 1 or 0 }
     else
       answer = { 'obsolete', task.state }
     end
   end
   answers[#answers + 1] = answer
 end
+write_after(function()
+  for i = 4, #ARGV, 6 do claim(i) end
+end, function()
+  write_index('SADD', now_held)
+  write_index('ZREM', not_ready)
+end)
 return answers

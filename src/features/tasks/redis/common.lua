@@ -21,6 +21,17 @@ else
 end
 -- All times are in ms since 1970.
 local now = math.floor(now_us / 1000)
+
+-- A whole number as text. Redis takes as long to write a number that it is given as to run a short command, so what is
+-- stored with every task is written once for all of them.
+local digits_of = {}
+local function digits(number)
+  -- '%d' is faster, but has 32 bits on some machines.
+  digits_of[number] = digits_of[number] or string.format(math.abs(number) < 2 ^ 31 and '%d' or '%.0f', number)
+  return digits_of[number]
+end
+local NOW = digits(now)
+
 -- The caller that gets a ready task publishes its message. If that is not confirmed by then, a manager does it.
 local DISPATCH_MS = 2000
 -- The most dependents that one call releases. That takes Redis about 5 ms, so other clients wait less than 50 ms even
@@ -39,10 +50,13 @@ end
 local function join(run, key) return key == '' and run or run .. '.' .. key end
 
 -- How the keys of a task end: '{run}' or '{run}:key'.
+local tags = {}
 local function tag(id)
-  local dot = string.find(id, '.', 1, true)
-  if not dot then return '{' .. id .. '}' end
-  return '{' .. string.sub(id, 1, dot - 1) .. '}:' .. string.sub(id, dot + 1)
+  if not tags[id] then
+    local run, key = split(id)
+    tags[id] = run == id and '{' .. id .. '}' or '{' .. run .. '}:' .. key
+  end
+  return tags[id]
 end
 
 -- key_of('task', 'release.deploy') -> 'muster:task:{release}:deploy'
@@ -52,7 +66,10 @@ local function key_of(kind, id) return PREFIX .. ':' .. kind .. ':' .. tag(id) e
 local name_of
 local function read_task(id)
   name_of = name_of or NAMES(TASK)
-  local task, stored = {}, redis.call('HGETALL', key_of('task', id))
+  local stored = redis.call('HGETALL', key_of('task', id))
+  -- With room for the usual fields: a table that grows is copied each time.
+  local task = { state = nil, capability = nil, priority = nil, max_attempts = nil, owner = nil, traceparent = nil,
+    submitted_at = nil, ready_at = nil, attempt = nil }
   for i = 1, #stored, 2 do task[name_of[stored[i]] or stored[i]] = stored[i + 1] end
   return task
 end
@@ -90,12 +107,16 @@ local function notify(instance, json)
   if not instance or instance == '' then return end
   local list = notices[instance] or {}
   notices[instance] = list
-  list[#list + 1] = json
+  local size = #list
+  list[size + 1], list[size + 2] = size == 0 and '[' or ',', json
 end
 
 local function flush_notices()
   for instance, list in pairs(notices) do
-    redis.call('PUBLISH', PREFIX .. ':instance:' .. instance, '[' .. table.concat(list, ',') .. ']')
+    -- Joined in one step: Lua reads every byte of each text that it makes.
+    list[#list + 1] = ']'
+    redis.call('PUBLISH', PREFIX .. ':instance:' .. instance, table.concat(list))
+    notices[instance] = nil
   end
 end
 
@@ -113,14 +134,8 @@ local function notify_watchers(id, owner, watched, json)
   end
 end
 
--- What is needed to send the message of a task, and to decide whether it may be sent.
-local function read_for_dispatch(id)
-  return HMGET(key_of('task', id), TASK.capability, TASK.priority, TASK.attempt, TASK.traceparent, TASK.root, TASK.hops,
-    TASK.assigned_to, TASK.least_connections, TASK.deaths, TASK.limit, TASK.state, TASK.tenant, TASK.not_before,
-    TASK.locks)
-end
-
--- A ready task as callers get it: `readyTask` in replies.ts reads this list.
+-- A ready task as callers get it: `readyTask` in replies.ts reads this list. `record` is not sent; it spares the script a
+-- second read.
 local function describe(id, task)
   return {
     id,
@@ -134,17 +149,30 @@ local function describe(id, task)
     task.assigned_to or '',
     task.least_connections or '',
     tonumber(task.deaths) or 0,
+    record = task,
   }
 end
 
--- Both are defined in limits.lua.
-local take_slot_or_wait, leave_limit
--- The functions of task-locks.lua. They are only made if a task has locks, since most have none. A task has a limit or
--- locks, never both.
-local load_task_locks, locks_in_use
-local function task_locks()
-  locks_in_use = locks_in_use or load_task_locks()
-  return locks_in_use
+-- Modules (scripts.ts). Redis makes all functions of a script anew for each call, which costs more than the work for one
+-- task. So those that most calls do not need are only made at their first use.
+local load_limits, load_task_locks, load_suspended, load_circles, load_free_agents
+local loaded = {}
+local function module(load)
+  loaded[load] = loaded[load] or load()
+  return loaded[load]
+end
+-- A task has a limit or locks, never both.
+local function limits() return module(load_limits) end
+local function task_locks() return module(load_task_locks) end
+local function suspended() return module(load_suspended) end
+local function free_agents() return module(load_free_agents) end
+
+-- Makes tasks ready that waited for the slots of limits, or for the locks, that this call gave back; at most `budget`.
+-- -> what is left of the budget
+local function admit_freed(budget, ready)
+  if loaded[load_limits] then budget = limits().admit_freed(budget, ready) end
+  if loaded[load_task_locks] then budget = task_locks().admit_new(budget, ready) end
+  return budget
 end
 
 -- The tasks that a person has to approve are in `approvals`, the longest waiting first. `approval`: the field
@@ -172,20 +200,27 @@ local function ask_if_last(id, approval, since)
   end
 end
 
+-- A script may set this to assign_task (assign-ready.lua). A task that an agent gets is then never stored as ready.
+local start_at_once
+
 -- Makes a task ready and adds it to `ready`, the list of those whose messages the caller is to send.
 local function place_ready(id, task, ready)
-  redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.ready_at, now)
-  redis.call('ZADD', ready_key(task.priority), now + DISPATCH_MS, id)
-  ready[#ready + 1] = describe(id, task)
+  local described = describe(id, task)
+  ready[#ready + 1] = described
+  task.ready_at = NOW
+  if start_at_once and start_at_once(described) then return end
+  task.state = 'ready'
+  redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.ready_at, NOW)
+  redis.call('ZADD', ready_key(task.priority), digits(now + DISPATCH_MS), id)
 end
 
 -- Makes a task ready, or lets it wait at its limit if that is full, or for its locks. A task that was running still has
 -- its place at the limit.
--- `task`: what read_for_dispatch gave, if it was read before.
+-- `task`: what read_task gave, if it was read before.
 local function make_ready(id, ready, task)
-  task = task or read_for_dispatch(id)
+  task = task or read_task(id)
   if task.limit and task.state ~= 'running'
-    and not take_slot_or_wait(id, task.limit, task.priority, task.tenant or '') then
+    and not limits().take_slot_or_wait(id, task.limit, task.priority, task.tenant or '') then
     redis.call('HSET', key_of('task', id), TASK.state, 'limited')
   elseif task.locks and not task_locks().take_or_wait(id, task.locks, task.priority) then
     redis.call('HSET', key_of('task', id), TASK.state, 'limited')
@@ -195,8 +230,9 @@ local function make_ready(id, ready, task)
 end
 
 -- For a blocked task that waits for nothing any more: ready, or scheduled if its time has not come.
-local function unblock(id, ready)
-  local task = read_for_dispatch(id)
+-- `task`: as for make_ready.
+local function unblock(id, ready, task)
+  task = task or read_task(id)
   local not_before = tonumber(task.not_before or '')
   if not_before and not_before > now then
     redis.call('HSET', key_of('task', id), TASK.state, 'scheduled')
@@ -216,6 +252,9 @@ local function is_alone(id, digest) return digest and string.find(id, '.', 1, tr
 -- Ids of tasks, and '#run:<id>' of runs, that this call ended and for which other tasks are suspended. suspended.lua
 -- resumes these.
 local awaited_ends = {}
+local function resume_waiters(ready)
+  if #awaited_ends > 0 then suspended().resume_waiters(ready) end
+end
 
 -- Whether the run of a task is still being submitted: the task is not accepted yet, and may get more dependents.
 local function is_open(id)
@@ -280,6 +319,6 @@ local function add_to_history(id, attempt, holder, started_at, err)
   local key = key_of('history', id)
   local began = started_at and (',"began":' .. started_at) or ''
   redis.call('RPUSH', key, '{"attempt":' .. attempt .. ',"agent":"' .. holder .. '"' .. began
-    .. ',"at":' .. string.format('%.0f', now) .. ',"error":' .. err .. '}')
+    .. ',"at":' .. NOW .. ',"error":' .. err .. '}')
   redis.call('LTRIM', key, -20, -1)
 end

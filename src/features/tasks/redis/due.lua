@@ -11,7 +11,7 @@ for class = 0, 3 do
   local entries = redis.call('ZRANGEBYSCORE', index, '-inf', now, 'WITHSCORES', 'LIMIT', 0, most - #found)
   for i = 1, #entries, 2 do
     local id, score = entries[i], tonumber(entries[i + 1])
-    local task = read_for_dispatch(id)
+    local task = read_task(id)
     if task.state == 'ready' then
       -- The fraction of the score stores whether the broker confirmed the message, and how often a manager checked the
       -- task since (rules/outbox.ts). Keep it when the score changes.

@@ -1,5 +1,4 @@
--- Ends tasks, and releases the tasks that wait for them. Put after common.lua, limits.lua and suspended.lua by the
--- scripts that do so.
+-- Ends tasks, and releases the tasks that wait for them. Put after common.lua by the scripts that do so.
 
 -- State of each task that this call ended, by id.
 local ended_as = {}
@@ -47,14 +46,13 @@ local function end_task(id, state, reason, output, err, parents, task)
   local name = tag(id)
   local key = PREFIX .. ':task:' .. name
   task = task or read_task(id)
-  redis.call('HSET', key, TASK.state, state, TASK.finished_at, now, TASK.reason, reason or '')
+  redis.call('HSET', key, TASK.state, state, TASK.finished_at, NOW, TASK.reason, reason or '')
   ended_as[id] = state
   if task.state == 'ready' then
     redis.call('ZREM', ready_key(task.priority), id)
     -- Its message is left in a queue. It is counted: if no agent takes from that queue, a manager purges it.
-    local capability = redis.call('HGET', key, TASK.capability)
-    redis.pcall('HINCRBY', PREFIX .. ':leftovers', capability, 1)
-    redis.pcall('ZREM', PREFIX .. ':unplaced:p' .. task.priority .. ':' .. capability, id)
+    redis.pcall('HINCRBY', PREFIX .. ':leftovers', task.capability, 1)
+    redis.pcall('ZREM', PREFIX .. ':unplaced:p' .. task.priority .. ':' .. task.capability, id)
   elseif task.state == 'scheduled' or task.state == 'retrying' then
     redis.call('ZREM', PREFIX .. ':timers', id)
   elseif task.state == 'running' then
@@ -65,7 +63,7 @@ local function end_task(id, state, reason, output, err, parents, task)
     -- If it comes back, it waits for the same tasks and the same approval.
     if not can_reopen(state, reason) then redis.call('UNLINK', PREFIX .. ':open:' .. name) end
   end
-  if task.state == 'suspended' then forget_waiting(id) end
+  if task.state == 'suspended' then suspended().forget_waiting(id) end
   if task.approval then stop_asking(id, task.approval) end
   if task.awaited then awaited_ends[#awaited_ends + 1] = id end
   -- A manager publishes its dead letter. A task that ended because of a dependency gets none, since only the dependency
@@ -77,7 +75,7 @@ local function end_task(id, state, reason, output, err, parents, task)
   if task.reserved_agent then redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id) end
   if task.timeout or task.deadline_at then redis.call('ZREM', PREFIX .. ':deadlines', id) end
   if task.unique then release_unique(id, task.unique) end
-  if task.limit then leave_limit(id, task.limit, task.state, task.priority) end
+  if task.limit then limits().leave_limit(id, task.limit, task.state, task.priority) end
   if task.locks then task_locks().leave(id, task.locks) end
 
   local head = '"id":"' .. id .. '","status":"' .. state .. '","attempt":' .. (task.attempt or 0)
@@ -97,7 +95,7 @@ local function end_task(id, state, reason, output, err, parents, task)
   else
     local retention = PREFIX .. ':retention'
     if collected_ends then
-      collect(collected_ends.retention, retention, now + RETENTION, id)
+      collect(collected_ends.retention, retention, digits(now + RETENTION), id)
     else
       redis.call('ZADD', retention, now + RETENTION, id)
     end
@@ -130,8 +128,6 @@ end
 
 local is_releasing
 
-local function read_dependent(key) return HMGET(key, TASK.state, TASK.capability, TASK.reason, TASK.approval) end
-
 -- Releases the dependents of ended tasks, or ends them by their failure rules; at most `budget` of them. The rest is
 -- noted in `releasing` for a later call.
 -- `parents`: ids of ended tasks. Dependents that end too are added to it, and to `ended` as {id, capability, state,
@@ -146,25 +142,23 @@ local function release_dependents(parents, budget, ready, ended)
     local run, parent = split(id)
     local list = PREFIX .. ':dependents:' .. tag(id)
     local asked = math.min(budget, 200)
-    local dependents = redis.call('LPOP', list, asked) or {}
+    local dependents = redis.call('LPOP', list, digits(asked)) or {}
     local parent_state = ended_as[id] or redis.call('HGET', key_of('task', id), TASK.state) or 'completed'
     for _, entry in ipairs(dependents) do
       -- 'f:deploy': the rule, and the key of the dependent.
       local rule = string.sub(entry, 1, 1)
       local child = join(run, string.sub(entry, 3))
-      local name = tag(child)
-      local key = PREFIX .. ':task:' .. name
-      local task = blocked[child] or read_dependent(key)
+      local task = blocked[child] or read_task(child)
       local waits = task.state == 'blocked'
       if waits or can_reopen(task.state, task.reason) then
         if parent_state == 'completed' or rule == 'c' then
-          local open = PREFIX .. ':open:' .. name
+          local open = key_of('open', child)
           local removed = redis.call('SREM', open, parent)
           if waits then
             local count = open_count[child] and open_count[child] - removed or redis.call('SCARD', open)
             if count == 0 then
               blocked[child], open_count[child] = nil, nil
-              unblock(child, ready)
+              unblock(child, ready, task)
             else
               blocked[child], open_count[child] = task, count
               if task.approval then ask_if_last(child, task.approval, now) end
@@ -172,7 +166,7 @@ local function release_dependents(parents, budget, ready, ended)
           end
         else
           redis.call('RPUSH', key_of('fallen', id), entry)
-          redis.call('HINCRBY', key, TASK.failed_dependencies, 1)
+          redis.call('HINCRBY', key_of('task', child), TASK.failed_dependencies, 1)
           if waits then end_dependent(child, task.capability, rule, id, parent_state, parents, ended) end
         end
       end

@@ -1,5 +1,5 @@
--- Finds an agent with a free slot, so that a task goes to it at once and not through a queue. Put after common.lua by
--- the scripts that do so.
+-- Finds an agent with a free slot, so that a task goes to it at once and not through a queue. A module of the scripts
+-- that do so: they call free_agents().assign(...), see common.lua.
 --
 -- An agent notes in `openings` how many tasks it takes in this way: set-openings.lua. If its tasks are short, it takes
 -- more, and lets them wait for a slot. After a task found no place, the next ones go through queues for a while too,
@@ -7,8 +7,6 @@
 
 -- Of more agents, this many are compared, taken at random.
 local MOST_COMPARED = 32
--- RabbitMQ keeps such a message in memory: larger bodies go through a queue.
-local MOST_BYTES = 65536
 
 -- By capability: { { instance =, slots =, urgent =, prefetch = }, ... }. By instance: how many tasks run on it.
 local openings_of, running_on = {}, {}
@@ -108,13 +106,20 @@ local function is_listed(instance)
 end
 
 -- Gives a task to an agent with a free slot: notes that this agent has it. -> its instance | nil
-local function assign(id, capability, class)
+-- `collected`: if given, the caller writes it with write_index('SADD', collected).
+local function assign(id, capability, class, collected)
   while true do
     local agent = find_free(capability, class)
     if not agent then return nil end
     if is_listed(agent.instance) then
-      local added = redis.pcall('SADD', PREFIX .. ':held:' .. agent.instance, id)
-      if type(added) == 'number' then
+      local held = PREFIX .. ':held:' .. agent.instance
+      -- The first one is added at once: that shows whether the caller may.
+      if collected and agent.is_writable then
+        collect(collected, held, id)
+      else
+        agent.is_writable = type(redis.pcall('SADD', held, id)) == 'number'
+      end
+      if agent.is_writable then
         running_on[agent.instance] = running_on[agent.instance] + 1
         return agent.instance
       end
@@ -126,3 +131,5 @@ local function assign(id, capability, class)
     agent.slots, agent.urgent = 0, 0
   end
 end
+
+return { assign = assign, use_queues = use_queues }

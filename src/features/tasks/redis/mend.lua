@@ -67,8 +67,8 @@ else
   put('timers', timers, nil)
 end
 
-local suspended = PREFIX .. ':suspended'
-put('suspended', suspended, state == 'suspended' and (score(suspended) or now) or nil)
+local suspended_key = PREFIX .. ':suspended'
+put('suspended', suspended_key, state == 'suspended' and (score(suspended_key) or now) or nil)
 
 local holder = state == 'running' and task.holder
 if holder and redis.call('SADD', PREFIX .. ':held:' .. holder, id) == 1 then note('held') end
@@ -91,10 +91,10 @@ end
 put('deadlines', deadlines, ends)
 
 local slot = (state == 'ready' or state == 'running') and task.limit or nil
-if slot and redis.call('SADD', using_key(slot), id) == 1 then note('slot') end
+if slot and redis.call('SADD', limits().using_key(slot), id) == 1 then note('slot') end
 for _, limit in ipairs({ task.limit or '', limit_seen }) do
-  if limit ~= '' and limit ~= slot and redis.call('SISMEMBER', using_key(limit), id) == 1 then
-    free_slot(id, limit)
+  if limit ~= '' and limit ~= slot and redis.call('SISMEMBER', limits().using_key(limit), id) == 1 then
+    limits().free_slot(id, limit)
     note('slot')
   end
 end
@@ -102,26 +102,26 @@ local own_line = task.limit and 'p' .. task.priority .. ':{' .. task.limit .. '}
 for _, line in ipairs({ own_line or '', line_seen }) do
   local class, limit, tenant = string.match(line, '^p([0-3]):{(.-)}:(.*)$')
   if class then
-    local is_there = redis.call('ZSCORE', waiting_key(limit, class, tenant), id)
+    local is_there = redis.call('ZSCORE', limits().waiting_key(limit, class, tenant), id)
     if state == 'limited' and line == own_line then
-      if not is_there or not redis.call('ZSCORE', turns_key(limit, class), tenant) then
-        join_line(id, limit, class, tenant)
+      if not is_there or not redis.call('ZSCORE', limits().turns_key(limit, class), tenant) then
+        limits().join_line(id, limit, class, tenant)
         note('line')
       end
     elseif is_there then
-      leave_line(id, limit, class, tenant)
+      limits().leave_line(id, limit, class, tenant)
       note('line')
     end
   end
 end
-if state == 'limited' and task.limit and needs_check(task.limit) then
-  check_limit_at(task.limit, now)
+if state == 'limited' and task.limit and limits().needs_check(task.limit) then
+  limits().check_limit_at(task.limit, now)
   note('refill')
 end
 
 local lock_place = task.locks and task_locks().place_of(id, task.locks) or 'none'
 if state == 'limited' and task.locks and lock_place ~= 'waits' then
-  if task_locks().take_or_wait(id, task.locks, task.priority) then place_ready(id, read_for_dispatch(id), ready) end
+  if task_locks().take_or_wait(id, task.locks, task.priority) then place_ready(id, read_task(id), ready) end
   note('locks')
 elseif lock_place ~= 'none' and state ~= 'limited' and state ~= 'ready' and state ~= 'running' then
   task_locks().leave(id, task.locks)
@@ -218,6 +218,6 @@ elseif not is_run then
   put('retention', retention, is_alone_in_run and over and (score(retention) or now + RETENTION) or nil)
   put('runs', runs, is_alone_in_run and (score(runs) or tonumber(task.submitted_at) or now) or nil)
 end
-admit_later()
+limits().admit_later()
 flush_notices()
 return { repaired, ready }

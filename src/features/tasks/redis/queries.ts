@@ -3,10 +3,9 @@ import type { Redis } from 'ioredis';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { readHash } from '../../../base/redis/fields.js';
-import { loadScript, runScript } from '../../../base/redis/script.js';
+import { runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../list.js';
-import { TASK_LOCKS } from '../../locks/task-locks.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
 import { RUN, TASK } from '../keys.js';
 import { hasText, isAlone, isWantedRun, isWantedTask, runOfOne, toOverdue, toPastAttempt, toRun } from '../records.js';
@@ -28,6 +27,7 @@ import {
 } from '../store-types.js';
 import { runPages, taskPages } from './pages.js';
 import { type Outline, replies, TaskReader } from './reading.js';
+import { taskScript } from './scripts.js';
 
 type Hash = Readonly<Record<string, string>>;
 
@@ -38,7 +38,7 @@ const SCAN_LIMIT = 20_000;
 const PAGE_SCAN_LIMIT = 3000;
 /** What it costs to look only at a few fields of a task, compared with reading it. */
 const GLANCE = 0.1;
-const likely = loadScript('features/tasks/redis', 'likely', ['common', TASK_LOCKS, '../limits/limits']);
+const likely = taskScript('likely');
 /** How many tasks or entries of an index to read at once. */
 const PAGE = 100;
 

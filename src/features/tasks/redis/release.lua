@@ -8,6 +8,8 @@
 -- due | -1
 local LIMITS_AT_ONCE, EARLY_MS = 50, 50
 local most = tonumber(ARGV[4])
+if ARGV[5] == '1' then start_at_once = assign_task end
+local REFILLS, SUSPENDED = PREFIX .. ':refills', PREFIX .. ':suspended'
 local ready, ended = {}, {}
 local timers = PREFIX .. ':timers'
 local due = redis.call('ZRANGEBYSCORE', timers, '-inf', now, 'LIMIT', 0, most)
@@ -35,18 +37,17 @@ if #parents > 0 then budget = select(2, release_dependents(parents, budget, read
 for _, limit in ipairs(redis.call('ZRANGEBYSCORE', REFILLS, '-inf', now, 'LIMIT', 0, LIMITS_AT_ONCE)) do
   if budget <= 0 then break end
   redis.call('ZREM', REFILLS, limit)
-  budget = admit(limit, budget, ready)
+  budget = limits().admit(limit, budget, ready)
 end
 if redis.call('EXISTS', UNLOCKED) == 1 then budget = task_locks().admit(budget, ready) end
 resume_waiters(ready)
 for _, id in ipairs(redis.call('ZRANGEBYSCORE', SUSPENDED, '-inf', now, 'LIMIT', 0, math.max(0, budget))) do
   if budget <= 0 then break end
-  budget = budget - 1 - look_at_suspended(id, ready)
+  budget = budget - 1 - suspended().look_at_suspended(id, ready)
 end
 local more = #due >= most or redis.call('ZCOUNT', releasing, '-inf', now) > 0
   or redis.call('ZCOUNT', SUSPENDED, '-inf', now) > 0
   or redis.call('ZCOUNT', REFILLS, '-inf', now) > 0 or redis.call('EXISTS', UNLOCKED) == 1
-if ARGV[5] == '1' then assign_ready(ready, {}) end
 flush_notices()
 local next_at
 for _, index in ipairs({ timers, SUSPENDED, REFILLS }) do

@@ -1,8 +1,7 @@
 // The part of TaskStore on Redis that repairs, and the execution of scripts.
 import type { Redis } from 'ioredis';
-import { type Argument, loadScript, type Reply, runScript, type Script } from '../../../base/redis/script.js';
+import { type Argument, type Reply, runScript, type Script } from '../../../base/redis/script.js';
 import type { Keys } from '../../list.js';
-import { TASK_LOCKS } from '../../locks/task-locks.js';
 import type { TaskState } from '../contract.js';
 import type { MendAnswer, MendRequest, Pulse, RecountAnswer, RecountRequest, TaskRepair } from '../repair-store.js';
 import type { TaskStore } from '../store.js';
@@ -10,14 +9,14 @@ import type { TaskCount } from '../store-types.js';
 import { findApprovals, readApprovals } from './approvals.js';
 import { TaskQueries } from './queries.js';
 import { readyTasks } from './replies.js';
+import { taskScript } from './scripts.js';
 
-const script = (name: string) => loadScript('features/tasks/redis', name, ['common', TASK_LOCKS, '../limits/limits']);
 const scripts = {
-  mend: script('mend'),
-  recount: script('recount'),
-  pulse: script('pulse'),
-  reconcile: script('reconcile'),
-  countTasks: script('count-tasks'),
+  mend: taskScript('mend'),
+  recount: taskScript('recount'),
+  pulse: taskScript('pulse'),
+  reconcile: taskScript('reconcile'),
+  countTasks: taskScript('count-tasks'),
 };
 
 /** How many tasks one call counts. It then takes Redis far less than 50 ms. */

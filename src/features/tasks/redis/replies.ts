@@ -3,7 +3,6 @@ import type { PriorityClass } from '../../../base/priority.js';
 import type { Reply } from '../../../base/redis/script.js';
 import type { TaskReason } from '../contract.js';
 import type {
-  Assignment,
   ClaimAnswer,
   Grant,
   NewTask,
@@ -23,30 +22,51 @@ type ReadyReply = [
 type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', reason: TaskReason];
 /** With what assign-ready.lua adds for a task that an agent has got. */
 type AssignedReply = [...ReadyReply, holder: string, grant: GrantReply];
-/** A reply of `grant` in grant.lua. */
-type GrantReply = [
-  ...[
-    attempt: number,
-    token: number,
-    failedAttempts: number,
-    maxAttempts: number,
-    waitedMs: number,
-    deadlineAt: number,
-  ],
+/** What `begin_attempt` in grant.lua gives: these numbers, with blanks between them. */
+type GrantReply = string;
+type GrantNumbers = [
+  attempt: number,
+  token: number,
+  failed: number,
+  most: number,
+  waitedMs: number,
+  deadlineAt: number,
 ];
 
+/** The answers for each task are built field by field: spreading one object into another takes ten times as long. */
+type Building<T> = { -readonly [Field in keyof T]: T[Field] };
+
 export function readyTask(reply: Reply): ReadyTask {
-  const [id, capability, priority, attempt, body, traceparent, root, hops, ...optional] = reply as
-    | ReadyReply
-    | AssignedReply;
-  const [assignedTo, leastConnections, deaths, holder, granted] = optional;
-  return {
-    ...{ id, capability, priority, attempt, body, traceparent, root: root || rootOf(id), hops },
-    ...(assignedTo === '' ? {} : { assignedTo }),
-    ...(leastConnections === '' ? {} : { leastConnections: true }),
-    ...(deaths === 0 ? {} : { deaths }),
-    ...(holder === undefined ? {} : { assigned: { holder, grant: grant(id, granted!) } }),
+  const [
+    id,
+    capability,
+    priority,
+    attempt,
+    body,
+    traceparent,
+    root,
+    hops,
+    assignedTo,
+    leastConnections,
+    deaths,
+    holder,
+    granted,
+  ] = reply as ReadyReply | AssignedReply;
+  const task: Building<ReadyTask> = {
+    id,
+    capability,
+    priority,
+    attempt,
+    body,
+    traceparent,
+    root: root || rootOf(id),
+    hops,
   };
+  if (assignedTo !== '') task.assignedTo = assignedTo;
+  if (leastConnections !== '') task.leastConnections = true;
+  if (deaths !== 0) task.deaths = deaths;
+  if (holder !== undefined) task.assigned = { holder, grant: grant(id, granted!) };
+  return task;
 }
 
 /** The root of a task that no other task submitted: its run. */
@@ -74,19 +94,19 @@ export function releaseAnswer([ready, ended, more, nextInMs]: [...Released, next
   return { ...releasedTasks([ready, ended, more]), ...(nextInMs < 0 ? {} : { nextInMs }) };
 }
 
-export function grant(id: string, reply: Reply): Grant {
-  const [attempt, token, failedAttempts, maxAttempts, waitedMs, deadlineAt] = reply as GrantReply;
-  return {
-    ...{ id, attempt, token, failedAttempts, maxAttempts, waitedMs },
-    ...(deadlineAt === 0 ? {} : { deadlineAt }),
-  };
+function grant(id: string, reply: GrantReply): Grant {
+  const [attempt, token, failedAttempts, maxAttempts, waitedMs, deadlineAt] = reply
+    .split(' ')
+    .map(Number) as GrantNumbers;
+  const granted: Building<Grant> = { id, attempt, token, failedAttempts, maxAttempts, waitedMs };
+  if (deadlineAt !== 0) granted.deadlineAt = deadlineAt;
+  return granted;
 }
 
 export function claimAnswer(id: string, reply: Reply): ClaimAnswer {
+  if (typeof reply === 'string') return Object.assign(grant(id, reply), { outcome: 'granted' as const });
   const [outcome, ...rest] = reply as [string, ...Reply[]];
   switch (outcome) {
-    case 'granted':
-      return { outcome, ...grant(id, rest) };
     case 'held': {
       const [by, second] = rest as [string, number];
       return { outcome, by, ...(second === 1 ? { second: true } : {}) };
@@ -106,13 +126,12 @@ export function settleAnswer(reply: Reply): SettleAnswer {
     ...[outcome: SettleAnswer['outcome'], ...Released],
     ...[next: [ReadyReply, GrantReply] | 0, delayed: [task: ReadyReply, afterMs: number] | 0, late: number],
   ];
-  return {
-    ...releasedTasks([ready, ended, more]),
-    outcome,
-    ...(next === 0 ? {} : { next: { task: readyTask(next[0]), grant: grant(next[0][0], next[1]) } }),
-    ...(late === 1 ? { late: true } : {}),
-    ...(delayed === 0 ? {} : { delayed: { task: readyTask(delayed[0]), afterMs: delayed[1] } }),
-  };
+  const answer: Building<SettleAnswer> = releasedTasks([ready, ended, more]);
+  answer.outcome = outcome;
+  if (next !== 0) answer.next = { task: readyTask(next[0]), grant: grant(next[0][0], next[1]) };
+  if (late === 1) answer.late = true;
+  if (delayed !== 0) answer.delayed = { task: readyTask(delayed[0]), afterMs: delayed[1] };
+  return answer;
 }
 
 export function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {
@@ -134,36 +153,28 @@ export function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {
   }
 }
 
-export function submitAnswer(reply: readonly Reply[], task: NewTask, context: SubmitContext): SubmitAnswer {
-  const [outcome, detail, holder, token] = reply;
-  switch (outcome) {
-    case 'accepted': {
-      if (detail === 0) return { outcome };
-      const ready = describe(task, context);
-      return {
-        outcome,
-        ready: detail === 1 ? ready : { ...ready, assigned: firstGrant(task, String(holder), Number(token)) },
-      };
-    }
-    case 'deduplicated':
-      return { outcome, id: detail as string };
-    default:
-      return { outcome: outcome as 'duplicate' | 'conflict' | 'too_many' };
+export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext): SubmitAnswer {
+  if (typeof reply !== 'string') {
+    const [outcome, id] = reply as ['deduplicated', string] | ['duplicate' | 'conflict' | 'too_many', undefined];
+    return outcome === 'deduplicated' ? { outcome, id } : { outcome };
   }
+  if (reply === 'waits') return { outcome: 'accepted' };
+  const ready = describe(task, context);
+  const [, holder, token] = reply.split(' ');
+  if (holder !== undefined) ready.assigned = { holder, grant: firstGrant(task, Number(token)) };
+  return { outcome: 'accepted', ready };
 }
 
 /** The first attempt of a task that an agent got as it was submitted. */
-const firstGrant = ({ id, maxAttempts, deadlineAt }: NewTask, holder: string, token: number): Assignment => ({
-  holder,
-  grant: {
-    ...{ id, attempt: 1, token, failedAttempts: 0, maxAttempts, waitedMs: 0 },
-    ...(deadlineAt === undefined ? {} : { deadlineAt }),
-  },
-});
+function firstGrant({ id, maxAttempts, deadlineAt }: NewTask, token: number): Grant {
+  const granted: Building<Grant> = { id, attempt: 1, token, failedAttempts: 0, maxAttempts, waitedMs: 0 };
+  if (deadlineAt !== undefined) granted.deadlineAt = deadlineAt;
+  return granted;
+}
 
 /** The ready task, made from what was submitted. So the script need not send all that back. */
-function describe(task: NewTask, context: SubmitContext): ReadyTask {
-  return {
+function describe(task: NewTask, context: SubmitContext): Building<ReadyTask> {
+  const ready: Building<ReadyTask> = {
     id: task.id,
     capability: task.capability,
     priority: task.priority,
@@ -173,6 +184,7 @@ function describe(task: NewTask, context: SubmitContext): ReadyTask {
     root: context.root,
     hops: context.hops,
     assignedTo: task.assignedTo,
-    ...(task.leastConnections === true ? { leastConnections: true } : {}),
   };
+  if (task.leastConnections === true) ready.leastConnections = true;
+  return ready;
 }

@@ -9,15 +9,15 @@
 local id, key, data, most = unpack(ARGV, 4, 7)
 local task = HMGET(key_of('task', id), TASK.state)
 if not task.state or is_open(id) then return { 'unknown', {} } end
-if is_final(task.state) then return { 'ended', {} } end
+if suspended().is_final(task.state) then return { 'ended', {} } end
 local ready = {}
 if key == '' then
-  if task.state == 'suspended' then resume(id, ready) end
+  if task.state == 'suspended' then suspended().resume(id, ready) end
   return { 'sent', ready }
 end
 local results = key_of('once', id)
 if redis.call('HEXISTS', results, key) == 1 then return { 'repeated', {} } end
 if redis.call('HLEN', results) >= tonumber(most) then return { 'full', {} } end
 redis.call('HSET', results, key, data)
-target_ended(id, key, ready)
+suspended().target_ended(id, key, ready)
 return { 'sent', ready }

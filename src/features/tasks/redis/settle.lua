@@ -5,7 +5,6 @@
 -- ARGV[5..], per settlement; '' where unset:
 --   id
 --   token
---   instance that ran it
 --   verdict: "complete" | "retry": the attempt failed | "put_off": again later, and it did not fail | "die"
 --     | "hand_back": again at once | "suspend": it waits for something, and did not fail
 --     | "decline": the agent has not begun, so this is no attempt
@@ -16,7 +15,7 @@
 --   capabilities of which the agent can take another task at once: ',review,deploy,'
 --   waiting: '+2review,deploy': it can take a task of these capabilities, of class 2 or more urgent, that waits since all
 --     agents were full | '-2review,deploy': only if no other task of that class is ready
--- Reply, per settlement:
+-- Reply, per settlement: "settled" if there is nothing else to say, or a list of
 --   "settled" | "stale": the token is not the newest | "unknown": there is no such task
 --   {tasks that are ready now}
 --   {dependents that ended}
@@ -38,7 +37,7 @@ local function delay(id, ms)
   local key = key_of('task', id)
   local due_at = now + ms
   redis.call('HSET', key, TASK.state, 'retrying')
-  local task = read_for_dispatch(id)
+  local task = read_task(id)
   if ms > LADDER_TOP_MS or task.least_connections or task.limit or task.locks then
     redis.call('HDEL', key, TASK.due_at)
     redis.call('ZADD', PREFIX .. ':timers', due_at, id)
@@ -51,7 +50,7 @@ end
 
 local function is_any_ready_before(class)
   local keys = {}
-  for more_urgent = 0, class - 1 do keys[#keys + 1] = ready_key(more_urgent) end
+  for more_urgent = 0, class - 1 do keys[#keys + 1] = ready_key(digits(more_urgent)) end
   return #keys > 0 and redis.call('EXISTS', unpack(keys)) > 0
 end
 
@@ -62,7 +61,7 @@ local function take_next(ready, capabilities, holder)
     local id, capability, class, _, _, _, _, _, assigned_to, least_connections = unpack(described)
     local is_free = assigned_to == '' and least_connections == ''
     if is_free and string.find(capabilities, ',' .. capability .. ',', 1, true) then
-      local task = read_for_grant(id)
+      local task = described.record
       if is_late(task.deadline_at) or is_any_ready_before(class) then return 0 end
       table.remove(ready, n)
       return { described, grant(id, holder, task) }
@@ -111,12 +110,12 @@ local function take_waiting(capabilities, least, yields, holder)
       if is_any_ready_before(class) then return 0 end
       if yields and redis.call('ZCARD', ready_key(class)) > count then return 0 end
       redis.call('ZREM', line, id)
-      local task, sent = read_for_grant(id), read_for_dispatch(id)
+      local task = read_task(id)
       local may_begin = task.state == 'ready' and not task.reserved_agent and not is_late(task.deadline_at)
       -- Since it was refused, it may have been given to another capability or agent, or lost its locks.
-      local is_same = sent.capability == capability and not sent.assigned_to
+      local is_same = task.capability == capability and not task.assigned_to
       if may_begin and is_same and (not task.locks or task_locks().has_all(id, task.locks)) then
-        return { describe(id, sent), grant(id, holder, task) }
+        return { describe(id, task), grant(id, holder, task) }
       end
       id, line, capability, count = first_waiting(names, class)
     end
@@ -129,8 +128,7 @@ local answers, declined = {}, {}
 local budget = BUDGET
 -- The settlement that begins at ARGV[i].
 local function settle(i)
-  -- Who holds the task is what was granted with the token, whatever the caller calls itself.
-  local id, token, _, verdict, output, after, err, capabilities, waiting = unpack(ARGV, i, i + 8)
+  local id, token, verdict, output, after, err, capabilities, waiting = unpack(ARGV, i, i + 7)
   local key = key_of('task', id)
   local task = read_task(id)
   if not task.state then
@@ -157,22 +155,22 @@ local function settle(i)
           add_to_history(id, task.attempt, task.holder, task.started_at, err)
         end
         redis.call('HSET', key, TASK.error, err)
-        if task.limit then free_slot(id, task.limit) end
+        if task.limit then limits().free_slot(id, task.limit) end
         local ms = tonumber(after)
         local described = delay(id, ms)
         if described then delayed = { described, ms } end
       elseif verdict == 'suspend' then
         local waits_for = cjson.decode(output)
-        if not suspend(id, waits_for['for'], waits_for.any, after) then
+        if not suspended().suspend(id, waits_for['for'], waits_for.any, after) then
           make_ready(id, ready)
         else
-          keep_results(id, waits_for.reads or {})
-          if task.limit then free_slot(id, task.limit) end
+          suspended().keep_results(id, waits_for.reads or {})
+          if task.limit then limits().free_slot(id, task.limit) end
         end
       else
         if verdict == 'decline' then
           declined[id] = true
-          use_queues(redis.call('HGET', key, TASK.capability))
+          free_agents().use_queues(task.capability)
           redis.call('HINCRBY', key, TASK.attempt, -1)
         end
         make_ready(id, ready)
@@ -181,7 +179,7 @@ local function settle(i)
     if #parents > 0 then more, budget = release_dependents(parents, budget, ready, ended) end
     budget = admit_freed(budget, ready)
     resume_waiters(ready)
-    if capabilities ~= '' then taken = take_next(ready, capabilities, task.holder) end
+    if #ready > 0 and capabilities ~= '' then taken = take_next(ready, capabilities, task.holder) end
     if taken == 0 and waiting ~= '' then
       local sign, least, names = string.match(waiting, '^(.)(%d)(.+)$')
       taken = take_waiting(names, tonumber(least), sign == '-', task.holder)
@@ -191,7 +189,7 @@ local function settle(i)
   end
 end
 write_after(function()
-  for i = 5, #ARGV, 9 do settle(i) end
+  for i = 5, #ARGV, 8 do settle(i) end
 end, function()
   write_collected_ends()
   flush_notices()
@@ -199,7 +197,11 @@ end)
 -- Only now: each settlement has freed a slot.
 if ARGV[4] == '1' then
   for _, answer in ipairs(answers) do
-    if answer ~= 'settled' then assign_ready(answer[2], declined) end
+    if answer ~= 'settled' then
+      for _, described in ipairs(answer[2]) do
+        if not declined[described[1]] then assign_task(described) end
+      end
+    end
   end
 end
 return answers

@@ -4,11 +4,9 @@ import { batched } from '../../../base/batch.js';
 import { ladderMs } from '../../../base/bus/delay-ladder.js';
 import type { Cancel } from '../../../base/clock.js';
 import { Channels } from '../../../base/redis/channels.js';
-import { type Argument, type LuaModule, loadReader, loadScript, type Reply } from '../../../base/redis/script.js';
+import type { Argument, Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../list.js';
-import { TASK_LOCKS } from '../../locks/task-locks.js';
-import type { TaskOutcome } from '../contract.js';
 import { EVENT, MOST_EFFECTS } from '../model/model.js';
 import { validateAddition } from '../rules/graph.js';
 import { cancelError } from '../rules/states.js';
@@ -57,40 +55,7 @@ import {
   settleAnswer,
   submitAnswer,
 } from './replies.js';
-
-const CIRCLES: LuaModule = { loads: 'load_circles', files: ['features/tasks/redis/circles'] };
-const script = (name: string, ...shared: (string | LuaModule)[]) =>
-  loadScript('features/tasks/redis', name, ['common', TASK_LOCKS, '../limits/limits', ...shared]);
-/** What gives ready tasks to agents with free slots. */
-const ASSIGNING = ['grant', 'free-agents', 'assign-ready'] as const;
-/** Exported for tests that delay or break a single script. */
-export const scripts = {
-  submit: script('submit', '../../budgets/descendants', 'free-agents', 'accept'),
-  submitRun: script('submit-run', 'suspended', 'ending', ...ASSIGNING),
-  claim: script('claim', 'grant'),
-  settle: script('settle', 'suspended', CIRCLES, 'ending', ...ASSIGNING),
-  cancel: script('cancel', 'suspended', 'ending'),
-  approve: script('approve', 'suspended'),
-  progress: script('progress'),
-  countAnew: script('count-anew'),
-  extend: script('extend'),
-  once: script('once'),
-  resumeFor: script('resume', 'suspended'),
-  sendEvent: script('send-event', 'suspended'),
-  handOff: script('hand-off', 'suspended', 'transfer'),
-  answerHandoff: script('answer-handoff', 'suspended', 'transfer'),
-  release: script('release', 'suspended', 'ending', ...ASSIGNING),
-  setOpenings: script('set-openings'),
-  dispatched: script('dispatched'),
-  due: script('due'),
-  rescue: script('rescue', 'suspended', 'ending'),
-  expire: script('expire'),
-  watch: loadReader('features/tasks/redis', 'watch', ['common', TASK_LOCKS, '../limits/limits']),
-  redrive: script('redrive'),
-  reserveDeadLetters: script('reserve-dead-letters'),
-  markDeadLettersPublished: script('dead-letters-published'),
-  endings: script('endings'),
-};
+import { scripts } from './scripts.js';
 
 /** How many calls that submit a run are sent at once. */
 const CHUNKS_AT_ONCE = 4;
@@ -125,9 +90,10 @@ export class RedisTaskStore extends TaskRepairs implements TaskStore {
   async #submitBatch(items: readonly Submission[]): Promise<SubmitAnswer[]> {
     const args: Argument[] = [];
     for (const { task, context, digest, assigns } of items) {
-      args.push(context.mostDescendants ?? '', context.root, ...acceptedTask(task, context, digest, assigns));
+      const { mostDescendants: most, root } = context;
+      args.push(most === undefined ? '' : `${most} ${root}`, ...acceptedTask(task, context, digest, assigns));
     }
-    const replies = (await this.#run('submit', args)) as Reply[][];
+    const replies = (await this.#run('submit', args)) as Reply[];
     return replies.map((reply, i) => {
       const { task, context } = items[i]!;
       return submitAnswer(reply, task, context);
@@ -189,8 +155,9 @@ export class RedisTaskStore extends TaskRepairs implements TaskStore {
 
   async #settleBatch(items: readonly Settlement[]): Promise<SettleAnswer[]> {
     const args: Argument[] = [items.some(({ assigns }) => assigns === true) ? 1 : 0];
-    for (const { id, token, holder, verdict, takeNext, takeWaiting } of items) {
-      args.push(id, token, holder, verdict.do);
+    for (const { id, token, verdict, takeNext, takeWaiting } of items) {
+      // Without the holder: the token says who has the task.
+      args.push(id, token, verdict.do);
       args.push(outputOf(verdict), afterOf(verdict));
       args.push('error' in verdict ? JSON.stringify(verdict.error) : '');
       args.push(takeNext === undefined || takeNext.length === 0 ? '' : `,${takeNext.join(',')},`);
@@ -363,14 +330,14 @@ const transferArguments = (transfer: Transfer | undefined): string[] => [
 const waitingText = ({ capabilities, least, yields }: WaitingWanted): string =>
   `${yields ? '-' : '+'}${least}${capabilities.join(',')}`;
 
-/** The fifth argument of a settlement. */
+/** The fourth argument of a settlement. */
 function outputOf(verdict: Verdict): string {
   if (verdict.do === 'complete') return verdict.output;
   if (verdict.do !== 'suspend') return '';
   return JSON.stringify({ for: verdict.for, any: verdict.any === true, reads: verdict.reads ?? [] });
 }
 
-/** The sixth argument of a settlement. */
+/** The fifth argument of a settlement. */
 function afterOf(verdict: Verdict): string | number {
   switch (verdict.do) {
     case 'retry':
@@ -387,7 +354,7 @@ function afterOf(verdict: Verdict): string | number {
 
 /** Reads the notices in a message. The outcome of a task is published as it is stored, without `kind`. */
 function noticesOf(text: string): StoreNotice[] {
-  return (JSON.parse(text) as (StoreNotice | TaskOutcome)[]).map((notice) =>
-    'kind' in notice ? (notice as StoreNotice) : { kind: 'ended', ...notice },
-  );
+  const notices = JSON.parse(text) as { kind?: StoreNotice['kind'] }[];
+  for (const notice of notices) notice.kind ??= 'ended';
+  return notices as StoreNotice[];
 }

@@ -122,11 +122,11 @@ local function discard(id)
   if task.holder then redis.call('SREM', PREFIX .. ':held:' .. task.holder, id) end
   if task.reserved_agent then redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id) end
   if task.unique then release_unique(id, task.unique) end
-  if task.limit then leave_limit(id, task.limit, task.state, task.priority) end
+  if task.limit then limits().leave_limit(id, task.limit, task.state, task.priority) end
   if task.locks then task_locks().leave(id, task.locks) end
   redis.call('UNLINK', key_of('task', id), key_of('outcome', id), key_of('open', id), key_of('watchers', id),
     key_of('history', id), key_of('once', id), key_of('handoffs', id),
-    waiters_key(id))
+    suspended().waiters_key(id))
 end
 
 -- new_dependents: by the key of a dependency, the entries to add to its list of dependents.
@@ -165,18 +165,22 @@ end
 
 -- roots: the first tasks of a new run, which wait for nothing. free: new tasks of an old run that wait for nothing.
 local roots, free = {}, {}
+local keys = {}
+-- The fields that all tasks have, followed by those of the task that is being stored.
+local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 13, FIRST_RECORD - 1) }
+local SHARED_SIZE = #record
 local i = FIRST_RECORD
 while ARGV[i] do
   if ARGV[i] == 'T' then
     local _, key, body, deadline, approval = unpack(ARGV, i, i + 4)
     local id = join(run, key)
     local fields, dependencies, following = layout(i)
-    local record = { TASK.state, 'blocked', TASK.submitted_at, now, TASK.in_run, 1, unpack(ARGV, 13, FIRST_RECORD - 1) }
-    for j = fields, dependencies - 2 do record[#record + 1] = ARGV[j] end
+    local size = SHARED_SIZE + dependencies - 1 - fields
+    for j = SHARED_SIZE + 1, size do record[j] = ARGV[fields + j - SHARED_SIZE - 1] end
     if mode ~= 'append' and redis.call('EXISTS', key_in_run('task', key)) == 1 then discard(id) end
-    redis.call('HSET', key_in_run('task', key), unpack(record))
+    redis.call('HSET', key_in_run('task', key), unpack(record, 1, size))
     redis.call('SET', key_in_run('body', key), body)
-    redis.call('RPUSH', members, key)
+    keys[#keys + 1] = key
     if deadline ~= '' then redis.call('ZADD', PREFIX .. ':deadlines', deadline, id) end
     local waits = add_dependencies(key, dependencies, following - 1)
     if approval ~= '' then
@@ -197,6 +201,7 @@ while ARGV[i] do
     i = following
   end
 end
+if #keys > 0 then redis.call('RPUSH', members, unpack(keys)) end
 for dependency, list in pairs(new_dependents) do
   redis.call('RPUSH', key_in_run('dependents', dependency), unpack(list))
 end
@@ -205,6 +210,7 @@ if #roots > 0 then redis.call('RPUSH', key_of('dependents', run), unpack(roots))
 
 local ready, ended, more = {}, {}, 0
 if last == '1' then
+  if assigns == '1' then start_at_once = assign_task end
   local parents = {}
   if mode == 'append' then
     for _, new in ipairs(with_failed_dependency) do
@@ -225,8 +231,7 @@ if last == '1' then
   end
   more = release_dependents(parents, BUDGET, ready, ended)
   resume_waiters(ready)
-  if assigns == '1' then assign_ready(ready, {}) end
   flush_notices()
 end
-admit_later()
+limits().admit_later()
 return { 'accepted', ready, ended, more }

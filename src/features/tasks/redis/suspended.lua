@@ -1,5 +1,5 @@
--- Suspended tasks: their attempt ended because its handler waits for something that may take long. Put after common.lua
--- and limits.lua by the scripts that suspend tasks, or end what these wait for.
+-- Suspended tasks: their attempt ended because its handler waits for something that may take long. A module of the
+-- scripts that suspend tasks, or end what these wait for: they call suspended().resume(...), see common.lua.
 --
 -- A target is what a task waits for: the id of a task, '#run:<id>', '#vote:<id>', '#approval:<key>', '#handoff:<number>'
 -- or '#event:<name>'. The last three are answered to the task itself.
@@ -9,8 +9,6 @@ local SUSPENDED = PREFIX .. ':suspended'
 local LOOK_MS = 60000
 -- The most tasks that one call resumes. A manager resumes the others at once.
 local RESUMED_AT_ONCE = 250
--- The function of circles.lua, which few calls need. Only settle.lua has it.
-local load_circles
 
 local function waiters_key(target) return PREFIX .. ':waiters:' .. target end
 local function run_of_target(target) return string.match(target, '^#run:(.+)$') end
@@ -164,3 +162,15 @@ local function look_at_suspended(id, ready)
   end
   return #targets
 end
+
+return {
+  waiters_key = waiters_key,
+  is_final = is_final,
+  forget_waiting = forget_waiting,
+  keep_results = keep_results,
+  suspend = suspend,
+  resume = resume,
+  target_ended = target_ended,
+  resume_waiters = resume_waiters,
+  look_at_suspended = look_at_suspended,
+}

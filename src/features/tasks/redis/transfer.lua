@@ -1,4 +1,4 @@
--- Gives a task to another capability or agent, with all that its handler remembered. Put after suspended.lua.
+-- Gives a task to another capability or agent, with all that its handler remembered. Put after common.lua.
 
 -- `number`: which handoff of the task was answered. `answer`: JSON.
 local function note_answer(id, number, answer)

@@ -1,7 +1,7 @@
 // Which tasks an agent with a free slot may get at once, without a queue.
 import type { NewTask } from '../store-types.js';
 
-/** RabbitMQ keeps the message to an agent in memory, so larger bodies go through a queue. MOST_BYTES in free-agents.lua is the same. */
+/** RabbitMQ keeps the message to an agent in memory, so larger bodies go through a queue. MOST_BYTES in assign-ready.lua is the same. */
 const MOST_BYTES = 65_536;
 
 /** Not those for one agent, and none that something else happens to as it starts: it takes locks, or frees its unique key. */

@@ -4,23 +4,17 @@ import { readHash } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../list.js';
-import { TASK_LOCKS } from '../../locks/task-locks.js';
 import { acceptedTask } from '../redis/arguments.js';
 import type { TaskStoreOptions } from '../redis/repairs.js';
 import { submitAnswer } from '../redis/replies.js';
+import { LIMITS_AND_LOCKS } from '../redis/scripts.js';
 import type { NewTask, SubmitContext } from '../store-types.js';
 import type { ScheduleSpec } from './contract.js';
 import { SCHEDULE } from './keys.js';
 import type { FireAnswer, ScheduleStep, ScheduleStore, StoredSchedule } from './store.js';
 
 const script = (name: string, ...shared: string[]) =>
-  loadScript('features/tasks/schedules', name, [
-    '../redis/common',
-    TASK_LOCKS,
-    '../limits/limits',
-    'schedule-common',
-    ...shared,
-  ]);
+  loadScript('features/tasks/schedules', name, ['../redis/common', ...LIMITS_AND_LOCKS, 'schedule-common', ...shared]);
 const scripts = {
   put: script('schedule-put'),
   change: script('schedule-change'),
@@ -93,7 +87,7 @@ export class RedisScheduleStore implements ScheduleStore {
     ])) as Reply[];
     switch (reply[0]) {
       case 'fired': {
-        const accepted = submitAnswer(['accepted', reply[1]!], task, context);
+        const accepted = submitAnswer(reply[1]!, task, context);
         return 'ready' in accepted && accepted.ready !== undefined
           ? { outcome: 'fired', ready: accepted.ready }
           : { outcome: 'fired' };

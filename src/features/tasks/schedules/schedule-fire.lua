@@ -11,7 +11,7 @@
 --   overlap: what to do if the task before has not ended: "skip" | "allow" | "cancel_previous" | "queue"
 -- ARGV[12..]: the task, as accept.lua reads it; or nothing
 -- Reply:
---   {"fired", 1 if the task is ready | 0}
+--   {"fired", "ready" | "waits"}
 --   {"fired_before"}
 --   {"skipped" | "queued" | "waits" | "overlaps", id of the task that has not ended}
 --   {"skipped", ""}: as asked
@@ -73,13 +73,13 @@ if last_task and kind ~= 'by_hand' and overlap ~= 'allow' then
   end
 end
 
-local outcome, is_ready = unpack((accept(12)))
+local outcome = accept(12)
 write_accepted()
-if outcome == 'accepted' then
+if outcome == 'ready' or outcome == 'waits' then
   redis.call('HSET', key, SCHEDULE.last_task, id, SCHEDULE.last_at, moment)
   redis.call('HINCRBY', key, SCHEDULE.fired, 1)
   move_on(skipped)
-  return { 'fired', is_ready }
+  return { 'fired', outcome }
 end
 -- There is a task of this id: of the same moment of an earlier schedule of this name, or a client's. No moment
 -- gets a second task.

@@ -1,0 +1,47 @@
+// Which files make up each script of the task store.
+import { type LuaModule, loadReader, loadScript } from '../../../base/redis/script.js';
+import { TASK_LOCKS } from '../../locks/task-locks.js';
+
+const FOLDER = 'features/tasks/redis';
+const LIMITS: LuaModule = { loads: 'load_limits', files: ['features/tasks/limits/limits'] };
+const SUSPENDED: LuaModule = { loads: 'load_suspended', files: [`${FOLDER}/suspended`] };
+const CIRCLES: LuaModule = { loads: 'load_circles', files: [`${FOLDER}/circles`] };
+const FREE_AGENTS: LuaModule = { loads: 'load_free_agents', files: [`${FOLDER}/free-agents`] };
+
+/** What a script needs after common.lua if it makes tasks ready or ends them. */
+export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS] as const;
+/** What gives ready tasks to agents with free slots. */
+const ASSIGNING = ['grant', FREE_AGENTS, 'assign-ready'] as const;
+
+/** A script of this folder. `shared`: what it needs besides common.lua, limits and locks. */
+export const taskScript = (name: string, ...shared: (string | LuaModule)[]) =>
+  loadScript(FOLDER, name, ['common', ...LIMITS_AND_LOCKS, ...shared]);
+export const taskReader = (name: string) => loadReader(FOLDER, name, ['common', ...LIMITS_AND_LOCKS]);
+
+export const scripts = {
+  submit: taskScript('submit', '../../budgets/descendants', FREE_AGENTS, 'accept'),
+  submitRun: taskScript('submit-run', SUSPENDED, 'ending', ...ASSIGNING),
+  claim: taskScript('claim', 'grant'),
+  settle: taskScript('settle', SUSPENDED, CIRCLES, 'ending', ...ASSIGNING),
+  cancel: taskScript('cancel', SUSPENDED, 'ending'),
+  approve: taskScript('approve', SUSPENDED),
+  progress: taskScript('progress'),
+  countAnew: taskScript('count-anew'),
+  extend: taskScript('extend'),
+  once: taskScript('once'),
+  resumeFor: taskScript('resume', SUSPENDED),
+  sendEvent: taskScript('send-event', SUSPENDED),
+  handOff: taskScript('hand-off', SUSPENDED, 'transfer'),
+  answerHandoff: taskScript('answer-handoff', SUSPENDED, 'transfer'),
+  release: taskScript('release', SUSPENDED, 'ending', ...ASSIGNING),
+  setOpenings: taskScript('set-openings'),
+  dispatched: taskScript('dispatched'),
+  due: taskScript('due'),
+  rescue: taskScript('rescue', SUSPENDED, 'ending'),
+  expire: taskScript('expire'),
+  watch: taskReader('watch'),
+  redrive: taskScript('redrive'),
+  reserveDeadLetters: taskScript('reserve-dead-letters'),
+  markDeadLettersPublished: taskScript('dead-letters-published'),
+  endings: taskScript('endings'),
+};
