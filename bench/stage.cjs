@@ -106,4 +106,4 @@ function cpuOf(pid) {
   }
 }
 
-module.exports = { environment, Stage };
+module.exports = { cpuOf, environment, Stage };

@@ -164,8 +164,12 @@ export class AssignedTasks {
     if (known !== undefined) return known;
     const prefix = this.#parts.instance.config.MUSTER_PREFIX;
     const place: IncomingMessage = {
-      ...{ exchange: exchangeName(prefix, 'assigned'), queue: taskQueue(prefix, capability, toClass(priority)) },
-      ...{ routingKey: key, redelivered: false, body: Buffer.alloc(0), headers: {} },
+      exchange: exchangeName(prefix, 'assigned'),
+      queue: taskQueue(prefix, capability, toClass(priority)),
+      routingKey: key,
+      redelivered: false,
+      body: Buffer.alloc(0),
+      headers: {},
     };
     this.#places.set(key, place);
     return place;
@@ -325,5 +329,7 @@ export class AssignedTasks {
 const claimedOf = ({ assigned, body, traceparent, root, hops }: AssignedTask): ClaimedTask => ({
   grant: assigned.grant,
   message: JSON.parse(body) as TaskMessage,
-  ...{ traceparent, root, hops },
+  traceparent,
+  root,
+  hops,
 });

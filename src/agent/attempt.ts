@@ -342,8 +342,8 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
     this.#end?.(end);
   }
 
-  /** Runs the handler until it returns or the attempt is ended. `slotFree` resolves when the handler has returned, too. */
-  async perform(): Promise<{ answer: SettleAnswer | 'abandoned'; slotFree: Promise<void> }> {
+  /** Runs the handler until it returns or the attempt is ended. `slotFree` resolves when the handler has returned too, and its workspace is removed; undefined: that is so already. */
+  async perform(): Promise<{ answer: SettleAnswer | 'abandoned'; slotFree: Promise<void> | undefined }> {
     announceStart(this.#parts.emitter, this.#task.grant, this.#task.message, this.agent);
     const timeoutMs = this.#timeoutMs();
     if (timeoutMs !== undefined) this.#limit.start(timeoutMs);
@@ -359,7 +359,8 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
     let handler: Promise<void> = Promise.resolve();
     const end = await new Promise<AttemptEnd | 'abandoned'>((resolve) => {
       this.#end = resolve;
-      handler = this.#invoke().then(resolve);
+      // The handler may have caught the error SUSPENDED, and returned or thrown something else.
+      handler = this.#callHandler().then((returned) => resolve(this.#suspended ?? returned));
     });
     this.#limit.stop();
     this.#cancelLinger();
@@ -368,21 +369,20 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
     offLocks?.();
     this.#end = undefined;
     this.#parts.onEnded(this, end);
-    const ended = this.#aborted === undefined ? Promise.resolve() : this.#linger(handler);
-    const slotFree = ended.then(() => this.#workspace?.remove(this.#parts.emitter));
+    const cleanUp = () => this.#workspace?.remove(this.#parts.emitter);
+    const slotFree = this.#aborted === undefined ? cleanUp() : this.#linger(handler).then(cleanUp);
     if (end === 'abandoned') return { answer: 'abandoned', slotFree };
-    return { answer: await this.#settle(end), slotFree };
+    try {
+      return { answer: await settleAttempt(this.#parts, this, end), slotFree };
+    } catch (error) {
+      reportFailure(this.#parts.emitter, 'settle', error);
+      return { answer: 'abandoned', slotFree };
+    }
   }
 
   #timeoutMs(): number | undefined {
     const seconds = this.#task.message.constraints?.timeout;
     return seconds === undefined ? this.#offer?.timeoutMs : seconds * 1000;
-  }
-
-  async #invoke(): Promise<AttemptEnd> {
-    const end = await this.#callHandler();
-    // The handler may have caught the error SUSPENDED, and returned or thrown something else.
-    return this.#suspended ?? end;
   }
 
   async #callHandler(): Promise<AttemptEnd> {
@@ -423,11 +423,11 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
   waitingWanted: (() => WaitingWanted | undefined) | undefined;
 
   get takeNext(): readonly string[] | undefined {
-    return this.#slot.isSpare ? this.mayTakeNext?.() : undefined;
+    return this.#slot.isSpare() ? this.mayTakeNext?.() : undefined;
   }
 
   get takeWaiting(): WaitingWanted | undefined {
-    return this.waitingWanted !== undefined && this.#slot.isSpare ? this.waitingWanted() : undefined;
+    return this.waitingWanted !== undefined && this.#slot.isSpare() ? this.waitingWanted() : undefined;
   }
 
   get assigns(): boolean {
@@ -461,14 +461,5 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
   /** Tries again until the result is stored. */
   asksAgain(): boolean {
     return !this.#abandoned;
-  }
-
-  async #settle(end: AttemptEnd): Promise<SettleAnswer | 'abandoned'> {
-    try {
-      return await settleAttempt(this.#parts, this, end);
-    } catch (error) {
-      reportFailure(this.#parts.emitter, 'settle', error);
-      return 'abandoned';
-    }
   }
 }

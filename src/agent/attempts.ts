@@ -89,8 +89,13 @@ export class Attempts implements Claimer {
   }
 
   /** Handles one message. Resolves when its slot is free again. */
-  async handle(delivery: Delivery, slot: Slot, onNext: () => void): Promise<void> {
-    if (delivery instanceof AssignedDelivery) return this.#handleAssigned(delivery, slot, onNext);
+  handle(delivery: Delivery, slot: Slot, onNext: () => void): Promise<void> {
+    return delivery instanceof AssignedDelivery
+      ? this.#handleAssigned(delivery, slot, onNext)
+      : this.#handleQueued(delivery, slot, onNext);
+  }
+
+  async #handleQueued(delivery: Delivery, slot: Slot, onNext: () => void): Promise<void> {
     try {
       const task = await readTask(this.#instance, delivery, this);
       if (task === undefined) return;
@@ -239,7 +244,7 @@ export class Attempts implements Claimer {
           if (answer.ready.length > 0 || answer.ended.length > 0 || answer.more || answer.delayed !== undefined)
             await follow(this.#instance, answer);
         }
-        await slotFree;
+        if (slotFree !== undefined) await slotFree;
       }
     } finally {
       if (next !== undefined) this.#expect(next, -1);

@@ -316,7 +316,7 @@ export class Intake {
 
   /** Starts buffered deliveries in free slots. */
   #fill(): void {
-    while (!this.#stopped) {
+    while (!this.full) {
       const waiting = this.slots.open(this.#buffers.map((buffer) => buffer.length > 0));
       const next = this.turns.take(waiting);
       if (next === undefined) return;

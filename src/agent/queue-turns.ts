@@ -79,8 +79,8 @@ const BY_NAME: Readonly<Record<string, PriorityClass>> = { P0: 0, P1: 1, P2: 2, 
 export function classOf(delivery: Delivery): PriorityClass {
   const header = delivery.message.headers['x-muster-priority'];
   if (typeof header === 'string') return BY_NAME[header] ?? 2;
-  const last = delivery.message.routingKey.slice(-2).toUpperCase();
-  return BY_NAME[last] ?? 2;
+  const { routingKey } = delivery.message;
+  return routingKey.endsWith('p2') ? 2 : (BY_NAME[routingKey.slice(-2).toUpperCase()] ?? 2);
 }
 
 /** The sources of an agent's tasks: four queues for each capability, and its inbox, which is read with class P1. */

@@ -161,7 +161,9 @@ export class Responder {
       request_id: event.event_id,
       source_agent: agentId,
       target_agent: event.source_agent,
-      ...reply,
+      status: reply.status,
+      result: reply.result,
+      error: reply.error,
       duration_ms: Math.round(durationMs * 1000) / 1000,
       created_at: isoTime(clock.now()),
     };

@@ -17,7 +17,7 @@ export interface SlotsParts {
 /** The slot of one delivery: for its handler, and for dependent tasks that run directly after it without the broker. */
 export interface Slot {
   /** Whether a dependent task may use this slot: it was not lent, and no other handler waits for one. */
-  readonly isSpare: boolean;
+  isSpare(): boolean;
   /** Makes the slot available to others. If back() is still waiting, it resolves without a slot: the handler waits for tasks again. */
   lend(): void;
   /** Resolves once the handler has a slot again. undefined: it has one, or got it at once. */
@@ -73,11 +73,8 @@ export class Slots {
       this.#countLent(-1);
       this.#count(1);
     };
-    const isSpare = (): boolean => !isLent && this.#returning.every((line) => line.size === 0);
     return {
-      get isSpare() {
-        return isSpare();
-      },
+      isSpare: () => !isLent && this.#returning.every((line) => line.size === 0),
       lend: () => {
         leaveLine();
         if (isLent) return;
@@ -123,6 +120,7 @@ export class Slots {
   }
 
   #serveReturning(): void {
+    if (this.#lent === 0) return;
     for (const priority of CLASSES) {
       for (const take of this.#returning[priority]!) {
         if (!this.#isOpen(priority)) break;

@@ -16,9 +16,13 @@ class Cell<V> {
   }
 }
 
+const OLDEST_AT_ONCE = 256;
+
 /** Like Map, in insertion order. Entries may be deleted during iteration. */
 export class InFlightMap<K, V extends object | string | number> {
   readonly #cells = new Map<K, Cell<V>>();
+  /** Some of the oldest entries, the oldest last. Those with an empty cell were deleted since. */
+  readonly #oldest: [K, Cell<V>][] = [];
 
   get size(): number {
     return this.#cells.size;
@@ -48,12 +52,16 @@ export class InFlightMap<K, V extends object | string | number> {
     return value;
   }
 
-  /** Deletes the entry that was added first. */
-  deleteOldest(): void {
-    for (const key of this.keys()) {
-      this.delete(key);
-      return;
+  /** Deletes the entry that was added first, and returns its value. */
+  deleteOldest(): V | undefined {
+    // A new iterator would have to skip all entries that were deleted before: thousands for each call.
+    if (this.#oldest.length === 0) {
+      for (const entry of this.#cells) if (this.#oldest.push(entry) === OLDEST_AT_ONCE) break;
+      this.#oldest.reverse();
     }
+    const [key, cell] = this.#oldest.pop() ?? [];
+    if (cell === undefined) return undefined;
+    return cell.value === undefined ? this.deleteOldest() : this.delete(key as K);
   }
 
   clear(): void {

@@ -53,12 +53,24 @@ function isPlain(value: object | bigint): value is object {
 }
 
 function lossInside(value: object | bigint, depth: number, nulls: boolean): Loss | undefined {
+  if (Array.isArray(value)) return lossInList(value, depth, nulls);
   for (const name in value as object) {
     const inner = (value as Record<string, unknown>)[name];
-    if (typeof inner === 'string' || typeof inner === 'boolean') continue;
+    if (typeof inner === 'string' || typeof inner === 'boolean' || Number.isFinite(inner)) continue;
     const loss = lossIn(inner, depth + 1, nulls);
     if (loss === undefined) continue;
     if (loss !== TOO_DEEP) loss.path.push(name);
+    return loss;
+  }
+  return undefined;
+}
+
+/** By index, since `for in` would make a text of each. */
+function lossInList(list: readonly unknown[], depth: number, nulls: boolean): Loss | undefined {
+  for (let i = 0; i < list.length; i++) {
+    const loss = lossIn(list[i], depth + 1, nulls);
+    if (loss === undefined) continue;
+    if (loss !== TOO_DEEP) loss.path.push(String(i));
     return loss;
   }
   return undefined;

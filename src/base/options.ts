@@ -17,14 +17,14 @@ export function checkOptions<T extends object>(
   names: Readonly<Record<keyof T, unknown>>,
   strict?: 'strict',
 ): void {
-  const known = Object.keys(names);
   if (typeof given !== 'object' || given === null || Array.isArray(given))
-    throw InvalidInput(`The options of ${of}`, `they must be an object such as { ${known[0]}: ... }`);
+    throw InvalidInput(`The options of ${of}`, `they must be an object such as { ${Object.keys(names)[0]}: ... }`);
   const unknown: string[] = [];
   for (const name in given) if (!Object.hasOwn(names, name) && given[name] !== undefined) unknown.push(name);
+  if (unknown.length === 0) return;
+  const known = Object.keys(names);
   const refused = unknown.filter((name) => strict !== undefined || closest(name, known) !== undefined);
   if (refused.length > 0)
     throw InvalidInput(`The options of ${of}`, refused.map((name) => unknownName(name, known)).join('; '));
-  if (unknown.length > 0)
-    warnOnce(`${of} ignores options it does not know: ${unknown.join(', ')}. Known are ${known.join(', ')}`);
+  warnOnce(`${of} ignores options it does not know: ${unknown.join(', ')}. Known are ${known.join(', ')}`);
 }

@@ -1,5 +1,7 @@
 // Decodes bytes from users and other programs strictly: a replaced byte could not be restored later.
 
+const UTF_8 = new TextDecoder('utf-8', { fatal: true });
+
 export type ReadText = { readonly text: string } | { readonly problem: string };
 
 /**
@@ -10,7 +12,7 @@ export function readText(bytes: Uint8Array, charset?: string): ReadText {
   const encoding = charset ?? markedEncoding(bytes) ?? 'utf-8';
   let decoder: InstanceType<typeof TextDecoder>;
   try {
-    decoder = new TextDecoder(encoding, { fatal: true });
+    decoder = encoding === 'utf-8' ? UTF_8 : new TextDecoder(encoding, { fatal: true });
   } catch {
     // Some programs name a wrong charset, such as 'binary', and send UTF-8.
     const read = readText(bytes, 'utf-8');

@@ -38,10 +38,13 @@ export function validateQuickly<T>(
   return isValid(value) && !depthExceeds(value, MAX_DEPTH) ? value : validate(schema, value, what);
 }
 
+/** zod copies this for each value and sets `async`. That is several times faster if the field is there already. */
+const PARSING = { error: explain, async: false };
+
 /** A transform in the schema may throw: the input is invalid then. */
 function parse<T>(schema: z.ZodType<T>, value: unknown, what: string): z.ZodSafeParseResult<T> {
   try {
-    return schema.safeParse(value, { error: explain });
+    return schema.safeParse(value, PARSING);
   } catch (error) {
     throw InvalidInput(what, errorMessage(error), { cause: error });
   }

@@ -238,7 +238,7 @@ export class Client {
     const { idempotencyKey, after } = options;
     const task = await submitTask(this.#instance, toSpec(named.name, input, options), this.#origin, {
       idempotencyKey,
-      ...(after === undefined ? {} : { after: after.map(String) }),
+      after: after?.map(String),
     });
     return withOutputTypes(task, named);
   }
@@ -420,7 +420,8 @@ export class Client {
         'The request',
         `it is the last of ${asked} that were sent one for the other, the limit is ${most} (MUSTER_MAX_HOPS): agents may be asking each other in a circle`,
       );
-    return { ...options, ...(traceparent === undefined ? {} : { traceparent }), hops, asked: asked + 1 };
+    const { timeoutMs, priority, correlationId, signal } = options;
+    return { timeoutMs, priority, correlationId, signal, traceparent, hops, asked: asked + 1 };
   }
 
   /** Sends a request to several agents at once. Resolves to their replies, and to who did not reply by the deadline. */

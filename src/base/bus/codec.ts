@@ -78,7 +78,7 @@ export function toOptions(
     appId: message.appId,
     userId: sender.userId,
     timestamp: message.timestamp,
-    ...(message.secondKey === undefined ? {} : { BCC: message.secondKey }),
+    BCC: message.secondKey,
   };
   return options as Options.Publish;
 }

@@ -1,6 +1,6 @@
 // The connection of ioredis, but a process that stood still for a while reads its answers before it gives them up.
 import type { Socket } from 'node:net';
-import { type Command, Redis } from 'ioredis';
+import { Command, Redis } from 'ioredis';
 
 /**
  * When a handler blocked this process, or the machine gave it no CPU time, it runs its timers first, although the answers may have come long
@@ -63,8 +63,15 @@ export class PatientRedis extends Redis {
     return super.sendCommand(command, stream);
   }
 }
-// Private in the types of ioredis, so that the class cannot name it.
+// The class cannot name these: one is private in the types of ioredis, the other has many signatures.
 Object.assign(PatientRedis.prototype, {
+  // ioredis would flatten the arguments first. For a batch with hundreds of them that takes longer than to send them.
+  evalsha(this: Redis, ...args: Command['args']) {
+    const command = new Command('evalsha', [], { replyEncoding: 'utf8' });
+    command.args = args;
+    command.stringifyArguments();
+    return this.sendCommand(command);
+  },
   setSocketTimeout(this: Redis) {
     limitSilence(this);
   },

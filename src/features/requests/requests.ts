@@ -50,7 +50,8 @@ export interface SentOptions extends RequestOptions {
   readonly asked?: number;
 }
 
-function headersOf({ traceparent, hops = 0, asked = 1 }: SentOptions): Record<string, string | number> {
+function headersOf({ traceparent, hops = 0, asked = 1 }: SentOptions): Record<string, string | number> | undefined {
+  if (traceparent === undefined && hops === 0 && asked === 1) return undefined;
   return {
     ...(traceparent === undefined ? {} : { traceparent }),
     ...(hops === 0 ? {} : { 'x-muster-hops': hops }),
@@ -196,8 +197,9 @@ export class Requests {
         if (result instanceof MusterError) reject(result);
         else resolve(result);
       };
-      const message = {
+      const messageTo = (routingKey: string) => ({
         exchange: exchangeName(prefix, 'request'),
+        routingKey,
         body,
         persistent: false,
         mandatory: true,
@@ -205,14 +207,14 @@ export class Requests {
         messageId: id,
         replyTo: instanceKey(instance),
         headers: headersOf(options),
-      };
+      });
       const keys = requestKeys(candidate.instance);
       let tried = 0;
       const send = (): void => {
         const routingKey = keys[tried++];
         try {
           if (routingKey === undefined) done('returned');
-          else bus.send({ ...message, routingKey }, (refused) => refused && done(refused as MusterError));
+          else bus.send(messageTo(routingKey), (refused) => refused && done(refused as MusterError));
         } catch (error) {
           done(error as MusterError);
         }

@@ -20,7 +20,7 @@ import type { Task, TaskMessage } from './contract.js';
 import { putAside } from './dead-letter.js';
 import { IdempotencyConflict } from './errors.js';
 import { prepareForeign } from './prepare.js';
-import { type DecodedTask, decodeTask } from './read-message.js';
+import { type DecodedTask, decodeTask, parseBody } from './read-message.js';
 import type { TaskStore } from './store.js';
 import type { ClaimAnswer, ClaimRequest, Grant, SettleAnswer } from './store-types.js';
 
@@ -331,6 +331,8 @@ async function store(parts: ClaimParts, task: TaskToClaim, delivery: Delivery): 
   const { otherId, traceparent, hops } = task;
   let problem: unknown = IdempotencyConflict(task.id);
   try {
+    // Throws for what decodeTask() does not look for in messages with this app id.
+    if (delivery.message.appId === 'muster') parseBody(delivery.message);
     for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
       const root = id === task.id ? task.root : id;
       const record = prepareForeign(id, task.message, traceparent, { maxPayload: config.MUSTER_MAX_PAYLOAD });

@@ -158,17 +158,18 @@ export function toSpec(capability: string, input: unknown, options: SubmitOption
     locks: options.locks,
     tenant: options.tenant,
     retry: options.retry,
-    ...(options.notBefore === undefined ? {} : { not_before: isoOf(options.notBefore) }),
+    not_before: isoOf(options.notBefore),
     unique: options.unique,
     budget: options.budget,
-    ...(options.deadlineAt === undefined ? {} : { deadline_at: isoOf(options.deadlineAt) }),
-    ...(Object.keys(constraints).length === 0 ? {} : { constraints }),
+    deadline_at: isoOf(options.deadlineAt),
+    constraints: Object.keys(constraints).length === 0 ? undefined : constraints,
   };
   return validate(singleTaskSpec, spec, 'The task');
 }
 
 /** Programs in JavaScript may also give a text. The schema then checks whether it is a time. */
-function isoOf(moment: Date | string): string {
+function isoOf(moment: Date | string | undefined): string | undefined {
+  if (moment === undefined) return undefined;
   return moment instanceof Date && !Number.isNaN(moment.getTime()) ? moment.toISOString() : String(moment);
 }
 
@@ -191,7 +192,7 @@ export async function submitTask(
     parent: origin?.traceparent,
   };
   return submitSpan(about, ports.random, async (traceparent) => {
-    const from = { ...origin, traceparent };
+    const from = origin === undefined ? { traceparent } : { ...origin, traceparent };
     if (run === undefined) {
       const { id, deduplicated } = await taskCommands.submit(spec, from, how.idempotencyKey);
       submittedRun(splitTaskId(id).run);

@@ -113,8 +113,8 @@ export class TaskCommands {
     await this.#parts.dispatcher.room();
     const id = this.#newRun([spec], origin, idempotencyKey);
     checkBeside(id, [spec]);
-    const { budget, ...template } = spec;
-    const task = prepareTask(id, template, origin.traceparent, this.#parts.limits);
+    const { budget } = spec;
+    const task = prepareTask(id, spec, origin.traceparent, this.#parts.limits);
     if (budget !== undefined) await this.#openBudget(id, origin, budget, idempotencyKey !== undefined);
     const digest = idempotencyKey === undefined ? '' : digestOf(spec);
     const answer = await this.#storeCounted(task, origin, digest);
@@ -124,7 +124,7 @@ export class TaskCommands {
   }
 
   /** Stores a task, and counts it in the budget of its root. The script that stores it does both, if both are in one partition. */
-  async #storeCounted(task: NewTask, origin: Origin, digest: string): Promise<SubmitAnswer> {
+  #storeCounted(task: NewTask, origin: Origin, digest: string): Promise<SubmitAnswer> {
     const { mostDescendants: most, root } = this.#context(task.id, origin, { counts: true });
     if (most === undefined || partitionOf(root) === partitionOf(task.id))
       return this.#store(task, origin, digest, { counts: true });

@@ -176,7 +176,7 @@ export class Dispatcher {
       return this.#later(task, tries, code === 'UNROUTABLE' ? undefined : error);
     }
     emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
-    this.#confirmations.add({ ...messageOf(task), checks: task.checks ?? 0 });
+    this.#confirmations.add(messageOf(task, task.checks));
   }
 
   async #reserve(agents: AgentStore, task: ReadyTask): Promise<string | undefined> {
@@ -222,7 +222,7 @@ export class Dispatcher {
       const { checks, copy, nextInMs } = recheck(before);
       if (!waits) send.push(task);
       else if (copy) send.push({ ...task, checks });
-      else this.#confirmations.add({ ...messageOf(task), checks }, nextInMs);
+      else this.#confirmations.add(messageOf(task, checks), nextInMs);
     }
     this.dispatch(send, LAST_TRY);
     return due.length === RELAY_BATCH;
@@ -257,8 +257,8 @@ export class Dispatcher {
 const isAssigned = (task: ReadyTask): task is AssignedTask => task.assigned !== undefined;
 
 /** Identifies the confirmed message exactly: by the time the store is updated, the task may be at a later attempt. */
-function messageOf({ id, priority, attempt, deaths = 0 }: ReadyTask): ConfirmedMessage {
-  return { id, priority, attempt, deaths };
+function messageOf({ id, priority, attempt, deaths = 0 }: ReadyTask, checks = 0): ConfirmedMessage {
+  return { id, priority, attempt, deaths, checks };
 }
 
 /**

@@ -13,6 +13,9 @@ import type { Limits } from './prepare.js';
 /** The largest run or report to read. A run of 200,000 small tasks has 20 MiB. Parsing 64 MiB takes about 200 MiB of memory. */
 const MOST_BYTES = 64 * 1024 * 1024;
 
+/** A larger body could be nested so deep that parsing it takes much memory. */
+const MOST_UNCHECKED_BYTES = 65_536;
+
 /** What identifies a CloudEvent: ids are unique only within their source. */
 interface EventName {
   readonly id: string;
@@ -48,8 +51,8 @@ export function parseBody(message: IncomingMessage): unknown {
 export function decodeTask(message: IncomingMessage, limits: Limits): DecodedTask {
   if (message.body.length > limits.maxPayload + 4096)
     throw PayloadTooLarge('The task message', message.body.length, limits.maxPayload);
-  const { data, event } = unwrapped(message);
-  // Any program can set the app id 'muster'. If the store has no record of the task, prepareForeign() validates all of it.
+  const { data, event } = ownBody(message) ?? unwrapped(message);
+  // Any program can set the app id 'muster'. If the store has no record of the task, claim.ts validates all of it.
   const capability = (data as { capability?: unknown } | null)?.capability;
   if (message.appId === 'muster' && message.messageId !== undefined && typeof capability === 'string') {
     const task = data as TaskMessage;
@@ -80,6 +83,19 @@ export function decodeTask(message: IncomingMessage, limits: Limits): DecodedTas
   }
   validate(taskMessage.shape.id, id, 'The task id');
   return { id, task, foreign: true, unknown: [] };
+}
+
+/** The body of a task that Muster wrote, read without the checks for mistakes of other programs, which take longer than the parsing. */
+function ownBody({ appId, messageId, contentType, body }: IncomingMessage): ReturnType<typeof unwrapped> | undefined {
+  const isOwn = appId === 'muster' && messageId !== undefined && contentType === 'application/json';
+  if (!isOwn || body.length > MOST_UNCHECKED_BYTES) return undefined;
+  try {
+    const data = JSON.parse(body.toString());
+    return typeof data?.capability === 'string' ? { data } : undefined;
+  } catch {
+    // unwrapped() says where the mistake is.
+    return undefined;
+  }
 }
 
 // ---------------------------------------------------------------- fields

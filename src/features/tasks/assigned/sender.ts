@@ -143,8 +143,13 @@ export class AssignedSender {
     try {
       bus.send(
         {
-          ...{ exchange: this.#exchange, routingKey: instanceKey(holder), body: encodeTasks(texts) },
-          ...{ mandatory: true, messageId, type: ASSIGNED, appId: 'muster', contentType: 'application/json' },
+          exchange: this.#exchange,
+          routingKey: instanceKey(holder),
+          body: encodeTasks(texts),
+          mandatory: true,
+          messageId,
+          type: ASSIGNED,
+          appId: 'muster',
         },
         (error) => error !== undefined && refused(error),
       );
@@ -201,10 +206,8 @@ export class AssignedSender {
     this.#forget(id);
     this.#kept.set(id, kept);
     this.#keptLength += body.length;
-    while (this.#kept.size > MOST_KEPT || this.#keptLength > MOST_KEPT_LENGTH) {
-      const [oldest] = this.#kept.keys();
-      this.#forget(oldest!);
-    }
+    while (this.#kept.size > MOST_KEPT || this.#keptLength > MOST_KEPT_LENGTH)
+      this.#keptLength -= this.#kept.deleteOldest()!.task.body.length;
     this.#check ??= this.#parts.clock.after(SAFE_MS, () => void this.#checkOld());
   }
 

@@ -29,11 +29,13 @@ export function nextClass(
   waiting: readonly boolean[],
   weights: Weights = DEFAULT_WEIGHTS,
 ): { class: PriorityClass; state: ClassOrder } | undefined {
+  const first = waiting.indexOf(true);
+  if (first < 0) return undefined;
+  // The usual case: no other class waits, so none is passed over.
+  if (!waiting.includes(true, first + 1)) return { class: first as PriorityClass, state: NEW_CLASS_ORDER };
   const owed = state.owed.filter((c) => waiting[c]);
-  const lower = owed[0] ?? LOWER.find((c) => waiting[c]);
-  const yields = lower !== undefined && state.p0Run >= P0_RUN;
-  const chosen = waiting[0] && !yields ? 0 : lower;
-  if (chosen === undefined) return undefined;
+  const lower = owed[0] ?? LOWER.find((c) => waiting[c])!;
+  const chosen = waiting[0] && state.p0Run < P0_RUN ? 0 : lower;
 
   const passed = LOWER.map((c) => (!waiting[c] || c === chosen ? 0 : state.passed[c - 1]! + (chosen < c ? 1 : 0)));
   const stillOwed = owed.filter((c) => c !== chosen);
@@ -43,7 +45,7 @@ export function nextClass(
     state: {
       passed: passed as [number, number, number],
       owed: [...stillOwed, ...newlyOwed],
-      p0Run: chosen === 0 && lower !== undefined ? state.p0Run + 1 : 0,
+      p0Run: chosen === 0 ? state.p0Run + 1 : 0,
     },
   };
 }
