@@ -113,6 +113,8 @@ export class Mailbox {
   /** Agents with a user of their own may not give tasks to others: the broker refuses it, and so does Redis. */
   #checkAssigning(user: string | undefined): void {
     const { identity, prefix } = this.#parts;
+    if (user === undefined && identity === 'required')
+      throw Forbidden('To assign tasks', 'the message lacks the AMQP property user_id');
     if (user !== undefined && identity !== 'off' && isAgentUser(prefix, user))
       throw Forbidden('To assign tasks', `the message was sent by the user '${user}'`);
   }
