@@ -8,9 +8,9 @@ const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const total = (counts) => counts.reduce((sum, count) => sum + count, 0);
 
 /** Agents and workers that have not joined yet, and a client for each side. */
-async function openBoth(world, prefix, agents) {
+async function openBoth(world, prefix, agents, more = {}) {
   const stage = world.stage();
-  const settings = world.settings(prefix);
+  const settings = { ...world.settings(prefix), ...more };
   await stage.start('manager', 'muster/manager.cjs', settings);
   const [fleet, workers] = [[], []];
   for (let i = 0; i < agents; i++) {
@@ -70,9 +70,9 @@ function lateness({ figure, muster, bullmq, others, extra }) {
 }
 
 /** Four agents join while a backlog waits, and do all of it. */
-async function backlog(world) {
+async function backlog(world, figure, settings) {
   const count = world.quick ? 10_000 : 100_000;
-  const { stage, muster, bullmq } = await openBoth(world, 'bench-drain', 4);
+  const { stage, muster, bullmq } = await openBoth(world, `bench-${figure}`, 4, settings);
   const drained = (side) => async () => {
     // Muster removes queues that no agent needs; the tasks are to wait in theirs.
     await side.join();
@@ -85,11 +85,11 @@ async function backlog(world) {
     const from = Math.floor(count / 10);
     return ((count - 1 - from) * 1000) / (at[count - 1] - at[from]);
   };
-  const { others, ...rates } = await inTurn(world.quick ? 2 : 1, stage, {
+  const { others, ...rates } = await inTurn(world.quick ? 2 : 3, stage, {
     muster: drained(muster),
     raw: drained(bullmq),
   });
-  const about = { figure: 'backlog-bullmq', unit: 'tasks/s', target: 1, better: 'higher', of: 'BullMQ jobs' };
+  const about = { figure, unit: 'tasks/s', target: 1.2, better: 'higher', of: 'BullMQ jobs' };
   return [compared({ ...about, ...rates, others, extra: { tasks: count, agents: 4 } })];
 }
 
@@ -126,4 +126,9 @@ async function delayed(world) {
   return [lateness({ figure: 'delayed-bullmq', ...answers, extra: { tasks: count, spread_ms: spreadMs } })];
 }
 
-module.exports = { 'backlog-bullmq': backlog, 'pick-up': pickUp, 'delayed-bullmq': delayed };
+module.exports = {
+  'backlog-bullmq': (world) => backlog(world, 'backlog-bullmq'),
+  'backlog-packs': (world) => backlog(world, 'backlog-packs', { MUSTER_PACK: '*' }),
+  'pick-up': pickUp,
+  'delayed-bullmq': delayed,
+};

@@ -29,7 +29,7 @@ async function httpSubmit(world) {
     raw: () => client.ask('submits', span),
   });
   const sides = { muster: rates(muster), raw: rates(raw) };
-  const about = { figure: 'http-submit', unit: 'tasks/s', target: 0.25, better: 'higher', of: 'SDK submit' };
+  const about = { figure: 'http-submit', unit: 'tasks/s', target: 0.3, better: 'higher', of: 'SDK submit' };
   return [compared({ ...about, ...sides, others })];
 }
 

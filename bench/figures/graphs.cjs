@@ -4,6 +4,7 @@ const { compared, inTurn } = require('../rounds.cjs');
 
 /** Tasks at once, here and there. */
 const CONCURRENCY = 100;
+const WARM_TASKS = 5000;
 
 async function openFleet(world, prefix) {
   const stage = world.stage();
@@ -17,14 +18,15 @@ async function openFleet(world, prefix) {
 
 const perSecond = ({ ms, tasks }) => (tasks * 1000) / ms;
 
-async function againstBullmq(world, figure, shape, ...size) {
+async function againstBullmq(world, figure, target, shape, ...size) {
   const { stage, client } = await openFleet(world, `bench-${figure}`);
   const bullmq = { redisUrl: world.redisUrl, concurrency: CONCURRENCY };
   await stage.start('bullmq-agent', 'peers/bullmq.cjs', { ...bullmq, role: 'agent' });
   const peer = await stage.start('bullmq-client', 'peers/bullmq.cjs', { ...bullmq, role: 'client' });
-  // Once unmeasured: the agent learns that its tasks are short, and both sides' code is compiled.
-  await client.ask('run', 'fanIn', 1000);
-  await peer.ask('run', 'fanIn', 1000);
+  // Not measured: the agent learns that its tasks are short, and Node compiles what has run some thousand times.
+  for (const side of [client, peer]) {
+    for (let tasks = 0; tasks < WARM_TASKS; ) tasks += (await side.ask('run', shape, ...size)).tasks;
+  }
   const { others, ...answers } = await inTurn(world.rounds, stage, {
     muster: () => client.ask('run', shape, ...size),
     raw: () => peer.ask('run', shape, ...size),
@@ -33,7 +35,7 @@ async function againstBullmq(world, figure, shape, ...size) {
   const raw = answers.raw.map(perSecond);
   const extra = { accept_ms: median(answers.muster.map(({ accepted }) => accepted)) };
   return [
-    compared({ figure, unit: 'tasks/s', muster, raw, target: 2, better: 'higher', of: 'BullMQ flow', others, extra }),
+    compared({ figure, unit: 'tasks/s', muster, raw, target, better: 'higher', of: 'BullMQ flow', others, extra }),
   ];
 }
 
@@ -73,8 +75,9 @@ async function wide(world) {
 }
 
 module.exports = {
-  'dag-fan-in-1000': (world) => againstBullmq(world, 'dag-fan-in-1000', 'fanIn', 1000),
-  'dag-layers-100x100': (world) => againstBullmq(world, 'dag-layers-100x100', 'layers', 100, 100),
+  'dag-fan-in-1000': (world) => againstBullmq(world, 'dag-fan-in-1000', 1.9, 'fanIn', 1000),
+  'dag-layers-100x100': (world) => againstBullmq(world, 'dag-layers-100x100', 2.2, 'layers', 100, 100),
+  'dag-chain-bullmq': (world) => againstBullmq(world, 'dag-chain-bullmq', 1.7, 'chain', 100),
   'dag-chain-100': chain,
   'dag-fan-in-100000': wide,
 };

@@ -107,10 +107,9 @@ async function moleculer(world, window) {
   const what = window > 1 ? 'rate' : 'p50';
   const sides = { muster: of(muster, what), raw: of(raw, what) };
   const extra = { cpu_ratio: cpuRatio(muster, raw), cpu_us: { muster: cpuOf(muster), raw: cpuOf(raw) } };
-  const about = window > 1 ? { unit: 'requests/s', better: 'higher' } : { unit: 'ms p50', better: 'lower' };
-  return [
-    compared({ figure: `requests-moleculer-${window}`, ...about, ...sides, target: 1, of: 'Moleculer', others, extra }),
-  ];
+  const about =
+    window > 1 ? { unit: 'requests/s', better: 'higher', target: 1.2 } : { unit: 'ms p50', better: 'lower', target: 1 };
+  return [compared({ figure: `requests-moleculer-${window}`, ...about, ...sides, of: 'Moleculer', others, extra })];
 }
 
 /** A task submitted while nothing else is going on, until its handler is entered; raw: published until its consumer has it. */
@@ -124,7 +123,7 @@ async function dispatchWhenIdle(world) {
   await side(client, agent)();
   await side(rawClient, rawAgent)();
   const answers = await inTurn(world.rounds, stage, { muster: side(client, agent), raw: side(rawClient, rawAgent) });
-  return [compared({ figure: 'dispatch-idle', unit: 'ms p50', ...answers, target: 3, better: 'lower' })];
+  return [compared({ figure: 'dispatch-idle', unit: 'ms p50', ...answers, target: 1, better: 'lower' })];
 }
 
 module.exports = {

@@ -33,7 +33,7 @@ async function startToConsuming(world) {
     if (i > 0) starts.push({ joined: answer.joinedAt - began, entered: answer.enteredAt - began });
   }
   const extra = { joined_ms: median(starts.map(({ joined }) => joined)) };
-  return [absolute({ figure: 'agent-start', unit: 'ms', muster: starts.map((s) => s.entered), target: 400, extra })];
+  return [absolute({ figure: 'agent-start', unit: 'ms', muster: starts.map((s) => s.entered), target: 300, extra })];
 }
 
 /** An installation with its queue declared and nobody at work. */
@@ -73,7 +73,7 @@ async function backlog(world) {
     figure: 'memory-waiting-task',
     unit: 'bytes',
     muster: [withoutPayload[1]],
-    target: 1200,
+    target: 700,
     extra,
   });
   await redis.quit();
@@ -90,7 +90,7 @@ async function backlog(world) {
   const slower = (figure, what) => {
     const us = (answers) => answers.map((answer) => 1e6 / answer[what]);
     const sides = { muster: us(muster), raw: us(raw) };
-    return compared({ figure, unit: 'us/task', ...sides, target: 1.3, better: 'lower', others, of: 'empty' });
+    return compared({ figure, unit: 'us/task', ...sides, target: 1.1, better: 'lower', others, of: 'empty' });
   };
   return [memory, slower('backlog-submit', 'submit'), slower('backlog-claim', 'claim')];
 }
