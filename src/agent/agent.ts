@@ -117,7 +117,7 @@ export class RunningAgent {
       ackAfterMs: options.ackAfterMs,
     });
     this.#intake = new Intake({
-      bus: ports.bus,
+      queues: instance.taskQueues,
       clock: ports.clock,
       emitter,
       sources: sourcesOf(prefix, id, [...this.#offers.keys()]),

@@ -5,11 +5,12 @@
 //   auto  starts with pull, and switches by the measured duration of tasks.
 
 import { COPY_HEADER } from '../base/bus/names.js';
-import type { Bus, Delivery, Subscription } from '../base/bus/port.js';
+import type { Delivery, Subscription } from '../base/bus/port.js';
 import { type Cancel, type Clock, sleep } from '../base/clock.js';
 import type { PriorityClass } from '../base/priority.js';
 import { reportFailure } from '../base/service.js';
 import { waitForAll } from '../base/wait-for-all.js';
+import type { TaskQueues } from '../features/tasks/packs/unpacker.js';
 import type { WaitingWanted } from '../features/tasks/store-types.js';
 import type { Emitter } from '../telemetry/emitter.js';
 import { AssignedDelivery } from './assigned-tasks.js';
@@ -30,7 +31,7 @@ const LOOK_AFTER = 16;
 const ALL = [true, true, true, true];
 
 export interface IntakeParts {
-  readonly bus: Bus;
+  readonly queues: TaskQueues;
   readonly clock: Clock;
   readonly emitter: Emitter;
   readonly sources: readonly Source[];
@@ -402,7 +403,7 @@ export class Intake {
           if (!open[source.priority] || this.#isOff(source)) return;
           const known = this.#subscriptions.get(source);
           if (known !== undefined) return known.setPrefetch(prefetch);
-          const subscription = await this.#parts.bus.consume(source.queue, { prefetch }, (delivery) =>
+          const subscription = await this.#parts.queues.consume(source.queue, { prefetch }, (delivery) =>
             this.#take(delivery),
           );
           this.#subscriptions.set(source, subscription);
@@ -450,7 +451,7 @@ export class Intake {
       return;
     }
     this.#pulling = 'looks';
-    const delivery = await this.turns.get(this.#parts.bus, open, this.#paused);
+    const delivery = await this.turns.get(this.#parts.queues, open, this.#paused);
     if (delivery !== undefined) {
       // A delivery that was put back may have taken the slot meanwhile: this one goes into the buffer then.
       if (!this.#stopped && !this.#isPausedAt(delivery) && this.slots.open(ALL)[classOf(delivery)])

@@ -136,13 +136,14 @@ export class OpenCapabilities {
   async #try(gate: Gate): Promise<void> {
     const intake = this.#parts.intake();
     const { name } = gate.offer;
-    const { bus } = this.#parts.instance.ports;
+    const { taskQueues } = this.#parts.instance;
     if (gate.trying || gate.probe !== undefined || gate.paused || this.#stopped) return;
     gate.trying = true;
     try {
       // Reserve the probe only if a task waits: a reserved probe that is given back blocks other agents for a second.
-      const probes = !intake.full && (await intake.turns.waits(bus, name)) ? await this.#probes(gate) : undefined;
-      const delivery = probes === undefined ? undefined : await intake.turns.one(bus, name);
+      const probes =
+        !intake.full && (await intake.turns.waits(taskQueues, name)) ? await this.#probes(gate) : undefined;
+      const delivery = probes === undefined ? undefined : await intake.turns.one(taskQueues, name);
       if (probes !== undefined && delivery === undefined) for (const probe of probes) await probe.end('released');
       if (probes !== undefined && delivery !== undefined) {
         gate.probe = { probes, delivery };

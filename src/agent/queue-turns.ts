@@ -1,9 +1,10 @@
 // Decides from which queue the next task comes: the class by features/tasks/rules/class-order.ts, and within a class the capabilities in
 // turn.
 
-import type { Bus, Delivery } from '../base/bus/port.js';
+import type { Delivery } from '../base/bus/port.js';
 import { inboxQueue, taskQueue } from '../base/bus/topology.js';
 import type { PriorityClass } from '../base/priority.js';
+import type { TaskQueues } from '../features/tasks/packs/unpacker.js';
 import { type ClassOrder, NEW_CLASS_ORDER, nextClass } from '../features/tasks/rules/class-order.js';
 
 export interface Source {
@@ -32,15 +33,15 @@ export class QueueTurns {
   }
 
   /** Whether a queue of the capability has messages. */
-  async waits(bus: Bus, capability: string): Promise<boolean> {
-    for (const { queue } of this.#of(capability)) if (((await bus.inspect(queue))?.messages ?? 0) > 0) return true;
+  async waits(queues: TaskQueues, capability: string): Promise<boolean> {
+    for (const { queue } of this.#of(capability)) if (((await queues.inspect(queue))?.messages ?? 0) > 0) return true;
     return false;
   }
 
   /** The most urgent message of a capability. Does not count as a turn. */
-  async one(bus: Bus, capability: string): Promise<Delivery | undefined> {
+  async one(queues: TaskQueues, capability: string): Promise<Delivery | undefined> {
     for (const { queue } of this.#of(capability)) {
-      const delivery = await bus.get(queue);
+      const delivery = await queues.get(queue);
       if (delivery !== undefined) return delivery;
     }
     return undefined;
@@ -51,7 +52,7 @@ export class QueueTurns {
   }
 
   /** The next message by class, and within a class from the sources in turn. A class counts as served only if a message came. */
-  async get(bus: Bus, open: readonly boolean[], paused: ReadonlySet<string>): Promise<Delivery | undefined> {
+  async get(queues: TaskQueues, open: readonly boolean[], paused: ReadonlySet<string>): Promise<Delivery | undefined> {
     const waiting = [...open];
     for (;;) {
       const choice = nextClass(this.#drain, waiting);
@@ -62,7 +63,7 @@ export class QueueTurns {
       );
       for (let i = 0; i < sources.length; i++) {
         const source = sources[(this.#turn[choice.class]! + i) % sources.length]!;
-        const delivery = await bus.get(source.queue);
+        const delivery = await queues.get(source.queue);
         if (delivery === undefined) continue;
         this.#turn[choice.class] = (this.#turn[choice.class]! + i + 1) % sources.length;
         this.#drain = choice.state;

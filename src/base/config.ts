@@ -40,6 +40,15 @@ const hosts = (description: string) =>
     .default('')
     .meta({ description });
 
+/** readCapabilities() in names.ts reads it. */
+const capabilities = z
+  .string()
+  .regex(
+    /^(\*|[a-z0-9][a-z0-9_-]*(,[a-z0-9][a-z0-9_-]*)*)?$/,
+    "must be '*' or names of capabilities, separated by commas",
+  )
+  .default('');
+
 /** Every setting: its variable, meaning and default. docs/settings.md is checked against this. */
 export const settings = z.object({
   AMQP_URL: z
@@ -84,17 +93,10 @@ export const settings = z.object({
     description:
       'In a Redis Cluster: how many partitions the installation has, each in another slot. It only grows. 0: as many as there are, at first one.',
   }),
-  MUSTER_SPREAD: z
-    .string()
-    .regex(
-      /^(\*|[a-z0-9][a-z0-9_-]*(,[a-z0-9][a-z0-9_-]*)*)?$/,
-      "must be '*' or names of capabilities, separated by commas",
-    )
-    .default('')
-    .meta({
-      description:
-        'Capabilities whose tasks are spread over the partitions, or * for all. They must need nothing that belongs to the whole installation.',
-    }),
+  MUSTER_SPREAD: capabilities.meta({
+    description:
+      'Capabilities whose tasks are spread over the partitions, or * for all. They must need nothing that belongs to the whole installation.',
+  }),
   WORKER_CONCURRENCY: number(2, 1, 10_000).meta({
     description: 'Tasks an agent runs at once: its registered capacity.',
   }),
@@ -147,6 +149,10 @@ export const settings = z.object({
   MUSTER_ASSIGN: z.enum(['on', 'off']).default('on').meta({
     description:
       'on: an agent with a free slot gets a new task at once, without a queue. off: this agent takes tasks from queues only, and so do all others that offer the same.',
+  }),
+  MUSTER_PACK: capabilities.meta({
+    description:
+      'Capabilities whose waiting tasks share messages, up to 32 in one, or * for all. For backlogs of very short tasks. Bus-only agents cannot read such messages.',
   }),
   MUSTER_CLOUDEVENTS: z
     .enum(['off', 'binary'])

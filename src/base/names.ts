@@ -82,3 +82,9 @@ const LONGEST_TOPIC = 200;
 export const isTopic = (text: string): boolean => text.length <= LONGEST_TOPIC && TOPIC.test(text);
 /** A topic in which '*' stands for one word and '#' for any number. */
 export const isTopicPattern = (text: string): boolean => text.length <= LONGEST_TOPIC && TOPIC_PATTERN.test(text);
+
+/** Whether a setting such as MUSTER_SPREAD names a capability. */
+export function readCapabilities(setting: string): (capability: string) => boolean {
+  const names = new Set(setting.split(','));
+  return setting === '*' ? () => true : (capability) => names.has(capability);
+}

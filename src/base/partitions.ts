@@ -69,9 +69,3 @@ export function checkBeside(run: string, tasks: readonly PlacedTask[]): void {
     );
   }
 }
-
-/** `setting`: MUSTER_SPREAD. -> whether it names a capability */
-export function readSpread(setting: string): (capability: string) => boolean {
-  const names = new Set(setting.split(','));
-  return setting === '*' ? () => true : (capability) => names.has(capability);
-}

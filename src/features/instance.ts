@@ -5,7 +5,7 @@ import type { Cancel, Clock, Names, Random } from '../base/clock.js';
 import { breakerRules, type Config } from '../base/config.js';
 import { Closed } from '../base/errors.js';
 import { Memoized } from '../base/memoized.js';
-import { readSpread } from '../base/partitions.js';
+import { readCapabilities } from '../base/names.js';
 import type { Postgres } from '../base/postgres/client.js';
 import type { ClientTls } from '../base/tls.js';
 import { waitForAll } from '../base/wait-for-all.js';
@@ -26,6 +26,7 @@ import { AssignedSender } from './tasks/assigned/sender.js';
 import { TaskCommands } from './tasks/commands.js';
 import { Dispatcher } from './tasks/dispatcher.js';
 import { Outcomes } from './tasks/outcomes.js';
+import { Unpacker } from './tasks/packs/unpacker.js';
 import type { OfferWatch } from './tasks/unoffered-warnings.js';
 
 /** The address of Redis, for threads that open their own connection. */
@@ -76,6 +77,8 @@ export class Instance {
   readonly emitter: Emitter;
   readonly dispatcher: Dispatcher;
   readonly assigned: AssignedSender;
+  /** Agents take their tasks from here. */
+  readonly taskQueues: Unpacker;
   readonly outcomes: Outcomes;
   readonly taskCommands: TaskCommands;
   readonly mailbox: Mailbox;
@@ -119,7 +122,9 @@ export class Instance {
       emitter,
       giveUp: (task, error) => this.taskCommands.giveUp(task, error),
       assigned: this.assigned,
+      packs: readCapabilities(config.MUSTER_PACK),
     });
+    this.taskQueues = new Unpacker({ bus, clock, prefix, emitter });
     this.outcomes = new Outcomes({
       tasks,
       clock,
@@ -131,7 +136,7 @@ export class Instance {
       bus,
       budgets: ports.budgets,
       partitions: ports.partitions,
-      spreads: readSpread(config.MUSTER_SPREAD),
+      spreads: readCapabilities(config.MUSTER_SPREAD),
       tasks,
       dispatcher: this.dispatcher,
       outcomes: this.outcomes,
@@ -245,7 +250,7 @@ export class Instance {
     await this.offerWatch?.stop();
     await new Promise<void>((resolve) => {
       const cancel = this.ports.clock.after(FLUSH_MS, resolve);
-      void this.dispatcher.flushed().then(() => {
+      void Promise.all([this.dispatcher.flushed(), this.taskQueues.stop()]).then(() => {
         cancel();
         resolve();
       });

@@ -12,6 +12,7 @@ import type { Instance } from '../features/instance.js';
 import type { UnneededQueues } from '../features/registry/store.js';
 import { type AgentQueuesParts, agentOfInbox, topologiesOf } from '../features/tasks/agent-queues.js';
 import { copyOf } from '../features/tasks/left-inboxes.js';
+import { unpack } from '../features/tasks/packs/message.js';
 import { stateIfOver } from '../features/tasks/parked-tasks.js';
 import type { TaskStore } from '../features/tasks/store.js';
 import { capabilitiesWithQueues } from './known-queues.js';
@@ -174,16 +175,17 @@ export class UnusedQueues {
     const consumer = await bus.consume(queue, { prefetch: PREFETCH }, (delivery) => {
       left -= 1;
       hasReceived = true;
-      const { messageId } = delivery.message;
-      const finalState = stateIfOver(tasks, messageId).catch(() => undefined);
+      const ids = (unpack(delivery.message) ?? [delivery.message]).map(({ messageId }) => messageId);
+      const finalStates = Promise.all(ids.map((id) => stateIfOver(tasks, id).catch(() => undefined)));
       turn = turn.then(async () => {
-        const state = await finalState;
-        if (state === undefined) {
+        const states = await finalStates;
+        if (states.includes(undefined)) {
           sent.push(this.#republish(delivery).catch((error) => void unsent.push({ delivery, error })));
           return;
         }
         delivery.ack();
-        emitter.emit('task.duplicate', { task: messageId!, capability: capabilityOf(delivery), state });
+        for (const [i, id] of ids.entries())
+          emitter.emit('task.duplicate', { task: id!, capability: capabilityOf(delivery), state: states[i]! });
       });
     });
     // Ends when no message came for a while, too: an agent may have joined and taken some of them.

@@ -350,6 +350,13 @@ describe('outside its rights', () => {
     ],
     ['submits as a report, being no bus-only agent', 'agent.ann', () => publish(exchange('result'), 'task.completed')],
     ['submits a run, being an agent', 'agent.ann', () => publish(exchange('submit'), 'run')],
+    ['assigns a task to another', 'agent.ann', () => publish(exchange('assigned'), 'bob-k3j9x2')],
+    ['assigns a task, being a bus-only agent', 'agent.bus', () => publish(exchange('assigned'), 'bob-k3j9x2')],
+    [
+      "listens to another's assigned tasks",
+      'agent.ann',
+      () => async (channel) => channel.bindQueue(await mailbox(channel, 'ann'), exchange('assigned'), 'bob-k3j9x2'),
+    ],
     ['forges a dead letter', 'agent.ann', () => publish(exchange('dlx'), 'task.work.p2')],
     ['forges an event that is a task at its end', 'agent.ann', () => publish(exchange('event'), 'event.task.work.p2')],
     ['parks a message itself', 'agent.ann', () => publish(exchange('unrouted'), 'task.work.p2')],
@@ -577,6 +584,49 @@ describe('outside its rights', () => {
     await locked.w.until('message.malformed', ({ problem }) =>
       problem.includes(`To answer as agent '${forged}' is not allowed`),
     );
+  });
+
+  it('an agent runs no assigned task that comes by another exchange, or without the name of its sender', async () => {
+    const ran: string[] = [];
+    const other = capability('other').handle((_, { id }) => ran.push(id));
+    const bob = await locked.w.join('bob', other, {}, locked.settings('agent.bob'));
+    await locked.w.assigns('bob', 'other');
+    const grant = { id: 'forged', attempt: 1, token: 1, failedAttempts: 0, maxAttempts: 1, waitedMs: 0 };
+    const body = Buffer.from(JSON.stringify([{ grant, message: { capability: 'other' }, root: 'forged', hops: 0 }]));
+    for (const [who, kind, userId, refusal] of [
+      ['agent.ann', 'request', `${p()}.agent.ann`, 'The request'],
+      ['publisher', 'assigned', undefined, 'lacks the AMQP property user_id'],
+    ] as const) {
+      const send = async (channel: Channel) =>
+        channel.publish(exchange(kind), bob.instance.id, body, { type: 'assigned', userId });
+      expect(await tried(who, send)).toBe('done');
+      await locked.w.until(
+        'message.malformed',
+        ({ source, problem }) => source === bob.instance.id && problem.includes(refusal),
+      );
+    }
+    const task = await client.submit('other');
+    await client.result(task);
+    expect(ran).toEqual([task.id]);
+    await bob.stop();
+  });
+
+  it('an agent that may not submit gives back the tasks of a pack all the same', async () => {
+    const lone = capability('lone').handle(() => 'done');
+    await (await locked.w.join('cut', lone, {}, locked.settings('agent.cut'))).stop();
+    const packing = await locked.w.connect('client', { ...locked.settings('publisher'), MUSTER_PACK: 'lone' });
+    const run = await packing.run({ tasks: [{ capability: 'lone' }, { capability: 'lone' }] });
+    const cut = await locked.w.connect('cut', locked.settings('agent.cut'));
+    const take = () =>
+      eventually(
+        () => cut.instance.taskQueues.get(taskQueue(p(), 'lone', 2)),
+        (got) => got !== undefined,
+      );
+    for (const task of [await take(), await take()]) task!.requeue();
+    const again = [await take(), await take()];
+    expect(again.map((task) => task!.message.messageId).sort()).toEqual([...run.tasks].sort());
+    expect(again.map((task) => task!.message.redelivered)).toEqual([false, false]);
+    await cut.close();
   });
 
   describe('in Redis', () => {

@@ -1,12 +1,5 @@
-import {
-  checkBeside,
-  globalNeed,
-  idBeside,
-  isSpread,
-  partitionOf,
-  readSpread,
-  spreadId,
-} from '../../src/base/partitions.js';
+import { readCapabilities } from '../../src/base/names.js';
+import { checkBeside, globalNeed, idBeside, isSpread, partitionOf, spreadId } from '../../src/base/partitions.js';
 import { partitionPrefix, slotOf } from '../../src/base/redis/slot.js';
 import { runIdOfKey } from '../../src/features/tasks/prepare.js';
 
@@ -48,7 +41,7 @@ it('what belongs to the whole installation is refused in a spread run, in each p
 });
 
 it('MUSTER_SPREAD names capabilities, or all', () => {
-  const spread = (setting: string) => ['work', 'other'].filter(readSpread(setting));
+  const spread = (setting: string) => ['work', 'other'].filter(readCapabilities(setting));
   expect(['', '*', 'work', 'a,other'].map(spread)).toEqual([[], ['work', 'other'], ['work'], ['other']]);
 });
 

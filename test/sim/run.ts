@@ -1,4 +1,4 @@
-// npm run sim -- [--seeds N] [--from S] [--rewind] [--locks] [--workflows] [--seed S] [--story]: simulations outside the tests, as many as one likes.
+// npm run sim -- [--seeds N] [--from S] [--rewind] [--locks] [--workflows] [--packs] [--seed S] [--story]: simulations outside the tests, as many as one likes.
 import { parseArgs } from 'node:util';
 import { tell } from '../../src/testing/simulation/failure-text.js';
 import { digestOf } from '../../src/testing/simulation/history.js';
@@ -19,6 +19,8 @@ const { values } = parseArgs({
     locks: { type: 'boolean', default: false },
     /** All tasks are workflows. */
     workflows: { type: 'boolean', default: false },
+    /** Waiting tasks share messages. */
+    packs: { type: 'boolean', default: false },
   },
 });
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
@@ -29,8 +31,10 @@ const plan = (seed: number): SimulationPlan =>
     ? tripPlan(seed, travels)
     : values.locks
       ? lockPlan(seed, seen, values.rewind)
-      : planOf(seed, { rewind: values.rewind });
-const options = `${values.rewind ? ' --rewind' : ''}${values.locks ? ' --locks' : ''}${values.workflows ? ' --workflows' : ''}`;
+      : { ...planOf(seed, { rewind: values.rewind }), packs: values.packs };
+const options = (['rewind', 'locks', 'workflows', 'packs'] as const)
+  .map((name) => (values[name] ? ` --${name}` : ''))
+  .join('');
 const again = (seed: number): string => `npm run sim -- --seed ${seed}${options} --story`;
 const rejections: unknown[] = [];
 process.on('unhandledRejection', (error) => rejections.push(error));

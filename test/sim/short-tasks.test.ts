@@ -1,17 +1,24 @@
 // Agents with short tasks have more of them than slots. Many are submitted at once, a few are long, and the usual faults happen.
 import { tell } from '../../src/testing/simulation/failure-text.js';
 import type { History } from '../../src/testing/simulation/history.js';
-import { type Operation, type SimulationPlan, simulate } from '../../src/testing/simulation/simulate.js';
+import {
+  type Operation,
+  type SimulationPlan,
+  simulate,
+  type Tampering,
+} from '../../src/testing/simulation/simulate.js';
 import { planOf } from './plan.js';
 
 const SEEDS = 30;
 /** Slots of the agent with the most. */
 const SLOTS = 3;
 
+const inputOf = (i: number) => ({ does: ['return'], ms: i % 15 === 9 ? 2500 : 5 });
+
 const submission = (at: number, client: number): Operation => ({
   ...{ id: `many-${at}`, at, client, text: '40 tasks, of which 3 are long' },
   async perform(by) {
-    const inputs = Array.from({ length: 40 }, (_, i) => ({ does: ['return'], ms: i % 15 === 9 ? 2500 : 5 }));
+    const inputs = Array.from({ length: 40 }, (_, i) => inputOf(i));
     return (await Promise.all(inputs.map((input) => by.submit('build', input)))).map(({ id }) => id);
   },
 });
@@ -48,4 +55,24 @@ it('nothing is lost or done twice, whatever waits for a slot', async () => {
   }
   expect(got.claimed).toBeGreaterThan(50);
   expect(got.assigned).toBeGreaterThan(50);
+}, 240_000);
+
+it('nor if they wait in packs', async () => {
+  const tasks = Array.from({ length: 40 }, (_, i) => ({ capability: 'build', parameters: inputOf(i) }));
+  const perform: Operation['perform'] = async (by) => (await by.run({ tasks })).tasks;
+  let packs = 0;
+  const counting: Tampering['ports'] = (ports) => {
+    const { publish } = ports.bus;
+    ports.bus.publish = (message) => {
+      if (message.type === 'task_pack') packs += 1;
+      return publish.call(ports.bus, message);
+    };
+    return ports;
+  };
+  for (let seed = 1; seed <= SEEDS / 3; seed++) {
+    const drawn = { ...plan(seed), packs: true, operations: plan(seed).operations.map((one) => ({ ...one, perform })) };
+    const report = await simulate(drawn, { ports: counting });
+    if (report.violations.length > 0) throw new Error(tell(drawn, report, `seed ${seed} of short-tasks.test.ts`));
+  }
+  expect(packs).toBeGreaterThan(20);
 }, 240_000);

@@ -57,7 +57,11 @@ export class HttpClaims {
   constructor(instance: Instance, leaseMs: number) {
     this.#instance = instance;
     this.#leaseMs = leaseMs;
-    this.#consumers = new SharedConsumers({ ...instance.ports, emitter: instance.emitter });
+    this.#consumers = new SharedConsumers({
+      queues: instance.taskQueues,
+      clock: instance.ports.clock,
+      emitter: instance.emitter,
+    });
     this.#openCapabilities = new HttpOpenCapabilities(instance);
   }
 

@@ -82,14 +82,14 @@ export class HttpOpenCapabilities {
     of: InstanceCapability,
     turns: QueueTurns,
   ): Promise<{ readonly delivery: Delivery; readonly permit: ProbePermit } | undefined> {
-    const { bus } = this.#instance.ports;
+    const { taskQueues } = this.#instance;
     if (this.#searching.has(of.capability) || !this.#isDue(of)) return undefined;
     this.#searching.add(of.capability);
     try {
       // Reserves the probe only if a task waits: after a probe is released, no agent can reserve it for a second.
-      const permit = (await turns.waits(bus, of.capability)) ? await this.reserveProbe(of) : undefined;
+      const permit = (await turns.waits(taskQueues, of.capability)) ? await this.reserveProbe(of) : undefined;
       if (permit === undefined) return undefined;
-      const delivery = await turns.one(bus, of.capability).catch(async (error) => {
+      const delivery = await turns.one(taskQueues, of.capability).catch(async (error) => {
         await permit.release();
         throw error;
       });

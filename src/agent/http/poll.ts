@@ -127,7 +127,7 @@ export class HttpPoll implements QueueWaiter {
     while (this.claimed.length < max && !this.#isAbandoned) {
       let delivery: Delivery | undefined;
       try {
-        delivery = await turns.get(this.#instance.ports.bus, ALL_CLASSES, this.#unavailable());
+        delivery = await turns.get(this.#instance.taskQueues, ALL_CLASSES, this.#unavailable());
         // Only capabilities with an open breaker may have tasks left.
         if (delivery === undefined) return await this.#claimProbe();
       } catch (error) {

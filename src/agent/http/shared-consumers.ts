@@ -1,9 +1,10 @@
 // Shares one consumer per queue among all long polls of this process. A consumer needs a channel, and a connection has only some 2,000. Each
 // message goes to the poll that has waited longest. A queue for which no poll waits has no consumer.
 
-import type { Bus, Delivery, Subscription } from '../../base/bus/port.js';
+import type { Delivery, Subscription } from '../../base/bus/port.js';
 import { type Cancel, type Clock, sleep } from '../../base/clock.js';
 import { reportFailure } from '../../base/service.js';
+import type { TaskQueues } from '../../features/tasks/packs/unpacker.js';
 import type { Emitter } from '../../telemetry/emitter.js';
 
 /** A poll that waits for messages of one or several queues. */
@@ -26,12 +27,12 @@ interface SharedQueue {
 const RETRY_MS = 500;
 
 export class SharedConsumers {
-  readonly #parts: { readonly bus: Bus; readonly clock: Clock; readonly emitter: Emitter };
+  readonly #parts: { readonly queues: TaskQueues; readonly clock: Clock; readonly emitter: Emitter };
   readonly #queues = new Map<string, SharedQueue>();
   /** Queues with pending messages. */
   readonly #pending = new Set<SharedQueue>();
 
-  constructor(parts: { readonly bus: Bus; readonly clock: Clock; readonly emitter: Emitter }) {
+  constructor(parts: { readonly queues: TaskQueues; readonly clock: Clock; readonly emitter: Emitter }) {
     this.#parts = parts;
   }
 
@@ -53,7 +54,7 @@ export class SharedConsumers {
 
   /** Consumes the queue until it has no waiters. */
   async #consume(shared: SharedQueue): Promise<void> {
-    const { bus, clock, emitter } = this.#parts;
+    const { queues, clock, emitter } = this.#parts;
     const { queue } = shared;
     while (shared.waiters.size > 0) {
       const empty = new Promise<void>((resolve) => {
@@ -61,7 +62,7 @@ export class SharedConsumers {
       });
       let subscription: Subscription | undefined;
       try {
-        subscription = await bus.consume(queue, { prefetch: 1 }, (delivery) => {
+        subscription = await queues.consume(queue, { prefetch: 1 }, (delivery) => {
           shared.pending.push(delivery);
           this.#distribute(shared);
         });

@@ -11,14 +11,14 @@ import type { TaskCommands } from '../tasks/commands.js';
 import { isConfirmed } from '../tasks/rules/outbox.js';
 import type { TaskStore } from '../tasks/store.js';
 import { LetterAudit } from './letters.js';
-import { auditQueues } from './queues.js';
+import { auditQueues, type QueueParts } from './queues.js';
 import { repairAll } from './repair.js';
 import type { Finding } from './rules/law.js';
 import { checkRun } from './rules/run.js';
 import { checkTask } from './rules/task.js';
 import type { AuditStore, AuditSubject, TaskSnapshot, TaskSubject } from './store.js';
 
-export interface AuditParts {
+export interface AuditParts extends Pick<QueueParts, 'packs'> {
   readonly store: AuditStore;
   readonly tasks: TaskStore;
   readonly agents: AgentStore;

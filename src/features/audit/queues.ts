@@ -7,6 +7,7 @@ import { inboxQueue, rescueQueue, taskQueue, unroutedQueue } from '../../base/bu
 import { type Clock, sleep } from '../../base/clock.js';
 import type { AgentRecord } from '../registry/contract.js';
 import type { AgentStore } from '../registry/store.js';
+import { PACK_TASKS } from '../tasks/packs/message.js';
 import type { Finding } from './rules/law.js';
 import { checkQueue } from './rules/run.js';
 import type { AuditStore, UnclaimedTask } from './store.js';
@@ -17,6 +18,8 @@ export interface QueueParts {
   readonly bus: Bus;
   readonly clock: Clock;
   readonly prefix: string;
+  /** Whether the tasks of a capability may share a message. Default: no. */
+  readonly packs?: (capability: string) => boolean;
 }
 
 const LAG_MS = 6000;
@@ -66,7 +69,8 @@ async function checkQueues(
   const findings: Finding[] = [];
   for (const [queue, { confirmed, of }] of counts) {
     const { messages, inHand } = await countMessages(parts, queue, of, records);
-    findings.push(...checkQueue({ queue, confirmed, messages, inHand }));
+    const perMessage = of.agent === undefined && parts.packs?.(of.capability) === true ? PACK_TASKS : 1;
+    findings.push(...checkQueue({ queue, confirmed, messages, inHand, perMessage }));
   }
   return { queues: counts.size, findings };
 }

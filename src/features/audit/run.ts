@@ -1,5 +1,6 @@
 // Runs the audit for the CLI and the HTTP API.
 
+import { readCapabilities } from '../../base/names.js';
 import { indexSyncOf } from '../dead-letters/dead-letters.js';
 import type { Instance } from '../instance.js';
 import { recorded } from '../journal/record.js';
@@ -13,7 +14,8 @@ export function audit(instance: Instance, options: AuditOptions = {}): Promise<A
   const { audits: store, tasks, agents, letters, bus, clock, random, names } = ports;
   const common = { tasks, letters, bus, clock, random, names, emitter, prefix: config.MUSTER_PREFIX };
   const repairLetterQueue = (queue: string): Promise<void> => indexSyncOf(instance).mend([queue]);
-  return Audit.run({ ...common, store, agents, taskCommands, repairLetterQueue }, options);
+  const packs = readCapabilities(config.MUSTER_PACK);
+  return Audit.run({ ...common, packs, store, agents, taskCommands, repairLetterQueue }, options);
 }
 
 /** At most so many repairs are named in the journal. */

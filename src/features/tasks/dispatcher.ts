@@ -16,6 +16,7 @@ import type { AgentStore } from '../registry/store.js';
 import type { AssignedTask } from './assigned/message.js';
 import type { AssignedSender } from './assigned/sender.js';
 import { Confirmations } from './confirmations.js';
+import { Packer } from './packs/packer.js';
 import { recheck } from './rules/outbox.js';
 import type { TaskStore } from './store.js';
 import type { ConfirmedMessage, ReadyTask } from './store-types.js';
@@ -42,6 +43,8 @@ export interface DispatcherParts {
   readonly giveUp: (id: string, error: unknown) => Promise<void>;
   /** Sends tasks that an agent has already got. */
   readonly assigned: AssignedSender;
+  /** Whether the tasks of a capability may share a message. */
+  readonly packs: (capability: string) => boolean;
 }
 
 /**
@@ -55,6 +58,7 @@ export class Dispatcher {
   readonly #parts: DispatcherParts;
   readonly #waiting: { readonly task: Sending; readonly tries: number }[] = [];
   readonly #confirmations: Confirmations;
+  readonly #packer: Packer;
   /** Tasks passed to this dispatcher that are neither confirmed nor given up. */
   #inFlight = 0;
   /** How many of these are being published now. */
@@ -67,6 +71,7 @@ export class Dispatcher {
   constructor(parts: DispatcherParts) {
     this.#parts = parts;
     this.#confirmations = new Confirmations(parts);
+    this.#packer = new Packer(parts.bus);
   }
 
   /** Starts publishing and returns at once. Failures are emitted as events; this dispatcher retries some, and a relay the rest. */
@@ -159,9 +164,13 @@ export class Dispatcher {
         routingKey = agent;
       } else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);
     }
+    // Only the first message of a task: whatever has failed before goes alone.
+    const isFirst = tries === 0 && task.attempt === 1 && task.deaths === undefined && task.elsewhere !== true;
+    const publisher =
+      isFirst && !isAddressed && !cloudEvents && this.#parts.packs(task.capability) ? this.#packer : bus;
     try {
       await dispatchSpan(task, exchange, routingKey, () =>
-        bus.publish(taskMessageOf(task, exchange, routingKey, cloudEvents, copy)),
+        publisher.publish(taskMessageOf(task, exchange, routingKey, cloudEvents, copy)),
       );
     } catch (error) {
       if (this.#stopped) throw error;

@@ -57,6 +57,7 @@ export interface FleetParts {
   readonly agents: readonly SimulatedAgent[];
   readonly clients: number;
   readonly latency: Latency;
+  readonly packs?: boolean | undefined;
   /** Changes the ports of processes, to test that the checker finds the resulting errors. */
   readonly tamper?: ((ports: Ports, member: Member) => Ports) | undefined;
 }
@@ -74,7 +75,10 @@ export class Fleet {
 
   constructor(parts: FleetParts) {
     this.#parts = parts;
-    this.#config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'sim' }, '/');
+    this.#config = loadConfig(
+      { MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'sim', MUSTER_PACK: parts.packs === true ? '*' : '' },
+      '/',
+    );
     this.#agents = new Map(parts.agents.map((agent, i) => [`agent-${i + 1}`, agent]));
   }
 

@@ -53,6 +53,8 @@ export interface SimulationPlan {
   readonly loadMs?: number;
   /** How long accepted tasks may then take to end. Default: 60 s. */
   readonly drainMs?: number;
+  /** Whether waiting tasks share messages, as with MUSTER_PACK=*. Default: no. */
+  readonly packs?: boolean;
 }
 
 /** Plants bugs, to test that the checker finds them. */
@@ -88,6 +90,7 @@ export async function simulate(plan: SimulationPlan, tampering: Tampering = {}):
   const world = new SimulatedWorld(() => chance.next(), tampering.store, tampering.breakers);
   const fleet = new Fleet({
     ...{ world, seed, agents, latency, managers: plan.managers ?? 2, clients },
+    packs: plan.packs,
     tamper: tampering.ports,
   });
   const stray = faults.find((fault) => !isEverywhere(fault) && !fleet.names.includes(fault.who));

@@ -53,11 +53,13 @@ export interface QueueCounts {
   readonly messages: number | undefined;
   /** The most messages that agents may have received but not claimed yet. */
   readonly inHand: number;
+  /** The most tasks that one message may have. Default 1. */
+  readonly perMessage?: number;
 }
 
 /** Fewer messages than confirmed tasks: some were purged or lost. More are harmless: second copies, or messages of other programs. */
-export function checkQueue({ queue, confirmed, messages, inHand }: QueueCounts): Finding[] {
-  const there = (messages ?? 0) + inHand;
+export function checkQueue({ queue, confirmed, messages, inHand, perMessage = 1 }: QueueCounts): Finding[] {
+  const there = ((messages ?? 0) + inHand) * perMessage;
   if (confirmed <= there) return [];
   const what = messages === undefined ? 'there is no such queue' : `it holds ${messages}`;
   const hands = inHand === 0 ? '' : `, and agents have at most ${inHand} in hand`;
