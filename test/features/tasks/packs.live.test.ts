@@ -47,7 +47,8 @@ const echo = capability('work').handle((input) => input);
 it.each([
   ['up to 32 tasks', 70, 1, {}, [32, 32, 6]],
   ['up to 64 KiB', 4, 30_000, {}, [2, 2]],
-  ['one task if more would be above MUSTER_MAX_PAYLOAD', 3, 3000, { MUSTER_MAX_PAYLOAD: 4096 }, [1, 1, 1]],
+  // The limit of the bus is 64 KiB above this setting. The first line of the pack takes it over that.
+  ['one task if the pack would be too large for the bus', 32, 1875, { MUSTER_MAX_PAYLOAD: 2048 }, Array(32).fill(1)],
   ['one task of a capability that MUSTER_PACK does not name', 3, 1, { MUSTER_PACK: 'other' }, [1, 1, 1]],
   ['one task if it is a CloudEvent', 3, 1, { MUSTER_CLOUDEVENTS: 'binary' }, [1, 1, 1]],
 ])('a message has %s', async (_, count, bytes, settings, sizes) => {
