@@ -17,7 +17,7 @@ export type { RetryPolicy } from './base/retry.js';
 export { Client, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions } from './client/client.js';
 export { type ConnectOptions, connect } from './client/connect.js';
 export type { CapabilityOptions } from './client/contract.js';
-export type { BreakerOptions } from './features/breakers/outside-call.js';
+export type { BreakerOptions } from './features/breakers/dependency-call.js';
 export type { Coordination, Split, SplitOptions, SyncOptions } from './features/coordination/client.js';
 export type { TopicEvent, TopicHandler } from './features/events/topics.js';
 // Every code of an error.

@@ -11,7 +11,7 @@ import type { RetryPolicy } from '../base/retry.js';
 import { inBackground, reportFailure } from '../base/service.js';
 import type { Await } from '../base/waiting.js';
 import type { Client } from '../client/client.js';
-import { type BreakerOptions, underBreaker } from '../features/breakers/outside-call.js';
+import { type BreakerOptions, underBreaker } from '../features/breakers/dependency-call.js';
 import { spend } from '../features/budgets/spend.js';
 import type { LockOptions } from '../features/locks/client.js';
 import type { HeldLock, LockHolder } from '../features/locks/keeper.js';

@@ -7,7 +7,7 @@ import type { Priority } from '../base/priority.js';
 import { reportFailure } from '../base/service.js';
 import type { Client, TaskHandle } from '../client/client.js';
 import type { CapabilityContract } from '../client/contract.js';
-import type { BreakerOptions } from '../features/breakers/outside-call.js';
+import type { BreakerOptions } from '../features/breakers/dependency-call.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import type { Handoff } from '../features/handoffs/contract.js';
 import type { LockOptions } from '../features/locks/client.js';

@@ -8,7 +8,7 @@ import { errorRecord, withoutStack } from '../base/error-record.js';
 import { NotSupported, TimedOut } from '../base/errors.js';
 import { type Priority, toClass, toPriority } from '../base/priority.js';
 import type { Client } from '../client/client.js';
-import { type BreakerOptions, underBreaker } from '../features/breakers/outside-call.js';
+import { type BreakerOptions, underBreaker } from '../features/breakers/dependency-call.js';
 import type { LockOptions } from '../features/locks/client.js';
 import type { HeldLock } from '../features/locks/keeper.js';
 import type { RequestEvent, ResponseEvent } from '../features/requests/contract.js';

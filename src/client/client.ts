@@ -10,7 +10,7 @@ import { listLimit } from '../base/paging.js';
 import { validate } from '../base/validate.js';
 import type { Await, WaitOptions } from '../base/waiting.js';
 import type { Autonomy } from '../features/autonomy/client.js';
-import { type BreakerOptions, underBreaker } from '../features/breakers/outside-call.js';
+import { type BreakerOptions, underBreaker } from '../features/breakers/dependency-call.js';
 import type { Coordination } from '../features/coordination/client.js';
 import { publishTopic, type Subscribed, subscribe, type TopicHandler } from '../features/events/topics.js';
 import type { Handoffs } from '../features/handoffs/client.js';

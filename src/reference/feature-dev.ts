@@ -76,10 +76,10 @@ export async function applyChange(input: ApplyChangeInput, context: ReferenceCon
   const own = await commitAll(directory, branch, input, signal);
   await context.progress(0.6, `committed on ${branch}`);
   const commit = input.push ? await publishBranch({ source, directory, branch, commit: own, base, signal }) : own;
-  const shelf = input.outputDirectory === undefined ? context.workspace : join(input.outputDirectory, 'apply-change');
+  const output = input.outputDirectory === undefined ? context.workspace : join(input.outputDirectory, 'apply-change');
   const repo = input.push
     ? source.path
-    : await keepCommit(source, directory, branch, join(shelf, 'repository.git'), signal);
+    : await keepCommit(source, directory, branch, join(output, 'repository.git'), signal);
 
   const changed = await changedFiles(directory, base, own, signal);
   const patch = await diffText(directory, base, own, signal);

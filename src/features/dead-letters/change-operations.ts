@@ -162,10 +162,10 @@ const editDeadLetter = operation({
   answer: 'The edits of the letter.',
   errors: ['LETTER_NOT_FOUND', 'LETTER_BUSY', 'LETTER_CHANGED', 'BROKER_UNAVAILABLE'],
   async run(caller, { letter_id: id, patch, input, force, edits_read: read }) {
-    const desk = await deadLettersOf(caller);
-    const opened = await desk.show(id);
+    const deadLetters = await deadLettersOf(caller);
+    const opened = await deadLetters.show(id);
     if (read !== undefined && read !== opened.edits.length) throw LetterChanged(opened.letter.id);
-    return desk.edit(opened, patch === undefined ? input : applyPatch(opened.payload, patch), force);
+    return deadLetters.edit(opened, patch === undefined ? input : applyPatch(opened.payload, patch), force);
   },
 });
 

@@ -53,9 +53,9 @@ async function runReplay(instance: Instance, replay: StoredReplay, stopped: Abor
   notes.start();
   let end: ReplayEnd | undefined;
   try {
-    const desk = await DeadLetters.of(instance, replay.by);
+    const deadLetters = await DeadLetters.of(instance, replay.by);
     const signal = AbortSignal.any([abort.signal, stopped]);
-    const report = await desk.replay({ ...options, signal, onProgress });
+    const report = await deadLetters.replay({ ...options, signal, onProgress });
     // Redis or RabbitMQ is away. The replay goes on once the lease has ended.
     if (report.stopped === 'unreachable') return;
     const { selected, redriven, refused, why, canary } = report;
