@@ -120,6 +120,7 @@ async function dispatchWhenIdle(world) {
     await from.ask('stamps', count, everyMs);
     return median(await to.ask('delays'));
   };
+  await warmUp(world, 1, ...[client, rawClient].map((from) => (warm) => from.ask('tasks', warm)));
   await side(client, agent)();
   await side(rawClient, rawAgent)();
   const answers = await inTurn(world.rounds, stage, { muster: side(client, agent), raw: side(rawClient, rawAgent) });

@@ -12,8 +12,7 @@ import type { Instance } from '../features/instance.js';
 import type { UnneededQueues } from '../features/registry/store.js';
 import { type AgentQueuesParts, agentOfInbox, topologiesOf } from '../features/tasks/agent-queues.js';
 import { copyOf } from '../features/tasks/left-inboxes.js';
-import { unpack } from '../features/tasks/packs/message.js';
-import { stateIfOver } from '../features/tasks/parked-tasks.js';
+import { withoutEnded } from '../features/tasks/parked-tasks.js';
 import type { TaskStore } from '../features/tasks/store.js';
 import { capabilitiesWithQueues } from './known-queues.js';
 
@@ -175,17 +174,15 @@ export class UnusedQueues {
     const consumer = await bus.consume(queue, { prefetch: PREFETCH }, (delivery) => {
       left -= 1;
       hasReceived = true;
-      const ids = (unpack(delivery.message) ?? [delivery.message]).map(({ messageId }) => messageId);
-      const finalStates = Promise.all(ids.map((id) => stateIfOver(tasks, id).catch(() => undefined)));
+      const { message } = delivery;
+      // While the store is away, all messages are kept.
+      const remainder = withoutEnded(tasks, message).catch(() => ({ rest: message, ended: [] }));
       turn = turn.then(async () => {
-        const states = await finalStates;
-        if (states.includes(undefined)) {
-          sent.push(this.#republish(delivery).catch((error) => void unsent.push({ delivery, error })));
-          return;
-        }
-        delivery.ack();
-        for (const [i, id] of ids.entries())
-          emitter.emit('task.duplicate', { task: id!, capability: capabilityOf(delivery), state: states[i]! });
+        const { rest, ended } = await remainder;
+        if (rest === undefined) delivery.ack();
+        else sent.push(this.#republish(delivery, rest).catch((error) => void unsent.push({ delivery, error })));
+        for (const { task, state } of ended)
+          emitter.emit('task.duplicate', { task, capability: capabilityOf(delivery), state });
       });
     });
     // Ends when no message came for a while, too: an agent may have joined and taken some of them.
@@ -203,7 +200,7 @@ export class UnusedQueues {
   }
 
   /** Publishes a message again, to the end of the queue that it came from. Rejects if that fails: then the delivery is not settled. */
-  async #republish(delivery: Delivery): Promise<void> {
+  async #republish(delivery: Delivery, message = delivery.message): Promise<void> {
     const { bus, prefix } = this.#parts;
     const { queue, routingKey } = delivery.message;
     const inbox = inboxQueue(prefix, '');
@@ -213,7 +210,7 @@ export class UnusedQueues {
       : queue.startsWith(inbox)
         ? [exchangeName(prefix, 'agent'), queue.slice(inbox.length)]
         : [exchangeName(prefix, 'task'), queue.slice(prefix.length + 1)];
-    await bus.publish(copyOf(delivery, exchange, key));
+    await bus.publish(copyOf({ message }, exchange, key));
     delivery.ack();
   }
 

@@ -26,12 +26,11 @@ const { values } = parseArgs({
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 const seen: Seen = { held: 0, refused: 0, collisions: [] };
 const travels: Travels = { ran: 0, ended: 0, wrong: seen.collisions };
-const plan = (seed: number): SimulationPlan =>
-  values.workflows
-    ? tripPlan(seed, travels)
-    : values.locks
-      ? lockPlan(seed, seen, values.rewind)
-      : { ...planOf(seed, { rewind: values.rewind }), packs: values.packs };
+function workloadOf(seed: number): SimulationPlan {
+  if (values.workflows) return tripPlan(seed, travels);
+  return values.locks ? lockPlan(seed, seen, values.rewind) : planOf(seed, { rewind: values.rewind });
+}
+const plan = (seed: number): SimulationPlan => ({ ...workloadOf(seed), packs: values.packs });
 const options = (['rewind', 'locks', 'workflows', 'packs'] as const)
   .map((name) => (values[name] ? ` --${name}` : ''))
   .join('');

@@ -88,7 +88,7 @@ function isAddressed({ message }: Delivery): boolean {
 }
 
 /** A copy of the message for another exchange and routing key. */
-export function copyOf({ message }: Delivery, exchange: string, routingKey: string): OutgoingMessage {
+export function copyOf({ message }: Pick<Delivery, 'message'>, exchange: string, routingKey: string): OutgoingMessage {
   const { body, headers, messageId, correlationId, replyTo, type, appId, contentType, timestamp } = message;
   const properties = { messageId, correlationId, replyTo, type, appId, contentType, timestamp };
   const given = Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined));

@@ -1,7 +1,7 @@
 // Tasks whose capability had no queue when they were published: RabbitMQ puts them in `muster.unrouted`. Managers consume that queue,
 // declare the queue of the task's capability and priority class, and forward the task to it, where it waits for an agent.
 
-import type { Delivery, Topology } from '../../base/bus/port.js';
+import type { Delivery, IncomingMessage, Topology } from '../../base/bus/port.js';
 import {
   agentKey,
   baseTopology,
@@ -21,6 +21,7 @@ import { type PriorityClass, priorityInput, toClass } from '../../base/priority.
 import { type AgentQueuesParts, needQueues } from './agent-queues.js';
 import { isFinal } from './contract.js';
 import { copyOf } from './left-inboxes.js';
+import { pack, unpack } from './packs/message.js';
 import type { TaskStore } from './store.js';
 
 /**
@@ -78,11 +79,10 @@ export class ParkedTasks {
     if (placeOf(routingKey) === undefined && typeof headers['x-muster-key'] === 'string')
       routingKey = headers['x-muster-key'];
     const place = placeOf(routingKey);
-    const over = await stateIfOver(tasks, messageId);
-    if (over !== undefined) {
-      emitter.emit('task.duplicate', { task: messageId!, capability: place?.capability ?? '', state: over });
-      return;
-    }
+    const { rest: message, ended } = await withoutEnded(tasks, delivery.message);
+    for (const { task, state } of ended)
+      emitter.emit('task.duplicate', { task, capability: place?.capability ?? '', state });
+    if (message === undefined) return;
     if (place === undefined)
       throw Malformed(
         `The message with the routing key '${routingKey}'`,
@@ -90,10 +90,10 @@ export class ParkedTasks {
       );
     const offered = isOffered(place.capability);
     if (await this.#declareOnce(place, routingKey, offered)) {
-      await bus.publish(copyOf(delivery, exchangeName(prefix, 'task'), routingKey));
+      await bus.publish(copyOf({ message }, exchangeName(prefix, 'task'), routingKey));
     } else {
       const later = ladderEntrance(prefix, LATER_MS, routingKey);
-      await bus.publish(copyOf(delivery, later.exchange, later.routingKey));
+      await bus.publish(copyOf({ message }, later.exchange, later.routingKey));
     }
     if (offered) this.#countForwarded(routingKey);
     else emitter.emit('message.parked', { queue: exchange, routing_key: routingKey });
@@ -167,11 +167,27 @@ function only({ exchanges, queues, bindings }: Topology, queue: string): Topolog
   };
 }
 
+export interface Remainder {
+  /** The message with the tasks that have not ended; undefined: there are none. */
+  readonly rest: IncomingMessage | undefined;
+  readonly ended: readonly { readonly task: string; readonly state: string }[];
+}
+
+/** Takes the tasks that have ended out of a message or pack. Once their records are deleted, an agent would take them for new ones. */
+export async function withoutEnded(tasks: TaskStore, message: IncomingMessage): Promise<Remainder> {
+  const all = unpack(message) ?? [message];
+  const states = await Promise.all(all.map(({ messageId }) => stateIfOver(tasks, messageId)));
+  const ended = states.flatMap((state, i) => (state === undefined ? [] : [{ task: all[i]!.messageId!, state }]));
+  if (ended.length === 0) return { rest: message, ended };
+  const left = all.filter((_, i) => states[i] === undefined);
+  return { rest: left.length > 1 ? { ...message, body: pack(left).body } : left[0], ended };
+}
+
 /**
  * The status of the task if it has ended, else undefined. A task that was published directly to the broker is stored only when it is
  * claimed, so an unknown task has not ended.
  */
-export async function stateIfOver(tasks: TaskStore, id: string | undefined): Promise<string | undefined> {
+async function stateIfOver(tasks: TaskStore, id: string | undefined): Promise<string | undefined> {
   if (id === undefined || !TASK_ID_PATTERN.test(id)) return undefined;
   const task = await tasks.find(id);
   return task !== undefined && isFinal(task.status) ? task.status : undefined;

@@ -1,10 +1,12 @@
 // With MUSTER_PACK, waiting tasks share messages. Agents notice nothing of it, and no task is lost with its pack.
 import { capability } from '../../../src/agent/capability.js';
+import type { Delivery } from '../../../src/base/bus/port.js';
 import { capabilityTopology, exchangeName, taskKey } from '../../../src/base/bus/topology.js';
 import type { Client } from '../../../src/client/client.js';
 import { audit } from '../../../src/features/audit/run.js';
 import type { TaskSpec } from '../../../src/features/tasks/contract.js';
 import { pack, unpack } from '../../../src/features/tasks/packs/message.js';
+import { setPaused } from '../../../src/features/tasks/queues.js';
 import { eventually } from '../../support/eventually.js';
 import { serving } from '../../support/http.js';
 import { HttpAgent } from '../../support/http-agent.js';
@@ -93,6 +95,51 @@ it('an agent that is busy with a long task leaves the rest of its pack to others
   expect(w.seen('task.started', { agent: 'bob' })).toHaveLength(9);
 });
 
+it('a pause holds for the rest of a pack', async () => {
+  const { tasks } = await backlog(10);
+  const work = capability('work').handle(async (_, { id }) => {
+    if (id !== tasks[0]) return;
+    await setPaused(w.client.instance, 'work', true);
+    await eventually(
+      () => w.redis.hget(`${w.keyPrefix}:openings:work`, 'ann'),
+      (openings) => openings?.startsWith('0 ') === true,
+    );
+  });
+  await w.join('ann', work, { concurrency: 1, drain: 'push' });
+  await w.client.result(tasks[0]!);
+  await eventually(
+    () => bus().inspect(w.queueOf('work')),
+    (state) => state?.messages === 9,
+  );
+  expect(started()).toEqual([tasks[0]]);
+  await setPaused(w.client.instance, 'work', false);
+  await results(tasks);
+});
+
+it('a consumer that gets no further gives back whole packs, and takes the rest later', async () => {
+  const run = await backlog(6 * 32);
+  const { taskQueues, ports } = (await w.connect()).instance;
+  const published = jest.spyOn(ports.bus, 'publish');
+  const types = () => published.mock.calls.map(([{ type }]) => type);
+  const got: Delivery[] = [];
+  let isStuck = true;
+  const consumer = await taskQueues.consume(w.queueOf('work'), { prefetch: 8 }, (delivery) => {
+    got.push(delivery);
+    if (!isStuck) delivery.ack();
+  });
+  await eventually(types, (seen) => seen.length >= 24 + 5);
+  expect(types().filter((type) => type === 'task')).toHaveLength(24);
+  isStuck = false;
+  for (const delivery of got) delivery.ack();
+  await eventually(
+    () => got.length,
+    (count) => count === run.tasks.length,
+  );
+  expect(got.map(({ message }) => message.messageId).sort()).toEqual([...run.tasks].sort());
+  await consumer.cancel();
+  await w.client.cancelRun(run.id);
+});
+
 it('a process that closes gives back the tasks that it has not used', async () => {
   const run = await backlog(4);
   const other = await w.connect();
@@ -139,7 +186,7 @@ describe('with a manager', () => {
         .seen('task.started', { agent: 'bob' })
         .map(({ task }) => task)
         .sort(),
-    ).toEqual(tasks.slice(2));
+    ).toEqual(tasks.slice(2).sort());
   });
 
   it('a damaged pack becomes a dead letter', async () => {
@@ -155,13 +202,16 @@ describe('with a manager', () => {
     expect(started()).toEqual([]);
   });
 
-  it('a pack that no agent takes is dropped once its tasks are cancelled', async () => {
-    const run = await backlog(3, () => ({ capability: 'unoffered' }));
+  it('cancelled tasks are taken out of a pack that no agent takes: they would run once their records are deleted', async () => {
+    const { tasks } = await backlog(4, () => ({ capability: 'unoffered' }));
     await w.until('message.parked');
-    await w.client.cancelRun(run.id);
-    await eventually(
-      () => w.seen('task.duplicate', { capability: 'unoffered' }),
-      (dropped) => dropped.length === 3,
+    await Promise.all(tasks.slice(0, 2).map((id) => w.client.cancel(id)));
+    for (const task of tasks.slice(0, 2)) await w.until('task.duplicate', { task });
+    const left = await eventually(
+      () => bus().get(w.queueOf('unoffered')),
+      (delivery) => delivery !== undefined,
     );
+    expect(unpack(left!.message)!.map(({ messageId }) => messageId)).toEqual(tasks.slice(2));
+    left!.ack();
   });
 });

@@ -3,8 +3,8 @@ import type { Delivery, IncomingMessage } from '../../../base/bus/port.js';
 
 /** What is to be done with the pack for the sake of one task. */
 export type Settling = 'ack' | 'requeue' | 'reject';
-/** Publishes the message of a task on its own, and passes on how that ended. */
-export type Republish = (task: Delivery, onDone: (how: Settling) => void) => void;
+/** Publishes the message of a task again, and passes on how that ended. */
+export type Republish = (task: Delivery, form: 'alone' | 'packed', onDone: (how: Settling) => void) => void;
 
 interface OpenPack {
   readonly delivery: Delivery;
@@ -53,12 +53,17 @@ export class PackedDelivery implements Delivery {
 
   /** The task goes to the end of its queue. The pack itself could only return once its other tasks have ended. */
   requeue(): 'sent' | 'stale' {
+    return this.giveBack('alone');
+  }
+
+  /** 'packed': it shares a message with the others that are given back in this way. */
+  giveBack(form: 'alone' | 'packed'): 'sent' | 'stale' {
     if (!this.#settle()) return 'stale';
-    this.#pack.republish(this, this.#pack.settleOne);
+    this.#pack.republish(this, form, this.#pack.settleOne);
     return 'sent';
   }
 
-  /** Whoever gets its own message rejects that. */
+  /** Publishes the task alone. The next receiver rejects that message. */
   reject(): 'sent' | 'stale' {
     return this.requeue();
   }

@@ -4,21 +4,29 @@ import type { Delivery } from '../../../base/bus/port.js';
 import type { Cancel, Clock } from '../../../base/clock.js';
 import type { PackedDelivery } from './delivery.js';
 
-/** If the first pack is not used up within this time, all tasks go back to their queue: other agents could begin them sooner. */
+/** What is left of a pack after this time goes back to its queue: other agents could begin it sooner. */
 const HOLD_MS = 1000;
 
 export interface LineConsumer {
   prefetch: number;
   readonly onDelivery: (delivery: Delivery) => void;
+  /** Called with true when tasks have waited here for too long, and with false when it has room and none waits. */
+  readonly onSurplus: (hasSurplus: boolean) => void;
+}
+
+interface HeldPack {
+  /** Those that are left. */
+  readonly tasks: PackedDelivery[];
+  isBegun: boolean;
+  readonly cancelHold: Cancel;
 }
 
 export class PackLine {
   readonly #clock: Clock;
-  /** What is left of each pack, the oldest first. */
-  readonly #packs: PackedDelivery[][] = [];
+  /** The oldest first. */
+  readonly #packs: HeldPack[] = [];
   /** With what each has got from here and not settled. */
   readonly #consumers = new Map<LineConsumer, Set<PackedDelivery>>();
-  #cancelHold: Cancel | undefined;
   #isScheduled = false;
 
   constructor(clock: Clock) {
@@ -26,7 +34,7 @@ export class PackLine {
   }
 
   get size(): number {
-    return this.#packs.reduce((sum, tasks) => sum + tasks.length, 0);
+    return this.#packs.reduce((sum, { tasks }) => sum + tasks.length, 0);
   }
 
   get isUnused(): boolean {
@@ -34,8 +42,18 @@ export class PackLine {
   }
 
   add(tasks: PackedDelivery[]): void {
-    if (this.#packs.push(tasks) === 1) this.#holdFirst();
-    // Deliveries of a lost channel need not be settled.
+    const cancelHold = this.#clock.after(HOLD_MS, () => {
+      for (const consumer of this.#consumers.keys()) consumer.onSurplus(true);
+      this.#giveBack(pack);
+      this.deliverSoon();
+    });
+    const pack = { tasks, isBegun: false, cancelHold };
+    this.#packs.push(pack);
+    this.refresh();
+  }
+
+  /** Call it when the broker has delivered something: deliveries of an earlier channel may never be settled. */
+  refresh(): void {
     for (const unsettled of this.#consumers.values())
       for (const task of unsettled) if (task.lost) unsettled.delete(task);
     this.deliverSoon();
@@ -44,11 +62,9 @@ export class PackLine {
   /** Takes the next task out. */
   next(): PackedDelivery | undefined {
     for (let first = this.#packs[0]; first !== undefined; first = this.#packs[0]) {
-      const task = first.shift()!;
-      if (first.length === 0) {
-        this.#packs.shift();
-        this.#holdFirst();
-      }
+      const task = first.tasks.shift()!;
+      first.isBegun = true;
+      if (first.tasks.length === 0) this.#remove(first);
       if (!task.lost) return task;
     }
     return undefined;
@@ -62,7 +78,7 @@ export class PackLine {
 
   /** Not at once: a consumer that settles a delivery does not expect the next one within that call. */
   deliverSoon(): void {
-    if (this.#isScheduled || this.#packs.length === 0) return;
+    if (this.#isScheduled) return;
     this.#isScheduled = true;
     queueMicrotask(() => {
       this.#isScheduled = false;
@@ -77,20 +93,28 @@ export class PackLine {
     };
     while (unsettled.size < consumer.prefetch) {
       const task = this.next();
-      if (task === undefined) return;
+      if (task === undefined) {
+        consumer.onSurplus(false);
+        return;
+      }
       unsettled.add(task);
       task.onSettled = onSettled;
       consumer.onDelivery(task);
     }
   }
 
-  #holdFirst(): void {
-    this.#cancelHold?.();
-    this.#cancelHold = this.#packs.length === 0 ? undefined : this.#clock.after(HOLD_MS, () => this.giveBack());
+  #remove(pack: HeldPack): void {
+    pack.cancelHold();
+    this.#packs.splice(this.#packs.indexOf(pack), 1);
   }
 
-  giveBack(): void {
-    this.#cancelHold?.();
-    for (const task of this.#packs.splice(0).flat()) task.requeue();
+  /** The tasks of a pack that was begun and not used up may be long, so several agents shall get them. */
+  #giveBack(pack: HeldPack): void {
+    this.#remove(pack);
+    for (const task of pack.tasks) task.giveBack(pack.isBegun ? 'alone' : 'packed');
+  }
+
+  giveBackAll(): void {
+    for (const pack of [...this.#packs]) this.#giveBack(pack);
   }
 }

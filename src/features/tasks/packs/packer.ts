@@ -21,7 +21,7 @@ export class Packer {
     this.#bus = bus;
   }
 
-  /** Like Bus.publish(), for a message to the exchange of tasks. */
+  /** Like Bus.publish(), for the message of a task. Messages with the same routing key must have the same exchange. */
   async publish(message: OutgoingMessage): Promise<void> {
     const { routingKey, body } = message;
     const open = this.#open.get(routingKey);

@@ -1,15 +1,23 @@
 // Reads queues of tasks for the agents of this process. They get one delivery for each task, also if it came in a pack (docs/adr/0016).
 import { LADDER_UNIT_MS } from '../../../base/bus/delay-ladder.js';
 import { COPY_HEADER } from '../../../base/bus/names.js';
-import type { Bus, ConsumeOptions, Delivery, IncomingMessage, Subscription } from '../../../base/bus/port.js';
+import type {
+  Bus,
+  ConsumeOptions,
+  Delivery,
+  IncomingMessage,
+  OutgoingMessage,
+  Subscription,
+} from '../../../base/bus/port.js';
 import { exchangeName, ladderEntrance, plainKey } from '../../../base/bus/topology.js';
 import { type Clock, sleep } from '../../../base/clock.js';
 import type { MusterError } from '../../../base/muster-error.js';
-import { reportFailure } from '../../../base/service.js';
+import { inBackground, reportFailure } from '../../../base/service.js';
 import type { Emitter } from '../../../telemetry/emitter.js';
 import { deliveriesOf, type Republish, type Settling } from './delivery.js';
 import { PackLine } from './line.js';
-import { unpack } from './message.js';
+import { PACK_TASKS, unpack } from './message.js';
+import { Packer } from './packer.js';
 
 const RETRY_MS = 500;
 
@@ -27,15 +35,17 @@ export interface UnpackerParts {
 
 export class Unpacker implements TaskQueues {
   readonly #parts: UnpackerParts;
+  readonly #packer: Packer;
   /** By queue. */
   readonly #lines = new Map<string, PackLine>();
   readonly #republishing = new Set<Promise<void>>();
-  /** The broker's user of this process may not submit tasks. It may retry them, so they go back by way of the shortest delay. */
+  /** True once the broker has refused this user the exchange of tasks. Tasks then go back as retries do, with the shortest delay. */
   #usesDelay = false;
   #isStopped = false;
 
   constructor(parts: UnpackerParts) {
     this.#parts = parts;
+    this.#packer = new Packer(parts.bus);
   }
 
   async get(queue: string): Promise<Delivery | undefined> {
@@ -52,10 +62,24 @@ export class Unpacker implements TaskQueues {
     options: ConsumeOptions,
     onDelivery: (delivery: Delivery) => void,
   ): Promise<Subscription> {
-    const subscription = await this.#parts.bus.consume(queue, options, (delivery) => {
-      if (!this.#open(delivery)) onDelivery(delivery);
+    const { bus, emitter } = this.#parts;
+    let hasSurplus = false;
+    const subscription = await bus.consume(queue, options, (delivery) => {
+      if (this.#open(delivery)) return;
+      if (hasSurplus) line.refresh();
+      onDelivery(delivery);
     });
-    const consumer = { prefetch: options.prefetch, onDelivery };
+    // The broker counts messages, not tasks. A consumer that has got too many tasks asks for fewer messages, until it runs out.
+    const tellBroker = (): Promise<void> => {
+      const { prefetch } = consumer;
+      return subscription.setPrefetch(hasSurplus ? Math.min(prefetch, Math.ceil(prefetch / PACK_TASKS) + 1) : prefetch);
+    };
+    const onSurplus = (has: boolean): void => {
+      if (has === hasSurplus) return;
+      hasSurplus = has;
+      inBackground(emitter, 'prefetch', tellBroker());
+    };
+    const consumer = { prefetch: options.prefetch, onDelivery, onSurplus };
     const line = this.#lineOf(queue);
     const leave = line.join(consumer);
     return {
@@ -67,7 +91,7 @@ export class Unpacker implements TaskQueues {
       setPrefetch: (prefetch) => {
         consumer.prefetch = prefetch;
         line.deliverSoon();
-        return subscription.setPrefetch(prefetch);
+        return tellBroker();
       },
     };
   }
@@ -96,8 +120,8 @@ export class Unpacker implements TaskQueues {
     return true;
   }
 
-  readonly #republish: Republish = (task, onDone) => {
-    const done = this.#publishUntilConfirmed(task).then((how) => {
+  readonly #republish: Republish = (task, form, onDone) => {
+    const done = this.#publishUntilConfirmed(task, form === 'packed' ? this.#packer : this.#parts.bus).then((how) => {
       this.#republishing.delete(done);
       onDone(how);
     });
@@ -105,12 +129,12 @@ export class Unpacker implements TaskQueues {
   };
 
   /** The pack is kept meanwhile: if it were requeued after each failure, it would soon reach the delivery limit. Never rejects. */
-  async #publishUntilConfirmed(task: Delivery): Promise<Settling> {
+  async #publishUntilConfirmed(task: Delivery, publisher: Pick<Bus, 'publish'>): Promise<Settling> {
     const { clock, emitter } = this.#parts;
     while (!task.lost) {
       const usesDelay = this.#usesDelay;
       try {
-        await this.#publish(task.message);
+        await publisher.publish(this.#copyOf(task.message));
         return 'ack';
       } catch (error) {
         const { code, retryable } = error as Partial<MusterError>;
@@ -120,27 +144,28 @@ export class Unpacker implements TaskQueues {
         }
         if (this.#isStopped) break;
         reportFailure(emitter, 'give back a packed task', error);
-        if (retryable === false) return 'reject';
+        // An operator can give a missing right; other errors are those of the message.
+        if (retryable === false && code !== 'BROKER_REFUSED') return 'reject';
         await sleep(clock, RETRY_MS);
       }
     }
     return 'requeue';
   }
 
-  #publish(message: IncomingMessage): Promise<void> {
-    const { bus, clock, prefix } = this.#parts;
+  #copyOf(message: IncomingMessage): OutgoingMessage {
+    const { clock, prefix } = this.#parts;
     const routingKey = plainKey(message.routingKey);
     const address = this.#usesDelay
       ? ladderEntrance(prefix, LADDER_UNIT_MS, routingKey)
       : { exchange: exchangeName(prefix, 'task'), routingKey };
     const headers = message.redelivered ? { ...message.headers, [COPY_HEADER]: clock.now() } : message.headers;
-    return bus.publish({ ...message, ...address, headers });
+    return { ...message, ...address, headers };
   }
 
   /** Gives back the tasks that wait here. Resolves once the broker has them. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    for (const line of this.#lines.values()) line.giveBack();
+    for (const line of this.#lines.values()) line.giveBackAll();
     await Promise.all(this.#republishing);
   }
 }

@@ -22,8 +22,7 @@ end
 -- All times are in ms since 1970.
 local now = math.floor(now_us / 1000)
 
--- A whole number as text. Redis takes as long to write a number that it is given as to run a short command, so what is
--- stored with every task is written once for all of them.
+-- A whole number as text. Converting a number costs Redis as much as a short command, so each is converted once.
 local digits_of = {}
 local function digits(number)
   -- '%d' is faster, but has 32 bits on some machines.
