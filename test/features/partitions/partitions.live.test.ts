@@ -100,7 +100,9 @@ it('a key that a user chose makes one task, whatever the partition of the handle
 
 it('what a handler submits counts towards its root, also in another partition', async () => {
   const codes: unknown[] = [];
-  const start = capability('start').handle(async (_, { client }) => {
+  const start = capability('start').handle(async (_, { client, id }) => {
+    // Otherwise it would use up the keys before a root in another partition runs.
+    if (partitionOf(id) === 0) return;
     // The second 'one' is the same task, and does not count.
     for (const idempotencyKey of ['one', 'one', 'two', 'three'])
       await client.submit('nobody', {}, { idempotencyKey }).catch(({ code }) => codes.push(code));
@@ -109,7 +111,6 @@ it('what a handler submits counts towards its root, also in another partition', 
   let id = '';
   while (partitionOf(id) === 0) {
     ({ id } = await w.client.submit('start'));
-    codes.length = 0;
     await w.client.result(id);
   }
   expect(codes).toEqual(['TOO_MANY_DESCENDANTS']);
