@@ -361,7 +361,8 @@ export function loadConfig(
   const parsed = settings.safeParse(merged, { error: explain, jitless: true });
   if (!parsed.success) {
     const problems = problemsOf(parsed.error.issues).join('; ');
-    throw InvalidConfig(file === undefined ? problems : `${problems} (from ${file})`);
+    const isOfFile = file !== undefined && parsed.error.issues.some(({ path }) => !(String(path[0]) in given));
+    throw InvalidConfig(isOfFile ? `${problems} (from ${file})` : problems);
   }
   const config = withLogin(parsed.data);
   for (const pair of TOGETHER) {

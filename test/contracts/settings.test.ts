@@ -62,6 +62,12 @@ describe('the file that muster up leaves', () => {
     return loadConfig({ MUSTER_API_RATE: '\r' }, folder);
   };
 
+  it('is named in an error only if the wrong value is from there', () => {
+    expect(() => left('{"MUSTER_PREFIX":"a b"}')).toThrow('env.json');
+    left('{}');
+    expect(() => loadConfig({ MUSTER_PACK: 'a b' }, folder)).toThrow('separated by commas. Nothing');
+  });
+
   it('is read as an editor of Windows saves it', () => {
     const text =
       '{\r\n "AMQP_URL": "amqp://127.0.0.1:1\\r",\r\n "REDIS_URL": "redis://127.0.0.1:2", "MUSTER_PREFIX": ""\r\n}';
