@@ -44,7 +44,7 @@ export async function startTracing(options: TracingOptions): Promise<Tracing> {
   const { core, node, resources, trace } = load();
   const agents: http.Agent[] = [];
   const losses: Losses = { failed: 0, unanswered: 0 };
-  const exporters: SpanExporter[] = [];
+  const exporters: CountedExporter[] = [];
   const otlpSetting: OtlpSetting = (name) =>
     core.getStringFromEnv(`OTEL_EXPORTER_OTLP_TRACES_${name}`) ?? core.getStringFromEnv(`OTEL_EXPORTER_OTLP_${name}`);
   if (options.mode !== 'jaeger') exporters.push(counted(otlpExporter(otlpSetting, agents), losses));
@@ -81,7 +81,7 @@ export async function startTracing(options: TracingOptions): Promise<Tracing> {
 
 async function stop(
   processors: readonly SpanProcessor[],
-  exporters: readonly SpanExporter[],
+  exporters: readonly CountedExporter[],
   agents: readonly http.Agent[],
   clock: Clock,
 ): Promise<void> {
@@ -89,7 +89,7 @@ async function stop(
   await within(SHUTDOWN_MS, clock, Promise.allSettled(processors.map((processor) => processor.shutdown())));
   // Aborts open requests, whose sockets would keep the process alive. The exporters close in the background.
   for (const agent of agents) agent.destroy();
-  for (const exporter of exporters) void exporter.shutdown();
+  for (const exporter of exporters) void exporter.close();
   const { context, propagation, trace } = require('@opentelemetry/api') as typeof import('@opentelemetry/api');
   sampledByIdAlone(false);
   trace.disable();
@@ -205,12 +205,24 @@ interface Losses {
   unanswered: number;
 }
 
+interface CountedExporter extends SpanExporter {
+  /** Like shutdown(), without waiting for exports under way. */
+  close(): Promise<void>;
+}
+
 /** Wraps an exporter: counts lost spans, and calls back exactly once for every export. */
-function counted(inner: SpanExporter, losses: Losses): SpanExporter {
+function counted(inner: SpanExporter, losses: Losses): CountedExporter {
   let stopped: Promise<void> | undefined;
+  const close = (): Promise<void> => {
+    stopped ??= inner.shutdown().catch(() => {});
+    return stopped;
+  };
+  let underWay = 0;
+  let onIdle: (() => void) | undefined;
   return {
     export(spans, done) {
       let answered = false;
+      underWay += 1;
       losses.unanswered += spans.length;
       const answer: typeof done = (result) => {
         if (answered) return;
@@ -218,6 +230,8 @@ function counted(inner: SpanExporter, losses: Losses): SpanExporter {
         losses.unanswered -= spans.length;
         if (result.code !== 0) losses.failed += spans.length;
         done(result);
+        underWay -= 1;
+        if (underWay === 0) onIdle?.();
       };
       try {
         inner.export(spans, answer);
@@ -225,10 +239,15 @@ function counted(inner: SpanExporter, losses: Losses): SpanExporter {
         answer({ code: 1, error: error instanceof Error ? error : new Error(String(error)) });
       }
     },
-    shutdown: () => {
-      stopped ??= inner.shutdown().catch(() => {});
-      return stopped;
+    async shutdown() {
+      // Jaeger's exporter would abort an export that began before.
+      if (underWay > 0)
+        await new Promise<void>((resolve) => {
+          onIdle = resolve;
+        });
+      await close();
     },
+    close,
     forceFlush: async () => inner.forceFlush?.().catch(() => {}),
   };
 }

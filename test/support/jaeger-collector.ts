@@ -41,6 +41,8 @@ export class JaegerCollector {
   answers = true;
   /** true: closes a connection when its second request comes, as a server does that took it for idle just then. */
   hangsUp = false;
+  /** Called when a post has come, before it is answered. */
+  onPost: (() => void) | undefined;
   url = '';
   readonly #server: http.Server;
 
@@ -52,6 +54,7 @@ export class JaegerCollector {
       const chunks: Buffer[] = [];
       for await (const chunk of request) chunks.push(chunk as Buffer);
       this.posts.push({ path: request.url!, type: request.headers['content-type'], body: Buffer.concat(chunks) });
+      this.onPost?.();
       if (this.answers)
         response.writeHead(request.url === '/broken' ? 500 : 200, { 'content-type': 'application/json' }).end('{}');
     });
@@ -73,6 +76,7 @@ export class JaegerCollector {
     this.posts = [];
     this.answers = true;
     this.hangsUp = false;
+    this.onPost = undefined;
   }
 
   get jaegerEndpoint(): string {

@@ -224,6 +224,16 @@ it.each(['jaeger', 'otlp'] as const)(
   },
 );
 
+it('waits at its end for an export that is under way', async () => {
+  process.env.OTEL_BSP_SCHEDULE_DELAY = '1';
+  const tracing = await startTracing({ mode: 'jaeger', serviceName: 'x', jaegerEndpoint: jaegerEndpoint() });
+  await new Promise((resolve) => {
+    collector.onPost = () => resolve(tracing.shutdown());
+    withSpan('internal', 'last', undefined, {}, () => {});
+  });
+  expect(tracing.lost()).toBe(0);
+});
+
 it('counts what a collector refuses', async () => {
   const tracing = await startTracing({ mode: 'jaeger', serviceName: 'x', jaegerEndpoint: `${collector.url}/broken` });
   withSpan('internal', 'here', undefined, {}, () => {});
