@@ -91,9 +91,17 @@ function load(): typeof import('prom-client') {
 /** Removed, since they are gauges with names that end in _total, which Prometheus reserves for counters. */
 const MISNAMED = ['nodejs_active_handles_total', 'nodejs_active_requests_total', 'nodejs_active_resources_total'];
 
-function addProcessMetrics(prom: typeof import('prom-client'), register: OpenRegistry): void {
-  prom.collectDefaultMetrics({ register });
-  for (const name of MISNAMED) register.removeSingleMetric(name);
+/** Shared by all registries: prom-client measures with a 10 ms timer and an observer of garbage collections, and neither can be stopped. */
+let processRegistry: OpenRegistry | undefined;
+
+function addProcessMetrics(prom: typeof import('prom-client'), registry: OpenRegistry): void {
+  if (processRegistry === undefined) {
+    processRegistry = new prom.Registry();
+    prom.collectDefaultMetrics({ register: processRegistry });
+    for (const name of MISNAMED) processRegistry.removeSingleMetric(name);
+  }
+  // The types of prom-client call them values, but they are the metrics themselves.
+  for (const metric of processRegistry.getMetricsAsArray()) registry.registerMetric(metric as unknown as AnyMetric);
 }
 
 /** Limits the number of label values. A value that is not in its set, or that comes after the cap is reached, becomes 'other'. */

@@ -1,4 +1,5 @@
 import http from 'node:http';
+import perfHooks from 'node:perf_hooks';
 import type { Clock } from '../../src/base/clock.js';
 import { EVENT_NAMES, type EventRecord, type GaugeSources } from '../../src/features/list.js';
 import { createMetrics } from '../../src/telemetry/metrics.js';
@@ -267,6 +268,19 @@ it('measures utilisation in slot-seconds, over the last minute', async () => {
   ]);
   clock.advance(60_000);
   expect(meter.read().utilisation).toBe(0.5);
+});
+
+it('watches the event loop once in a process, however many clients it has had', async () => {
+  const first = createMetrics({ clock: manualClock() });
+  await first.registry.metrics();
+  const watch = jest.spyOn(perfHooks, 'monitorEventLoopDelay');
+  const later = createMetrics({ clock: manualClock() });
+  expect(watch).not.toHaveBeenCalled();
+  for (const { registry } of [first, later]) {
+    const text = await registry.metrics();
+    expect(text).toMatch(/^nodejs_eventloop_lag_p99_seconds \S+$/m);
+    expect(text).toMatch(/^process_cpu_seconds_total \S+$/m);
+  }
 });
 
 it('answers /metrics, and nothing else', async () => {
