@@ -9,6 +9,9 @@ export interface Pair {
   readonly key: string;
 }
 
+/** Not RSA: it takes half a second to find such a key. */
+const NEW_KEY = ['-nodes', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256'];
+
 export class Authority {
   readonly folder = mkdtempSync(join(tmpdir(), 'muster-certificates-'));
   readonly ca: string;
@@ -18,7 +21,7 @@ export class Authority {
   constructor(name: string) {
     this.ca = join(this.folder, 'ca.pem');
     this.#key = join(this.folder, 'ca.key');
-    const subject = ['-subj', `/CN=${name}`, '-days', '2', '-nodes', '-newkey', 'rsa:2048'];
+    const subject = ['-subj', `/CN=${name}`, '-days', '2', ...NEW_KEY];
     openssl('req', '-x509', ...subject, '-keyout', this.#key, '-out', this.ca);
   }
 
@@ -31,19 +34,7 @@ export class Authority {
     const folder = join(this.folder, String(++this.#count));
     mkdirSync(folder);
     const file = (at: string): string => join(folder, at);
-    openssl(
-      'req',
-      '-new',
-      '-newkey',
-      'rsa:2048',
-      '-nodes',
-      '-subj',
-      `/CN=${name}`,
-      '-keyout',
-      file('key.pem'),
-      '-out',
-      file('csr'),
-    );
+    openssl('req', '-new', ...NEW_KEY, '-subj', `/CN=${name}`, '-keyout', file('key.pem'), '-out', file('csr'));
     const config = [
       '[ca]\ndefault_ca = a',
       `[a]\nnew_certs_dir = ${folder}\ndatabase = ${file('index')}\nrand_serial = yes\ndefault_md = sha256\npolicy = p`,

@@ -1,3 +1,4 @@
+/** @jest-environment-options {"ownSources": true} */
 /**
  * A port chosen as free and taken by another program before the server binds it: one more try, with other ports.
  */

@@ -12,6 +12,7 @@ const useMemory = require('./temporary-folder.cjs');
 const WITHOUT_SERVICES = /(^|\/)test\/(decide|contracts|local|deploy)(\/|$)/;
 
 module.exports = async function globalSetup(globalConfig) {
+  leaveOutCertificates();
   const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_NO_SERVICES: none, MUSTER_TEST_PARTITIONS: partitions } = process.env;
   const asked = globalConfig.nonFlagArgs ?? [];
   const needsNone = asked.length > 0 && asked.every((path) => WITHOUT_SERVICES.test(path));
@@ -46,3 +47,14 @@ module.exports = async function globalSetup(globalConfig) {
   if (services.redisUrl) process.env.MUSTER_TEST_REDIS_URL = services.redisUrl;
   globalThis.musterTestServices = services;
 };
+
+/**
+ * With NODE_EXTRA_CA_CERTS, each Node process reads that file and all of Node's own certificates when it starts, which takes three times as long
+ * as the start itself. Tests start a thousand, and only test/e2e/package.test.ts reaches another machine.
+ */
+function leaveOutCertificates() {
+  const { NODE_EXTRA_CA_CERTS: file } = process.env;
+  if (file === undefined) return;
+  process.env.MUSTER_TEST_EXTRA_CA_CERTS = file;
+  delete process.env.NODE_EXTRA_CA_CERTS;
+}

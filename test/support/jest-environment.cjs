@@ -1,5 +1,9 @@
 // The environment of a test file: the global object of its worker, where jest's default is a context of its own. There each file loads every
 // package anew, and code runs slower, since each look at a global is a call.
+//
+// Test files of a worker share the modules of src/. A file that replaces one, or tests what Muster does once in each process, gets its own:
+//   /** @jest-environment-options {"ownSources": true} */
+const { AsyncLocalStorage } = require('node:async_hooks');
 const { setFlagsFromString } = require('node:v8');
 const { runInNewContext } = require('node:vm');
 const { LegacyFakeTimers, ModernFakeTimers } = require('@jest/fake-timers');
@@ -14,6 +18,16 @@ if (process.send !== undefined) process.once('beforeExit', () => process.exit())
 
 /** What LangGraph keeps there for as long as it is loaded: as a package, once for each worker. */
 const KEPT = /^(ls|lc|LG)[:_]/;
+
+/** Those that the present file has used. Before Node 24, each of them slows down every promise of the process until it is disabled. */
+const storages = new Set();
+for (const name of ['run', 'enterWith']) {
+  const method = AsyncLocalStorage.prototype[name];
+  AsyncLocalStorage.prototype[name] = function noted(...args) {
+    storages.add(this);
+    return method.apply(this, args);
+  };
+}
 
 /** Returns what undoes the changes of a test file to global variables, the environment and the listeners of the process. */
 function remember() {
@@ -47,6 +61,7 @@ module.exports = class WorkerEnvironment {
   constructor({ projectConfig: config }) {
     const global = globalThis;
     this.global = global;
+    this.hasOwnSources = config.testEnvironmentOptions.ownSources === true;
     this.restore = remember();
     this.moduleMocker = new ModuleMocker(global);
     this.fakeTimersModern = new ModernFakeTimers({ config, global });
@@ -63,6 +78,8 @@ module.exports = class WorkerEnvironment {
     this.fakeTimers.dispose();
     this.fakeTimersModern.dispose();
     this.restore();
+    for (const storage of storages) storage.disable();
+    storages.clear();
     if (process.memoryUsage().heapUsed > GARBAGE) collectGarbage();
   }
 

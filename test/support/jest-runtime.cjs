@@ -1,65 +1,53 @@
-// Loads modules for a test file. Those of src/ and test/ run anew for each file, so nothing they keep reaches the next one, but are compiled once
-// for each worker. Packages are loaded once for each worker.
-const { statSync } = require('node:fs');
+// Loads modules for a test file. Packages and src/ are loaded by Node, once for each worker, so V8 keeps what it has compiled and optimised.
+// The modules of test/ run anew for each file. So do those of src/ if the file asks for it (see jest-environment.cjs).
 const { createRequire } = require('node:module');
-const { dirname, sep } = require('node:path');
+const { dirname, join, sep } = require('node:path');
 const { compileFunction } = require('node:vm');
 const { default: Runtime } = require('jest-runtime');
+const { sourceMaps } = require('./register.cjs');
 
 const PACKAGES = `${sep}node_modules${sep}`;
-const compiled = new Map();
-/** What swc made of a file, as long as the file has not changed. */
-const transformed = new Map();
-/** The file that './x.js' means, by folder and name. */
-const neighbours = new Map();
+const SOURCES = join(__dirname, '../../src') + sep;
+/** The file that a name means, by the folder that uses the name. */
+const resolved = new Map();
 
 module.exports = class WorkerRuntime extends Runtime {
-  constructor(...args) {
-    super(...args);
+  #hasOwnSources;
+  #sourceMaps;
+
+  constructor(config, environment, ...rest) {
+    super(config, environment, ...rest);
+    this.#hasOwnSources = environment.hasOwnSources;
+    // For the global object of the worker, which jest would take for a context of `node:vm`.
     const { injectedModuleParameters } = this.executor;
-    this.executor.compile = (source, filename) => {
-      const known = compiled.get(filename);
-      if (known?.source === source) return known.run;
-      const run = compileFunction(source, injectedModuleParameters, { filename });
-      compiled.set(filename, { source, run });
-      return run;
-    };
-    const { transformCache } = this;
-    const transform = transformCache.transform.bind(transformCache);
-    transformCache.transform = (filename, options) => {
-      if (options?.isInternalModule) return transform(filename, options);
-      const { mtimeMs } = statSync(filename);
-      const known = transformed.get(filename);
-      if (known?.mtimeMs !== mtimeMs) {
-        const code = transform(filename, options);
-        transformed.set(filename, { mtimeMs, result: transformCache.transforms.get(filename) });
-        return code;
-      }
-      const { code, sourceMapPath } = known.result;
-      transformCache.transforms.set(filename, known.result);
-      if (sourceMapPath) transformCache.sourceMaps.set(filename, sourceMapPath);
-      return code;
-    };
+    this.executor.compile = (source, filename) => compileFunction(source, injectedModuleParameters, { filename });
   }
 
   requireModule(from, name, options, isActual) {
-    if (options === undefined && isPackage(name) && !this._resolution.isCoreModule(name)) {
-      const path = this._resolution.resolveCjs(from, name);
-      if (path.includes(PACKAGES)) return require(path);
-    }
-    // jest would look for a mock of it in several places each time. There are no folders __mocks__ here.
-    if (options === undefined && name?.startsWith('.')) {
-      const key = `${dirname(from)}${sep}${name}`;
-      if (!neighbours.has(key)) neighbours.set(key, this._resolution.resolveCjs(from, name));
-      return super.requireModule(neighbours.get(key));
-    }
-    return super.requireModule(from, name, options, isActual);
+    if (options !== undefined || name === undefined || this._resolution.isCoreModule(name))
+      return super.requireModule(from, name, options, isActual);
+    const key = `${dirname(from)}\n${name}`;
+    if (!resolved.has(key)) resolved.set(key, this._resolution.resolveCjs(from, name));
+    const path = resolved.get(key);
+    const isShared = path.includes(PACKAGES) || (path.startsWith(SOURCES) && !this.#hasOwnSources);
+    // By its path: for a name, jest would look for a mock in several places each time. There are no folders __mocks__ here.
+    return isShared ? require(path) : super.requireModule(path);
   }
 
   // What jest itself loads for each file: its runner keeps state, the packages below it do not.
   requireInternalModule(from, name) {
     if (name === 'node:async_hooks') return { AsyncLocalStorage: TestStorage };
     return isPackage(name) ? createRequire(from)(name) : super.requireInternalModule(from, name);
+  }
+
+  // So that stacks name the lines of the sources, whoever has loaded them.
+  getSourceMaps() {
+    const own = super.getSourceMaps();
+    this.#sourceMaps ??= {
+      get: (file) => own.get(file) ?? sourceMaps.get(file),
+      [Symbol.iterator]: () => own.entries(),
+    };
+    return this.#sourceMaps;
   }
 };
 

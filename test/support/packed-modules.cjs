@@ -1,10 +1,11 @@
 // Loads the modules of a program from one file, with the code that V8 made of them. The hundreds of processes of a test run load some 600 modules
 // each, which takes most of their CPU time otherwise. The first process of a program writes the file; a module that has changed is loaded as ever.
 const { createHash } = require('node:crypto');
-const { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } = require('node:fs');
+const { existsSync, readFileSync, statSync } = require('node:fs');
 const Module = require('node:module');
 const { dirname, isAbsolute, join, sep } = require('node:path');
 const { Script } = require('node:vm');
+const { keep } = require('./cache-file.cjs');
 
 const PACKAGES = `${sep}node_modules${sep}`;
 /** Fewer new modules than this are not worth a new file. */
@@ -122,14 +123,7 @@ function write(file, { versionOfPackages, loaded, resolved, known }) {
   const lengths = Buffer.alloc(8);
   lengths.writeUInt32LE(index.length, 0);
   lengths.writeUInt32LE(ascii.length, 4);
-  try {
-    mkdirSync(dirname(file), { recursive: true });
-    // Whole or not at all: another process may read it now.
-    writeFileSync(`${file}.${process.pid}`, Buffer.concat([lengths, index, ...ascii.bytes, ...others.bytes]));
-    renameSync(`${file}.${process.pid}`, file);
-  } catch {
-    // A folder of another user's: its processes load each module by itself.
-  }
+  keep(file, Buffer.concat([lengths, index, ...ascii.bytes, ...others.bytes]));
 }
 
 module.exports = { packModules };

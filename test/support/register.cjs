@@ -1,9 +1,10 @@
 // Lets plain node run the TypeScript sources: `node -r ./test/support/register.cjs file.ts`, or require() it first.
-// For what runs outside jest's own transform: its global setup, and child processes that a test kills.
+// For jest's workers and its global setup, and for the programs that tests start.
 const { createHash } = require('node:crypto');
-const { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } = require('node:fs');
+const { existsSync, readFileSync } = require('node:fs');
 const Module = require('node:module');
 const { dirname, join, resolve } = require('node:path');
+const { keep } = require('./cache-file.cjs');
 const { packModules } = require('./packed-modules.cjs');
 
 const root = resolve(__dirname, '../..');
@@ -32,23 +33,20 @@ const swcOptions = (filename) => ({
   swcrc: false,
 });
 
+/** The file with the source map of each source that this process has loaded. */
+const sourceMaps = new Map();
+
 // Compiled once for all processes: hundreds of them are started in a test run, and each would compile every source.
 function compiled(filename) {
   const source = readFileSync(filename, 'utf8');
-  // Only coverage reads the maps.
-  const options = { ...swcOptions(filename), sourceMaps: process.env.NODE_V8_COVERAGE ? 'inline' : false };
+  const options = { ...swcOptions(filename), sourceMaps: true };
   const key = createHash('sha1').update(JSON.stringify(options)).update(source).digest('hex');
   const kept = join(cache, `${key}.js`);
+  sourceMaps.set(filename, `${kept}.map`);
   if (existsSync(kept)) return readFileSync(kept, 'utf8');
-  const { code } = require('@swc/core').transformSync(source, options);
-  try {
-    mkdirSync(cache, { recursive: true });
-    // Whole or not at all: another process may look for it now.
-    writeFileSync(`${kept}.${process.pid}`, code);
-    renameSync(`${kept}.${process.pid}`, kept);
-  } catch {
-    // A folder of another user's: whoever runs this compiles for himself.
-  }
+  const { code, map } = require('@swc/core').transformSync(source, options);
+  keep(`${kept}.map`, map);
+  keep(kept, code);
   return code;
 }
 
@@ -62,4 +60,4 @@ if (isProgram && !process.env.NODE_V8_COVERAGE)
 // What a killed process ran would not be told: now and then it is, where coverage is measured (scripts/coverage.cjs).
 if (process.env.NODE_V8_COVERAGE) setInterval(() => require('node:v8').takeCoverage(), 2000).unref();
 
-module.exports = { swcOptions };
+module.exports = { sourceMaps, swcOptions };

@@ -1,0 +1,16 @@
+// Writes a file of a cache that many processes share.
+const { mkdirSync, renameSync, writeFileSync } = require('node:fs');
+const { dirname } = require('node:path');
+
+/** Others see the whole file or none. If the folder belongs to another user, nothing is written: the caller works without the cache. */
+function keep(file, content) {
+  try {
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(`${file}.${process.pid}`, content);
+    renameSync(`${file}.${process.pid}`, file);
+  } catch (error) {
+    if (!['EACCES', 'EPERM', 'EROFS'].includes(error.code)) throw error;
+  }
+}
+
+module.exports = { keep };
