@@ -6,10 +6,16 @@ export function digestOf(value: unknown): string {
   return hash('sha256', canonical(value), 'base64url').slice(0, 22);
 }
 
-export function canonical(value: unknown): string {
+/** The JSON of a value, with its fields sorted. Like JSON.stringify, it writes a Date or a URL as its text. */
+export function canonical(given: unknown): string {
+  const value = hasToJson(given) ? given.toJSON() : given;
   if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'null';
   const entries = Object.entries(value as Record<string, unknown>).filter(([, item]) => item !== undefined);
   entries.sort(([a], [b]) => (a < b ? -1 : 1));
   return `{${entries.map(([key, item]) => `${JSON.stringify(key)}:${canonical(item)}`).join(',')}}`;
+}
+
+function hasToJson(value: unknown): value is { toJSON(): unknown } {
+  return typeof (value as { toJSON?: unknown } | null | undefined)?.toJSON === 'function';
 }

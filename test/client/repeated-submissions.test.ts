@@ -1,0 +1,32 @@
+// A submission is a repeated one if its JSON is the same, whatever objects the caller made it of.
+import { digestOf } from '../../src/base/digest.js';
+import type { Client } from '../../src/client/client.js';
+import { connect } from '../../src/index.js';
+
+let client: Client;
+beforeEach(async () => {
+  client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+});
+afterEach(() => client.close());
+
+describe.each([
+  ['date', new Date('2030-01-01'), new Date('2030-01-02')],
+  ['URL', new URL('https://example.com/a'), new URL('https://example.com/b')],
+])('an input with a %s', (_, first, other) => {
+  const submissions = {
+    task: (value: unknown) => client.submit('report', { of: [value] }, { idempotencyKey: 'once' }),
+    run: (value: unknown) =>
+      client.run({ idempotency_key: 'once', tasks: [{ capability: 'report', parameters: { of: [value] } as never }] }),
+  };
+
+  it.each(Object.entries(submissions))('is the same %s as with its text, and no other', async (_, submit) => {
+    const { id } = await submit(first);
+    expect(await submit(first)).toMatchObject({ id });
+    expect(await submit(first.toJSON())).toMatchObject({ id });
+    await expect(submit(other)).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' });
+  });
+});
+
+it('the digest of plain JSON stays as Redis has stored it', () => {
+  expect(digestOf({ b: [1, null, 'x'], a: { toJSON: 'a field' }, c: undefined })).toBe('nxxxNCetiKZeEjZ94nmBhc');
+});
