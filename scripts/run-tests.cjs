@@ -19,12 +19,14 @@ const V8_FLAGS = [
   '--initial-old-space-size=400',
 ];
 
+/** Whether these arguments of jest name no test files. */
+const isWholeRun = (args) => args.every((arg) => arg.startsWith('--'));
+
 /** `args`: those of jest. Resolves to the numbers of tests. */
 function runTests(args) {
   const first = runJest(args);
   const failed = first.files.filter((file) => file.failed.length > 0);
-  const isWhole = args.every((arg) => arg.startsWith('--'));
-  if (!isWhole || failed.length === 0 || failed.length > MOST_REPEATED) return sum(first);
+  if (!isWholeRun(args) || failed.length === 0 || failed.length > MOST_REPEATED) return sum(first);
 
   say(`\nTest files that failed: ${failed.length}. They run once more, one at a time.`);
   const second = runJest(['--runInBand', ...args, '--runTestsByPath', ...failed.map(({ path }) => path)]);
@@ -74,4 +76,4 @@ function sum({ code, files }) {
   return total;
 }
 
-module.exports = { runTests };
+module.exports = { isWholeRun, runTests };

@@ -4,9 +4,10 @@
 const { spawn } = require('node:child_process');
 const { once } = require('node:events');
 const { existsSync } = require('node:fs');
+const { constants, setPriority } = require('node:os');
 const { join } = require('node:path');
 const { installDependencies, requireNode, root, say } = require('./prepare.cjs');
-const { runTests } = require('./run-tests.cjs');
+const { isWholeRun, runTests } = require('./run-tests.cjs');
 
 // AMQP clients in other languages, PostgreSQL, and a browser for the web page. Without them their tests are skipped, so a failure here is none.
 const TEST_PACKAGES = ['python3-pika', 'amqp-tools', 'chromium', 'postgresql'];
@@ -22,7 +23,9 @@ async function main() {
   requireNode();
   const fetching = isQuick ? [] : [fetchPackages(), fetchDeployTools()];
   installDependencies();
-  const checks = [check('Type check', TYPES), check('Type check of the page', PAGE_TYPES), check('Lint', LINT)];
+  // A whole run leaves the cores idle now and then: the checks use that time, and report at the end.
+  const isBehind = !isQuick && isWholeRun(process.argv.slice(2));
+  const checks = Promise.all(Object.entries(CHECKS).map(([title, words]) => check(title, words, isBehind)));
   const failedSteps = [];
   if (isQuick) process.env.MUSTER_TEST_NO_SERVICES = '1';
   else {
@@ -30,11 +33,12 @@ async function main() {
     await Promise.all(fetching);
     failedSteps.push(await prepareServers(), await building);
   }
-  const failedBefore = [...(await Promise.all(checks)), ...failedSteps].filter((failed) => failed);
+  if (!isBehind) await checks;
 
   const { passed, failed, skipped } = runTests(isQuick ? [...QUICK, ...others] : process.argv.slice(2));
-  const allFailed = failed + failedBefore.length;
-  if (failedBefore.length > 0) say(`Failed before the tests: ${failedBefore.join(', ')}`);
+  const failedOthers = [...failedSteps, ...(await checks)].filter((title) => title !== undefined);
+  const allFailed = failed + failedOthers.length;
+  if (failedOthers.length > 0) say(`Failed besides the tests: ${failedOthers.join(', ')}`);
   process.stdout.write(`\n${passed} passed, ${allFailed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}\n`);
   process.exitCode = allFailed === 0 ? 0 : 1;
 }
@@ -48,10 +52,15 @@ const TYPES = [
 ];
 const PAGE_TYPES = [...TSC, '-p', 'src/page'];
 const LINT = ['@biomejs/biome/bin/biome', 'check', '.'];
+const CHECKS = { 'Type check': TYPES, 'Type check of the page': PAGE_TYPES, Lint: LINT };
 
-/** Runs a package's program beside the other steps, and shows its output at its end. Resolves to the title if it failed. */
-async function check(title, [program, ...args]) {
+/**
+ * Runs a package's program beside the other steps, and shows its output at its end. Resolves to the title if it failed.
+ * `isBehind`: with the lowest priority.
+ */
+async function check(title, [program, ...args], isBehind) {
   const child = spawn(process.execPath, [join(root, 'node_modules', program), ...args], { cwd: root });
+  if (isBehind) setPriority(child.pid, constants.priority.PRIORITY_LOW);
   let output = '';
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding('utf8').on('data', (text) => {

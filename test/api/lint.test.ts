@@ -30,25 +30,12 @@ it('has nothing to say about the document', async () => {
   expect(await lint(committed)).toEqual([]);
 }, 180_000);
 
-it.each([
-  ['a reference to nothing', '#/components/schemas/Task"', '#/components/schemas/Tusk"', 'no-unresolved-refs'],
-  [
-    'an operation named as another',
-    '"operationId": "showRun"',
-    '"operationId": "showTask"',
-    'operation-operationId-unique',
-  ],
-  [
-    'a parameter that is not in the path',
-    '/api/v1/runs/{run_id}/cancel',
-    '/api/v1/runs/{run}/cancel',
-    'path-parameters-defined',
-  ],
-])(
-  'finds %s',
-  async (_, good, bad, rule) => {
-    expect(committed).toContain(good);
-    expect(await lint(committed.replace(good, bad))).toContain(rule);
-  },
-  180_000,
-);
+it('finds a reference to nothing, an operation named as another, and a parameter that is not in the path', async () => {
+  const mistakes = [
+    ['#/components/schemas/Task"', '#/components/schemas/Tusk"', 'no-unresolved-refs'],
+    ['"operationId": "showRun"', '"operationId": "showTask"', 'operation-operationId-unique'],
+    ['/api/v1/runs/{run_id}/cancel', '/api/v1/runs/{run}/cancel', 'path-parameters-defined'],
+  ] as const;
+  const document = mistakes.reduce((text, [good, bad]) => text.replace(good, bad), committed);
+  expect(await lint(document)).toEqual(expect.arrayContaining(mistakes.map(([, , rule]) => rule)));
+}, 180_000);

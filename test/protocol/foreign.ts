@@ -20,6 +20,7 @@ import {
 import { openRedis } from '../../src/base/redis/client.js';
 import { agent, type Client, connect, type Offer, serve } from '../../src/index.js';
 import { strangerAt } from '../support/amqp.js';
+import { deleteKeys } from '../support/delete-keys.js';
 import { eventually } from '../support/eventually.js';
 
 const EXAMPLES = path.resolve(__dirname, '../../examples/protocol');
@@ -173,7 +174,7 @@ export class Foreign {
       for (const { name } of ladderTopology(this.prefix).exchanges) await channel.deleteExchange(name);
     });
     const redis = await openRedis({ url: this.settings.REDIS_URL, name: 'cleanup' });
-    for (const key of await redis.keys(`${this.prefix}:*`)) await redis.unlink(key);
+    await deleteKeys(redis, `${this.prefix}:`);
     redis.disconnect();
   }
 

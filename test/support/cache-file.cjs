@@ -1,6 +1,8 @@
-// Writes a file of a cache that many processes share.
+// The cache of compiled code that the processes of tests share.
 const { mkdirSync, renameSync, writeFileSync } = require('node:fs');
-const { dirname } = require('node:path');
+const { dirname, join } = require('node:path');
+
+const CACHE = join(__dirname, '../../node_modules/.cache/muster-sources');
 
 /** Others see the whole file or none. If the folder belongs to another user, nothing is written: the caller works without the cache. */
 function keep(file, content) {
@@ -13,4 +15,4 @@ function keep(file, content) {
   }
 }
 
-module.exports = { keep };
+module.exports = { CACHE, keep };

@@ -13,6 +13,8 @@ const WITHOUT_SERVICES = /(^|\/)test\/(decide|contracts|local|deploy)(\/|$)/;
 
 module.exports = async function globalSetup(globalConfig) {
   leaveOutCertificates();
+  const preload = `--require ${JSON.stringify(join(__dirname, 'pack-built.cjs'))}`;
+  process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} ${preload}`.trim();
   const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_NO_SERVICES: none, MUSTER_TEST_PARTITIONS: partitions } = process.env;
   const asked = globalConfig.nonFlagArgs ?? [];
   const needsNone = asked.length > 0 && asked.every((path) => WITHOUT_SERVICES.test(path));

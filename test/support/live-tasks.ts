@@ -9,6 +9,7 @@ import { RedisLockStore } from '../../src/features/locks/redis-store.js';
 import { RedisLimitStore } from '../../src/features/tasks/limits/redis-store.js';
 import { RedisTaskStore } from '../../src/features/tasks/redis/store.js';
 import { RedisScheduleStore } from '../../src/features/tasks/schedules/redis-store.js';
+import { deleteKeys } from './delete-keys.js';
 import { testKeys } from './test-keys.js';
 
 export interface LiveTasks {
@@ -80,7 +81,7 @@ export async function liveTasks(options: { readonly retentionMs?: number } = {})
     },
     storedKeys,
     async close() {
-      for (const key of await redis.keys(`${keys.prefix}:*`)) await redis.unlink(key);
+      await deleteKeys(redis, `${keys.prefix}:`);
       for (const connection of connections) connection.disconnect();
     },
   };

@@ -4,18 +4,20 @@ const { createHash } = require('node:crypto');
 const { existsSync, readFileSync, statSync } = require('node:fs');
 const Module = require('node:module');
 const { dirname, isAbsolute, join, sep } = require('node:path');
+const { cachedDataVersionTag } = require('node:v8');
 const { Script } = require('node:vm');
-const { keep } = require('./cache-file.cjs');
+const { CACHE, keep } = require('./cache-file.cjs');
 
 const PACKAGES = `${sep}node_modules${sep}`;
 /** Fewer new modules than this are not worth a new file. */
 const FEW = 30;
 
-/** For this process. `compile` makes JavaScript of a source; `packages`: a file that changes when packages do. */
-function packModules({ cache, packages, compile }) {
-  const key = createHash('sha1').update([process.argv[1], process.version, process.arch].join('\n')).digest('hex');
-  const file = join(cache, `${key}.pack`);
-  const versionOfPackages = versionOf(packages);
+/** For this process. `compile` makes JavaScript of a TypeScript source; without it, those are loaded as before. */
+function packModules(compile) {
+  // V8 refuses code that another version of it has made, or the same with other flags.
+  const key = createHash('sha1').update(`${process.argv[1]}\n${cachedDataVersionTag()}`).digest('hex');
+  const file = join(CACHE, `${key}.pack`);
+  const versionOfPackages = versionOf(join(__dirname, '../../node_modules/.package-lock.json'));
   const known = read(file, versionOfPackages);
   /** By filename: what the next file will have. */
   const loaded = new Map();
@@ -63,13 +65,17 @@ function packModules({ cache, packages, compile }) {
     return original(module, filename);
   };
   Module._extensions['.js'] = load(loadScript);
-  Module._extensions['.ts'] = load((module, filename) => module._compile(compile(filename), filename));
+  if (compile !== undefined)
+    Module._extensions['.ts'] = load((module, filename) => module._compile(compile(filename), filename));
 
-  // By then the program has loaded what it needs to start.
-  setImmediate(() => {
-    if (news >= FEW) write(file, { versionOfPackages, loaded, resolved, known });
-    loaded.clear();
-  });
+  const save = () => {
+    if (news < FEW) return;
+    news = 0;
+    write(file, { versionOfPackages, loaded, resolved, known });
+  };
+  // Once the program has started, since it may be killed; and at its end, for what it has loaded later.
+  setImmediate(save);
+  process.once('exit', save);
 }
 
 /** Changes when the file does. */

@@ -69,6 +69,8 @@ export async function startPostgres(tls?: { readonly cert: string; readonly key:
     unix_socket_directories: '',
     // What was written survives the end of the server, though not of the machine.
     fsync: 'off',
+    // In its folder, which is removed: a server that is killed would leave files in /dev/shm.
+    dynamic_shared_memory_type: 'mmap',
     shared_buffers: '32MB',
     max_connections: 200,
     ...(tls && { ssl: 'on', ssl_cert_file: join(home, 'cert'), ssl_key_file: join(home, 'key') }),

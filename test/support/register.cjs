@@ -4,11 +4,10 @@ const { createHash } = require('node:crypto');
 const { existsSync, readFileSync } = require('node:fs');
 const Module = require('node:module');
 const { dirname, join, resolve } = require('node:path');
-const { keep } = require('./cache-file.cjs');
+const { CACHE, keep } = require('./cache-file.cjs');
 const { packModules } = require('./packed-modules.cjs');
 
 const root = resolve(__dirname, '../..');
-const cache = join(root, 'node_modules/.cache/muster-sources');
 const entries = {
   muster: 'src/index.ts',
   'muster/langgraph': 'src/langgraph/index.ts',
@@ -41,7 +40,7 @@ function compiled(filename) {
   const source = readFileSync(filename, 'utf8');
   const options = { ...swcOptions(filename), sourceMaps: true };
   const key = createHash('sha1').update(JSON.stringify(options)).update(source).digest('hex');
-  const kept = join(cache, `${key}.js`);
+  const kept = join(CACHE, `${key}.js`);
   sourceMaps.set(filename, `${kept}.map`);
   if (existsSync(kept)) return readFileSync(kept, 'utf8');
   const { code, map } = require('@swc/core').transformSync(source, options);
@@ -54,8 +53,7 @@ require.extensions['.ts'] = (module, filename) => module._compile(compiled(filen
 
 // Only in a process that runs a program of this folder, not in jest. Coverage needs each module as it is.
 const isProgram = module.parent?.id === 'internal/preload' && process.argv[1]?.startsWith(root);
-if (isProgram && !process.env.NODE_V8_COVERAGE)
-  packModules({ cache, packages: join(root, 'node_modules/.package-lock.json'), compile: compiled });
+if (isProgram && !process.env.NODE_V8_COVERAGE) packModules(compiled);
 
 // What a killed process ran would not be told: now and then it is, where coverage is measured (scripts/coverage.cjs).
 if (process.env.NODE_V8_COVERAGE) setInterval(() => require('node:v8').takeCoverage(), 2000).unref();

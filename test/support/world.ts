@@ -22,6 +22,7 @@ import { EPOCH } from '../../src/features/tasks/keys.js';
 import { serve } from '../../src/manager/serve.js';
 import { strangerAt } from './amqp.js';
 import type { CrashPoint } from './crash-point.js';
+import { deleteKeys } from './delete-keys.js';
 import { eventually, WITHIN_MS } from './eventually.js';
 import type { Member, TaskStep } from './fleet-process.js';
 import { areEmpty, lasting, leavePrefix, newPrefix, settleRested, takePrefix } from './spare-prefixes.js';
@@ -326,8 +327,7 @@ export class World {
     if (this.#isOrdinary) await settleRested(this.redis, bus);
     await this.client.close();
     await this.#amqp?.close();
-    const keys = await this.redis.keys(`${this.keyPrefix}:*`);
-    for (let from = 0; from < keys.length; from += 1000) await this.redis.unlink(...keys.slice(from, from + 1000));
+    await deleteKeys(this.redis, `${this.keyPrefix}:`);
     if (isLeft) await leavePrefix(this.redis, this.prefix, this.#isRestless);
     this.redis.disconnect();
   }
