@@ -67,6 +67,9 @@ export function randomName(length: number): string {
   return out;
 }
 
+/** What three characters hold. */
+const LAST_SEQUENCE = 32 ** 3 - 1;
+
 let lastMs = 0;
 let sequence = 0;
 let time = '';
@@ -78,10 +81,11 @@ let entropy = '';
  */
 export function newRunId(): string {
   const now = Date.now();
-  if (now > lastMs) {
-    lastMs = now;
+  // After the wall clock was set back, ids keep the last time until the clock is there again, or until the sequence is used up.
+  if (now > lastMs || sequence === LAST_SEQUENCE) {
+    lastMs = Math.max(now, lastMs + 1);
     sequence = 0;
-    time = base32(now, 9);
+    time = base32(lastMs, 9);
     entropy = randomName(8);
   } else {
     sequence += 1;
