@@ -64,7 +64,6 @@ function scriptOf(url) {
   let script;
   if (file.startsWith(src) && file.endsWith('.ts')) {
     script = { file, script: compiled(file) };
-    // What register.cjs compiles has its map at the end; the code before it is the same.
   } else if (file.startsWith(dist) && existsSync(`${file}.map`)) {
     const source = join(src, relative(dist, file).replace(/\.js$/, '.ts'));
     script = { file: source, script: new Script(readFileSync(file, 'utf8'), readFileSync(`${file}.map`, 'utf8')) };

@@ -1,3 +1,4 @@
+/** @jest-environment-options {"ownSources": true} */
 // The docs say what the source says, in both directions. `npm run generate` writes the tables between markers.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';

@@ -42,7 +42,7 @@ it('release each dependent exactly once, though one of them is killed in the mid
   expect([...starts].filter(([, n]) => n !== 1)).toEqual([]);
   expect([...starts.keys()].sort()).toEqual([...run.tasks].sort());
   // What the manager had assigned, but not yet sent when it died, the agent hands back: that is ready once more.
-  const rescues = countsOf(w.seen('task.rescued'));
+  const rescues = countsOf(w.seen('task.rescued', { cause: 'handed_back' }));
   expect([...countsOf(w.seen('task.ready'))].filter(([task, n]) => n > 1 + (rescues.get(task) ?? 0))).toEqual([]);
   expect(await w.client.runState(run.id)).toMatchObject({ total: 2403, done: 2403, failed: 0 });
 });

@@ -1,7 +1,7 @@
 // The environment of a test file: the global object of its worker, where jest's default is a context of its own. There each file loads every
 // package anew, and code runs slower, since each look at a global is a call.
 //
-// Test files of a worker share the modules of src/. A file that replaces one, or tests what Muster does once in each process, gets its own:
+// Test files of a worker share the modules of src/. This first line gives a file its own copy (docs/testing.md says when):
 //   /** @jest-environment-options {"ownSources": true} */
 const { AsyncLocalStorage } = require('node:async_hooks');
 const { setFlagsFromString } = require('node:v8');
@@ -58,10 +58,11 @@ setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc');
 
 module.exports = class WorkerEnvironment {
-  constructor({ projectConfig: config }) {
+  constructor({ projectConfig: config, globalConfig: { watch, watchAll } }) {
     const global = globalThis;
     this.global = global;
-    this.hasOwnSources = config.testEnvironmentOptions.ownSources === true;
+    // While jest watches, sources change between two runs.
+    this.hasOwnSources = config.testEnvironmentOptions.ownSources === true || watch || watchAll;
     this.restore = remember();
     this.moduleMocker = new ModuleMocker(global);
     this.fakeTimersModern = new ModernFakeTimers({ config, global });

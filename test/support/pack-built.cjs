@@ -1,4 +1,4 @@
-// Every Node process of a test run loads this first (global-setup.cjs). It lets the programs in bin/ and dist/ start in half the time.
+// global-setup.cjs names this file in NODE_OPTIONS. It lets the programs in bin/ and dist/ start in half the time.
 // test/e2e/package.test.ts runs an installed copy of them, which Node loads in its own way.
 const { join, sep } = require('node:path');
 
