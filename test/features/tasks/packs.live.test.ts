@@ -140,6 +140,27 @@ it('a consumer that gets no further gives back whole packs, and takes the rest l
   await w.client.cancelRun(run.id);
 });
 
+it('a pack that is delivered again is split, so that one bad task does not take the others with it', async () => {
+  const run = await backlog(4);
+  (await bus().get(w.queueOf('work')))!.requeue();
+  const { taskQueues, ports } = (await w.connect()).instance;
+  const published = jest.spyOn(ports.bus, 'publish');
+  const got: Delivery[] = [];
+  const consumer = await taskQueues.consume(w.queueOf('work'), { prefetch: 8 }, (delivery) => {
+    got.push(delivery);
+    delivery.ack();
+  });
+  await eventually(
+    () => got.length,
+    (count) => count === run.tasks.length,
+  );
+  expect(published.mock.calls.map(([{ type, messageId }]) => [type, messageId])).toEqual(
+    run.tasks.map((id) => ['task', id]),
+  );
+  await consumer.cancel();
+  await w.client.cancelRun(run.id);
+});
+
 it('a process that closes gives back the tasks that it has not used', async () => {
   const run = await backlog(4);
   const other = await w.connect();
