@@ -2,23 +2,25 @@
 import { randomBytes } from 'node:crypto';
 import { getEventListeners } from 'node:events';
 import type { EventRecord } from '../../src/features/list.js';
-import { agent, type Client, capability, connect } from '../../src/index.js';
+import { agent, type Client, capability, connect, type RunningAgent } from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 
 let client: Client;
 let http: Caller;
+let ann: RunningAgent;
 const told: EventRecord[] = [];
 beforeAll(async () => {
   const settings = { MUSTER_PREFIX: `t-${randomBytes(6).toString('hex')}`, MUSTER_LOG_LEVEL: 'error' };
   client = await connect({ memory: true, settings });
   http = await serving(client);
-  await agent(
+  ann = await agent(
     'ann',
     capability('greet').handle(() => 'hello'),
   ).start(client);
 });
 afterAll(async () => {
+  await ann.stop();
   await http.stop();
   await client.close();
 });
