@@ -2,6 +2,7 @@
 // the code, never on the message. features/list.ts has the table of all errors.
 
 import { defineError } from './muster-error.js';
+import { isBrokerFault } from './unreachable.js';
 
 // Input, and the limits of its size.
 export const InvalidInput = defineError(
@@ -62,7 +63,9 @@ export const BrokerUnavailable = defineError(
   'BROKER_UNAVAILABLE',
   { status: 503, retryable: true },
   (where: string, why: string) =>
-    `RabbitMQ at ${where} cannot be reached: ${why}. Nothing was sent; 'muster doctor' checks the address and the login.`,
+    isBrokerFault(why)
+      ? `RabbitMQ at ${where} failed and closed the connection: ${why}. Nothing was sent; its log has the cause. If this goes on, restart that node.`
+      : `RabbitMQ at ${where} cannot be reached: ${why}. Nothing was sent; 'muster doctor' checks the address and the login.`,
 );
 export const BrokerRefused = defineError(
   'BROKER_REFUSED',

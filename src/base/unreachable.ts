@@ -57,3 +57,6 @@ const OUR_REFUSALS: ReadonlySet<string> = new Set([
 ]);
 /** Alerts of the server about ours, such as ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED. */
 const THEIR_REFUSALS = /_ALERT_(BAD_CERTIFICATE|CERTIFICATE_|UNKNOWN_CA|UNSUPPORTED_CERTIFICATE)/;
+
+/** Whether RabbitMQ closed a connection because one of its own processes crashed. */
+export const isBrokerFault = (why: string): boolean => why.startsWith('INTERNAL_ERROR');

@@ -1,11 +1,10 @@
 // Private RabbitMQ and Redis of a chaos run, with proxies before them, and what can be done to them.
-import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
+import { join } from 'node:path';
 import { type Services, startServices } from '../../src/local/services.js';
 import { AmqpProxy } from '../support/amqp-proxy.js';
+import { rabbitmqctlOf } from '../support/rabbitmqctl.js';
 import { RedisProxy } from '../support/redis-proxy.js';
 
 const SAMPLE_MS = 50;
@@ -61,17 +60,9 @@ export class Servers {
 
   /** Turns the memory alarm on or off. false: not possible here. */
   async alarm(isOn: boolean): Promise<boolean> {
-    const environment = `/proc/${this.services.pids.rabbitmq}/environ`;
-    const ctl = ['/usr/lib/rabbitmq/bin/rabbitmqctl', '/usr/sbin/rabbitmqctl'].find((path) => existsSync(path));
-    if (ctl === undefined || !existsSync(environment)) return false;
-    const lines = readFileSync(environment, 'utf8').split('\0').filter(Boolean);
-    const env = Object.fromEntries(
-      lines.map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]),
-    );
-    await promisify(execFile)(ctl, ['set_vm_memory_high_watermark', isOn ? '0.0000001' : '0.4'], {
-      env: { ...env, PATH: `${dirname(ctl)}:${env.PATH}` },
-    });
-    return true;
+    const rabbitmqctl = rabbitmqctlOf(this.services);
+    await rabbitmqctl?.('set_vm_memory_high_watermark', isOn ? '0.0000001' : '0.4');
+    return rabbitmqctl !== undefined;
   }
 
   async stop(): Promise<void> {

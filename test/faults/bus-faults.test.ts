@@ -1,19 +1,19 @@
 // The Bus while its broker crashes, its connections break, memory runs out and queues are full. Own broker: the run's is not ours to kill.
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
+import { join } from 'node:path';
 import { capability } from '../../src/agent/capability.js';
 import { type BusOptions, openBus } from '../../src/base/bus/bus.js';
 import type { Bus, Delivery, Topology } from '../../src/base/bus/port.js';
+import { capabilityTopology } from '../../src/base/bus/topology.js';
 import { ManualClock } from '../../src/base/manual-clock.js';
 import { type Services, startServices } from '../../src/local/services.js';
 import { strangerAt } from '../support/amqp.js';
 import { AmqpProxy } from '../support/amqp-proxy.js';
 import { eventually } from '../support/eventually.js';
 import { areOnDisk } from '../support/on-disk.js';
+import { rabbitmqctlOf } from '../support/rabbitmqctl.js';
 import { TcpProxy } from '../support/tcp-proxy.js';
 import { world } from '../support/world.js';
 
@@ -521,20 +521,10 @@ describe('the bus in trouble', () => {
     ['memory', 'set_vm_memory_high_watermark', '0.0000001', '0.4'],
     ['disk', 'set_disk_free_limit', '1000000GB', '50MB'],
   ])('throttles publishers during a %s alarm, and consumers not', async (_, setting, alarming, usual) => {
-    const environment = `/proc/${services.pids.rabbitmq}/environ`;
-    const ctl = ['/usr/lib/rabbitmq/bin/rabbitmqctl', '/usr/sbin/rabbitmqctl'].find((path) => existsSync(path));
+    const rabbitmqctl = rabbitmqctlOf(services);
     // Only a broker of this machine can be starved on purpose.
-    if (ctl === undefined || !existsSync(environment)) return;
-    const env = Object.fromEntries(
-      readFileSync(environment, 'utf8')
-        .split('\0')
-        .filter(Boolean)
-        .map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]),
-    );
-    const limit = (value: string) =>
-      promisify(execFile)(ctl, [setting, value], {
-        env: { ...env, PATH: `${dirname(ctl)}:${env.PATH}` },
-      });
+    if (rabbitmqctl === undefined) return;
+    const limit = (value: string) => rabbitmqctl(setting, value);
     const queue = fresh('alarm');
     const calm = await enter();
     await calm.declare(quorum(queue));
@@ -623,5 +613,29 @@ describe('the bus in trouble', () => {
       () => proxies.map((proxy) => proxy.connections),
       (connections) => connections.every((count) => count === 0),
     );
+  });
+
+  // The last test, since it leaves the broker broken.
+  it('says that the broker itself fails, and reconnects less and less often', async () => {
+    const rabbitmqctl = rabbitmqctlOf(services);
+    if (rabbitmqctl === undefined) return;
+    const bus = await enter({ random: () => 0.999 });
+    // RabbitMQ 3.10 gives up this supervisor if a queue is deleted while it is declared.
+    await rabbitmqctl('eval', 'supervisor:terminate_child(rabbit_sup, rabbit_fifo_dlx_sup).');
+    let losses = 0;
+    bus.onState((state) => {
+      if (state === 'connecting') losses += 1;
+    });
+    const queue = capabilityTopology('broken', 'work').queues[0]!;
+    const consume = async () => {
+      await bus.declare({ exchanges: [], queues: [queue], bindings: [] });
+      await bus.consume(queue.name, { prefetch: 1 }, () => undefined);
+    };
+    await expect(consume()).rejects.toMatchObject({
+      code: 'BROKER_UNAVAILABLE',
+      message: expect.stringMatching(/failed and closed the connection: INTERNAL_ERROR.*restart that node/),
+    });
+    // Pauses of 0.1, 0.2, 0.4 ... 5 s, until the call gives up after 10 s.
+    expect(losses).toBeLessThan(12);
   });
 });

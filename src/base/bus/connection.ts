@@ -3,7 +3,7 @@
 import type { Channel, ChannelModel, ConfirmChannel } from 'amqplib';
 import type { Clock, Random } from '../clock.js';
 import { BrokerRefused, BrokerUnavailable, Closed, InvalidConfig } from '../errors.js';
-import { isCertificateRefused, withTlsSettings } from '../unreachable.js';
+import { isBrokerFault, isCertificateRefused, withTlsSettings } from '../unreachable.js';
 import { isRefusal, reason } from './amqp-errors.js';
 import { dial } from './dial.js';
 import type { BusState } from './port.js';
@@ -170,7 +170,11 @@ export class Connection {
 
   async #supervise(): Promise<void> {
     for (;;) {
+      const since = this.#options.clock.monotonic();
       await this.#ended;
+      // A broken broker accepts each new connection and fails again at the same call. Then the pauses keep growing.
+      const isFailing = isBrokerFault(this.why) && this.#options.clock.monotonic() - since < BACKOFF_CAP_MS;
+      if (!isFailing) this.#attempt = 0;
       while (this.model === undefined) {
         if (this.#isClosed()) return;
         await this.#sleep(isRefusal(this.why) ? REFUSED_PAUSE_MS * (1 + this.#options.random()) : this.#nextPause());
@@ -210,7 +214,6 @@ export class Connection {
       this.#ended = ended.then(noop);
       const lostWhile = await Promise.race([restore().then(() => undefined), ended]);
       if (lostWhile !== undefined) throw lostWhile;
-      this.#attempt = 0;
       if (this.state === 'connecting') this.#setState('ready');
     } catch (error) {
       this.#turn += 1;

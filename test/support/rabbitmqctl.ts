@@ -1,0 +1,20 @@
+// Runs rabbitmqctl for a private RabbitMQ, with the environment of its process.
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { promisify } from 'node:util';
+import type { Services } from '../../src/local/services.js';
+
+const PLACES = ['/usr/lib/rabbitmq/bin/rabbitmqctl', '/usr/sbin/rabbitmqctl'];
+
+/** undefined: not possible here, as for a broker in a container. */
+export function rabbitmqctlOf(services: Services): ((...args: string[]) => Promise<unknown>) | undefined {
+  const environment = `/proc/${services.pids.rabbitmq}/environ`;
+  const program = PLACES.find((path) => existsSync(path));
+  if (program === undefined || !existsSync(environment)) return undefined;
+  const lines = readFileSync(environment, 'utf8').split('\0').filter(Boolean);
+  const env = Object.fromEntries(
+    lines.map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]),
+  );
+  return (...args) => promisify(execFile)(program, args, { env: { ...env, PATH: `${dirname(program)}:${env.PATH}` } });
+}
