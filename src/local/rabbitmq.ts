@@ -23,6 +23,7 @@ const EPMD_READY_MS = 5_000;
 const FAST = '+S 2:2 +sbwt short +sbwtdcpu short +sbwtdio short';
 // Under the load of a test run, 'none' takes a quarter less CPU time, and one scheduler of each kind another fifth, for a start and for each queue.
 const SAVING = '+S 1:1 +SDcpu 1:1 +SDio 1 +sbwt none +sbwtdcpu none +sbwtdio none';
+const ON_LOOPBACK = '-kernel inet_dist_use_interface {127,0,0,1}';
 
 export interface RabbitPorts {
   readonly amqp: number;
@@ -41,6 +42,8 @@ export interface RabbitSettings {
   readonly password: string;
   /** Lines to add to rabbitmq.conf. */
   readonly lines?: readonly string[] | undefined;
+  /** Flags to add for Erlang. */
+  readonly flags?: readonly string[] | undefined;
   readonly saveCpu: boolean;
   readonly log: (line: string) => void;
 }
@@ -118,7 +121,7 @@ async function startEpmd(path: string | undefined, { guard, ports }: RabbitSetti
 }
 
 function binaryLaunch(path: string, home: string, settings: RabbitSettings): Launch {
-  const { ports, saveCpu } = settings;
+  const { ports, saveCpu, flags = [] } = settings;
   const file = (name: string) => join(home, name);
   const own = linkModules({ program: path, searchPath: searchPath() }, file('enabled_plugins'), file('server'));
   // Also so that the machine's own rabbitmq-env.conf is not read: it would override the variables below.
@@ -144,7 +147,7 @@ function binaryLaunch(path: string, home: string, settings: RabbitSettings): Lau
     RABBITMQ_PID_FILE: file('pid'),
     // With this the start script execs the server, so that the known pid is the broker's.
     RUNNING_UNDER_SYSTEMD: 'true',
-    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `${saveCpu ? SAVING : FAST} -kernel inet_dist_use_interface {127,0,0,1}`,
+    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: [saveCpu ? SAVING : FAST, ON_LOOPBACK, ...flags].join(' '),
   };
   return { name: 'rabbitmq', command: path, args: [], env, polite: true };
 }

@@ -34,6 +34,8 @@ export interface ServiceOptions {
   /** Lines to add to rabbitmq.conf and redis.conf. Not for servers in containers. */
   readonly rabbitmqLines?: readonly string[];
   readonly redisLines?: readonly string[];
+  /** Flags to add for Erlang, for settings that rabbitmq.conf does not have. Not for a server in a container. */
+  readonly rabbitmqFlags?: readonly string[];
   /** RabbitMQ takes less CPU time under load, but starts in 5 s instead of 2 s. For many programs on few cores. */
   readonly saveCpu?: boolean;
   /** Whether missing servers may be installed with the system's package manager. Default: true. */
@@ -87,8 +89,7 @@ export async function startServices(options: ServiceOptions): Promise<Services> 
     const state = await chooseState(known, managementPlugin);
     // The data contains users and passwords, so the next start needs the same ones.
     if (keepData) writeFileSync(join(directory, STATE), `${JSON.stringify(state)}\n`, { mode: 0o600 });
-    const { rabbitmqLines, redisLines, revive = false, saveCpu = false } = options;
-    return launch({ directory, keepData, log, found, state, revive, saveCpu, rabbitmqLines, redisLines });
+    return launch({ ...options, directory, keepData, log, found, state });
   };
   const known = keepData ? readState(directory) : undefined;
   try {
@@ -101,16 +102,11 @@ export async function startServices(options: ServiceOptions): Promise<Services> 
   }
 }
 
-interface LaunchOptions {
-  readonly directory: string;
+interface LaunchOptions extends ServiceOptions {
   readonly keepData: boolean;
   readonly log: (line: string) => void;
   readonly found: Partial<Record<ServiceName, Found>>;
   readonly state: State;
-  readonly revive: boolean;
-  readonly saveCpu: boolean;
-  readonly rabbitmqLines?: readonly string[] | undefined;
-  readonly redisLines?: readonly string[] | undefined;
 }
 
 async function launch(options: LaunchOptions): Promise<Services> {
@@ -118,9 +114,9 @@ async function launch(options: LaunchOptions): Promise<Services> {
   const { user, password, redisPassword, ports } = state;
   const guard = startGuard({ directory, keepData, graceMs: keepData ? GRACE_MS : 0 });
   const shared = { directory, guard, log };
-  const { rabbitmqLines: lines, redisLines, saveCpu } = options;
+  const { rabbitmqLines: lines, rabbitmqFlags: flags, redisLines, saveCpu = false } = options;
   const broker =
-    found.rabbitmq && createRabbit({ ...shared, found: found.rabbitmq, ports, user, password, lines, saveCpu });
+    found.rabbitmq && createRabbit({ ...shared, found: found.rabbitmq, ports, user, password, lines, flags, saveCpu });
   const redis =
     found.redis &&
     createRedis({ ...shared, found: found.redis, port: ports.redis, password: redisPassword, lines: redisLines });

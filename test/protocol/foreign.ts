@@ -1,27 +1,18 @@
 /**
  * Foreign clients against a manager of the test's own: runs the files of examples/protocol as a stranger would, under a prefix of
- * its own. close() ends what was started and removes every queue and key.
+ * its own. close() ends what was started, and has its keys and queues removed.
  */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Channel } from 'amqplib';
-import {
-  baseTopology,
-  capabilityTopology,
-  EXCHANGE_KINDS,
-  exchangeName,
-  inboxTopology,
-  ladderTopology,
-  malformedQueue,
-  taskQueue,
-} from '../../src/base/bus/topology.js';
-import { openRedis } from '../../src/base/redis/client.js';
+import { malformedQueue, taskQueue } from '../../src/base/bus/topology.js';
+import { inboxName } from '../../src/features/tasks/agent-queues.js';
 import { agent, type Client, connect, type Offer, serve } from '../../src/index.js';
 import { strangerAt } from '../support/amqp.js';
 import { deleteKeys } from '../support/delete-keys.js';
 import { eventually } from '../support/eventually.js';
+import { leavePrefix, newPrefix, openSharedRedis, queuesOf } from '../support/spare-prefixes.js';
 
 const EXAMPLES = path.resolve(__dirname, '../../examples/protocol');
 const PYTHON = '/usr/bin/python3';
@@ -46,7 +37,7 @@ export interface Finished {
 }
 
 export class Foreign {
-  readonly prefix = `t-${randomBytes(6).toString('hex')}`;
+  readonly prefix = newPrefix();
   readonly amqpUrl = process.env.MUSTER_TEST_AMQP_URL ?? '';
   readonly settings = {
     AMQP_URL: this.amqpUrl,
@@ -56,8 +47,8 @@ export class Foreign {
     MUSTER_TRACES: 'none',
   };
   readonly #closing: (() => Promise<unknown>)[] = [];
-  readonly #capabilities = new Set<string>();
-  readonly #agents = new Set<string>();
+  /** Capabilities and inboxes that may have queues. */
+  readonly #names = new Set<string>();
   client!: Client;
 
   static async open(settings: Readonly<Record<string, string>> = {}): Promise<Foreign> {
@@ -85,8 +76,7 @@ export class Foreign {
 
   /** An agent that others start: its queues are removed with the rest. */
   remember(id: string, capability: string): void {
-    this.#agents.add(id);
-    this.#capabilities.add(capability);
+    this.#names.add(inboxName(id)).add(capability);
   }
 
   /** Runs an example to its end. */
@@ -162,19 +152,11 @@ export class Foreign {
 
   async close(): Promise<void> {
     for (const end of this.#closing.reverse()) await end();
-    await this.#onChannel(async (channel) => {
-      const topologies = [
-        baseTopology(this.prefix),
-        ladderTopology(this.prefix),
-        ...[...this.#capabilities].map((name) => capabilityTopology(this.prefix, name)),
-        ...[...this.#agents].map((id) => inboxTopology(this.prefix, id)),
-      ];
-      for (const { queues } of topologies) for (const { name } of queues) await channel.deleteQueue(name);
-      for (const kind of EXCHANGE_KINDS) await channel.deleteExchange(exchangeName(this.prefix, kind));
-      for (const { name } of ladderTopology(this.prefix).exchanges) await channel.deleteExchange(name);
-    });
-    const redis = await openRedis({ url: this.settings.REDIS_URL, name: 'cleanup' });
-    await deleteKeys(redis, `${this.prefix}:`);
+    const { prefix } = this;
+    const redis = await openSharedRedis();
+    const queues = await queuesOf(redis, prefix, this.#names);
+    await deleteKeys(redis, `${prefix}:`);
+    await leavePrefix({ prefix, queues, isReusable: true }, redis);
     redis.disconnect();
   }
 

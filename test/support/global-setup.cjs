@@ -15,7 +15,7 @@ module.exports = async function globalSetup(globalConfig) {
   leaveOutCertificates();
   const preload = `--require ${JSON.stringify(join(__dirname, 'pack-built.cjs'))}`;
   process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} ${preload}`.trim();
-  const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_NO_SERVICES: none, MUSTER_TEST_PARTITIONS: partitions } = process.env;
+  const { MUSTER_TEST_NO_SERVICES: none, MUSTER_TEST_PARTITIONS: partitions } = process.env;
   const asked = globalConfig.nonFlagArgs ?? [];
   const needsNone = asked.length > 0 && asked.every((path) => WITHOUT_SERVICES.test(path));
   if (none === '1' || needsNone) return;
@@ -33,22 +33,32 @@ module.exports = async function globalSetup(globalConfig) {
     process.env.MUSTER_TEST_REDIS_URL = cluster.url(cluster.ports[0]);
     if (isForStores) return;
   }
-  const { MUSTER_TEST_REDIS_URL: redis } = process.env;
-  if (amqp && redis) return;
+  await startMissingServers();
+  const { startPrefixCleaner } = require('./prefix-cleaner.ts');
+  globalThis.musterTestCleaner = await startPrefixCleaner(process.env.MUSTER_TEST_AMQP_URL);
+};
 
+async function startMissingServers() {
+  const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_REDIS_URL: redis } = process.env;
+  if (amqp && redis) return;
   const { startServices } = require('../../src/local/services.ts');
+  const { watchBroker } = require('./broker-watch.ts');
+  const directory = mkdtempSync(join(tmpdir(), 'muster-test-'));
   const services = await startServices({
-    directory: mkdtempSync(join(tmpdir(), 'muster-test-')),
+    directory,
     rabbitmq: !amqp,
     redis: !redis,
     saveCpu: true,
+    // Each quorum queue updates its statistics every 5 s. No test reads them here, and for a thousand queues that takes a tenth of a core.
+    rabbitmqFlags: ['-rabbit quorum_tick_interval 600000'],
     log: process.env.MUSTER_TEST_VERBOSE === '1' ? (line) => process.stderr.write(`${line}\n`) : () => {},
   });
   // Set before jest forks the processes that run test files: they inherit it.
   if (services.amqpUrl) process.env.MUSTER_TEST_AMQP_URL = services.amqpUrl;
   if (services.redisUrl) process.env.MUSTER_TEST_REDIS_URL = services.redisUrl;
   globalThis.musterTestServices = services;
-};
+  if (!amqp) globalThis.musterTestBrokerWatch = watchBroker(services, join(directory, 'log/rabbitmq.log'));
+}
 
 /**
  * With NODE_EXTRA_CA_CERTS, each Node process reads that file and all of Node's own certificates when it starts, which takes three times as long

@@ -1,6 +1,6 @@
 /**
  * A small installation on real brokers, under a prefix of its own: clients, agents in this process and in processes that can be
- * killed, managers. Remembers every event anyone in it announced. close() leaves no process, queue or key behind.
+ * killed, managers. Remembers every event anyone in it announced. close() ends its processes, and has its keys and queues removed.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { join as joinPath } from 'node:path';
@@ -10,13 +10,14 @@ import type { RunningAgent } from '../../src/agent/agent.js';
 import type { AgentOptions } from '../../src/agent/agent-options.js';
 import type { Offer } from '../../src/agent/capability.js';
 import { agent } from '../../src/agent/define.js';
-import { capabilityTopology, feedQueue, inboxTopology, taskQueue } from '../../src/base/bus/topology.js';
+import { baseTopology, delayQueues, taskQueue } from '../../src/base/bus/topology.js';
 import type { Config } from '../../src/base/config.js';
 import { keyPrefix, openRedis } from '../../src/base/redis/client.js';
 import { Client } from '../../src/client/client.js';
 import { configOf, openPorts } from '../../src/client/connect.js';
 import { Instance } from '../../src/features/instance.js';
 import type { EventName, EventRecord } from '../../src/features/list.js';
+import { inboxName } from '../../src/features/tasks/agent-queues.js';
 import type { RunSpec } from '../../src/features/tasks/contract.js';
 import { EPOCH } from '../../src/features/tasks/keys.js';
 import { serve } from '../../src/manager/serve.js';
@@ -25,7 +26,7 @@ import type { CrashPoint } from './crash-point.js';
 import { deleteKeys } from './delete-keys.js';
 import { eventually, WITHIN_MS } from './eventually.js';
 import type { Member, TaskStep } from './fleet-process.js';
-import { areEmpty, lasting, leavePrefix, newPrefix, settleRested, takePrefix } from './spare-prefixes.js';
+import { leavePrefix, newPrefix, queuesOf, takePrefix } from './spare-prefixes.js';
 
 type Manager = Awaited<ReturnType<typeof serve>>;
 export type Settings = Partial<Record<keyof Config, string | number>>;
@@ -34,6 +35,8 @@ export interface WorldOptions {
   /** Brokers of the test's own. Default: those of the test run. */
   readonly amqpUrl?: string | undefined;
   readonly redisUrl?: string | undefined;
+  /** With a prefix that no other world has, before or after it: for tests that declare the queues of another version. */
+  readonly isAlone?: boolean;
   /** What agents and clients draw, instead of chance: waits of a known length. */
   readonly random?: () => number;
 }
@@ -78,8 +81,6 @@ const PARTITIONS: Settings =
     ? {}
     : { MUSTER_PARTITIONS: process.env.MUSTER_TEST_PARTITIONS, MUSTER_SPREAD: '*' };
 const areUnusual = (settings: Settings): boolean => UNUSUAL.some((name) => name in settings);
-/** After these, a message may still be on its way through the delay queues. */
-const DELAYS: readonly EventName[] = ['task.retrying', 'task.put_off'];
 const HERE = joinPath(__dirname, '../..');
 
 export class World {
@@ -92,7 +93,7 @@ export class World {
   readonly #clients = new Set<Client>();
   readonly #managers = new Set<Manager>();
   readonly #children = new Set<ChildProcess>();
-  readonly #capabilities = new Set<string>();
+  /** Capabilities and inboxes that may have queues. */
   readonly #names = new Set<string>();
   readonly #durable = new Set<string>();
   /** Of APIs, by process. */
@@ -100,8 +101,6 @@ export class World {
   readonly #random: WorldOptions['random'];
   /** Whether another world may have its prefix later. */
   #isOrdinary: boolean;
-  /** Whether messages may come into its queues after its end. */
-  #isRestless = false;
   #amqp: ChannelModel | undefined;
   #client: Client | undefined;
   #redis: Redis | undefined;
@@ -124,7 +123,7 @@ export class World {
   static async open(options: WorldOptions = {}): Promise<World> {
     const { amqpUrl, redisUrl } = options;
     const settings = { ...PARTITIONS, ...options.settings };
-    const isOrdinary = amqpUrl === undefined && redisUrl === undefined && !areUnusual(settings);
+    const isOrdinary = !options.isAlone && amqpUrl === undefined && redisUrl === undefined && !areUnusual(settings);
     const prefix = isOrdinary ? undefined : newPrefix();
     const redis = await openRedis({ url: redisUrl ?? process.env.MUSTER_TEST_REDIS_URL ?? '', prefix, name: 'test' });
     const made = new World({ ...options, settings }, prefix ?? (await takePrefix(redis)), isOrdinary);
@@ -224,9 +223,8 @@ export class World {
     return started;
   }
 
-  /** A connection for what a stranger would do. */
+  /** A connection for what a stranger would do. Queues that it declares must be exclusive, or deleted by the test. */
   async amqp(): Promise<ChannelModel> {
-    this.#isOrdinary = false;
     this.#amqp ??= await strangerAt(this.amqpUrl);
     return this.#amqp;
   }
@@ -317,37 +315,33 @@ export class World {
     await Promise.all([...this.#managers].map((running) => running.stop()));
     const { bus } = this.client.instance.ports;
     await Promise.all([...this.#clients].map((client) => (client === this.#client ? undefined : client.close())));
-    const isLeft = this.#isOrdinary && (this.#isRestless || (await areEmpty(bus, this.prefix)));
-    const queues = [
-      ...[...this.#capabilities].map((name) => capabilityTopology(this.prefix, name)),
-      ...[...this.#names].map((name) => inboxTopology(this.prefix, name)),
-    ].flatMap((topology) => topology.queues.map((queue) => queue.name));
-    const own = [...queues, ...this.#durable, feedQueue(this.prefix)];
-    await Promise.all((isLeft ? own : [...own, ...lasting(this.prefix)]).map((queue) => bus.removeQueue(queue)));
-    if (this.#isOrdinary) await settleRested(this.redis, bus);
+    const { prefix, redis } = this;
+    const queues = [...(await queuesOf(redis, prefix, this.#names)), ...this.#durable];
+    const isBrokerShared = this.amqpUrl === process.env.MUSTER_TEST_AMQP_URL;
+    if (!isBrokerShared) {
+      const lasting = [...baseTopology(prefix).queues.map(({ name }) => name), ...delayQueues(prefix)];
+      await Promise.all([...queues, ...lasting].map((queue) => bus.removeQueue(queue)));
+    }
     await this.client.close();
     await this.#amqp?.close();
-    await deleteKeys(this.redis, `${this.keyPrefix}:`);
-    if (isLeft) await leavePrefix(this.redis, this.prefix, this.#isRestless);
-    this.redis.disconnect();
+    await deleteKeys(redis, `${this.keyPrefix}:`);
+    const isReusable = this.#isOrdinary;
+    if (isBrokerShared) await leavePrefix({ prefix, queues, isReusable }, isReusable ? redis : undefined);
+    redis.disconnect();
   }
 
   /** Queues of a member that joined on its own are removed with the world. */
   note(id: string, capabilities: readonly string[]): void {
-    this.#names.add(id);
-    for (const name of capabilities) this.#capabilities.add(name);
+    for (const name of [inboxName(id), ...capabilities]) this.#names.add(name);
   }
 
   #hear(record: EventRecord): void {
     this.events.push(record);
-    if (DELAYS.includes(record.event)) this.#isRestless = true;
     for (const hear of this.#hearing) hear(record);
   }
 
   #spawn({ from = HERE, ...member }: Omit<Member, 'settings'> & Pick<SpawnOptions, 'from'>): Promise<Spawned> {
     const support = joinPath(from, 'test/support');
-    // It may be killed, and what it held comes back to the queues at some time.
-    this.#isRestless = true;
     // Another version may have other queues.
     if (from !== HERE) this.#isOrdinary = false;
     const child = fork(

@@ -27,7 +27,7 @@ let state: RecordedState;
 let http: Caller;
 let beating: NodeJS.Timeout;
 beforeAll(async () => {
-  w = await world();
+  w = await world({ isAlone: true });
   state = stateFor(w, Date.now());
   await restore(w, state);
 });

@@ -28,7 +28,7 @@ export interface AgentQueuesParts extends QueuePorts {
 }
 
 /** The name of an agent's inbox in lists of capabilities. Names of capabilities have no colon. */
-const inboxName = (agentId: string): string => `inbox:${agentId}`;
+export const inboxName = (agentId: string): string => `inbox:${agentId}`;
 
 /** The agent whose inbox has this name; undefined: it is the name of a capability. */
 export const agentOfInbox = (name: string): string | undefined => /^inbox:(.*)$/.exec(name)?.[1];
