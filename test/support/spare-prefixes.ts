@@ -35,7 +35,7 @@ export const takePrefix = async (redis: Redis): Promise<string> => (await redis.
 
 /** The queues of the feed, and of capabilities and inboxes: of those in `names`, and of those that the installation has noted in its Redis. */
 export async function queuesOf(redis: Redis, prefix: string, names: Iterable<string>): Promise<string[]> {
-  const noted = await redis.zrange(keysFor(keyPrefix(redis, prefix)).queues, 0, -1);
+  const noted = await redis.zrange(keysFor(keyPrefix(redis, prefix)).queues, '0', '-1');
   const topologies = [...new Set([...names, ...noted])].flatMap((name) => topologiesOf(prefix, name));
   return [...topologies.flatMap(({ queues }) => queues.map(({ name }) => name)), feedQueue(prefix)];
 }
