@@ -12,7 +12,7 @@ import { agent, type Client, connect, type Offer, serve } from '../../src/index.
 import { strangerAt } from '../support/amqp.js';
 import { deleteKeys } from '../support/delete-keys.js';
 import { eventually } from '../support/eventually.js';
-import { leavePrefix, newPrefix, openSharedRedis, queuesOf } from '../support/spare-prefixes.js';
+import { leavePrefix, namesWithQueues, newPrefix, openSharedRedis, queuesOf } from '../support/spare-prefixes.js';
 
 const EXAMPLES = path.resolve(__dirname, '../../examples/protocol');
 const PYTHON = '/usr/bin/python3';
@@ -154,7 +154,7 @@ export class Foreign {
     for (const end of this.#closing.reverse()) await end();
     const { prefix } = this;
     const redis = await openSharedRedis();
-    const queues = await queuesOf(redis, prefix, this.#names);
+    const queues = queuesOf(prefix, [...this.#names, ...(await namesWithQueues(redis, prefix))]);
     await deleteKeys(redis, `${prefix}:`);
     await leavePrefix({ prefix, queues, isReusable: true }, redis);
     redis.disconnect();

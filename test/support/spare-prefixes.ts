@@ -33,10 +33,13 @@ export function newPrefix(): string {
 /** A prefix that a test before has left, or a new one. `redis`: the shared one. */
 export const takePrefix = async (redis: Redis): Promise<string> => (await redis.spop(SPARE)) ?? newPrefix();
 
-/** The queues of the feed, and of capabilities and inboxes: of those in `names`, and of those that the installation has noted in its Redis. */
-export async function queuesOf(redis: Redis, prefix: string, names: Iterable<string>): Promise<string[]> {
-  const noted = await redis.zrange(keysFor(keyPrefix(redis, prefix)).queues, '0', '-1');
-  const topologies = [...new Set([...names, ...noted])].flatMap((name) => topologiesOf(prefix, name));
+/** The capabilities and inboxes for which an installation has declared queues, also in other processes. `redis`: the shared one. */
+export const namesWithQueues = (redis: Redis, prefix: string): Promise<string[]> =>
+  redis.zrange(keysFor(keyPrefix(redis, prefix)).queues, '0', '-1');
+
+/** The queues of these capabilities and inboxes, and that of the feed. */
+export function queuesOf(prefix: string, names: readonly string[]): string[] {
+  const topologies = [...new Set(names)].flatMap((name) => topologiesOf(prefix, name));
   return [...topologies.flatMap(({ queues }) => queues.map(({ name }) => name)), feedQueue(prefix)];
 }
 

@@ -26,7 +26,7 @@ import type { CrashPoint } from './crash-point.js';
 import { deleteKeys } from './delete-keys.js';
 import { eventually, WITHIN_MS } from './eventually.js';
 import type { Member, TaskStep } from './fleet-process.js';
-import { leavePrefix, newPrefix, queuesOf, takePrefix } from './spare-prefixes.js';
+import { leavePrefix, namesWithQueues, newPrefix, queuesOf, takePrefix } from './spare-prefixes.js';
 
 type Manager = Awaited<ReturnType<typeof serve>>;
 export type Settings = Partial<Record<keyof Config, string | number>>;
@@ -316,7 +316,9 @@ export class World {
     const { bus } = this.client.instance.ports;
     await Promise.all([...this.#clients].map((client) => (client === this.#client ? undefined : client.close())));
     const { prefix, redis } = this;
-    const queues = [...(await queuesOf(redis, prefix, this.#names)), ...this.#durable];
+    const isReusable = this.#isOrdinary;
+    const names = [...this.#names, ...(isReusable ? await namesWithQueues(redis, prefix) : [])];
+    const queues = [...queuesOf(prefix, names), ...this.#durable];
     const isBrokerShared = this.amqpUrl === process.env.MUSTER_TEST_AMQP_URL;
     if (!isBrokerShared) {
       const lasting = [...baseTopology(prefix).queues.map(({ name }) => name), ...delayQueues(prefix)];
@@ -325,7 +327,6 @@ export class World {
     await this.client.close();
     await this.#amqp?.close();
     await deleteKeys(redis, `${this.keyPrefix}:`);
-    const isReusable = this.#isOrdinary;
     if (isBrokerShared) await leavePrefix({ prefix, queues, isReusable }, isReusable ? redis : undefined);
     redis.disconnect();
   }
