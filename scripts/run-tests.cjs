@@ -29,7 +29,8 @@ function runTests(args) {
   if (!isWholeRun(args) || failed.length === 0 || failed.length > MOST_REPEATED) return sum(first);
 
   say(`\nTest files that failed: ${failed.length}. They run once more, one at a time.`);
-  const second = runJest(['--runInBand', ...args, '--runTestsByPath', ...failed.map(({ path }) => path)]);
+  // A test that fails may leave a connection open, which would keep jest from ending.
+  const second = runJest(['--runInBand', '--forceExit', ...args, '--runTestsByPath', ...failed.map(({ path }) => path)]);
   const ranAgain = new Set(second.files.map(({ path }) => path));
   const failedAgain = new Set(second.files.flatMap((file) => file.failed));
   const repeated = failed.filter(({ path }) => ranAgain.has(path));

@@ -63,9 +63,9 @@ export const BrokerUnavailable = defineError(
   'BROKER_UNAVAILABLE',
   { status: 503, retryable: true },
   (where: string, why: string) =>
-    isBrokerFault(why)
-      ? `RabbitMQ at ${where} failed and closed the connection: ${why}. Nothing was sent; its log has the cause. If this goes on, restart that node.`
-      : `RabbitMQ at ${where} cannot be reached: ${why}. Nothing was sent; 'muster doctor' checks the address and the login.`,
+    !isBrokerFault(why)
+      ? `RabbitMQ at ${where} cannot be reached: ${why}. Nothing was sent; 'muster doctor' checks the address and the login.`
+      : `RabbitMQ at ${where} failed and closed the connection: ${why}. Nothing was sent; its log has the cause. If this goes on, restart that node.`,
 );
 export const BrokerRefused = defineError(
   'BROKER_REFUSED',

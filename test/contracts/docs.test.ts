@@ -56,7 +56,8 @@ it('docs/errors.md lists every error with its traits and its words', () => {
   const source = sources('errors.ts');
   const words = (code: string): string => {
     const at = source.indexOf(`'${code}'`);
-    const template = /=>\s*`([^`]*)`/.exec(source.slice(at))![1]!;
+    // The usual message comes first, if there are several.
+    const template = /=>[^`]*`([^`]*)`/.exec(source.slice(at))![1]!;
     return escaped(template.replace(/\$\{([^}]*)\}/g, (_, inner: string) => `{${inner.replace(/\.join\(.*/, '')}}`));
   };
   const rows = [...errorTable].map(([code, { status, retryable }]) => [
