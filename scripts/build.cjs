@@ -2,7 +2,7 @@
 // Built aside and swapped in whole: a program that is running from dist/ never meets half a build.
 // Types are not checked here but by `npm run typecheck` and `npm test`: that takes three times as long as everything else.
 const { execFileSync } = require('node:child_process');
-const { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } = require('node:fs');
+const { copyFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } = require('node:fs');
 const { join, sep } = require('node:path');
 const { buildPage } = require('./build-page.cjs');
 const { joinModules } = require('./join-modules.cjs');
@@ -19,6 +19,7 @@ try {
   const options = ['-p', 'tsconfig.build.json', '--noCheck', '--checkers', '1', '--outDir', fresh];
   execFileSync(process.execPath, [tsc, ...options, ...process.argv.slice(2)], { cwd: root, stdio: 'inherit' });
   writeFileSync(join(fresh, 'base/redis/lua.js'), luaModule());
+  copyFileSync(join(src, 'local/install-packages.sh'), join(fresh, 'local/install-packages.sh'));
   buildPage(join(fresh, 'page'));
   // A source map is for a file as the compiler has written it.
   if (!process.argv.includes('--sourceMap')) joinModules(fresh);

@@ -21,7 +21,7 @@ async function main() {
   const [first, ...others] = process.argv.slice(2);
   const isQuick = first === '--quick';
   requireNode();
-  const fetching = isQuick ? [] : [fetchPackages(), fetchDeployTools()];
+  const installing = isQuick ? [] : [installEarly(), fetchDeployTools()];
   installDependencies();
   // A whole run leaves the cores idle now and then: the checks use that time, and report at the end.
   const isBehind = !isQuick && isWholeRun(process.argv.slice(2));
@@ -30,7 +30,7 @@ async function main() {
   if (isQuick) process.env.MUSTER_TEST_NO_SERVICES = '1';
   else {
     const building = buildDist();
-    await Promise.all(fetching);
+    await Promise.all(installing);
     failedSteps.push(await prepareServers(), await building);
   }
   if (!isBehind) await checks;
@@ -86,20 +86,24 @@ const packagesNeeded = () => [
   ...TEST_PACKAGES,
 ];
 
-/** On a bare machine: fetches Debian's packages while npm installs its own. They are installed below, which says what goes wrong. */
-async function fetchPackages() {
+/** On a bare machine: installs Debian's packages while npm installs its own. If that fails, prepareServers() tries again and says why. */
+async function installEarly() {
   const isRoot = process.getuid?.() === 0;
   if (!isRoot || !existsSync('/etc/debian_version') || process.env.MUSTER_INSTALL === 'never') return;
-  const fetchMissing = `
-    for name; do dpkg -s "$name" >/dev/null 2>&1 || missing="$missing $name"; done
-    fetch() { apt-get install -y -q --no-install-recommends --download-only $missing; }
+  // A server that may be there in another form is left to prepareServers().
+  const installMissing = `
+    script=$1; shift
+    isElsewhere() {
+      command -v "$1" || { [ "$1" = rabbitmq-server ] && [ -n "$MUSTER_RABBITMQ_HOME" ]; } || timeout 5 docker info || timeout 5 podman info
+    }
+    for name; do
+      dpkg -s "$name" || case $name in *-server) isElsewhere "$name" ;; *) false ;; esac || missing="$missing $name"
+    done >/dev/null 2>&1
     [ -n "$missing" ] || exit
-    echo "System: fetching$missing" >&2
-    fetch || { apt-get -q update && fetch; }`;
-  const child = spawn('sh', ['-c', fetchMissing, 'fetch', ...packagesNeeded()], {
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
-  await once(child, 'close');
+    echo "System: installing$missing with apt-get (as files only: no service is started)" >&2
+    exec sh "$script" $missing >/dev/null 2>&1`;
+  const words = ['-c', installMissing, 'install', join(root, 'src/local/install-packages.sh'), ...packagesNeeded()];
+  await once(spawn('sh', words, { stdio: ['ignore', 'ignore', 'inherit'] }), 'close');
 }
 
 // Found or installed before jest starts: apt-get can take longer than any test may. By the sources, since dist/ is built meanwhile.
@@ -108,12 +112,7 @@ async function prepareServers() {
   const services = [...(amqp ? [] : ['rabbitmq']), ...(redis ? [] : ['redis'])];
   require('../test/support/register.cjs');
   const { findServices } = require('../src/local/find-servers.ts');
-  const areThere = await findServices({ services, install: false, log: () => {} }).then(
-    () => true,
-    () => false,
-  );
-  // All at once, since apt may delete what was fetched when it has installed something.
-  await installPackages(areThere ? TEST_PACKAGES : packagesNeeded());
+  await installPackages(TEST_PACKAGES);
   try {
     await findServices({ services, log: say });
     return undefined;
