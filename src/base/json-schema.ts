@@ -1,6 +1,7 @@
 // Compiles JSON Schemas that agents and people wrote. One that cannot be compiled or takes too long refuses nothing.
 import { createContext, isContext, runInContext } from 'node:vm';
 import type { ValidateFunction } from 'ajv';
+import type { Ajv2020 } from 'ajv/dist/2020';
 
 /** Lists what is wrong with a payload. */
 export type Check = (payload: unknown) => readonly string[];
@@ -35,18 +36,33 @@ function withTimeLimit<T>(run: () => T): T {
   }
 }
 
+/** Returns what makes an Ajv. Ajv is loaded only when a payload is checked, since most commands check none. */
+function loadAjv(): () => Ajv2020 {
+  const { Ajv2020: Ajv } = require('ajv/dist/2020') as typeof import('ajv/dist/2020');
+  const addFormats = require('ajv-formats') as typeof import('ajv-formats').default;
+  return () => {
+    const ajv = new Ajv({ strict: false, allErrors: true, validateFormats: true, validateSchema: false });
+    addFormats(ajv);
+    return ajv;
+  };
+}
+
+/** Checks schemas against the schema of JSON Schema. It is kept, since compiling that takes ten times as long as compiling most others. */
+let schemaChecker: Ajv2020 | undefined;
+
 /** `schema`: JSON text. */
 export function compileSchema(schema: string): Check {
-  // Loaded only when a payload is checked, since most commands check none.
-  const { Ajv2020 } = require('ajv/dist/2020') as typeof import('ajv/dist/2020');
-  const addFormats = require('ajv-formats') as typeof import('ajv-formats').default;
+  const newAjv = loadAjv();
   let validate: ValidateFunction | undefined;
   try {
     validate = withTimeLimit(() => {
-      // A new one for each try: it keeps what it has begun to compile.
-      const ajv = new Ajv2020({ strict: false, allErrors: true, validateFormats: true });
-      addFormats(ajv);
-      return ajv.compile(JSON.parse(schema) as object);
+      const parsed = JSON.parse(schema) as object;
+      // An Ajv keeps what it has begun to compile, so none is used again after the time limit has interrupted it.
+      const checker = schemaChecker ?? newAjv();
+      schemaChecker = undefined;
+      const isValid = checker.validateSchema(parsed);
+      schemaChecker = checker;
+      return isValid ? newAjv().compile(parsed) : undefined;
     });
   } catch {
     return acceptAll;

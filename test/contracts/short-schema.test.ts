@@ -31,7 +31,8 @@ function schemaOf(parameters: Record<string, unknown>): Record<string, unknown> 
   if (!answer.ok) throw new Error(answer.problems.join('; '));
   return answer.schema;
 }
-const validator = (schema: object) => new Ajv2020({ strict: false, ownProperties: true }).compile(schema);
+const ajv = new Ajv2020({ strict: false, ownProperties: true });
+const validator = (schema: object) => ajv.compile(schema);
 
 describe('the short form', () => {
   it('turns the example of the requirements into a JSON Schema', () => {

@@ -1,0 +1,18 @@
+import { compileSchema } from '../../src/base/json-schema.js';
+
+const check = (schema: unknown, payload: unknown) => compileSchema(JSON.stringify(schema))(payload);
+
+it('keeps schemas with the same id apart', () => {
+  expect(check({ $id: 'input', type: 'string' }, 7)).toEqual(['must be string']);
+  expect(check({ $id: 'input', type: 'number' }, 7)).toEqual([]);
+});
+
+it.each([
+  ['is not valid', { type: 'string', minLength: -1 }],
+  ['is of an unknown draft', { $schema: 'http://json-schema.org/draft-04/schema#', type: 'string' }],
+  ['cannot be compiled', { type: 'string', pattern: '(' }],
+  ['is none', null],
+])('refuses nothing by a schema that %s, and checks by the next one', (_, schema) => {
+  expect(check(schema, 7)).toEqual([]);
+  expect(check({ type: 'string' }, 7)).toEqual(['must be string']);
+});
