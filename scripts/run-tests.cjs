@@ -30,7 +30,13 @@ function runTests(args) {
 
   say(`\nTest files that failed: ${failed.length}. They run once more, one at a time.`);
   // A test that fails may leave a connection open, which would keep jest from ending.
-  const second = runJest(['--runInBand', '--forceExit', ...args, '--runTestsByPath', ...failed.map(({ path }) => path)]);
+  const second = runJest([
+    '--runInBand',
+    '--forceExit',
+    ...args,
+    '--runTestsByPath',
+    ...failed.map(({ path }) => path),
+  ]);
   const ranAgain = new Set(second.files.map(({ path }) => path));
   const failedAgain = new Set(second.files.flatMap((file) => file.failed));
   const repeated = failed.filter(({ path }) => ranAgain.has(path));

@@ -11,6 +11,8 @@ const { CACHE, keep } = require('./cache-file.cjs');
 const PACKAGES = `${sep}node_modules${sep}`;
 /** Fewer new modules than this are not worth a new file. */
 const FEW = 30;
+/** By then a program has called most of the functions that it ever calls. */
+const WARM_MS = 2500;
 
 /** For this process. `compile` makes JavaScript of a TypeScript source; without it, those are loaded as before. */
 function packModules(compile) {
@@ -68,13 +70,20 @@ function packModules(compile) {
   if (compile !== undefined)
     Module._extensions['.ts'] = load((module, filename) => module._compile(compile(filename), filename));
 
+  let isDue = false;
   const save = () => {
-    if (news < FEW) return;
-    news = 0;
+    if (news < FEW && !isDue) return;
+    [news, isDue] = [0, false];
     write(file, { versionOfPackages, loaded, resolved, known });
   };
-  // Once the program has started, since it may be killed; and at its end, for what it has loaded later.
-  setImmediate(save);
+  // Once the program has started, since it may be killed. Then again, since V8 compiles a function only when it is first called.
+  setImmediate(() => {
+    if (news < FEW) return;
+    save();
+    isDue = true;
+    setTimeout(save, WARM_MS).unref();
+  });
+  // Also for what it has loaded later.
   process.once('exit', save);
 }
 
