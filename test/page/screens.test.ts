@@ -72,6 +72,9 @@ describeInBrowser('the screens of the page', () => {
     await page.getByRole('heading', { name: '3 tasks died in 1 way.' }).waitFor();
     await page.getByRole('button', { name: 'Replay 3 tasks' }).click();
     await page.getByText('Stopped after 1: 1 task died the same way again. 2 left as they were.').waitFor();
+    // The button replays the letters that the page has loaded, and the new one may not be among them yet.
+    await fleet.until('letter.kept', ({ letter }) => letter.endsWith(':2'));
+    await page.reload();
     isMended = true;
     await page.getByRole('button', { name: 'Replay 3 tasks' }).click();
     await page.getByText('Nothing has failed for good.').waitFor();
