@@ -101,9 +101,17 @@ async function installEarly() {
     done >/dev/null 2>&1
     [ -n "$missing" ] || exit
     echo "System: installing$missing with apt-get (as files only: no service is started)" >&2
-    exec sh "$script" $missing >/dev/null 2>&1`;
+    # npm takes longer, and can use only one core.
+    exec nice sh "$script" $missing >/dev/null 2>&1`;
   const words = ['-c', installMissing, 'install', join(root, 'src/local/install-packages.sh'), ...packagesNeeded()];
-  await once(spawn('sh', words, { stdio: ['ignore', 'ignore', 'inherit'] }), 'close');
+  const since = performance.now();
+  const progress = setInterval(
+    () => say(`System: installing, ${Math.round((performance.now() - since) / 1000)} s so far`),
+    5000,
+  );
+  await once(spawn('sh', words, { stdio: ['ignore', 'ignore', 'inherit'] }), 'close').finally(() =>
+    clearInterval(progress),
+  );
 }
 
 // Found or installed before jest starts: apt-get can take longer than any test may. By the sources, since dist/ is built meanwhile.
