@@ -1,6 +1,6 @@
 // Restarts the shared RabbitMQ if it has lost the supervisor of its dead-letter workers (docs/operations.md, "RabbitMQ"). Without that, every
 // later test that declares a queue would fail, most of them at their timeout. The few files that the restart disturbs run once more.
-import { createReadStream, unwatchFile, watchFile } from 'node:fs';
+import { createReadStream, type Stats, unwatchFile, watchFile } from 'node:fs';
 import { text } from 'node:stream/consumers';
 import type { Services } from '../../src/local/services.js';
 
@@ -13,11 +13,14 @@ export function watchBroker(services: Services, logFile: string): { stop(): Prom
   let checked = Promise.resolve();
   let reportedUntil = 0;
 
-  async function check(from: number, to: number): Promise<void> {
-    const start = Math.max(reportedUntil, from - OVERLAP_BYTES);
-    const lines = await text(createReadStream(logFile, { start, end: to }));
+  async function check(before: Stats, now: Stats): Promise<void> {
+    // At a restart, a large log is replaced by a new file.
+    const isNew = now.ino !== before.ino;
+    if (isNew) reportedUntil = 0;
+    const start = isNew ? 0 : Math.max(reportedUntil, before.size - OVERLAP_BYTES);
+    const lines = await text(createReadStream(logFile, { start, end: now.size }));
     if (!GAVE_UP.test(lines)) return;
-    reportedUntil = to;
+    reportedUntil = now.size;
     const cause = CRASHED_WORKER.exec(lines)?.[0] ?? '';
     process.stderr.write(`The shared RabbitMQ can start no more task queues, and is restarted. Its log:\n${cause}\n`);
     await services.restartBroker();
@@ -25,7 +28,7 @@ export function watchBroker(services: Services, logFile: string): { stop(): Prom
 
   watchFile(logFile, { interval: 500 }, (now, before) => {
     checked = checked
-      .then(() => check(before.size, now.size))
+      .then(() => check(before, now))
       .catch((error) => void process.stderr.write(`Watching the shared RabbitMQ failed: ${error}\n`));
   });
   return {

@@ -33,9 +33,10 @@ module.exports = async function globalSetup(globalConfig) {
     process.env.MUSTER_TEST_REDIS_URL = cluster.url(cluster.ports[0]);
     if (isForStores) return;
   }
+  const isBrokerPrivate = !process.env.MUSTER_TEST_AMQP_URL;
   await startMissingServers();
   const { startPrefixCleaner } = require('./prefix-cleaner.ts');
-  globalThis.musterTestCleaner = await startPrefixCleaner(process.env.MUSTER_TEST_AMQP_URL);
+  globalThis.musterTestCleaner = await startPrefixCleaner(process.env.MUSTER_TEST_AMQP_URL, isBrokerPrivate);
 };
 
 async function startMissingServers() {

@@ -1,7 +1,10 @@
 // Cleans the prefixes that tests have left on the shared RabbitMQ (spare-prefixes.ts). It runs in the process of jest.
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Channel, ChannelModel } from 'amqplib';
 import { amqpCode } from '../../src/base/bus/amqp-errors.js';
+import { hangUp } from '../../src/base/bus/socket.js';
 import { baseTopology, delayQueues } from '../../src/base/bus/topology.js';
+import { keyPrefix } from '../../src/base/redis/client.js';
 import { strangerAt } from './amqp.js';
 import { LEFT, type LeftPrefix, leavePrefix, openSharedRedis, SPARE } from './spare-prefixes.js';
 
@@ -11,8 +14,12 @@ const EVERY_MS = 500;
  * RabbitMQ 3.10 for all tests (broker-watch.ts).
  */
 const REST_MS = 3000;
+/** If a quorum queue does not answer for this long, RabbitMQ reports it as empty and unused. */
+const UNANSWERED_MS = 250;
+const STOP_MS = 30_000;
 
-export async function startPrefixCleaner(amqpUrl: string): Promise<{ stop(): Promise<void> }> {
+/** `isPrivate`: the broker ends with the run. On another one, stop() deletes the queues of all prefixes that were left. */
+export async function startPrefixCleaner(amqpUrl: string, isPrivate: boolean): Promise<{ stop(): Promise<void> }> {
   const redis = await openSharedRedis();
   const queues = new Queues(amqpUrl);
 
@@ -27,24 +34,36 @@ export async function startPrefixCleaner(amqpUrl: string): Promise<{ stop(): Pro
     }
     let wasUnused = true;
     for (const queue of lasting) if (!(await queues.empty(queue))) wasUnused = false;
-    if (wasUnused) await redis.sadd(SPARE, prefix);
     // More messages may be on their way.
-    else await leavePrefix({ prefix, queues: [], isReusable }, redis);
+    if (!wasUnused) return leavePrefix({ prefix, queues: [], isReusable }, redis);
+    // With keys, a program of a failed test still runs under this prefix.
+    if ((await redis.keys(`${keyPrefix(redis, prefix)}:*`)).length === 0) await redis.sadd(SPARE, prefix);
   }
 
-  async function cleanRested(): Promise<void> {
-    for (const left of await redis.zrangebyscore(LEFT, '-inf', Date.now() - REST_MS)) {
+  async function cleanRested(mayReuse = true): Promise<void> {
+    for (const text of await redis.zrangebyscore(LEFT, '-inf', Date.now() - REST_MS)) {
+      const left = JSON.parse(text) as LeftPrefix;
       // Another run may use the same servers.
-      if ((await redis.zrem(LEFT, left)) === 1) await clean(JSON.parse(left));
+      if ((await redis.zrem(LEFT, text)) === 1) await clean({ ...left, isReusable: left.isReusable && mayReuse });
     }
   }
 
+  async function deleteAll(): Promise<void> {
+    await cleaning;
+    await delay(REST_MS);
+    await cleanRested(false);
+    for (let prefix = await redis.spop(SPARE); prefix !== null; prefix = await redis.spop(SPARE))
+      await clean({ prefix, queues: [], isReusable: false });
+  }
+
+  let isStopped = false;
+  const report = (error: unknown): void => {
+    if (!isStopped) process.stderr.write(`Queues of a test were not cleaned, and are not used again: ${error}\n`);
+  };
   let cleaning: Promise<void> | undefined;
   const timer = setInterval(() => {
     cleaning ??= cleanRested()
-      .catch(
-        (error) => void process.stderr.write(`A prefix of tests was not cleaned, and is not used again: ${error}\n`),
-      )
+      .catch(report)
       .finally(() => {
         cleaning = undefined;
       });
@@ -53,9 +72,10 @@ export async function startPrefixCleaner(amqpUrl: string): Promise<{ stop(): Pro
   return {
     async stop() {
       clearInterval(timer);
-      await cleaning;
+      if (!isPrivate) await Promise.race([deleteAll().catch(report), delay(STOP_MS, undefined, { ref: false })]);
+      isStopped = true;
       redis.disconnect();
-      await queues.close();
+      queues.close();
     },
   };
 }
@@ -65,6 +85,7 @@ class Queues {
   readonly #url: string;
   #model: ChannelModel | undefined;
   #channel: Channel | undefined;
+  #isClosed = false;
 
   constructor(url: string) {
     this.#url = url;
@@ -78,15 +99,17 @@ class Queues {
     return (await this.#inspect(queue)) !== undefined;
   }
 
-  /** Removes its messages. Resolves to whether it had neither messages nor consumers. */
+  /** Removes its messages. Resolves to whether it surely had neither messages nor consumers. */
   async empty(queue: string): Promise<boolean> {
+    const since = performance.now();
     const { messageCount = 0, consumerCount = 0 } = (await this.#inspect(queue)) ?? {};
     if (messageCount > 0) await (await this.#open()).purgeQueue(queue);
-    return messageCount + consumerCount === 0;
+    return messageCount + consumerCount === 0 && performance.now() - since < UNANSWERED_MS;
   }
 
-  async close(): Promise<void> {
-    await this.#model?.close();
+  close(): void {
+    this.#isClosed = true;
+    if (this.#model !== undefined) hangUp(this.#model);
   }
 
   async #inspect(queue: string) {
@@ -96,6 +119,7 @@ class Queues {
   }
 
   async #open(): Promise<Channel> {
+    if (this.#isClosed) throw new Error('The cleaner is stopped.');
     this.#model ??= (await strangerAt(this.#url)).once('close', () => {
       this.#model = undefined;
     });
