@@ -104,14 +104,14 @@ async function installEarly() {
     # npm takes longer, and can use only one core.
     exec nice sh "$script" $missing >/dev/null 2>&1`;
   const words = ['-c', installMissing, 'install', join(root, 'src/local/install-packages.sh'), ...packagesNeeded()];
+  const child = spawn('sh', words, { stdio: ['ignore', 'ignore', 'inherit'] });
   const since = performance.now();
-  const progress = setInterval(
-    () => say(`System: installing, ${Math.round((performance.now() - since) / 1000)} s so far`),
-    5000,
-  );
-  await once(spawn('sh', words, { stdio: ['ignore', 'ignore', 'inherit'] }), 'close').finally(() =>
-    clearInterval(progress),
-  );
+  const report = () => {
+    if (child.exitCode === null) say(`System: installing, ${Math.round((performance.now() - since) / 1000)} s so far`);
+  };
+  // After the events that are due: the child may have ended while npm kept this process busy.
+  const progress = setInterval(() => setImmediate(report), 5000);
+  await once(child, 'close').finally(() => clearInterval(progress));
 }
 
 // Found or installed before jest starts: apt-get can take longer than any test may. By the sources, since dist/ is built meanwhile.

@@ -1,5 +1,5 @@
 // Starts the slowest files first, so that none runs alone at the end. jest does so by itself where it has run before; in a fresh clone it knows
-// only the sizes of files, and these take longer than their size says.
+// only the sizes of files, and these take longer than their size says. Files that compute stand between those that wait, to keep both cores busy.
 const { relative } = require('node:path');
 const { default: Sequencer } = require('@jest/test-sequencer');
 
@@ -16,22 +16,22 @@ const SLOW = [
   'test/faults/bus-faults.test.ts',
   'test/faults/crash-points.test.ts',
   'test/faults/wire-cuts.test.ts',
+  'test/sim/locks.test.ts',
   'test/protocol/http-agent.test.ts',
   'test/page/screens.test.ts',
   'test/faults/sentinel.test.ts',
+  'test/api/fuzz.test.ts',
   'test/chaos/chaos.test.ts',
   'test/base/bus/delay-ladder.live.test.ts',
   'test/telemetry/jaeger.live.test.ts',
+  'test/e2e/readme.test.ts',
   'test/faults/redis-trouble.test.ts',
   'test/e2e/page-examples.test.ts',
   'test/faults/locks-rewound.test.ts',
   'test/cli/agent-run.test.ts',
   'test/agent/suspended.live.test.ts',
   'test/faults/brokers-restarted.test.ts',
-  'test/e2e/readme.test.ts',
   'test/e2e/start.test.ts',
-  'test/sim/locks.test.ts',
-  'test/api/fuzz.test.ts',
   'test/faults/agent-lost.test.ts',
   'test/local/services.test.ts',
   'test/cli/dead-letters.test.ts',
