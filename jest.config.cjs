@@ -33,7 +33,7 @@ module.exports = {
     ...(process.env.MUSTER_TEST_CLUSTER === '1' ? [] : ['/test/chaos/cluster\\.']),
   ],
   // Tests wait for servers and timers much of their time, so there are more workers than the two cores they are made for.
-  maxWorkers: 5,
+  maxWorkers: 6,
   // A worker that holds more after a file is replaced by a new one, which loads everything anew.
   workerIdleMemoryLimit: '700MB',
 };

@@ -1,5 +1,5 @@
 // Runs jest and counts its results. If a few test files fail in a whole run, they run once more, one at a time: a test that waits for real servers
-// and processes may fail for want of CPU time while five files share two cores. What fails again has failed; the others are listed.
+// and processes may fail for want of CPU time while six files share two cores. What fails again has failed; the others are listed.
 const { existsSync, mkdtempSync, readFileSync, rmSync } = require('node:fs');
 const { tmpdir } = require('node:os');
 const { join, relative } = require('node:path');
