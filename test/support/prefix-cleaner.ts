@@ -10,8 +10,8 @@ import { LEFT, type LeftPrefix, leavePrefix, openSharedRedis, SPARE } from './sp
 
 const EVERY_MS = 500;
 /**
- * How long a prefix is left alone. RabbitMQ goes on declaring the queues that a killed process asked for, and deleting such a queue breaks
- * RabbitMQ 3.10 for all tests (broker-watch.ts).
+ * The wait before a prefix is cleaned. RabbitMQ goes on declaring the queues that a killed process asked for, and deleting such a queue
+ * breaks RabbitMQ 3.10 for all tests (broker-watch.ts).
  */
 const REST_MS = 3000;
 /** If a quorum queue does not answer for this long, RabbitMQ reports it as empty and unused. */
@@ -50,6 +50,7 @@ export async function startPrefixCleaner(amqpUrl: string, isPrivate: boolean): P
 
   async function deleteAll(): Promise<void> {
     await cleaning;
+    // No event tells when RabbitMQ has finished the declarations of a killed process.
     await delay(REST_MS);
     await cleanRested(false);
     for (let prefix = await redis.spop(SPARE); prefix !== null; prefix = await redis.spop(SPARE))

@@ -43,7 +43,7 @@ export function queuesOf(prefix: string, names: readonly string[]): string[] {
   return [...topologies.flatMap(({ queues }) => queues.map(({ name }) => name)), feedQueue(prefix)];
 }
 
-/** `redis`: a connection to the shared Redis, if the test has one. */
+/** Hands a prefix to the cleaner. `redis`: a connection to the shared Redis, if the test has one. */
 export async function leavePrefix(left: LeftPrefix, redis?: Redis): Promise<void> {
   const shared = redis ?? (await openSharedRedis());
   try {
