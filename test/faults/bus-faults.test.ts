@@ -616,25 +616,36 @@ describe('the bus in trouble', () => {
   });
 
   // The last test, since it leaves the broker broken.
-  it('says that the broker itself fails, and reconnects less and less often', async () => {
+  it('says that the broker itself fails, tries the other nodes, and reconnects less and less often', async () => {
     const rabbitmqctl = rabbitmqctlOf(services);
     if (rabbitmqctl === undefined) return;
-    const bus = await enter({ random: () => 0.999 });
+    const nodes = [await TcpProxy.start(url), await TcpProxy.start(url)];
+    proxies.push(...nodes);
+    const bus = await enter({ urls: nodes.map((proxy) => proxy.url), random: () => 0.999 });
     // RabbitMQ 3.10 gives up this supervisor if a queue is deleted while it is declared.
     await rabbitmqctl('eval', 'supervisor:terminate_child(rabbit_sup, rabbit_fifo_dlx_sup).');
     let losses = 0;
+    const node = () => nodes.findIndex(({ connections }) => connections > 0);
+    const visited = [node()];
     bus.onState((state) => {
       if (state === 'connecting') losses += 1;
+      else visited.push(node());
     });
     const queue = capabilityTopology('broken', 'work').queues[0]!;
+    const failure = {
+      code: 'BROKER_UNAVAILABLE',
+      message: expect.stringMatching(/failed and closed the connection: INTERNAL_ERROR.*restart that node/),
+    };
     const consume = async () => {
       await bus.declare({ exchanges: [], queues: [queue], bindings: [] });
       await bus.consume(queue.name, { prefetch: 1 }, () => undefined);
     };
-    await expect(consume()).rejects.toMatchObject({
-      code: 'BROKER_UNAVAILABLE',
-      message: expect.stringMatching(/failed and closed the connection: INTERNAL_ERROR.*restart that node/),
-    });
+    await expect(consume()).rejects.toMatchObject(failure);
+    await eventually(
+      () => visited,
+      ({ length }) => length > 1,
+    );
+    expect(visited.slice(0, 2).sort()).toEqual([0, 1]);
     // Pauses of 0.1, 0.2, 0.4 ... 5 s, until the call gives up after 10 s.
     expect(losses).toBeLessThan(12);
   });

@@ -3,8 +3,9 @@
 import type { Channel, ChannelModel, ConfirmChannel } from 'amqplib';
 import type { Clock, Random } from '../clock.js';
 import { BrokerRefused, BrokerUnavailable, Closed, InvalidConfig } from '../errors.js';
+import { MusterError } from '../muster-error.js';
 import { isBrokerFault, isCertificateRefused, withTlsSettings } from '../unreachable.js';
-import { isRefusal, reason } from './amqp-errors.js';
+import { amqpCode, isRefusal, reason, translate } from './amqp-errors.js';
 import { dial } from './dial.js';
 import type { BusState } from './port.js';
 import { gatherWrites, hangUp, writeStraight } from './socket.js';
@@ -150,6 +151,14 @@ export class Connection {
     if (this.state === 'closed') throw Closed('The bus');
   }
 
+  /** What a failed call rejects with. If the connection was lost under it, amqplib only says 'Channel ended', and the connection knows why. */
+  errorOf(error: unknown): unknown {
+    const isLost = this.model === undefined && this.why !== '';
+    return isLost && amqpCode(error) === undefined && !(error instanceof MusterError)
+      ? BrokerUnavailable(this.where, this.why, { cause: error })
+      : translate(error, this.where);
+  }
+
   unavailable(): Error {
     return this.state === 'closed' ? Closed('The bus') : BrokerUnavailable(this.where, this.why || 'not connected yet');
   }
@@ -175,10 +184,14 @@ export class Connection {
       // A broken broker accepts each new connection and fails again at the same call. Then the pauses keep growing.
       const isFailing = isBrokerFault(this.why) && this.#options.clock.monotonic() - since < BACKOFF_CAP_MS;
       if (!isFailing) this.#attempt = 0;
+      // It would accept the next connection too, so another node has its turn.
+      let isPassedOver = isBrokerFault(this.why);
       while (this.model === undefined) {
         if (this.#isClosed()) return;
         await this.#sleep(isRefusal(this.why) ? REFUSED_PAUSE_MS * (1 + this.#options.random()) : this.#nextPause());
         if (this.#isClosed()) return;
+        if (isPassedOver) this.#turn += 1;
+        isPassedOver = false;
         try {
           await this.#connect(CONNECT_TIMEOUT_MS);
         } catch (error) {

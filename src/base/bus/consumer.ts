@@ -2,7 +2,7 @@
 // idle -> consuming; after a cancel or a lost channel -> idle, then tries again with growing pauses until the broker accepts it.
 import type { ConsumeMessage } from 'amqplib';
 import type { Cancel, Clock, Random } from '../clock.js';
-import { causeCode, translate } from './amqp-errors.js';
+import { causeCode } from './amqp-errors.js';
 import { fromAmqp } from './codec.js';
 import type { Connection } from './connection.js';
 import type { Declarer } from './declarer.js';
@@ -119,7 +119,7 @@ export class Consumer implements Subscription {
         await this.#grow(lane);
       } catch (error) {
         // If the channel is gone, the next one starts with the new prefetch.
-        if (lane.isOpen) throw translate(error, this.#context.connection.where);
+        if (lane.isOpen) throw this.#context.connection.errorOf(error);
       }
     });
   }
@@ -158,7 +158,7 @@ export class Consumer implements Subscription {
         lane.onLost = undefined;
         this.#context.lanes.retire(lane);
       }
-      throw translate(error, this.#context.connection.where);
+      throw this.#context.connection.errorOf(error);
     }
   }
 
@@ -215,7 +215,7 @@ export class Consumer implements Subscription {
         if (lane.isOpen) await this.#context.connection.rpc('basic.cancel', lane.channel.cancel(grant.tag));
       } catch (error) {
         // On a lost channel there is nothing to cancel.
-        if (lane.isOpen) throw translate(error, this.#context.connection.where);
+        if (lane.isOpen) throw this.#context.connection.errorOf(error);
       }
       grant.isRunning = false;
       this.#left += grant.unsettled;

@@ -2,7 +2,7 @@
 // It uses a channel of its own, one call at a time: a 404 or 406 closes only this channel.
 import type { Channel } from 'amqplib';
 import { TopologyMissing } from '../errors.js';
-import { causeCode, translate } from './amqp-errors.js';
+import { causeCode } from './amqp-errors.js';
 import type { Connection } from './connection.js';
 import type { Topology } from './port.js';
 import { unanswered } from './socket.js';
@@ -300,7 +300,7 @@ export class Declarer {
           this.#channel = undefined;
           channel.close().catch(() => {});
         }
-        throw translate(error, this.#connection.where);
+        throw this.#connection.errorOf(error);
       }
     });
     this.#turn = call.catch(() => {});

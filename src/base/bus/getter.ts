@@ -1,6 +1,6 @@
 // Gets single messages from queues over a few shared channels, so that a slow get does not hold up all others.
 import { BrokerUnavailable, InvalidConfig } from '../errors.js';
-import { amqpCode, translate } from './amqp-errors.js';
+import { amqpCode } from './amqp-errors.js';
 import { fromAmqp } from './codec.js';
 import type { Connection } from './connection.js';
 import type { Declarer } from './declarer.js';
@@ -59,7 +59,7 @@ export class Getter {
       answer?.then((late) => late && lane?.channel.nack(late, false, true)).catch(() => {});
       if (amqpCode(error) === 404) this.#declarer.forgetQueue(queue);
       shared.lane.then((lane) => this.#lanes.retire(lane)).catch(() => {});
-      throw translate(error, this.#connection.where);
+      throw this.#connection.errorOf(error);
     } finally {
       shared.busy -= 1;
     }
