@@ -91,11 +91,13 @@ export function ReplayProgress({ id, reload }: { readonly id: string; readonly r
   useEffect(() => {
     if (!isRunning) return;
     const timer = setInterval(replay.reload, LOOK_MS);
-    return () => {
-      clearInterval(timer);
-      reload();
-    };
+    return () => clearInterval(timer);
   }, [isRunning]);
+  // Also if it has ended before the first answer.
+  const hasEnded = replay.data?.state === 'ended';
+  useEffect(() => {
+    if (hasEnded) reload();
+  }, [hasEnded]);
   return (
     <div role="status" class="answer">
       <Shown of={replay}>
