@@ -10,7 +10,7 @@ const { installDependencies, requireNode, root, say } = require('./prepare.cjs')
 const { isWholeRun, runTests } = require('./run-tests.cjs');
 
 // AMQP clients in other languages, PostgreSQL, and a browser for the web page. Without them their tests are skipped, so a failure here is none.
-const TEST_PACKAGES = ['python3-pika', 'amqp-tools', 'chromium', 'postgresql'];
+const TEST_PACKAGES = ['python3-pika', 'amqp-tools', 'chromium-headless-shell', 'postgresql'];
 /** By the variable that names such a server if there is one already. */
 const SERVER_PACKAGES = { MUSTER_TEST_AMQP_URL: 'rabbitmq-server', MUSTER_TEST_REDIS_URL: 'redis-server' };
 
@@ -21,6 +21,8 @@ async function main() {
   const [first, ...others] = process.argv.slice(2);
   const isQuick = first === '--quick';
   requireNode();
+  // tsc and promtool are Go programs. They collect garbage less often then, and take a fifth less CPU time.
+  process.env.GOGC ??= '400';
   const installing = isQuick ? [] : [installEarly(), fetchDeployTools()];
   installDependencies();
   // A whole run leaves the cores idle now and then: the checks use that time, and report at the end.

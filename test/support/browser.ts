@@ -3,10 +3,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 
-const found = (process.env.PATH ?? '')
-  .split(delimiter)
-  .flatMap((folder) => ['chromium', 'google-chrome'].map((name) => join(folder, name)))
-  .find((file) => existsSync(file));
+// The first is Chromium without the windows and menus of a browser, which take a third of its CPU time even if they are not shown.
+const NAMES = ['chromium-headless-shell', 'chromium', 'google-chrome'];
+const folders = (process.env.PATH ?? '').split(delimiter);
+const found = NAMES.flatMap((name) => folders.map((folder) => join(folder, name))).find((file) => existsSync(file));
 if (found === undefined && process.env.CI) throw new Error('No Chromium is installed: the web page would go untested.');
 
 /** Like describe(), but skips the tests where no Chromium is installed. */
