@@ -79,6 +79,20 @@ async function* chunks(parts: readonly Buffer[]): AsyncGenerator<Buffer> {
   yield* parts;
 }
 
+it('says why an agent rejected a message: where its JSON is wrong, or that it is too large to be parsed', () => {
+  const reasonFor = (bytes: number): string =>
+    readLetter(
+      {
+        ...{ exchange: '', queue: QUEUE, redelivered: false, routingKey: 'task.build.p2', messageId: 'big' },
+        headers: { 'x-first-death-reason': 'rejected', 'x-first-death-queue': 'muster.task.build.p2' },
+        body: Buffer.alloc(bytes, ' '),
+      },
+      QUEUE,
+    ).error.message;
+  expect(reasonFor(10)).toContain('line 1, column 11: expected a value');
+  expect(reasonFor(5_000_000)).toContain('The message has 5000000 bytes; agents refuse more than MUSTER_MAX_PAYLOAD.');
+});
+
 it('finds the same lines however a file arrives', async () => {
   await fc.assert(
     fc.asyncProperty(
