@@ -396,7 +396,10 @@ export class RunningFlow implements Flow {
 
   /** What it does now, for people, and for the next attempt. */
   #present(): { readonly doing?: Readonly<Record<string, number>> } {
-    return this.#doing.size === 0 ? {} : { doing: Object.fromEntries([...this.#doing].slice(0, MOST_NAMED)) };
+    // Not a copy of all: this runs for each step, and thousands may be under way.
+    const named: [string, number][] = [];
+    for (const step of this.#doing) if (named.push(step) === MOST_NAMED) break;
+    return named.length === 0 ? {} : { doing: Object.fromEntries(named) };
   }
 
   /** A task that failed has ended, so the next attempt needs another one. Other effects keep their key until they are undone. */

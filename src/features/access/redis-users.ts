@@ -2,7 +2,7 @@
 // permissions of the user who runs it. SECURITY.md says what an agent can still do wrong within these rules.
 import { createHash } from 'node:crypto';
 import { slotKey, taggedPrefix } from '../../base/redis/slot.js';
-import { keysFor } from '../list.js';
+import { type Keys, keysFor } from '../list.js';
 import { agentsUser, userName } from './broker-users.js';
 import type { Roster, RosterAgent } from './roster.js';
 
@@ -96,7 +96,7 @@ export const MORE_COMMANDS: readonly string[] = [
   ...['config|get', 'acl|whoami'],
 ];
 
-type KeyName = Exclude<keyof ReturnType<typeof keysFor>, 'prefix'>;
+type KeyName = Exclude<keyof Keys, 'prefix'>;
 /** Keys that agents and clients may not change: data of operators and managers, and of access control. */
 const NOT_FOR_AGENTS: readonly KeyName[] = [
   ...(['journal', 'journalHead', 'accessKeys', 'pulse', 'epoch', 'schedule', 'schedules', 'pauses'] as const),
@@ -160,7 +160,8 @@ export function aclRules(user: RedisUser, password: string): string[] {
 }
 
 function agent(prefix: string, { id, pool }: RosterAgent): string[] {
-  const patterns = patternsOf(prefix);
+  const all = keysFor(prefix);
+  const patterns = patternsOf(all);
   // Without the lists of held tasks: a claim in another agent's name would have to write to that agent's list.
   const keys = [...patterns].filter(([name]) => name !== 'held').map(([, pattern]) => `~${pattern}`);
   const held = patterns.get('held')!;
@@ -168,8 +169,8 @@ function agent(prefix: string, { id, pool }: RosterAgent): string[] {
     ...keys,
     // Exactly six characters, like the suffix of instances: `web-*` would also match the lists of `web-admin`.
     `~${held.replace(/\*$/, `${id}${pool ? '-*' : ''}-??????`)}`,
-    ...readable(prefix),
-    ...channels(prefix),
+    ...readable(all),
+    ...channels(all),
     ...allowed(COMMANDS),
     // To take over from an agent that is gone, a script removes the task from that agent's list; it can only add tasks to the agent's own
     // list.
@@ -178,9 +179,10 @@ function agent(prefix: string, { id, pool }: RosterAgent): string[] {
 }
 
 function client(prefix: string): string[] {
-  const patterns = patternsOf(prefix);
+  const all = keysFor(prefix);
+  const patterns = patternsOf(all);
   const keys = [...patterns.values()].map((pattern) => `~${pattern}`);
-  return [...keys, ...readable(prefix), ...channels(prefix), ...allowed(COMMANDS)];
+  return [...keys, ...readable(all), ...channels(all), ...allowed(COMMANDS)];
 }
 
 /** It records in the journal what it declares at the broker, and may add nothing else there. */
@@ -197,19 +199,19 @@ const ROLES = { manager: whole, operator: whole, publisher: client, provisioner 
 
 const allowed = (commands: readonly string[]): string[] => ['-@all', ...commands.map((command) => `+${command}`)];
 
-const readable = (prefix: string): string[] => READ_ONLY.map((name) => `%R~${patternOf(prefix, name)}`);
+const readable = (keys: Keys): string[] => READ_ONLY.map((name) => `%R~${patternOf(keys, name)}`);
 
-const channels = (prefix: string): string[] => CHANNELS.map((name) => `&${patternOf(prefix, name)}`);
+const channels = (keys: Keys): string[] => CHANNELS.map((name) => `&${patternOf(keys, name)}`);
 
-function patternsOf(prefix: string): Map<KeyName, string> {
-  const names = (Object.keys(keysFor(prefix)) as (KeyName | 'prefix')[]).filter(
+function patternsOf(keys: Keys): Map<KeyName, string> {
+  const names = (Object.keys(keys) as (KeyName | 'prefix')[]).filter(
     (name): name is KeyName => name !== 'prefix' && !CHANNELS.includes(name) && !NOT_FOR_AGENTS.includes(name),
   );
-  return new Map(names.map((name) => [name, patternOf(prefix, name)]));
+  return new Map(names.map((name) => [name, patternOf(keys, name)]));
 }
 
 /** The pattern for a key, or for all keys of a kind, with its parameters left open. */
-function patternOf(prefix: string, name: KeyName): string {
-  const made = keysFor(prefix)[name] as string | ((...parts: string[]) => string);
+function patternOf(keys: Keys, name: KeyName): string {
+  const made = keys[name] as string | ((...parts: string[]) => string);
   return typeof made === 'string' ? made : `${made('x', 'x', 'x').split(':').slice(0, 2).join(':')}:*`;
 }

@@ -130,14 +130,17 @@ export class Breakers {
 
   /** Removes the oldest closed circuit, preferably one without unreported counts. */
   #forgetOne(): void {
-    const closed = [...this.#circuits.values()].filter(({ circuit }) => !this.known.isOpen(circuit.name));
-    const isTold = ({ circuit: { counted } }: { circuit: Circuit }): boolean =>
-      counted.succeeded + counted.failed === 0;
-    const { circuit } = closed.find(isTold) ?? closed[0] ?? {};
+    const circuit = this.#oldestClosed(({ succeeded, failed }) => succeeded + failed === 0) ?? this.#oldestClosed();
     if (circuit === undefined) return;
     circuit.shutdown();
     this.#circuits.delete(circuit.name);
     this.known.forget(circuit.name);
+  }
+
+  #oldestClosed(fits: (counted: Circuit['counted']) => boolean = () => true): Circuit | undefined {
+    for (const { circuit } of this.#circuits.values())
+      if (fits(circuit.counted) && !this.known.isOpen(circuit.name)) return circuit;
+    return undefined;
   }
 
   /** Makes a call under a breaker. Rejects with CIRCUIT_OPEN if the breaker is open, otherwise like the call. */

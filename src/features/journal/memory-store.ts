@@ -20,9 +20,23 @@ export class MemoryJournal implements Journal {
   }
 
   async read({ after, before, limit }: JournalRead): Promise<readonly JournalEntry[]> {
-    if (after === undefined)
-      return this.#entries.filter(({ id }) => before === undefined || isLater(before, id)).slice(-limit);
-    return this.#entries.filter(({ id }) => isLater(id, after)).slice(0, limit);
+    if (after === undefined) {
+      const end = this.#firstWith((id) => before !== undefined && !isLater(before, id));
+      return this.#entries.slice(Math.max(0, end - limit), end);
+    }
+    const begin = this.#firstWith((id) => isLater(id, after));
+    return this.#entries.slice(begin, begin + limit);
+  }
+
+  /** Binary search: the place of the first entry whose id fits, or the length. The ids of all later ones must fit too. */
+  #firstWith(fits: (id: string) => boolean): number {
+    let [low, high] = [0, this.#entries.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (fits(this.#entries[middle]!.id)) high = middle;
+      else low = middle + 1;
+    }
+    return low;
   }
 }
 
