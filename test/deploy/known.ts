@@ -24,12 +24,14 @@ export function wrongSettings(environment: Readonly<Record<string, string | unde
   });
 }
 
+const program = createProgram();
+
 /** What is wrong with the arguments of an image's entry point, which is `muster` unless it is a reference agent's. */
 export function wrongCommand(words: readonly string[]): string | undefined {
   const at = words.findIndex((word) => word.endsWith('reference-agent.js'));
   if (at >= 0) return deployableAgents.has(words[at + 1] ?? '') ? undefined : `there is no agent '${words[at + 1]}'`;
   const rest = words.filter((word) => word !== 'node' && word !== 'muster' && !word.endsWith('muster.cjs'));
-  let command = createProgram();
+  let command = program;
   for (;;) {
     const next = command.commands.find((child) => child.name() === rest[0]);
     if (next === undefined) break;

@@ -1,5 +1,6 @@
 // Random sequences of what can happen to locks, and the rule that every store keeps: never two exclusive holders, never a token below one
 // seen. A sequence follows from its seed, so that a failure can be repeated.
+import assert from 'node:assert';
 import fc from 'fast-check';
 import type { Held, LockAnswer, LockQuestion, LockStore } from '../../../src/features/locks/store.js';
 import { LEASE, type LockStoreWorld } from './world.js';
@@ -121,7 +122,7 @@ async function heldOf(store: LockStore, instance: string, tickets: readonly stri
   return tickets.filter((_, i) => states[i]!.outcome === 'held');
 }
 
-/** Checks the rule after every step. */
+/** Checks the rule after every step. Not with expect(), which would take longer than the store. */
 export class Rule {
   readonly #store: LockStore;
   #greatest = 0;
@@ -135,15 +136,14 @@ export class Rule {
     const { outcome, token } = (answer ?? {}) as Partial<Extract<LockAnswer, { outcome: 'held' }>>;
     const states = await this.#store.list({}, 100);
     for (const { holders, waiting } of states) {
-      if (holders.length > 1) expect(holders.map(({ mode }) => mode)).not.toContain('exclusive');
-      // Who waits, waits for somebody.
-      if (waiting > 0) expect(holders.length).toBeGreaterThan(0);
+      assert(holders.length < 2 || holders.every(({ mode }) => mode !== 'exclusive'), 'An exclusive lock is shared.');
+      assert(waiting === 0 || holders.length > 0, 'Somebody waits for a lock that nobody holds.');
     }
     const tokens = states.flatMap(({ holders }) => holders.map((holder) => holder.token));
     if (outcome === 'held') tokens.push(token!);
     const fresh = [...new Set(tokens)].filter((one) => !this.#seen.has(one)).sort((a, b) => a - b);
     for (const one of fresh) {
-      expect(one).toBeGreaterThan(this.#greatest);
+      assert(one > this.#greatest, `Token ${one} comes after ${this.#greatest}.`);
       this.#seen.add(one);
       this.#greatest = one;
     }
