@@ -3,7 +3,7 @@
 const { spawn, spawnSync } = require('node:child_process');
 const { existsSync, lstatSync, readdirSync, statSync, writeFileSync } = require('node:fs');
 const { join, resolve } = require('node:path');
-const { installFirst } = require('./first-install.cjs');
+const { npmCi } = require('./npm-ci.cjs');
 
 const root = resolve(__dirname, '..');
 const OLDEST = [20, 19];
@@ -29,27 +29,9 @@ function installDependencies() {
         'Next: run `npm ci` where it points to, or remove the link.',
     );
   say('Packages: installing what package-lock.json lists (npm ci)');
-  const code = saying('Packages: installing', npmCi);
+  const code = saying('Packages: installing', () => npmCi(root));
   if (code !== 0)
     fail(`npm ci failed (${code}), so Muster cannot run. Next: read its lines above, then \`npm ci\` again.`);
-}
-
-/** Returns the exit code. */
-function npmCi() {
-  // npm names its own script when it runs us; a bare `npm` may be missing from PATH or be another version.
-  const npm = process.env.npm_execpath;
-  const [command, first] = npm && /\.c?js$/.test(npm) ? [process.execPath, [npm]] : ['npm', []];
-  // Development packages always: TypeScript is one of them, and NODE_ENV=production would leave it out.
-  // Errors shown even under `npm test --silent`: the outer npm's log level would otherwise hide why this one failed.
-  const args = [...first, 'ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error'];
-  const runIn = (cwd) => run(command, args, { cwd });
-  if (existsSync(join(root, 'node_modules'))) return runIn(root);
-  const asked = spawnSync(command, [...first, 'config', 'get', 'registry'], { cwd: root, encoding: 'utf8' });
-  // npm does not tell an address that has a password in it.
-  if (asked.status !== 0) return runIn(root);
-  if (installFirst(root, asked.stdout.trim(), runIn)) return 0;
-  say('Packages: that failed. Trying again, with the addresses that the registry gives');
-  return runIn(root);
 }
 
 /** Builds dist/ if a source is newer than the last build that succeeded. Returns the exit code. */

@@ -1,15 +1,15 @@
-// How `npm start` and `npm test` install packages in a fresh clone: the real npm, with a small registry of the test's own.
+// How `npm start` and `npm test` install packages: the real npm, with a small registry of the test's own.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { aFolder, root, run } from '../support/muster-program.js';
 
 const NAME = '@acme/tool';
-const USUAL = '/npm/@acme/tool/-/tool-1.2.3.tgz';
+const USUAL = '/acme/@acme/tool/-/tool-1.2.3.tgz';
 
 function aTarball(): Buffer {
   const folder = aFolder();
@@ -24,33 +24,38 @@ const integrity = `sha512-${createHash('sha512').update(tarball).digest('base64'
 function aClone(): string {
   const clone = aFolder();
   const dependencies = { [NAME]: '1.2.3', other: `npm:${NAME}@1.2.3` };
+  const scripts = { prepare: 'test -d scripts' };
   const packages = {
     '': { dependencies },
     [`node_modules/${NAME}`]: { version: '1.2.3', integrity },
     'node_modules/other': { name: NAME, version: '1.2.3', integrity },
   };
-  writeFileSync(join(clone, 'package.json'), JSON.stringify({ dependencies }));
+  writeFileSync(join(clone, 'package.json'), JSON.stringify({ dependencies, scripts }));
   writeFileSync(join(clone, 'package-lock.json'), JSON.stringify({ lockfileVersion: 3, packages }));
-  for (const file of ['prepare.cjs', 'first-install.cjs'])
-    cpSync(join(root, 'scripts', file), join(clone, 'scripts', file));
+  for (const file of ['prepare.cjs', 'npm-ci.cjs']) cpSync(join(root, 'scripts', file), join(clone, 'scripts', file));
   return clone;
 }
 
-/** Installs from a registry that has the package at `path`. */
-async function install(clone: string, path: string) {
+/** Installs from a registry that has the package at `path`. `isDown`: it takes no connections. */
+async function install(clone: string, path: string, isDown = false) {
   const asked = new Set<string>();
   const registry = createServer(({ url, headers }, response) => {
     asked.add(url!);
     const versions = { '1.2.3': { version: '1.2.3', dist: { integrity, tarball: `http://${headers.host}${path}` } } };
-    if (url === path) response.end(tarball);
-    else if (decodeURIComponent(url!) === `/npm/${NAME}`) response.end(JSON.stringify({ name: NAME, versions }));
+    if (headers.authorization !== 'Bearer secret') response.writeHead(401).end('{}');
+    else if (url === path) response.end(tarball);
+    else if (decodeURIComponent(url!) === `/acme/${NAME}`) response.end(JSON.stringify({ name: NAME, versions }));
     else response.writeHead(404).end('{}');
   });
   await once(registry.listen(0, '127.0.0.1'), 'listening');
+  const host = `127.0.0.1:${(registry.address() as AddressInfo).port}`;
+  if (isDown) registry.close();
+  writeFileSync(join(clone, '.npmrc'), `@acme:registry=http://${host}/acme/\n//${host}/:_authToken=secret\n`);
   const { ended, err } = run(clone, ['-e', `require('./scripts/prepare.cjs').installDependencies()`], {
-    npm_config_registry: `http://127.0.0.1:${(registry.address() as AddressInfo).port}/npm/`,
-    npm_config_cache: aFolder(),
+    npm_config_registry: `http://${host}/others/`,
+    npm_config_cache: '.npm',
     npm_config_noproxy: '127.0.0.1',
+    npm_config_fetch_retries: '0',
     npm_config_update_notifier: 'false',
   });
   const code = await ended;
@@ -59,23 +64,35 @@ async function install(clone: string, path: string) {
 }
 
 function expectInstalled(clone: string): void {
+  expect(readdirSync(join(clone, 'node_modules')).sort()).toEqual(['.package-lock.json', '@acme', 'other']);
   for (const name of [NAME, 'other'])
     expect(readFileSync(join(clone, 'node_modules', name, 'package.json'), 'utf8')).toContain('1.2.3');
   expect(readFileSync(join(clone, 'package-lock.json'), 'utf8')).not.toContain('resolved');
-  expect(readdirSync(clone).sort()).toEqual(['node_modules', 'package-lock.json', 'package.json', 'scripts']);
 }
 
-it('downloads nothing but the packages, also after an installation that was interrupted', async () => {
+it('downloads nothing but the packages, and needs no network to install them again', async () => {
   const clone = aClone();
-  mkdirSync(join(clone, '.install/node_modules/half'), { recursive: true });
+  // As an interruption leaves it.
+  mkdirSync(join(clone, 'node_modules/.install/node_modules/half'), { recursive: true });
   expect(await install(clone, USUAL)).toMatchObject({ code: 0, asked: [USUAL] });
   expectInstalled(clone);
   expect(await install(clone, USUAL)).toEqual({ code: 0, said: '', asked: [] });
+
+  mkdirSync(join(clone, 'node_modules/unused'));
+  utimesSync(join(clone, 'node_modules/.package-lock.json'), 1, 1);
+  expect(await install(clone, USUAL, true)).toMatchObject({ code: 0 });
+  expectInstalled(clone);
 });
 
 it('asks a registry that has its files elsewhere', async () => {
   const clone = aClone();
-  const installed = await install(clone, '/files/7.tgz');
-  expect(installed).toMatchObject({ code: 0, said: expect.stringContaining('Trying again') });
+  expect(await install(clone, '/files/7.tgz')).toMatchObject({ code: 0, said: expect.not.stringContaining('404') });
   expectInstalled(clone);
+});
+
+it('says once that the registry cannot be reached', async () => {
+  const { code, said } = await install(aClone(), USUAL, true);
+  expect(code).toBe(1);
+  expect(said.match(/code ECONNREFUSED/g)).toHaveLength(1);
+  expect(said).toContain('npm ci failed');
 });
