@@ -615,6 +615,23 @@ describe('the bus in trouble', () => {
     );
   });
 
+  it('reports why the connection was lost, if that cuts a call short', async () => {
+    const proxy = await AmqpProxy.start(url);
+    proxies.push(proxy);
+    const problems: string[] = [];
+    const bus = await enter({ urls: [proxy.url], onProblem: (_, error) => problems.push(String(error)) });
+    await bus.declare({ exchanges: [], queues: [{ name: fresh('own'), kind: 'instance' }], bindings: [] });
+    // The queue is declared again on the next connection, by the method queue.declare.
+    const cut = proxy.once((unit) => unit.method === '50.10', 'cut-before');
+    proxy.cut();
+    await cut;
+    const [problem] = await eventually(
+      () => problems,
+      ({ length }) => length > 0,
+    );
+    expect(problem).toMatch(/cannot be reached: (Unexpected close|it closed the connection)/);
+  });
+
   // The last test, since it leaves the broker broken.
   it('says that the broker itself fails, tries the other nodes, and reconnects less and less often', async () => {
     const rabbitmqctl = rabbitmqctlOf(services);
@@ -640,7 +657,9 @@ describe('the bus in trouble', () => {
       await bus.declare({ exchanges: [], queues: [queue], bindings: [] });
       await bus.consume(queue.name, { prefetch: 1 }, () => undefined);
     };
-    await expect(consume()).rejects.toMatchObject(failure);
+    const error = await consume().catch((thrown) => thrown);
+    expect(error).toMatchObject(failure);
+    expect(error.message).toContain(new URL(nodes[visited.at(-1)!]!.url).host);
     await eventually(
       () => visited,
       ({ length }) => length > 1,

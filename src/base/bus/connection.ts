@@ -46,6 +46,8 @@ export class Connection {
   model: ChannelModel | undefined;
   readonly #options: ConnectionOptions;
   readonly #urls: readonly URL[];
+  /** The address that `why` is about. `where` may be the next one already. */
+  #failedAt: string | undefined;
   #attempt = 0;
   #turn: number;
   #abort: AbortController | undefined;
@@ -155,12 +157,13 @@ export class Connection {
   errorOf(error: unknown): unknown {
     const isLost = this.model === undefined && this.why !== '';
     return isLost && amqpCode(error) === undefined && !(error instanceof MusterError)
-      ? BrokerUnavailable(this.where, this.why, { cause: error })
+      ? this.unavailable({ cause: error })
       : translate(error, this.where);
   }
 
-  unavailable(): Error {
-    return this.state === 'closed' ? Closed('The bus') : BrokerUnavailable(this.where, this.why || 'not connected yet');
+  unavailable(options?: ErrorOptions): Error {
+    if (this.state === 'closed') return Closed('The bus');
+    return BrokerUnavailable(this.#failedAt ?? this.where, this.why || 'not connected yet', options);
   }
 
   /** Waits at most `graceMs` for an orderly close, then ends the socket: amqplib's close() never settles if the peer is gone. */
@@ -229,10 +232,11 @@ export class Connection {
       if (lostWhile !== undefined) throw lostWhile;
       if (this.state === 'connecting') this.#setState('ready');
     } catch (error) {
-      this.#turn += 1;
       // If restoring failed, close this connection and start with a new one.
       if (this.model !== undefined) hangUp(this.model);
       this.#drop(this.model, reason(error));
+      this.#failedAt = this.where;
+      this.#turn += 1;
       throw error;
     }
   }
@@ -264,6 +268,7 @@ export class Connection {
   #drop(model: ChannelModel | undefined, why: string): void {
     if (model === undefined || this.model !== model) return;
     this.model = undefined;
+    this.#failedAt = this.where;
     this.#options.lost();
     this.#setState('connecting', why);
   }
