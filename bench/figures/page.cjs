@@ -11,7 +11,9 @@ const IDLE_MS = 15_000;
 const ARGUMENTS = ['--no-sandbox', '--disable-gpu', '--disable-background-networking', '--disable-component-update'];
 
 function openBrowser() {
-  const found = process.env.PATH.split(delimiter).map((folder) => join(folder, 'chromium'));
+  const folders = process.env.PATH.split(delimiter);
+  // `npm test` installs the second.
+  const found = ['chromium', 'chromium-headless-shell'].flatMap((name) => folders.map((folder) => join(folder, name)));
   const executablePath = found.find((file) => existsSync(file));
   if (executablePath === undefined) throw new Error('No Chromium is installed: apt-get install chromium');
   return chromium.launch({ executablePath, args: ARGUMENTS });

@@ -41,5 +41,13 @@ export function testJournal(make: () => Promise<{ journal: Journal; close(): Pro
       ]);
       expect(await world.journal.read({ after: last[1]!.id, limit: 10 })).toEqual([]);
     });
+
+    it('gives the last ones before one that is known', async () => {
+      for (const object of ['a', 'b', 'c', 'd']) await world.journal.append(entry(object));
+      const [a, b, c, d] = await world.journal.read({ limit: 10 });
+      expect(await world.journal.read({ before: d!.id, limit: 2 })).toEqual([b, c]);
+      expect(await world.journal.read({ before: c!.id, limit: 3 })).toEqual([a, b]);
+      expect(await world.journal.read({ before: a!.id, limit: 3 })).toEqual([]);
+    });
   });
 }
