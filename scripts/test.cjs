@@ -1,7 +1,7 @@
 // `npm test`: type check, lint, build and every test, against private real brokers, from a fresh clone of a bare machine.
 // Goes on after a failure so that one run shows everything; the last line is `N passed, N failed`. Arguments go to jest.
 // `npm run test:quick`: types, lint, and the tests that need neither servers nor a build.
-const { spawn, spawnSync } = require('node:child_process');
+const { spawn } = require('node:child_process');
 const { once } = require('node:events');
 const { existsSync } = require('node:fs');
 const { constants, setPriority } = require('node:os');
@@ -21,7 +21,8 @@ async function main() {
   const [first, ...others] = process.argv.slice(2);
   const isQuick = first === '--quick';
   requireNode();
-  saveCpuTime();
+  // tsc and promtool are Go programs. They collect garbage less often then, and take up to a fifth less time.
+  process.env.GOGC ??= '400';
   const installing = isQuick ? [] : [installEarly(), fetchDeployTools()];
   installDependencies();
   // A whole run leaves the cores idle now and then: the checks use that time, and report at the end.
@@ -42,15 +43,6 @@ async function main() {
   if (failedOthers.length > 0) say(`Failed besides the tests: ${failedOthers.join(', ')}`);
   process.stdout.write(`\n${passed} passed, ${allFailed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}\n`);
   process.exitCode = allFailed === 0 ? 0 : 1;
-}
-
-/** For all programs that this process starts. */
-function saveCpuTime() {
-  // tsc and promtool are Go programs. They collect garbage less often then, and take up to a fifth less time.
-  process.env.GOGC ??= '400';
-  // With Linux's policy SCHED_BATCH, a server that gets a message does not interrupt the test that sent it. That halves the context switches and
-  // saves 4 % of the time. Other systems have no chrt, and run the tests without it.
-  spawnSync('chrt', ['--batch', '--pid', '0', String(process.pid)]);
 }
 
 // By default tsc has four checkers, which all look at the types that files share: on few cores they take half as long again.
