@@ -153,7 +153,7 @@ export class Connection {
     if (this.state === 'closed') throw Closed('The bus');
   }
 
-  /** What a failed call rejects with. If the connection was lost under it, amqplib only says 'Channel ended', and the connection knows why. */
+  /** What a failed call rejects with. If the connection was lost, this gives the cause; amqplib only says 'Channel ended'. */
   errorOf(error: unknown): unknown {
     const isLost = this.model === undefined && this.why !== '';
     return isLost && amqpCode(error) === undefined && !(error instanceof MusterError)
@@ -187,14 +187,12 @@ export class Connection {
       // A broken broker accepts each new connection and fails again at the same call. Then the pauses keep growing.
       const isFailing = isBrokerFault(this.why) && this.#options.clock.monotonic() - since < BACKOFF_CAP_MS;
       if (!isFailing) this.#attempt = 0;
-      // It would accept the next connection too, so another node has its turn.
-      let isPassedOver = isBrokerFault(this.why);
+      // Try the next node: the broken one would accept the connection again.
+      if (isBrokerFault(this.why)) this.#turn += 1;
       while (this.model === undefined) {
         if (this.#isClosed()) return;
         await this.#sleep(isRefusal(this.why) ? REFUSED_PAUSE_MS * (1 + this.#options.random()) : this.#nextPause());
         if (this.#isClosed()) return;
-        if (isPassedOver) this.#turn += 1;
-        isPassedOver = false;
         try {
           await this.#connect(CONNECT_TIMEOUT_MS);
         } catch (error) {

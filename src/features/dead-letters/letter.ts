@@ -151,8 +151,7 @@ const MOST_EXAMINED = 4 * 1024 * 1024;
 /** Why a message cannot be read as a task, if so. Agents that cannot read a message reject it or crash, without a reason. */
 function whyNoTask(message: IncomingMessage): string {
   const { length } = message.body;
-  if (length > MOST_EXAMINED)
-    return ` Its ${length} bytes were not examined; check that MUSTER_MAX_PAYLOAD allows so many.`;
+  if (length > MOST_EXAMINED) return ` It has ${length} bytes: check MUSTER_MAX_PAYLOAD.`;
   try {
     decodeTask({ ...message, headers: ownHeaders(message) }, { maxPayload: Number.POSITIVE_INFINITY });
     return '';

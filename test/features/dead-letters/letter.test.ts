@@ -90,7 +90,7 @@ it('says why an agent rejected a message: where its JSON is wrong, or that it is
       QUEUE,
     ).error.message;
   expect(reasonFor(10)).toContain('line 1, column 11: expected a value');
-  expect(reasonFor(5_000_000)).toContain('Its 5000000 bytes were not examined; check that MUSTER_MAX_PAYLOAD');
+  expect(reasonFor(5_000_000)).toContain('It has 5000000 bytes: check MUSTER_MAX_PAYLOAD.');
 });
 
 it('finds the same lines however a file arrives', async () => {
