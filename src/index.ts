@@ -6,9 +6,18 @@ export type { AgentOptions } from './agent/agent-options.js';
 export { type Capability, capability, type Handler, type Offer } from './agent/capability.js';
 export type { Context, Log } from './agent/context.js';
 export { type AgentDefinition, agent } from './agent/define.js';
-export type { Flow, StepOptions, TaskStepOptions } from './agent/workflow/flow.js';
+export type { Stored } from './agent/durable/values.js';
+export type { Decision, DecisionOptions } from './agent/durable/waits.js';
+export type {
+  CodeStepOptions,
+  FanOutOptions,
+  Flow,
+  Inbox,
+  StepOptions,
+  TaskStepOptions,
+} from './agent/workflow/flow.js';
 export { patterns } from './agent/workflow/patterns.js';
-export { type Workflow, workflow } from './agent/workflow/workflow.js';
+export { type Workflow, type WorkflowOptions, workflow } from './agent/workflow/workflow.js';
 // Errors: branch on `code`.
 export { MusterError } from './base/muster-error.js';
 export type { Priority, PriorityInput } from './base/priority.js';
@@ -48,7 +57,7 @@ export type {
 } from './features/threads/client.js';
 export type { VoteOptions, Votes } from './features/votes/client.js';
 export type { BallotSpec, Vote } from './features/votes/contract.js';
-export type { NewWorkflow, StateChange, Workflows } from './features/workflows/client.js';
+export type { Conversation, NewWorkflow, PostOptions, StateChange, Workflows } from './features/workflows/client.js';
 export type { WorkflowState, WorkflowStep } from './features/workflows/contract.js';
 // A manager in one's own process.
 export type { Manager } from './manager/manager.js';

@@ -5,6 +5,7 @@ import type { Cancel, Clock, Random } from '../base/clock.js';
 import { encodeResult } from '../base/encode-json.js';
 import { errorRecord } from '../base/error-record.js';
 import { InvalidInput, PayloadTooLarge, TimedOut } from '../base/errors.js';
+import { markHandled } from '../base/mark-handled.js';
 import { splitTaskId } from '../base/names.js';
 import { type Priority, toClass, toPriority } from '../base/priority.js';
 import type { RetryPolicy } from '../base/retry.js';
@@ -27,13 +28,13 @@ import { toFields } from '../telemetry/handler-log.js';
 import { AttemptHolder } from './attempt-holder.js';
 import type { Offer } from './capability.js';
 import { type Context, type Log, Workspace } from './context.js';
+import type { Host, Suspension } from './durable/host.js';
+import type { OpenSteps, TaskSteps } from './durable/task-steps.js';
+import type { Stored } from './durable/values.js';
 import { Effects } from './effects.js';
-import { LongWaits } from './long-waits.js';
 import type { Slot } from './slots.js';
-import { awaitedLater, Steps } from './steps.js';
 import { TimeLimit } from './time-limit.js';
 import { NOTE_AFTER_MS, Waits } from './waits.js';
-import type { StepMemory, WorkflowHost } from './workflow/host.js';
 
 /** A handler that ignores its signal keeps its slot at most this long after its attempt was ended. */
 const LINGER_MS = 5000;
@@ -66,7 +67,7 @@ export interface AttemptParts {
 }
 
 /** One attempt at one task, and the context that its handler gets. The functions are bound, so that `({ progress }) => ...` works. */
-export class Attempt implements Context, EndedAttempt, WorkflowHost {
+export class Attempt implements Context, EndedAttempt, Host {
   readonly kind = 'task';
   readonly id: string;
   readonly run: string;
@@ -92,7 +93,8 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
   readonly #slot: Slot;
   readonly #onLent: () => void;
   #waits: Waits | undefined;
-  #steps: Steps | undefined;
+  #steps: TaskSteps | undefined;
+  #clientWaits = 0;
   #suspended: AttemptEnd | undefined;
   #countsAnew = false;
   #cancelLinger: Cancel = () => undefined;
@@ -146,8 +148,25 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
   get client(): Client {
     const { traceparent, root, hops } = this.#task;
     const origin = { traceparent, root, hops: hops + 1 };
-    this.#client ??= this.#parts.clientFor(origin, this.#startWaits().during, this.#holder);
+    this.#client ??= this.#parts.clientFor(origin, (...wait) => this.#waitWithClient(...wait), this.#holder);
     return this.#client;
+  }
+
+  async #waitWithClient<T>(id: string, wait: (signal?: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    this.#clientWaits += 1;
+    try {
+      return await this.lend(id, wait, signal);
+    } finally {
+      this.#clientWaits -= 1;
+    }
+  }
+
+  get waitsWithClient(): boolean {
+    return this.#clientWaits > 0;
+  }
+
+  get lend(): Await {
+    return (this.#waits ?? this.#startWaits()).during;
   }
 
   #startWaits(): Waits {
@@ -163,6 +182,8 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
       onLent: this.#onLent,
       note: (what) => this.#noteWait(what),
     });
+    // The handler has returned, and a part of it still runs.
+    if (this.#end === undefined) this.#waits.stop();
     return this.#waits;
   }
 
@@ -210,13 +231,16 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
     this.#limit.extend(ms);
   };
 
-  readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<T> => {
+  readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> => {
+    const workflow = this.#steps?.workflow;
+    if (workflow !== undefined)
+      return workflow.steps.once(key, () => this.effects.once(key, act)) as Promise<Stored<T>>;
     // The handler caught SUSPENDED, or a part of it goes on. What it does now would be meant for a failure that there is not.
-    if (this.#suspended !== undefined) return awaitedLater(Promise.reject(this.#aborted));
-    return this.#startEffects().once(key, act);
+    if (this.#suspended !== undefined) return markHandled(Promise.reject(this.#aborted));
+    return this.effects.once(key, act);
   };
 
-  #startEffects(): Effects {
+  get effects(): Effects {
     const { tasks, clock, emitter } = this.#parts;
     this.#effects ??= new Effects({
       ...{ id: this.id, token: this.token, tasks, clock, emitter },
@@ -226,47 +250,33 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
     return this.#effects;
   }
 
-  // The steps that may suspend the task.
-
-  readonly subtask = ((...args: Parameters<Steps['subtask']>) =>
-    awaitedLater(this.#startSteps().subtask(...args))) as Context['subtask'];
-  readonly subtasks = ((...args: Parameters<Steps['subtasks']>) =>
-    awaitedLater(this.#startSteps().subtasks(...args))) as Context['subtasks'];
-  readonly result = ((...args: Parameters<Steps['result']>) =>
-    awaitedLater(this.#startSteps().result(...args))) as Context['result'];
-  readonly vote: Context['vote'] = (vote) => awaitedLater(this.#startSteps().vote(vote));
-  readonly sleep: Context['sleep'] = (key, time) => awaitedLater(this.#startSteps().sleep(key, time));
-  readonly approval: Context['approval'] = (key, options) => awaitedLater(this.#startSteps().approval(key, options));
-
-  readonly handOff: Context['handOff'] = (to, options) => awaitedLater(this.#startSteps().handOff(to, options));
-  readonly spend: Context['spend'] = (used) => spend(this.client.instance.ports.budgets, this.#task.root, used);
-  readonly handoffs: Context['handoffs'] = () => this.client.handoffs.list(this.id);
-
-  #startSteps(): Steps {
-    const effects = this.#startEffects();
-    this.#steps ??= this.#newSteps(effects, { once: this.once, recall: (key) => effects.recall(key) });
+  /** The steps that are recorded in the history of the task. */
+  get steps(): TaskSteps {
+    if (this.#steps === undefined) {
+      // Loaded at first use: most handlers do not wait.
+      const { TaskSteps } = require('./durable/task-steps.js') as typeof import('./durable/task-steps.js');
+      this.#steps = new TaskSteps(this);
+    }
     return this.#steps;
   }
 
-  #newSteps(effects: Effects, { once, recall, isBusy, soonMs }: StepMemory): Steps {
-    const { clock } = this.#parts;
-    return new Steps({
-      id: this.id,
-      attempt: this,
-      clock,
-      storeNow: () => effects.answered(() => this.client.instance.ports.schedules.now()),
-      client: () => this.client,
-      once,
-      recall,
-      waits: new LongWaits({
-        clock,
-        // Once the attempt has ended, nothing is stored with the task any more.
-        isBusy: () => this.#aborted === undefined && (effects.isBusy || isBusy?.() === true),
-        suspend: (end) => this.#suspend(end),
-        ...(soonMs === undefined ? {} : { soonMs }),
-      }),
-    });
+  #step<T>(use: (open: OpenSteps) => Promise<T>): Promise<T> {
+    return markHandled(this.steps.with(use));
   }
+
+  readonly subtask = ((...args: Parameters<OpenSteps['steps']['subtask']>) =>
+    this.#step(({ steps }) => steps.subtask(...args))) as Context['subtask'];
+  readonly subtasks = ((...args: Parameters<OpenSteps['steps']['subtasks']>) =>
+    this.#step(({ steps }) => steps.subtasks(...args))) as Context['subtasks'];
+  readonly result = ((...args: Parameters<OpenSteps['steps']['result']>) =>
+    this.#step(({ steps }) => steps.result(...args))) as Context['result'];
+  readonly vote: Context['vote'] = (vote) => this.#step(({ steps }) => steps.vote(vote));
+  readonly sleep: Context['sleep'] = (key, time) => this.#step(({ steps }) => steps.sleep(key, time));
+  readonly approval: Context['approval'] = (key, options) => this.#step(({ steps }) => steps.approval(key, options));
+  readonly decision: Context['decision'] = (key, options) => this.#step(({ steps }) => steps.decision(key, options));
+  readonly handOff: Context['handOff'] = (to, options) => this.#step(({ handOffs }) => handOffs.handOff(to, options));
+  readonly spend: Context['spend'] = (used) => spend(this.client.instance.ports.budgets, this.#task.root, used);
+  readonly handoffs: Context['handoffs'] = () => this.client.handoffs.list(this.id);
 
   readonly countAnew = (): void => {
     this.#countsAnew = true;
@@ -274,14 +284,8 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
     inBackground(emitter, 'count attempts anew', tasks.countAnew(this.id, this.token));
   };
 
-  readonly hostWorkflow: WorkflowHost['hostWorkflow'] = (memoryOver) => {
-    const effects = this.#startEffects();
-    this.#steps = this.#newSteps(effects, memoryOver(effects));
-    return { steps: this.#steps, effects };
-  };
-
   /** The attempt ends when its handler has returned, so that the next one does not overlap with it. */
-  #suspend(end: Extract<AttemptEnd, { kind: 'suspended' }>): Error {
+  suspend(end: Suspension): Error {
     const why = Suspended(this.id, end.for.join(', ') || 'its time');
     this.#suspended = end;
     this.#aborted ??= why;
@@ -345,7 +349,7 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
   /** Runs the handler until it returns or the attempt is ended. `slotFree` resolves when the handler has returned too, and its workspace is removed; undefined: that is so already. */
   async perform(): Promise<{ answer: SettleAnswer | 'abandoned'; slotFree: Promise<void> | undefined }> {
     announceStart(this.#parts.emitter, this.#task.grant, this.#task.message, this.agent);
-    const timeoutMs = this.#timeoutMs();
+    const { timeoutMs } = this;
     if (timeoutMs !== undefined) this.#limit.start(timeoutMs);
     const { within } = this.#holder;
     const { locks = [] } = this.#task.message;
@@ -371,16 +375,18 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
     this.#parts.onEnded(this, end);
     const cleanUp = () => this.#workspace?.remove(this.#parts.emitter);
     const slotFree = this.#aborted === undefined ? cleanUp() : this.#linger(handler).then(cleanUp);
-    if (end === 'abandoned') return { answer: 'abandoned', slotFree };
     try {
+      if (end === 'abandoned') return { answer: 'abandoned', slotFree };
       return { answer: await settleAttempt(this.#parts, this, end), slotFree };
     } catch (error) {
       reportFailure(this.#parts.emitter, 'settle', error);
       return { answer: 'abandoned', slotFree };
+    } finally {
+      if (end === 'abandoned' || end.kind === 'failed' || end.kind === 'timed_out') this.#steps?.afterFailure();
     }
   }
 
-  #timeoutMs(): number | undefined {
+  get timeoutMs(): number | undefined {
     const seconds = this.#task.message.constraints?.timeout;
     return seconds === undefined ? this.#offer?.timeoutMs : seconds * 1000;
   }
@@ -398,9 +404,10 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
         if (bytes > this.#parts.maxPayload)
           throw PayloadTooLarge(`The result of task '${this.id}'`, bytes, this.#parts.maxPayload);
       }
+      if (this.#steps !== undefined) await this.#steps.completed();
       return { kind: 'returned', output };
     } catch (error) {
-      return failureOf(error);
+      return failureOf(this.#steps === undefined ? error : await this.#steps.threw(error));
     }
   }
 

@@ -14,7 +14,10 @@ import type { LockOptions } from '../features/locks/client.js';
 import type { HeldLock } from '../features/locks/keeper.js';
 import type { Vote } from '../features/votes/contract.js';
 import type { Emitter } from '../telemetry/emitter.js';
-import type { ApprovalStepOptions, HandOffOptions, ResultOptions, SubtaskOptions } from './steps.js';
+import type { ResultOptions } from './durable/context-steps.js';
+import type { HandOffOptions } from './durable/hand-off.js';
+import type { Stored } from './durable/values.js';
+import type { ApprovalStepOptions, Decision, DecisionOptions, SubtaskOptions } from './durable/waits.js';
 
 export interface Context {
   /** 'task': stored, and retried if it fails. 'request': not stored; the caller waits. */
@@ -51,7 +54,7 @@ export interface Context {
   extend(this: void, ms: number): Promise<void>;
   /**
    * Runs a side effect once across the attempts of a task. The first attempt runs `act` and stores its return value with the task, as JSON;
-   * later attempts get that value without running `act`. Both get the value as JSON gives it back: a Date becomes a text.
+   * later attempts get that value without running `act`. Both get a copy of the stored value, in which a Date is a string.
    * The value is stored after the effect. If the process dies or loses its lease in between, the next attempt runs `act` again: at least
    * once in that window, otherwise exactly once. `act` gets a key that is the same in every attempt: pass it as the idempotency key to
    * services that accept one. If `act` throws, nothing is stored.
@@ -59,7 +62,7 @@ export interface Context {
    * after its effect). Kept until the task's retention is over, also when the task is replayed. Rejects with LEASE_LOST if another attempt
    * took over: stop then. In a request, which has only one attempt, `act` simply runs.
    */
-  once<T>(this: void, key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<T>;
+  once<T>(this: void, key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>>;
   /**
    * Submits a task, waits for it, and resolves to its result. Rejects like client.result() if it fails. Steps that wait (this one,
    * subtasks, result, sleep and approval) hold no slot: after a second the attempt ends, and the task is suspended. Once the wait is over,
@@ -99,9 +102,12 @@ export interface Context {
   /**
    * Waits until a person approves, with `muster task approve` or client.approve(). false: somebody refused, or nobody approved within
    * `expiresMs`. NOT_SUPPORTED in a request. `risk`: how risky it is, from 0 (harmless) to 1. An operator can allow what is less risky without
-   * a person, see docs/autonomy.md. `question`: what the person is asked, in `muster approvals` and on the page.
+   * a person, see docs/autonomy.md. `question`: what the person is asked, in `muster approvals` and on the dashboard. An answer covers
+   * only the question and risk that were shown: if the handler asks something else under the same key, the person is asked again.
    */
   approval(this: void, key: string, options?: ApprovalStepOptions): Promise<boolean>;
+  /** Like approval(), but resolves to who decided, when, with what comment, and with what data of `schema`. */
+  decision<Data = unknown>(this: void, key: string, options?: DecisionOptions<Data>): Promise<Decision<Data>>;
   /**
    * Hands the task over to another capability: it is queued for an agent that offers it, under the same id, with everything that this
    * handler remembered. The attempt ends with the error SUSPENDED. With `ask`, somebody has to accept it; if nobody does, this resolves, and

@@ -1,7 +1,6 @@
 // ctx.once(): runs a side effect once, however often the task is attempted, and stores its result with the task.
 
 import type { Clock } from '../base/clock.js';
-import { encodeResult } from '../base/encode-json.js';
 import { InvalidInput, NotSupported } from '../base/errors.js';
 import { untilStored } from '../base/until-stored.js';
 import { LeaseLost } from '../features/tasks/errors.js';
@@ -9,6 +8,7 @@ import { MOST_EFFECTS } from '../features/tasks/model/model.js';
 import type { TaskStore } from '../features/tasks/store.js';
 import type { OnceAnswer } from '../features/tasks/store-types.js';
 import type { Emitter } from '../telemetry/emitter.js';
+import { decodeValue, encodeValue, type Stored } from './durable/values.js';
 
 /** The longest JSON of one result, in bytes. */
 const MOST_BYTES = 64 * 1024;
@@ -46,23 +46,23 @@ export class Effects {
     return answer.outcome === 'kept' ? answer.result : undefined;
   }
 
-  once<T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<T> {
+  once<T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> {
     const known = this.#running.get(key);
-    if (known !== undefined) return known as Promise<T>;
+    if (known !== undefined) return known as Promise<Stored<T>>;
     const effect = this.#once(key, act).finally(() => this.#running.delete(key));
     this.#running.set(key, effect);
     return effect;
   }
 
-  async #once<T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<T> {
+  async #once<T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> {
     if (typeof key !== 'string' || key === '' || key.length > MOST_KEY)
       throw InvalidInput('The key of once()', `it is not a text of 1 to ${MOST_KEY} characters`);
     const { id } = this.#parts;
     const before = await this.#ask(key);
-    if (before.outcome === 'kept') return JSON.parse(before.result) as T;
+    if (before.outcome === 'kept') return decode(before.result);
     if (before.outcome === 'full')
       throw NotSupported(`Task '${id}' has recorded as many effects as it may, '${key}' was not done`, FEWER);
-    const result = encodeResult(await act(`${id}/${key}`), `What once('${key}') of task '${id}' returned`);
+    const result = encode(await act(`${id}/${key}`), `What once('${key}') of task '${id}' returned`);
     if (Buffer.byteLength(result) > MOST_BYTES)
       throw NotSupported(
         `The effect '${key}' of task '${id}' is done, but its result of ${Buffer.byteLength(result)} bytes is too large to be recorded`,
@@ -72,7 +72,7 @@ export class Effects {
     // Another key of this attempt took the last place meanwhile.
     if (after.outcome === 'full')
       throw NotSupported(`The effect '${key}' of task '${id}' is done, but there is no room to record it`, FEWER);
-    return JSON.parse(after.outcome === 'kept' ? after.result : result) as T;
+    return decode(after.outcome === 'kept' ? after.result : result);
   }
 
   async #ask(key: string, result?: string): Promise<OnceAnswer> {
@@ -92,3 +92,15 @@ export class Effects {
 }
 
 const FEWER = `Use at most ${MOST_EFFECTS} keys a task, and one key for what belongs together`;
+
+/** Precedes the JSON of a result with values that JSON cannot represent. No other result begins with a space. */
+const TYPED = ' ';
+
+function encode(value: unknown, what: string): string {
+  const encoded = encodeValue(value, what);
+  return encoded.types === undefined ? JSON.stringify(encoded.output ?? null) : TYPED + JSON.stringify(encoded);
+}
+
+function decode<T>(text: string): T {
+  return (text.startsWith(TYPED) ? decodeValue(JSON.parse(text)) : JSON.parse(text)) as T;
+}

@@ -6,6 +6,7 @@ import { type Cancel, type Clock, isoTime, type Names, type Random } from '../ba
 import { encodeResult } from '../base/encode-json.js';
 import { errorRecord, withoutStack } from '../base/error-record.js';
 import { NotSupported, TimedOut } from '../base/errors.js';
+import { markHandled } from '../base/mark-handled.js';
 import { type Priority, toClass, toPriority } from '../base/priority.js';
 import type { Client } from '../client/client.js';
 import { type BreakerOptions, underBreaker } from '../features/breakers/dependency-call.js';
@@ -19,7 +20,7 @@ import { serveSpan } from '../telemetry/spans.js';
 import { currentTraceparent, newTraceparent } from '../telemetry/tracing.js';
 import type { Offer } from './capability.js';
 import { type Context, type Log, Workspace } from './context.js';
-import { awaitedLater, Steps } from './steps.js';
+import type { requestSteps } from './durable/request-steps.js';
 
 export interface ResponderParts {
   readonly agentId: string;
@@ -281,34 +282,29 @@ class RequestContext implements Context {
   }
 
   // A request has one attempt, and nothing is stored.
-  readonly once = async <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<T> =>
-    act(`${this.id}/${key}`);
+  readonly once = (async (key: string, act: (idempotencyKey: string) => unknown) =>
+    act(`${this.id}/${key}`)) as Context['once'];
 
-  readonly subtask = ((...args: Parameters<Steps['subtask']>) =>
-    awaitedLater(this.#steps.subtask(...args))) as Context['subtask'];
-  readonly subtasks = ((...args: Parameters<Steps['subtasks']>) =>
-    awaitedLater(this.#steps.subtasks(...args))) as Context['subtasks'];
-  readonly result = ((...args: Parameters<Steps['result']>) =>
-    awaitedLater(this.#steps.result(...args))) as Context['result'];
-  readonly vote: Context['vote'] = (vote) => awaitedLater(this.#steps.vote(vote));
-  readonly sleep: Context['sleep'] = (key, time) => awaitedLater(this.#steps.sleep(key, time));
-  readonly approval: Context['approval'] = (key, options) => awaitedLater(this.#steps.approval(key, options));
-
-  readonly handOff: Context['handOff'] = (to, options) => awaitedLater(this.#steps.handOff(to, options));
+  readonly subtask = this.#step('subtask');
+  readonly subtasks = this.#step('subtasks');
+  readonly result = this.#step('result');
+  readonly vote = this.#step('vote');
+  readonly sleep = this.#step('sleep');
+  readonly approval = this.#step('approval');
+  readonly decision = this.#step('decision');
+  readonly handOff = this.#step('handOff');
   readonly spend: Context['spend'] = async () => {
     throw NotSupported('A request has no budget', 'Submit a task with a budget instead');
   };
   readonly handoffs: Context['handoffs'] = async () => [];
 
-  get #steps(): Steps {
-    const { id, once } = this;
-    const { clock } = this.#parts;
-    return new Steps({
-      ...{ id, clock, once, client: () => this.client },
-      storeNow: async () => clock.now(),
-      recall: async () => undefined,
-      waits: undefined,
-    });
+  #step<Name extends keyof ReturnType<typeof requestSteps>>(name: Name): Context[Name] {
+    return ((...args: unknown[]) => {
+      // Loaded at first use: most handlers do not wait.
+      const { requestSteps } = require('./durable/request-steps.js') as typeof import('./durable/request-steps.js');
+      const step = requestSteps(this.id, this.client)[name] as (...args: unknown[]) => Promise<unknown>;
+      return markHandled(step(...args));
+    }) as Context[Name];
   }
 
   async progress(): Promise<void> {

@@ -34,7 +34,6 @@ import {
 } from '../features/tasks/client.js';
 import type { Origin } from '../features/tasks/commands.js';
 import type { Run, RunSpec, Task, TaskOutcome } from '../features/tasks/contract.js';
-import { TaskCancelled, TaskDead } from '../features/tasks/errors.js';
 import { Limits } from '../features/tasks/limits/client.js';
 import { validateRunSpec } from '../features/tasks/prepare.js';
 import { type ReadyForWork, readyForWork } from '../features/tasks/ready.js';
@@ -49,7 +48,7 @@ import type { Workflows } from '../features/workflows/client.js';
 import { approveSpan, requestSpan, submitSpan, submittedRun } from '../telemetry/spans.js';
 import { currentTraceparent, isTracing } from '../telemetry/tracing.js';
 import type { CapabilityContract } from './contract.js';
-import { checkInput, outcomeOf, withOutputTypes } from './typed.js';
+import { checkInput, failureOfOutcome, outcomeOf, withOutputTypes } from './typed.js';
 import { waitWith } from './wait-options.js';
 
 export { type ApproveOptions, type RefuseOptions, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions };
@@ -148,7 +147,10 @@ export class Client {
     if (this.#workflows === undefined) {
       const { Workflows } =
         require('../features/workflows/client.js') as typeof import('../features/workflows/client.js');
-      this.#workflows = new Workflows(this.#instance, this.identity);
+      this.#workflows = new Workflows(this.#instance, {
+        identity: this.identity,
+        submit: (capability, input, options) => this.submit(capability, input, options),
+      });
     }
     return this.#workflows;
   }
@@ -272,10 +274,7 @@ export class Client {
   async result<Out = unknown>(task: TaskHandle<Out> | string, options?: WaitOptions | AbortSignal): Promise<Out> {
     const outcome = await this.outcome(task, options);
     if (outcome.status === 'completed') return outcome.output as Out;
-    const reason = outcome.reason ?? 'unknown';
-    if (outcome.status === 'cancelled') throw TaskCancelled(outcome.id, reason);
-    const { error } = outcome;
-    throw TaskDead(outcome.id, reason, error?.message ?? reason, { cause: error, details: { error, reason } });
+    throw failureOfOutcome(outcome);
   }
 
   /**
@@ -314,7 +313,7 @@ export class Client {
    * waiting for it.
    */
   async approve(task: TaskHandle | string, options: ApproveOptions = {}): Promise<boolean> {
-    checkOptions('approve', options, { key: true, note: true, by: true });
+    checkOptions('approve', options, { key: true, note: true, by: true, data: true, question: true });
     const { taskCommands: manager, ports } = this.#instance;
     const id = String(task);
     const approve = (): Promise<boolean> => manager.approve(id, { by: this.identity, ...options });
@@ -330,7 +329,7 @@ export class Client {
    * waits for it, `context.approval()` resolves to false there. Resolves to false if the task was not waiting for it.
    */
   async refuse(task: TaskHandle | string, options: RefuseOptions): Promise<boolean> {
-    checkOptions('refuse', options, { reason: true, key: true, by: true });
+    checkOptions('refuse', options, { reason: true, key: true, by: true, question: true });
     return this.#instance.taskCommands.refuse(String(task), { by: this.identity, ...options });
   }
 

@@ -6,6 +6,7 @@ import { isJson } from '../base/json-loss.js';
 import { validate } from '../base/validate.js';
 import type { TaskHandle } from '../features/tasks/client.js';
 import type { TaskOutcome } from '../features/tasks/contract.js';
+import { TaskCancelled, TaskDead } from '../features/tasks/errors.js';
 import type { CapabilityContract } from './contract.js';
 
 /** A capability, or an object with its name only. */
@@ -48,4 +49,10 @@ export function outcomeOf(task: TaskHandle | string, outcome: TaskOutcome): Task
   const withDates = typeof task === 'string' ? undefined : dated.get(task);
   if (withDates === undefined || outcome.output === undefined) return outcome;
   return { ...outcome, output: withDates(outcome.output) as Exclude<TaskOutcome['output'], undefined> };
+}
+
+/** The error with which a wait for the result of a task rejects, if the task did not complete. */
+export function failureOfOutcome({ id, status, error, reason = 'unknown' }: TaskOutcome): Error {
+  if (status === 'cancelled') return TaskCancelled(id, reason);
+  return TaskDead(id, reason, error?.message ?? reason, { cause: error, details: { error, reason } });
 }

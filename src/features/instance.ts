@@ -28,6 +28,7 @@ import { Dispatcher } from './tasks/dispatcher.js';
 import { Outcomes } from './tasks/outcomes.js';
 import { Unpacker } from './tasks/packs/unpacker.js';
 import type { OfferWatch } from './tasks/unoffered-warnings.js';
+import { historyRecorder } from './workflows/outside.js';
 
 /** The address of Redis, for threads that open their own connection. */
 export interface RedisPlace {
@@ -135,6 +136,7 @@ export class Instance {
     this.taskCommands = new TaskCommands({
       bus,
       budgets: ports.budgets,
+      history: historyRecorder(this),
       partitions: ports.partitions,
       spreads: readCapabilities(config.MUSTER_SPREAD),
       tasks,

@@ -15,7 +15,7 @@ import { keysFor } from '../../src/features/list.js';
 import { SESSION } from '../../src/features/sessions/keys.js';
 import { MOST } from '../../src/features/sessions/store.js';
 import { WORKFLOW } from '../../src/features/workflows/keys.js';
-import { MOST_BYTES } from '../../src/features/workflows/store.js';
+import { MAX_BYTES } from '../../src/features/workflows/store.js';
 import { ManualWorld } from '../../src/testing/index.js';
 import { Documented, type Given } from '../support/documented.js';
 import { eventually } from '../support/eventually.js';
@@ -932,7 +932,7 @@ describe('every error', () => {
     await refuses('createWorkflow', 'WORKFLOW_EXISTS');
     await refuses('restoreWorkflow', 'STEP_NOT_FOUND');
     await refuses('updateWorkflow', 'WORKFLOW_STATE_CHANGED', { state: {}, version: 7 });
-    await fleet.redis.hset(keysFor(fleet.prefix).workflow('own'), WORKFLOW.bytes.stored, MOST_BYTES);
+    await fleet.redis.hset(keysFor(fleet.prefix).workflow('own'), WORKFLOW.bytes.stored, MAX_BYTES);
     await refuses('checkpointWorkflow', 'WORKFLOW_FULL');
     await fleet.redis.hset(keysFor(fleet.prefix).workflow('own'), WORKFLOW.status.stored, 'completed');
     await refuses('pauseWorkflow', 'WORKFLOW_ENDED', undefined);

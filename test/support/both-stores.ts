@@ -108,8 +108,12 @@ async function carryOut(
       return store.progress(command.id, command.token, command.fraction, command.note);
     case 'cancel':
       return store.cancel(command.id, command.how);
-    case 'sendEvent':
-      return store.sendEvent(command.id, command.event);
+    case 'wake':
+      return store.wake(command.id, command.target);
+    case 'observe':
+      return store.observe(command);
+    case 'taskTimes':
+      return store.taskTimes(command.ids, command.reader);
     case 'forget':
       return store.forget(command.id, command.keys);
     case 'resumeFor':

@@ -143,18 +143,17 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.82) {
     if (chance.hit(0.15))
       return commands(() => ({ do: 'forget', id: anyTask(chance, model), keys: ['#event:paid', '#approval:ship'] }));
-    const event = { name: chance.one(['paid', 'sent']), data: '{"n":1}' };
-    return commands(() => ({
-      do: 'sendEvent',
-      id: anyTask(chance, model, 'running', 'suspended'),
-      ...maybe(chance, 'event', event, 0.8),
-    }));
+    return commands(() => randomWaiting(chance, model), 2);
   }
   if (draw < 0.84)
     return commands(() => ({
       do: 'approve',
-      id: anyTask(chance, model, 'blocked', 'suspended'),
+      id: anyTask(chance, model, 'blocked', 'suspended', 'running'),
       ...maybe(chance, 'key', chance.one(['ship', 'legal'])),
+      ...maybe(chance, 'by', 'ann'),
+      ...maybe(chance, 'data', { n: [1] }),
+      ...maybe(chance, 'question', 'Ship "v1"?', 0.2),
+      ...maybe(chance, 'risk', 0.25, 0.2),
       ...maybe(chance, 'refuse', true, 0.3),
       ...maybe(chance, 'note', 'a "good"\nreason 🐎 100%'),
     }));
@@ -492,5 +491,29 @@ function randomDispatched(chance: Chance, model: TaskModel): Command {
     do: 'dispatched',
     tasks: [...tasks, ...waits, { id: 'never', priority: 0 }, { id: 'never', priority: 0, attempt: 1, waits: true }],
     recheckMs: chance.one([0, 1000, 600_000]),
+  };
+}
+
+/** The commands of a handler that waits, and of those who wake it. */
+function randomWaiting(chance: Chance, model: TaskModel): Command {
+  const id = anyTask(chance, model, 'running', 'suspended');
+  if (chance.hit(0.3)) return { do: 'wake', id, ...maybe(chance, 'target', '#event:paid', 0.6) };
+  if (chance.hit(0.3)) {
+    const ids = [anyTask(chance, model), anyTask(chance, model)];
+    return { do: 'taskTimes', ids, ...maybe(chance, 'reader', { id, instance: chance.one(HOLDERS) }) };
+  }
+  const approvals = ['ship', 'legal'].slice(chance.below(3)).map((key) => ({
+    key,
+    ...maybe(chance, 'until', model.now + chance.one([5, 5000])),
+    ...maybe(chance, 'question', chance.one(['Ship "v1"?', 'Ship v2?'])),
+    ...maybe(chance, 'risk', 0.25),
+    ...maybe(chance, 'schema', { json: { type: 'object' }, isOptional: false }),
+  }));
+  return {
+    do: 'observe',
+    id,
+    keys: ['#approval:ship', '#refusal:ship', '#circles'],
+    ...maybe(chance, 'token', model.tasks.get(id)?.token ?? 1, 0.8),
+    ...maybe(chance, 'approvals', approvals, 0.8),
   };
 }

@@ -1,11 +1,13 @@
 // What the code of a workflow gets: steps that are remembered by name.
 import type { z } from 'zod';
+import type { RetryPolicy } from '../../base/retry.js';
 import type { CapabilityContract } from '../../client/contract.js';
 import type { VoteOptions } from '../../features/votes/client.js';
 import type { Vote } from '../../features/votes/contract.js';
 import type { StateData } from '../../features/workflows/contract.js';
 import type { Context } from '../context.js';
-import type { ApprovalStepOptions, Named, SubtaskOptions } from '../steps.js';
+import type { Stored } from '../durable/values.js';
+import type { ApprovalStepOptions, Decision, DecisionOptions, Named, SubtaskOptions } from '../durable/waits.js';
 
 /** Undoes a step: gets its result and the context of the task that undoes. Runs once. */
 export type Undo<T> = (result: T, context: Context) => unknown;
@@ -14,6 +16,10 @@ export interface StepOptions<T> {
   /** Called if the workflow fails or is cancelled later. The steps are undone in reverse order. */
   readonly undo?: Undo<T>;
 }
+export interface CodeStepOptions<T> extends StepOptions<T> {
+  /** Retries the code in place. The workflow sees an error only after the last attempt. Default: no retries in place. */
+  readonly retry?: RetryPolicy;
+}
 export type TaskStepOptions<T> = SubtaskOptions & StepOptions<T>;
 
 /** A task for flow.all(): capability, input and options. */
@@ -21,6 +27,34 @@ export type TaskOfAll = readonly [capability: string | Named, input?: unknown, o
 type ResultOf<T> = T extends readonly [{ readonly options: { readonly output?: z.ZodType<infer Out> } }, ...unknown[]]
   ? Out
   : unknown;
+/** The same tasks, if each input fits the schema of its capability. */
+type Checked<Tasks> = {
+  readonly [K in keyof Tasks]: Tasks[K] extends readonly [
+    { readonly options: { readonly input?: z.ZodType<unknown, infer In> } },
+    ...unknown[],
+  ]
+    ? readonly [capability: unknown, input: In, options?: unknown]
+    : unknown;
+};
+export type Settled<T> = { readonly value: T } | { readonly error: Error };
+
+export interface FanOutOptions {
+  /** How many of the tasks are submitted and unfinished at a time, from 1 to 1000. Default: 1000. */
+  readonly concurrency?: number;
+}
+
+export interface EventOptions {
+  /** After this time the wait resolves to undefined. Default: no limit. */
+  readonly expiresMs?: number;
+}
+
+/** The messages of one name that callers post to a workflow, in order. `for await` receives them without end. */
+export interface Inbox<T> extends AsyncIterable<T> {
+  /** Waits for the next message. */
+  receive(): Promise<T>;
+  /** undefined: none was posted within `expiresMs`. With 0, it does not wait. */
+  receive(options: EventOptions): Promise<T | undefined>;
+}
 
 /**
  * The steps of a workflow. Each has a name that is unique in the workflow, and ends once: when the workflow runs again, its result comes from
@@ -32,10 +66,15 @@ export interface Flow {
   /** The context of the attempt: signal, log, client, lock and more. */
   readonly context: Context;
   /**
-   * Runs a piece of code and remembers what it returns, as JSON. If it throws, the workflow is retried and runs it again, unless the workflow
-   * catches the error. It gets a key that is the same in every attempt, for services that accept an idempotency key.
+   * Runs a piece of code and records what it returns. If it throws and the workflow fails because of that, the next attempt runs it again.
+   * If the workflow catches the error and begins another step, the failure is final. The code gets a key that is the same in every
+   * attempt, for services that accept an idempotency key.
    */
-  step<T>(name: string, act: (idempotencyKey: string) => T | Promise<T>, options?: StepOptions<T>): Promise<T>;
+  step<T>(
+    name: string,
+    act: (idempotencyKey: string) => T | Promise<T>,
+    options?: CodeStepOptions<Stored<T>>,
+  ): Promise<Stored<T>>;
   /** Submits a task, waits for it, and resolves to its result. Rejects with STEP_FAILED if the task is dead or cancelled. */
   task<In, Out, H, R>(
     name: string,
@@ -48,17 +87,46 @@ export interface Flow {
    * Submits several tasks at once, each under the name of its step, and waits until all have ended. Resolves to their results by name, and
    * rejects with STEP_FAILED if one of them failed.
    */
-  all<T extends Readonly<Record<string, TaskOfAll>>>(tasks: T): Promise<{ readonly [K in keyof T]: ResultOf<T[K]> }>;
+  all<T extends Readonly<Record<string, TaskOfAll>>>(
+    tasks: T & Checked<T>,
+    options?: FanOutOptions,
+  ): Promise<{ readonly [K in keyof T]: ResultOf<T[K]> }>;
+  /** The same for a list of tasks, whose steps are named '<name> 1', '<name> 2' and so on. Resolves to the results in order. */
+  all<In, Out, H, R>(
+    name: string,
+    tasks: readonly (readonly [CapabilityContract<In, Out, H, R>, NoInfer<In>, TaskStepOptions<NoInfer<Out>>?])[],
+    options?: FanOutOptions,
+  ): Promise<Out[]>;
+  all(
+    name: string,
+    tasks: readonly (readonly [string, unknown?, TaskStepOptions<unknown>?])[],
+    options?: FanOutOptions,
+  ): Promise<unknown[]>;
   /** Like all(), but a task that failed does not reject: its result is { error }, those of the others { value }. */
   allSettled<T extends Readonly<Record<string, TaskOfAll>>>(
-    tasks: T,
-  ): Promise<{ readonly [K in keyof T]: { readonly value: ResultOf<T[K]> } | { readonly error: Error } }>;
+    tasks: T & Checked<T>,
+    options?: FanOutOptions,
+  ): Promise<{ readonly [K in keyof T]: Settled<ResultOf<T[K]>> }>;
+  allSettled<In, Out, H, R>(
+    name: string,
+    tasks: readonly (readonly [CapabilityContract<In, Out, H, R>, NoInfer<In>, TaskStepOptions<NoInfer<Out>>?])[],
+    options?: FanOutOptions,
+  ): Promise<Settled<Out>[]>;
+  allSettled(
+    name: string,
+    tasks: readonly (readonly [string, unknown?, TaskStepOptions<unknown>?])[],
+    options?: FanOutOptions,
+  ): Promise<Settled<unknown>[]>;
   /** Waits until a person approves. false: somebody refused, or nobody approved within `expiresMs`. `question`: what the person is asked. */
   approval(name: string, options?: ApprovalStepOptions): Promise<boolean>;
+  /** Like approval(), but resolves to who decided, when, with what comment, and with what data of `schema`. */
+  decision<Data = unknown>(name: string, options?: DecisionOptions<Data>): Promise<Decision<Data>>;
   /** Waits for so many ms, or until a time, at most 366 days. */
   sleep(name: string, time: number | Date): Promise<void>;
   /** Waits for client.workflows.send() with this name, and resolves to its data. undefined: nobody sent it within `expiresMs`. */
-  event<T = unknown>(name: string, options?: { readonly expiresMs?: number }): Promise<T | undefined>;
+  event<T = unknown>(name: string, options?: EventOptions): Promise<T | undefined>;
+  /** The messages that client.workflows.post() appends under this name. Each receive is a step named '<name> #<number>'. */
+  inbox<T = unknown>(name: string): Inbox<T>;
   /** Opens a vote, waits until it is over, and resolves to its decision and ballots. */
   vote(name: string, question: string, options: VoteOptions): Promise<Vote>;
   /** Changes the state of the workflow, which others can read, and resolves to the new one. `change`: gets the present state. */

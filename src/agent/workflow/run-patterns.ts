@@ -11,7 +11,7 @@ import { RUN_PATTERN } from '../../features/patterns/run.js';
 import { fill, isTrue, type Scope } from '../../features/patterns/template.js';
 import { parametersSchema } from '../../features/registry/short-schema.js';
 import { capability } from '../capability.js';
-import { MOST_SUBTASKS } from '../steps.js';
+import { MAX_SUBTASKS } from '../durable/waits.js';
 import type { Flow, TaskOfAll } from './flow.js';
 import { workflow } from './workflow.js';
 
@@ -141,8 +141,8 @@ class PatternRun {
       return [capability, fill(step.input ?? {}, own), options];
     };
     const items = each === undefined ? undefined : listOf(name, 'each', fill(each, scope));
-    if (items !== undefined && items.length > MOST_SUBTASKS)
-      throw InvalidInput(`Step '${name}'`, `'each' has ${items.length} items, and may have at most ${MOST_SUBTASKS}`);
+    if (items !== undefined && items.length > MAX_SUBTASKS)
+      throw InvalidInput(`Step '${name}'`, `'each' has ${items.length} items, and may have at most ${MAX_SUBTASKS}`);
     const tasks: Record<string, TaskOfAll> =
       items === undefined
         ? { [name]: one(scope) }

@@ -1,107 +1,196 @@
-// Undoes the steps of a workflow that failed or was cancelled. The first step with `undo` submits a task that depends on the workflow, so it
-// runs as soon as the workflow has ended, however that happened. It runs the code of the workflow once more, in which no step begins, to
-// find the functions that undo.
-import { digestOf } from '../../base/digest.js';
-import { errorRecord } from '../../base/error-record.js';
+// Undoes the steps of a workflow that failed or was cancelled, the last one first. That includes steps which were in progress
+// at that time and take effect later. A step that cannot be undone does not keep the others from being undone.
+
+import { errorMessage, errorRecord } from '../../base/error-record.js';
 import { InvalidInput, NotSupported } from '../../base/errors.js';
-import { joinTaskId, splitTaskId } from '../../base/names.js';
-import { TaskNotFound } from '../../features/tasks/errors.js';
-import { CannotUndo, UndoFailed } from '../../features/workflows/errors.js';
-import type { Entry } from '../../features/workflows/log.js';
-import type { StoredWorkflow } from '../../features/workflows/store.js';
+import { agentOf } from '../../base/instances.js';
+import type { Task } from '../../features/tasks/contract.js';
+import { CannotUndo, UndoIncomplete } from '../../features/workflows/errors.js';
+import type { StepEntry, WaitEntry } from '../../features/workflows/history.js';
+import { recordEnd } from '../../features/workflows/outside.js';
+import { keyOfStep } from '../../features/workflows/rules.js';
+import { redactError } from '../../telemetry/redact.js';
+import type { Attempt } from '../attempt.js';
 import type { Context } from '../context.js';
-import type { Steps } from '../steps.js';
-import { WorkflowLog } from './log.js';
-import { RunningFlow } from './running-flow.js';
+import { failedWith } from '../durable/failures.js';
+import { History } from '../durable/history.js';
+import { throughOutages } from '../durable/outage.js';
+import { defersTask, runWithRetries } from '../durable/run-code.js';
+import type { CodeStep, Step, StepEnd } from '../durable/step.js';
+import { encodeValue } from '../durable/values.js';
+import { taskEnd } from '../durable/waits.js';
+import { findSteps } from './undo-replay.js';
+import type { WorkflowCode } from './workflow.js';
 
-/** How long the code may take to reach the steps that are to be undone. */
-const REPLAY_MS = 10_000;
+/** How long after the end of the workflow a step that still runs delays the undoing of earlier steps. */
+const IN_ORDER_MS = 60_000;
+/** The agent of the workflow may still be submitting a task for this long. */
+const SUBMITTING_MS = 2000;
+/** Code that has not reported its end for this long is run again, even if its agent is alive. */
+const MAX_RUNNING_MS = 3_600_000;
+const MIN_POLL_MS = 50;
+const MAX_POLL_MS = 300_000;
 
-/** Submits the task that undoes the steps of this workflow if it fails. */
-export async function submitUndo(log: WorkflowLog, context: Context): Promise<void> {
-  const { id, type, undo } = log.workflow;
-  if (undo !== undefined) return;
-  const { run, key: own } = splitTaskId(id);
-  const of = own.length <= 50 ? own : `${own.slice(0, 33)}-${digestOf([own]).slice(0, 16).toLowerCase()}`;
-  const key = `${of === '' ? '' : `${of}-`}undo-${log.progress.undone + 1}`;
-  const options = { after: [id], onFailure: 'continue', key, priority: context.priority } as const;
-  try {
-    await context.client.submit(type, { $undo: id }, options);
-  } catch (error) {
-    // An earlier attempt submitted it, and ended before it could note that.
-    if (errorRecord(error).code !== 'DUPLICATE_TASK') throw error;
-  }
-  await log.write(undefined, { undo: joinTaskId(run, key) });
-}
-
-/** Waits if the steps of this workflow are being undone, since it failed before. Resolves to whether that was so. */
-export async function waitUntilUndone({ id, undo }: StoredWorkflow, context: Context, steps: Steps): Promise<boolean> {
-  if (undo === undefined) return false;
-  const { client } = context;
-  const status = (await client.task(undo))?.status;
-  if (status === undefined || status === 'blocked') return false;
-  const outcome = await steps.forTasks([undo], () => client.outcome(undo));
-  if (outcome.status !== 'completed') throw UndoFailed(id, undo);
-  return true;
-}
-
-/** Undoes the steps of workflow `id`, the last one first. `run`: runs the code of the workflow with an input. */
 export async function undoSteps(
-  type: string,
   id: string,
-  context: Context,
-  run: (flow: RunningFlow, input: unknown) => Promise<unknown>,
+  attempt: Attempt,
+  codeOf: (history: History) => WorkflowCode,
 ): Promise<{ readonly undone: readonly string[] }> {
-  const { clock, workflows: store } = context.client.instance.ports;
-  const log = await WorkflowLog.look({
-    ...{ id, type, token: 0, store, clock },
-    answered: (call) => call(),
-    lost: () => TaskNotFound(id),
-  });
-  const task = await context.client.task(id);
-  // Anybody may submit a task with this input.
-  if (log?.workflow.undo !== context.id || task === undefined)
+  const { client, signal } = attempt;
+  // From then on, the agent of the workflow begins no step, even if it has missed the cancellation.
+  await throughOutages(client.instance, signal, () => recordEnd(client.instance, id));
+  const history = await History.of(attempt.steps.host, id);
+  const task = await throughOutages(client.instance, signal, () => client.task(id));
+  // Any client may submit a task with this input.
+  if (history?.workflow.undo !== attempt.id || task === undefined)
     throw InvalidInput('The input', `it asks to undo workflow '${id}', which has another task for that`);
-  const steps = [...log.progress.steps.values()].filter(({ undo }) => undo === true);
-  const undone = (names: readonly string[]): Promise<unknown> => {
-    // Also without names: if the workflow is replayed and fails again, the next task that undoes has another key.
-    const entry: Entry = { kind: 'undo', names };
-    return store.write(id, { entries: [JSON.stringify(entry)], set: { undo: '' } });
-  };
-  if (task.status === 'completed' || steps.length === 0) {
-    await (task.status === 'completed' ? store.write(id, { set: { undo: '' } }) : undone([]));
+  if (task.status === 'completed') {
+    await history.append([], { undo: '' });
     return { undone: [] };
   }
-  const flow = new RunningFlow({
-    ...{ context: withoutEffects(context), clock, log, beganAt: 0, isReplay: true },
-    steps: undefined as never,
-    beforeUndoable: async () => undefined,
-  });
-  const names = steps.sort((a, b) => b.number - a.number).map(({ name }) => name);
-  await reached(flow, names, run(flow, task.parameters), (ms, late) => clock.after(ms, late));
-  const missing = names.filter((name) => !flow.undos.has(name));
-  if (missing.length > 0) throw CannotUndo(type, missing.map((name) => `'${name}'`).join(', '));
-  for (const name of names)
-    await context.once(`undo ${name}`, async () => {
-      await flow.undos.get(name)!(withoutAnswers(context));
-      return null;
-    });
-  await undone(names);
-  return { undone: names };
+  const undone = await new Compensation(attempt, history, task, () => codeOf(history)).run();
+  // Also without names: if the workflow is replayed and fails again, the next task that undoes has another key.
+  await history.append([{ kind: 'undo', names: undone }], { undo: '' });
+  return { undone };
 }
 
-/** What the code of a workflow may have done between its steps, and must not do again. It waits there for ever. */
-const EFFECTS: readonly unknown[] = ['once', 'subtask', 'subtasks', 'handOff', 'spend'] satisfies (keyof Context)[];
+class Compensation {
+  readonly #attempt: Attempt;
+  readonly #history: History;
+  readonly #task: Task;
+  readonly #code: () => WorkflowCode;
+  readonly #undone: string[] = [];
+  /** Steps whose `undo` failed. */
+  readonly #failed = new Map<string, unknown>();
+  /** Steps that the code no longer has. */
+  readonly #missing = new Set<string>();
 
-const withoutEffects = (context: Context): Context =>
-  new Proxy(context, {
-    get: (target, name) =>
-      EFFECTS.includes(name) ? () => new Promise<never>(() => undefined) : Reflect.get(target, name, target),
-  });
+  constructor(attempt: Attempt, history: History, task: Task, code: () => WorkflowCode) {
+    this.#attempt = attempt;
+    this.#history = history;
+    this.#task = task;
+    this.#code = code;
+  }
 
-/** Nobody could answer: the task is not suspended while it undoes a step. */
-const ANSWERED: readonly unknown[] = ['approval', 'handOff'] satisfies (keyof Context)[];
+  async run(): Promise<string[]> {
+    const { schedules } = this.#attempt.client.instance.ports;
+    const endedAt = Date.parse(this.#task.finished_at ?? this.#task.submitted_at);
+    for (;;) {
+      const now = await this.#call(() => schedules.now());
+      const sinceMs = now - endedAt;
+      const states: string[] = [];
+      for (const wait of [...this.#history.progress.waits.values()])
+        if (wait.undo === true && !this.#missing.has(wait.step)) states.push(await this.#conclude(wait, sinceMs));
+      if (!states.includes('running') || sinceMs > IN_ORDER_MS) await this.#undoEnded();
+      if (states.every((state) => state === 'ended')) return this.#result();
+      await this.#attempt.sleep(`poll ${now}`, Math.min(MAX_POLL_MS, Math.max(MIN_POLL_MS, sinceMs / 4)));
+      await this.#history.refresh();
+    }
+  }
 
+  /** Records the end of a step that was in progress, if it has ended by now. */
+  async #conclude(wait: WaitEntry, sinceMs: number): Promise<'ended' | 'running' | 'waiting'> {
+    const { id, ports } = this.#attempt.client.instance;
+    const target = wait.target!;
+    if (wait.for === 'step') {
+      const agent = await this.#call(() => ports.agents.find(agentOf(target)));
+      if (agent?.instance === target && agent.status !== 'offline' && sinceMs < MAX_RUNNING_MS) return 'running';
+      await this.#runAgain(wait);
+      return 'ended';
+    }
+    const outcome = await this.#call(() => ports.tasks.watch(target, id));
+    if (outcome === 'unknown' && sinceMs < SUBMITTING_MS) return 'running';
+    if (outcome === 'pending') {
+      const status = (await this.#call(() => ports.tasks.find(target)))?.status;
+      return status === 'suspended' || status === 'blocked' || status === 'scheduled' ? 'waiting' : 'running';
+    }
+    // A task that failed has nothing to undo. If the workflow is replayed, it finds that task again.
+    if (outcome !== 'unknown' && !('run' in outcome) && outcome.status === 'completed')
+      await this.#record(wait, { ...taskEnd(outcome, undefined), undo: true });
+    return 'ended';
+  }
+
+  /**
+   * The agent was lost while the code of a step ran, so the step may have taken effect. Running it again with the same
+   * idempotency key yields the result that its `undo` needs.
+   */
+  async #runAgain(wait: WaitEntry): Promise<void> {
+    const name = wait.step;
+    await this.#history.refresh();
+    if (!this.#history.progress.waits.has(name)) return;
+    const step = (await this.#find([name])).get(name) as CodeStep<unknown> | undefined;
+    if (step === undefined) return void this.#missing.add(name);
+    const key = keyOfStep(this.#task.id, name, this.#history.progress.effectNumber(name));
+    const ran = await runWithRetries(this.#attempt, step.retry, async () =>
+      encodeValue(await step.act(key), `The result of step '${name}'`),
+    );
+    this.#attempt.signal.throwIfAborted();
+    const { agent } = this.#attempt;
+    await this.#record(wait, { agent, ...('value' in ran ? { ...ran.value, undo: true } : failedWith(ran.error)) });
+  }
+
+  async #record(wait: WaitEntry, end: StepEnd): Promise<void> {
+    const at = await this.#call(() => this.#attempt.client.instance.ports.schedules.now());
+    await this.#history.append([{ kind: wait.for, name: wait.step, ...end, at, ms: Math.max(0, at - wait.at) }]);
+  }
+
+  async #undoEnded(): Promise<void> {
+    const handled = new Set([...this.#undone, ...this.#failed.keys(), ...this.#missing]);
+    const entries = [...this.#history.progress.steps.values()].filter(({ undo, name }) => undo && !handled.has(name));
+    const steps = await this.#find(entries.map(({ name }) => name));
+    for (const entry of entries.reverse()) {
+      const step = steps.get(entry.name);
+      if (step === undefined) this.#missing.add(entry.name);
+      else await this.#undo(step, entry);
+    }
+  }
+
+  /** Retries in place, so that a brief failure does not change the order. */
+  async #undo(step: Step, entry: StepEntry): Promise<void> {
+    const attempt = this.#attempt;
+    const ran = await runWithRetries(attempt, { ...attempt.offered, ...attempt.message.retry }, () =>
+      attempt.once(`undo ${step.name}`, async () => {
+        await step.undo!(step.read(entry) as never, withoutAnswers(attempt));
+        return null;
+      }),
+    );
+    attempt.signal.throwIfAborted();
+    if ('value' in ran) this.#undone.push(step.name);
+    else if (defersTask(ran.error)) throw ran.error;
+    else this.#failed.set(step.name, ran.error);
+  }
+
+  async #result(): Promise<string[]> {
+    if (this.#failed.size + this.#missing.size === 0) return this.#undone;
+    const missing = [...this.#missing].map((name) => `'${name}'`).join(', ');
+    const failures = [...this.#failed].map(([name, error]) => `'${name}' (${errorMessage(error).slice(0, 300)})`);
+    if (missing !== '') failures.push(`${missing} (no longer in the code)`);
+    const [cause] = this.#failed.values();
+    const error =
+      this.#failed.size === 0
+        ? CannotUndo(this.#history.workflow.type, missing)
+        : UndoIncomplete(this.#task.id, failures.join(', '), { cause });
+    await this.#history.append([{ kind: 'undo', names: [], error: redactError(errorRecord(error)) }]);
+    throw error;
+  }
+
+  async #find(names: readonly string[]): Promise<ReadonlyMap<string, Step>> {
+    if (names.length === 0) return new Map();
+    const { id, parameters: input = {} } = this.#task;
+    return findSteps(
+      { id, input, code: this.#code(), progress: this.#history.progress, context: this.#attempt },
+      names,
+    );
+  }
+
+  #call<T>(call: () => Promise<T>): Promise<T> {
+    return throughOutages(this.#attempt.client.instance, this.#attempt.signal, call);
+  }
+}
+
+const ANSWERED: readonly unknown[] = ['approval', 'decision', 'handOff'] satisfies (keyof Context)[];
+
+/** The task is not suspended while it undoes a step, so a wait for a person would keep it in memory. */
 const withoutAnswers = (context: Context): Context =>
   new Proxy(context, {
     get(target, name) {
@@ -111,25 +200,3 @@ const withoutAnswers = (context: Context): Context =>
       return typeof member === 'function' ? member.bind(target) : member;
     },
   });
-
-/** Resolves once the code has reached all these steps, has ended, or takes too long. */
-function reached(
-  flow: RunningFlow,
-  names: readonly string[],
-  ended: Promise<unknown>,
-  after: (ms: number, late: () => void) => () => void,
-): Promise<void> {
-  return new Promise((resolve) => {
-    const cancel = after(REPLAY_MS, resolve);
-    const done = (): void => {
-      cancel();
-      resolve();
-    };
-    flow.onUndoable = () => {
-      if (names.every((name) => flow.undos.has(name))) done();
-    };
-    // The code may have reached them before its first wait.
-    flow.onUndoable();
-    ended.then(done, done);
-  });
-}

@@ -1,69 +1,89 @@
-// workflow(): a capability whose handler consists of steps that are remembered.
-import { errorRecord } from '../../base/error-record.js';
-import { NotSupported } from '../../base/errors.js';
-import { onAbort } from '../../base/on-abort.js';
+// workflow(): a capability whose handler consists of steps that are recorded in a history.
+import { InvalidInput, NotSupported } from '../../base/errors.js';
+import { name as nameSchema } from '../../base/names.js';
+import { checkOptions } from '../../base/options.js';
+import { validate } from '../../base/validate.js';
 import type { CapabilityContract } from '../../client/contract.js';
-import { undoneBy } from '../../features/tasks/rules/of-workflow.js';
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
+import type { Attempt } from '../attempt.js';
 import { type Capability, capability, type Offer } from '../capability.js';
 import type { Context } from '../context.js';
+import { type ErrorClass, ErrorClasses } from '../durable/values.js';
 import type { Flow } from './flow.js';
-import type { WorkflowHost } from './host.js';
-import type { RunningFlow } from './running-flow.js';
 
 /** A workflow: an agent offers it, and clients submit it like any capability. */
 export type Workflow<In, Out, Handled = In, Returned = Out> = CapabilityContract<In, Out, Handled, Returned> & Offer;
 
+export interface WorkflowOptions {
+  /** The version of this code. A workflow runs to its end on the version that started it. Default: '1'. */
+  readonly version?: string;
+  /** Earlier versions, for the workflows that they started. Each is what workflow() returned, with the same name. */
+  readonly previous?: readonly Offer[];
+  /** The classes of errors that steps throw and the code catches, so that `instanceof` holds on every agent. */
+  readonly errors?: readonly ErrorClass[];
+}
+
+/** One version of a workflow. */
+export interface WorkflowCode {
+  readonly version: string;
+  readonly errors: ErrorClasses;
+  /** Checks the input, runs the code, and checks its result. */
+  run(input: unknown, flow: Flow): Promise<unknown>;
+}
+
+/** All versions of a workflow, the current one first. */
+export type Versions = readonly [WorkflowCode, ...WorkflowCode[]];
+
+/** The version of a workflow that declares none, and of every workflow of format 1. */
+export const FIRST_VERSION = '1';
+
+/** By the function `invoke`, which a copy of the offer shares. */
+const versionsOf = new WeakMap<Offer['invoke'], Versions>();
+
 /**
- * Defines a workflow. `of`: its name, or a capability with schemas. `run`: its code, which runs again from its start after each long wait and
- * each crash; see Flow.
+ * Defines a workflow. `of`: its name, or a capability with schemas. `run`: its code, which runs again from its start after
+ * each long wait and each crash; see Flow.
  */
 export function workflow<In = unknown, Out = unknown, Handled = In, Returned = Out>(
   of: string | Capability<In, Out, Handled, Returned>,
   run: (input: Handled, flow: Flow) => Returned | Promise<Returned>,
+  options: WorkflowOptions = {},
 ): Workflow<In, Out, Handled, Returned> {
+  checkOptions('workflow', options, { version: true, previous: true, errors: true });
   const defined = (typeof of === 'string' ? capability(of) : of) as Capability<In, Out, Handled, Returned>;
-  const flows = new WeakMap<Context, RunningFlow>();
+  const { name } = defined;
+  const flows = new WeakMap<Context, Flow>();
   const offer = defined.handle((input, context) => run(input, flows.get(context)!));
+  const current: WorkflowCode = {
+    version: validate(nameSchema, options.version ?? FIRST_VERSION, `The version of workflow '${name}'`),
+    errors: new ErrorClasses(options.errors),
+    run(input, flow) {
+      flows.set(flow.context, flow);
+      return offer.invoke(input, flow.context);
+    },
+  };
+  const versions: Versions = [current, ...(options.previous ?? []).flatMap((each) => earlierVersions(name, each))];
+  const repeated = versions.find(({ version }, i) => versions.findIndex((other) => other.version === version) < i);
+  if (repeated !== undefined)
+    throw InvalidInput(`Workflow '${name}'`, `it has version '${repeated.version}' twice. Give the new code another`);
+  const invoke: Offer['invoke'] = async (input, context) => {
+    if (context.kind !== 'task')
+      throw NotSupported(`'${name}' is a workflow, which is no request`, 'Submit it as a task');
+    // Loaded at first use: most agents have no workflows.
+    const { runTask } = require('./run.js') as typeof import('./run.js');
+    return runTask(versions, input, context as Attempt);
+  };
+  versionsOf.set(invoke, versions);
   return {
     ...offer,
     options: defined.options,
     record: { ...offer.record, tags: [...new Set([...offer.record.tags, WORKFLOW_TAG])] },
-    async invoke(input, context) {
-      if (context.kind !== 'task')
-        throw NotSupported(`'${defined.name}' is a workflow, which is no request`, 'Submit it as a task');
-      // Loaded at first use: most agents have no workflows.
-      const { openFlow } = require('./open.js') as typeof import('./open.js');
-      const undone = undoneBy(input);
-      if (undone !== undefined) {
-        const { undoSteps } = require('./undo.js') as typeof import('./undo.js');
-        return undoSteps(defined.name, undone, context, (flow, given) => {
-          flows.set(context, flow);
-          return offer.invoke(given, context);
-        });
-      }
-      const flow = await openFlow(defined.name, context as Context & WorkflowHost);
-      flows.set(context, flow);
-      return runFlow(flow, () => offer.invoke(input, context), context);
-    },
+    invoke,
   } as Workflow<In, Out, Handled, Returned>;
 }
 
-async function runFlow(flow: RunningFlow, work: () => Promise<unknown>, { signal }: Context): Promise<unknown> {
-  let off: () => void = () => undefined;
-  // When the attempt ends, steps do not return any more.
-  const ended = new Promise<never>((_, reject) => {
-    off = onAbort(signal, reject);
-  });
-  try {
-    const output = await Promise.race([work(), ended]).finally(() => flow.end());
-    await flow.completed();
-    return output;
-  } catch (error) {
-    if (errorRecord(signal.reason).code !== 'SUSPENDED') await flow.settled();
-    if (!signal.aborted) await flow.threw(error);
-    throw error;
-  } finally {
-    off();
-  }
+function earlierVersions(name: string, previous: Offer): Versions {
+  const versions = previous?.name === name ? versionsOf.get(previous.invoke) : undefined;
+  if (versions !== undefined) return versions;
+  throw InvalidInput(`The option 'previous' of workflow '${name}'`, `each item must be a workflow() named '${name}'`);
 }

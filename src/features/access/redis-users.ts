@@ -50,6 +50,7 @@ const WRITES = [
   'del',
   'unlink',
   'pexpire',
+  'persist',
   'hset',
   'hsetnx',
   'hdel',

@@ -12,6 +12,7 @@ import type {
   TaskCursor,
   TaskFilter,
   TaskPage,
+  TaskTimes,
   WaitingForApproval,
 } from '../tasks/store-types.js';
 import { mergePages } from './pages.js';
@@ -38,12 +39,12 @@ const BY_ID = [
   'progress',
   'question',
   'runTasks',
-  'sendEvent',
   'token',
+  'wake',
   'watch',
 ] as const;
 /** Their first argument has the id of a task. */
-const BY_ITS_ID = ['answerHandoff', 'claim', 'handOff', 'mend', 'redrive', 'submit'] as const;
+const BY_ITS_ID = ['answerHandoff', 'claim', 'handOff', 'mend', 'observe', 'redrive', 'submit'] as const;
 type Routed = (typeof BY_ID)[number] | (typeof BY_ITS_ID)[number];
 
 function routed(routes: Routes<TaskStore>): Pick<TaskStore, Routed> {
@@ -77,6 +78,14 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     settle: async (settlement) => routes.of(settlement.id).settle(withoutOthers(settlement)),
     recount: async (request) => routes.of(request.run).recount(request),
 
+    async taskTimes(ids, reader) {
+      const groups = new Map<TaskStore, string[]>();
+      for (const id of ids) groups.get(routes.of(id))?.push(id) ?? groups.set(routes.of(id), [id]);
+      const found = new Map<string, TaskTimes | undefined>();
+      for (const [store, some] of groups)
+        for (const [i, times] of (await store.taskTimes(some, reader)).entries()) found.set(some[i]!, times);
+      return ids.map((id) => found.get(id));
+    },
     async resumeFor(target) {
       return (await routes.all((store) => store.resumeFor(target))).flat();
     },
@@ -237,7 +246,7 @@ function shareOf({ agent, instance, capabilities }: Openings, partition: number,
 function withoutOthers(settlement: Settlement): Settlement {
   const { id, verdict } = settlement;
   if (verdict.do !== 'suspend') return settlement;
-  const isAnswered = (target: string): boolean => /^#(approval|handoff|event):/.test(target);
+  const isAnswered = (target: string): boolean => /^#(approval|handoff|event|inbox):/.test(target);
   const isHere = (target: string): boolean => isAnswered(target) || partitionOf(target) === partitionOf(id);
   const targets = verdict.for.filter(isHere);
   const reads = verdict.reads?.filter(isHere);

@@ -114,8 +114,12 @@ const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
 export interface ApproveOptions {
   /** Only the approval that the handler named so. */
   readonly key?: string;
-  /** A remark for the event `task.approved`. */
+  /** A remark for the event `task.approved`, and the comment of the decision. */
   readonly note?: string;
+  /** Data for a handler that waits with `decision()`. It must fit the schema that the handler gave. */
+  readonly data?: unknown;
+  /** The question that the approver saw. If the handler asks another by now, nothing is approved. */
+  readonly question?: string;
   /** Who approves. Default: the name of this client. */
   readonly by?: string;
 }
@@ -125,6 +129,8 @@ export interface RefuseOptions {
   readonly reason: string;
   /** Only the approval that the handler named so. */
   readonly key?: string;
+  /** The question that the approver saw. If the handler asks another by now, nothing is refused. */
+  readonly question?: string;
   /** Who refuses. Default: the name of this client. */
   readonly by?: string;
 }

@@ -24,6 +24,7 @@ import type { Amounts } from '../budgets/contract.js';
 import { TooManyDescendants } from '../budgets/errors.js';
 import type { BudgetStore } from '../budgets/store.js';
 import type { Partitioning } from '../stores.js';
+import { checkApprovalData } from './approval-data.js';
 import type { RunSpec, SingleTaskSpec, TaskMessage, TaskReason } from './contract.js';
 import type { Dispatcher } from './dispatcher.js';
 import { DuplicateTask, IdempotencyConflict, SubmissionInProgress, TaskNotFound, UnknownDependency } from './errors.js';
@@ -72,9 +73,15 @@ export interface Submitted {
 export type LostTask = Pick<ReadyTask, 'id' | 'body' | 'traceparent' | 'root' | 'hops'>;
 
 /** Who answers an approval, and which: `key` names one for which a handler waits. */
-export interface Approver {
+export interface Approver extends Pick<ApprovalAnswer, 'key' | 'question' | 'risk'> {
   readonly by: string;
-  readonly key?: string | undefined;
+}
+
+/** Copies into the history of a task what is decided in the task store, so that it survives the loss of that store. */
+export interface HistoryRecorder {
+  answers(id: string, answers: readonly { key: string; text: string; isRefusal: boolean }[]): Promise<void>;
+  /** Never rejects: a task can be cancelled while the store of histories is unavailable. */
+  end(id: string): Promise<void>;
 }
 
 export interface TaskCommandsParts {
@@ -88,6 +95,7 @@ export interface TaskCommandsParts {
   readonly instance: string;
   readonly limits: Limits & { readonly maxHops: number; readonly maxDescendants: number };
   readonly budgets: BudgetStore;
+  readonly history: HistoryRecorder;
   readonly partitions?: Partitioning | undefined;
   /** Whether the tasks of a capability may be in any partition. */
   readonly spreads: (capability: string) => boolean;
@@ -315,7 +323,7 @@ export class TaskCommands {
     if (state === 'cancelled')
       this.#parts.emitter.emit('task.cancelled', { task: id, capability, reason, ...(by !== undefined && { by }) });
     else this.#parts.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: reason });
-    await this.follow(answer.released);
+    await Promise.all([this.#parts.history.end(id), this.follow(answer.released)]);
     return { cancelled: true, state };
   }
 
@@ -363,24 +371,25 @@ export class TaskCommands {
   }
 
   /** false: the task does not wait for this approval. */
-  async approve(id: string, { key, note, by }: Approver & { readonly note?: string | undefined }): Promise<boolean> {
-    const answer = await this.#answerApproval(id, { key, note });
-    if (answer === undefined) return false;
-    this.#parts.emitter.emit('task.approved', { ...answer, by, ...(note === undefined ? {} : { note }) });
-    return true;
+  async approve(id: string, given: Approver & Pick<ApprovalAnswer, 'note' | 'data'>): Promise<boolean> {
+    const { by, note } = given;
+    await checkApprovalData(this.#parts.tasks, id, given, this.#parts.limits.maxPayload);
+    return this.#answerApproval(id, given, (about) =>
+      this.#parts.emitter.emit('task.approved', { ...about, by, ...(note === undefined ? {} : { note }) }),
+    );
   }
 
   /**
    * Refuses an approval. If the task needs it before it runs, the task is cancelled. If its handler waits for it, the handler goes on.
    * false: the task does not wait for this approval.
    */
-  async refuse(id: string, { key, reason, by }: Approver & { readonly reason: string }): Promise<boolean> {
+  async refuse(id: string, { reason, ...approver }: Approver & { readonly reason: string }): Promise<boolean> {
     const { tasks, emitter } = this.#parts;
-    const answer = await this.#answerApproval(id, { key, refuse: true, note: reason });
-    if (answer !== undefined) {
-      emitter.emit('task.refused', { ...answer, by, reason });
+    const { key, by, question } = approver;
+    const refusal = { ...approver, refuse: true, note: reason };
+    if (await this.#answerApproval(id, refusal, (about) => emitter.emit('task.refused', { ...about, by, reason })))
       return true;
-    }
+    if (question !== undefined) return false;
     if ((key ?? APPROVAL) !== APPROVAL) return false;
     const note = `${by} refused it: ${reason}`;
     const ended = await tasks.cancel(id, { state: 'cancelled', reason: 'refused', note, onlyUnapproved: true });
@@ -388,19 +397,27 @@ export class TaskCommands {
     const about = { task: id, capability: ended.capability ?? '' };
     emitter.emit('task.refused', { ...about, by, reason });
     emitter.emit('task.cancelled', { ...about, reason: 'refused' });
-    await this.follow(ended.released);
+    await Promise.all([this.#parts.history.end(id), this.follow(ended.released)]);
     return true;
   }
 
   async #answerApproval(
     id: string,
     how: ApprovalAnswer,
-  ): Promise<{ task: string; capability: string; approval?: string } | undefined> {
-    const { outcome, ready, capability } = await this.#parts.tasks.approve(id, how);
+    announce: (about: { task: string; capability: string; approval?: string }) => void,
+  ): Promise<boolean> {
+    const { outcome, ready, capability, answers } = await this.#parts.tasks.approve(id, how);
     if (outcome === 'unknown') throw TaskNotFound(id);
     this.release(ready);
-    if (outcome === 'not_waiting') return undefined;
-    return { task: id, capability, ...((how.key ?? APPROVAL) === APPROVAL ? {} : { approval: how.key! }) };
+    if (outcome === 'not_waiting') return false;
+    announce({ task: id, capability, ...((how.key ?? APPROVAL) === APPROVAL ? {} : { approval: how.key! }) });
+    const isRefusal = outcome === 'refused';
+    if (answers !== undefined)
+      await this.#parts.history.answers(
+        id,
+        answers.map((answer) => ({ ...answer, isRefusal })),
+      );
+    return true;
   }
 
   /**

@@ -30,7 +30,7 @@ export const taskKeys = {
   ),
   once: key(
     ofTask('once'),
-    'hash; key -> JSON of the result of an effect that is done once for all attempts; with the task',
+    'hash; key -> JSON of the result of an effect that is done once for all attempts, and the requests for approval of its handler with their answers; with the task',
   ),
   waiters: key(
     (target: string) => `waiters:${target}`,
@@ -149,6 +149,7 @@ export const TASK = defineHash('TASK', {
   awaited: flag('aw', '1: suspended tasks wait for its end, or did'),
   resumes_on: text('ro', 'all or any: how many of its targets a suspended task waits for'),
   resumes_at: time('ra', 'ms when a suspended task goes on, whatever is missing'),
+  wake: text('wk', 'token of the attempt that listens for new entries of its history, or "due" if there are some'),
   approval: time('ap', 'of a task that needs an approval: ms since which it waits for nothing else, or 0'),
   risk: number('ri', 'of a task that needs an approval: how risky it is, 0 to 1'),
   handoffs: number('hn', 'how often somebody asked to hand it over'),

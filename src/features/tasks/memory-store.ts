@@ -31,14 +31,12 @@ import type {
   ApprovalAnswer,
   ClaimAnswer,
   ClaimRequest,
-  EventAnswer,
   HandoffAnswer,
   HandoffRequest,
   NewRun,
   Openings,
   Redrive,
   RedriveAnswer,
-  SentEvent,
   StoreNotice,
   SubmitContext,
   TaskFilter,
@@ -222,8 +220,16 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.carryOut({ do: 'once', id, token, key, result });
   }
 
-  async sendEvent(id: string, event?: SentEvent): Promise<EventAnswer> {
-    return this.#world.carryOut({ do: 'sendEvent', id, event });
+  async wake(id: string, target?: string): ReturnType<TaskStore['wake']> {
+    return this.#world.carryOut({ do: 'wake', id, target });
+  }
+
+  async observe(observation: Parameters<TaskStore['observe']>[0]): ReturnType<TaskStore['observe']> {
+    return this.#world.carryOut({ do: 'observe', ...observation });
+  }
+
+  async taskTimes(...[ids, reader]: Parameters<TaskStore['taskTimes']>): ReturnType<TaskStore['taskTimes']> {
+    return this.#world.carryOut({ do: 'taskTimes', ids, reader });
   }
 
   async forget(id: string, keys: readonly string[]): Promise<void> {
@@ -254,8 +260,8 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.carryOut({ do: 'approve', id, ...answer });
   }
 
-  async approvals(...page: Parameters<TaskStore['approvals']>): ReturnType<TaskStore['approvals']> {
-    return waitingForApproval(this.#model, ...page);
+  async approvals(limit: number, from?: string): ReturnType<TaskStore['approvals']> {
+    return waitingForApproval(this.#model, limit, from, this.#world.now());
   }
 
   /** Here approvals() looks at all tasks, so none can be missing. */

@@ -3,6 +3,7 @@
 import { joinTaskId } from '../../base/names.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { Run, Task, TaskOutcome } from './contract.js';
+import { openApprovals } from './model/approvals.js';
 import { locksOf } from './model/locks.js';
 import { APPROVAL, earliest, type Index, type TaskModel, type TaskRecord } from './model/model.js';
 import { runOf } from './model/moves.js';
@@ -85,20 +86,19 @@ export function viewRun(model: TaskModel, id: string): Run | undefined {
 /** How the scripts on Redis note a task in the list of approvals. */
 const entryOf = ({ task, asksSince = 0 }: TaskRecord): string => `${String(asksSince).padStart(13, '0')} ${task.id}`;
 
-export function waitingForApproval(model: TaskModel, limit: number, from = ''): Answer<'approvals'> {
+export function waitingForApproval(model: TaskModel, limit: number, from = '', now = model.now): Answer<'approvals'> {
   const asking = [...model.tasks.values()]
     .filter((record) => record.asksSince !== undefined && runOf(model, record)?.state !== 'open')
-    .filter(({ state, open }) => {
-      if (state === 'blocked') return open.size === 1 && open.has(APPROVAL);
-      return state === 'suspended' && [...open].some((target) => target.startsWith(`${APPROVAL}:`));
-    })
+    .filter((record) =>
+      record.state === 'blocked'
+        ? record.open.size === 1 && record.open.has(APPROVAL)
+        : openApprovals(record, now).length > 0,
+    )
     .filter((record) => entryOf(record) > from)
     .sort((a, b) => (entryOf(a) < entryOf(b) ? -1 : 1));
-  const tasks = asking.slice(0, limit).map(({ task, run, open, asksSince, effects }) => {
-    const approvals = [...open]
-      .filter((target) => target !== APPROVAL && target.startsWith(APPROVAL))
-      .map(keyOfApproval)
-      .sort();
+  const tasks = asking.slice(0, limit).map((record) => {
+    const { task, run, asksSince, effects } = record;
+    const approvals = openApprovals(record, now);
     const risks = approvals.length === 0 ? [task.risk] : approvals.map((key) => effects?.get(RISK + key));
     return {
       ...{ id: task.id, capability: task.capability, since: asksSince! },
@@ -112,8 +112,6 @@ export function waitingForApproval(model: TaskModel, limit: number, from = ''): 
   });
   return { tasks, ...(asking.length >= limit && { next: entryOf(asking[limit - 1]!) }) };
 }
-
-const keyOfApproval = (target: string): string => target.slice(APPROVAL.length + 1);
 
 export function runTasks(model: TaskModel, id: string): string[] {
   const run = model.runs.get(id);

@@ -50,6 +50,7 @@ export class Outcomes {
   readonly #recent = new InFlightMap<string, TaskOutcome>();
   #unsubscribe: Cancel | undefined;
   readonly #onCancel = new Set<(id: string, reason: string) => void>();
+  readonly #listeners = new Map<string, Set<() => void>>();
   readonly #poll: Service;
 
   constructor(parts: OutcomesParts) {
@@ -70,6 +71,18 @@ export class Outcomes {
   onCancel(listener: (id: string, reason: string) => void): Cancel {
     this.#onCancel.add(listener);
     return () => this.#onCancel.delete(listener);
+  }
+
+  /**
+   * Calls `listener` when this instance is notified that the task has ended or was woken. Notices may be lost, so the caller must also
+   * poll.
+   */
+  onNotice(id: string, listener: () => void): Cancel {
+    const listeners = this.#listeners.get(id) ?? new Set();
+    this.#listeners.set(id, listeners.add(listener));
+    return () => {
+      if (listeners.delete(listener) && listeners.size === 0) this.#listeners.delete(id);
+    };
   }
 
   /** Call it before submitting: the notice that the task ended may arrive before the answer to the submission. */
@@ -141,6 +154,9 @@ export class Outcomes {
   }
 
   #handle(notice: StoreNotice): void {
+    if (notice.kind === 'ended' || notice.kind === 'wake')
+      for (const listener of this.#listeners.get(notice.id) ?? []) listener();
+    if (notice.kind === 'wake') return;
     if (notice.kind === 'cancel') {
       for (const listener of this.#onCancel) listener(notice.id, notice.reason);
     } else if (notice.kind === 'run_ended') {

@@ -185,8 +185,7 @@ export type Verdict =
   /**
    * The handler waits for something that may take long, and gives back its slot. The task runs again from its start once all targets have
    * ended, or one of them with `any`, and at the latest after `afterMs`. This does not count as a failed attempt. A target is the id of a
-   * task, `#run:<id>`, `#vote:<id>`, `#approval:<key>`
-   * or `#handoff:<number>`.
+   * task, `#run:<id>`, `#vote:<id>`, `#approval:<key>`, `#event:<name>`, `#inbox:<name>` or `#handoff:<number>`.
    */
   | {
       readonly do: 'suspend';
@@ -283,16 +282,52 @@ export interface HandoffAnswered {
   readonly outcome: 'answered' | 'not_waiting' | 'unknown';
   readonly ready: readonly ReadyTask[];
 }
-export interface SentEvent {
-  readonly name: string;
-  /** JSON text. */
-  readonly data: string;
+
+/** An approval that a handler waits for. */
+export interface RequestedApproval {
+  readonly key: string;
+  /** ms since 1970. After this time it cannot be answered. */
+  readonly until?: number | undefined;
+  readonly question?: string | undefined;
+  readonly risk?: number | undefined;
+  /** The data that the approver provides: its JSON Schema, and whether it may be left out. */
+  readonly schema?: { readonly json: object; readonly isOptional: boolean } | undefined;
 }
-/** repeated: it had an event of this name before. ended: the task has. full: the task has no room for more keys. */
-export interface EventAnswer {
-  readonly outcome: 'sent' | 'repeated' | 'full' | 'ended' | 'unknown';
-  readonly ready: readonly ReadyTask[];
+export interface Observation {
+  readonly id: string;
+  /** The running attempt. It receives a 'wake' notice from then on. */
+  readonly token?: number | undefined;
+  /** Keys of effects and answers to read. */
+  readonly keys?: readonly string[];
+  /** With `token`: replaces the approvals that the handler waits for. */
+  readonly approvals?: readonly RequestedApproval[] | undefined;
 }
+/** Times are ms since 1970, by the clock of the store. */
+export interface ObservedTask {
+  readonly outcome: 'seen';
+  readonly now: number;
+  readonly state: TaskState;
+  readonly capability: string;
+  readonly attempt: number;
+  readonly submittedAt: number;
+  /** wake() was called since the last observation with a token. */
+  readonly isWoken: boolean;
+  /** JSON of each key that was asked for. */
+  readonly values: readonly (string | undefined)[];
+}
+export type Observed = ObservedTask | { readonly outcome: 'unknown' | 'stale' };
+
+/** A task that waits for others, and the instance that runs it. */
+export interface TaskReader {
+  readonly id: string;
+  readonly instance: string;
+}
+/** ms since 1970, by the clock of the store. */
+export interface TaskTimes {
+  readonly submittedAt: number;
+  readonly finishedAt?: number;
+}
+
 /** JSON texts. */
 export interface StoredHandoff {
   readonly request: string;
@@ -378,7 +413,9 @@ export type StoreNotice =
   | ({ readonly kind: 'ended'; readonly fetch?: true } & TaskOutcome)
   /** `ms`: since its submission. For clients of the previous version, which emit run.finished themselves. */
   | { readonly kind: 'run_ended'; readonly run: string; readonly status: 'completed' | 'failed'; readonly ms: number }
-  | { readonly kind: 'cancel'; readonly id: string; readonly reason: string };
+  | { readonly kind: 'cancel'; readonly id: string; readonly reason: string }
+  /** The history of a task that runs in the instance has a new entry, or an approval was answered. */
+  | { readonly kind: 'wake'; readonly id: string };
 
 export interface RunOutcome {
   readonly run: string;
@@ -400,8 +437,17 @@ export interface ApprovalAnswer {
   readonly refuse?: boolean;
   /** A remark, kept with the task if its handler waits. */
   readonly note?: string | undefined;
+  /** Who answers. */
+  readonly by?: string | undefined;
+  /** JSON data for the handler. */
+  readonly data?: unknown;
+  /** What the approver was shown. An approval with another question or risk is not answered. */
+  readonly question?: string | undefined;
+  readonly risk?: number | undefined;
 }
 export interface ApprovalAnswered {
+  /** The approvals of the handler that were answered, and the JSON that is stored for each. */
+  readonly answers?: readonly { readonly key: string; readonly text: string }[];
   readonly outcome: 'approved' | 'refused' | 'not_waiting' | 'unknown';
   readonly ready: readonly ReadyTask[];
   /** Of the task; '' if it is unknown. */

@@ -13,13 +13,14 @@ import type {
   ClaimRequest,
   ConfirmedMessage,
   EndedRun,
-  EventAnswer,
   HandoffAnswer,
   HandoffAnswered,
   HandoffNoted,
   HandoffRequest,
   NewRun,
   NewTask,
+  Observation,
+  Observed,
   OnceAnswer,
   Openings,
   Overdue,
@@ -32,7 +33,6 @@ import type {
   RunOutcome,
   RunPage,
   RunPlace,
-  SentEvent,
   SettleAnswer,
   Settlement,
   StoredHandoff,
@@ -45,6 +45,8 @@ import type {
   TaskDeath,
   TaskFilter,
   TaskPage,
+  TaskReader,
+  TaskTimes,
   WaitingForApproval,
 } from './store-types.js';
 
@@ -79,8 +81,18 @@ export interface TaskStore extends TaskRepair {
   forget(id: string, keys: readonly string[]): Promise<void>;
   /** Resumes the tasks that are suspended for something that is no task and has ended, such as `#vote:<id>`. */
   resumeFor(target: string): Promise<readonly ReadyTask[]>;
-  /** Sends an event to the handler of a task, which waits for it or will. Without an event it only resumes a suspended task. */
-  sendEvent(id: string, event?: SentEvent): Promise<EventAnswer>;
+  /**
+   * Notifies the handler of a task that its history has a new entry. A task that is suspended for `target` (default: for anything) resumes.
+   * A running attempt gets a notice, and cannot be suspended until it has called observe() again.
+   */
+  wake(id: string, target?: string): Promise<readonly ReadyTask[]>;
+  /** Reads the time of the store and the answers to a task's handler, in one step. */
+  observe(observation: Observation): Promise<Observed>;
+  /**
+   * When tasks were submitted and ended; undefined for those that are not stored. With `reader`, these tasks are kept as long as the
+   * reader, also if they are submitted only later, and its instance is notified when one ends.
+   */
+  taskTimes(ids: readonly string[], reader?: TaskReader): Promise<readonly (TaskTimes | undefined)[]>;
   /** Hands a running task over, or notes that this is asked for. Its attempt must then end with the verdict 'suspend' for `#handoff:<number>`. */
   handOff(request: HandoffRequest): Promise<HandoffNoted>;
   /** Accepts or declines a handoff. The task goes on in both cases. */

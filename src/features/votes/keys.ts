@@ -36,5 +36,6 @@ export const VOTE = defineHash('VOTE', {
   abstain: number('a', 'ballots that abstain'),
   silent: number('s', 'voters without a ballot'),
   decision: text('d', 'approved, rejected or expired; not set while it is open'),
+  readers: text('r', 'ids of tasks that have yet to read its result, each between spaces'),
   ended_at: time('e', 'ms when it was over'),
 });

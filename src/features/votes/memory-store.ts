@@ -3,11 +3,20 @@ import type { Cancel, Clock } from '../../base/clock.js';
 import { placeInTime } from '../../base/paging.js';
 import type { BallotSpec, Decision } from './contract.js';
 import { type Counts, decide } from './rules.js';
-import type { CastAnswer, NewVote, StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
+import {
+  type CastAnswer,
+  KEPT_MS,
+  type NewVote,
+  type StoredBallot,
+  type StoredVote,
+  type VoteQuery,
+  type VoteStore,
+} from './store.js';
 
 interface Kept {
   readonly vote: StoredVote;
   readonly digest: string | undefined;
+  readonly readers: Set<string>;
   readonly ballots: Map<string, StoredBallot>;
 }
 
@@ -28,7 +37,7 @@ export class MemoryVoteStore implements VoteStore {
     if (known !== undefined) return digest !== undefined && known.digest === digest ? 'repeated' : 'conflict';
     const openedAt = this.#clock.now();
     const stored = { ...structuredClone(vote), openedAt, closesAt: openedAt + timeoutMs };
-    this.#votes.set(vote.id, { vote: stored, digest, ballots: new Map() });
+    this.#votes.set(vote.id, { vote: stored, digest, ballots: new Map(), readers: new Set() });
     for (const { voter, listener } of this.#voters) if (vote.voters.includes(voter)) queueMicrotask(listener);
     return 'opened';
   }
@@ -53,6 +62,12 @@ export class MemoryVoteStore implements VoteStore {
     return structuredClone(this.#votes.get(id)?.vote);
   }
 
+  async keep(id: string, reader: string, isNeeded: boolean): Promise<void> {
+    const readers = this.#votes.get(id)?.readers;
+    if (isNeeded) readers?.add(reader);
+    else readers?.delete(reader);
+  }
+
   async ballots({ id, voters, result }: StoredVote): Promise<readonly StoredBallot[]> {
     if (result === undefined) return [];
     const cast = this.#votes.get(id)?.ballots;
@@ -73,8 +88,8 @@ export class MemoryVoteStore implements VoteStore {
 
   async sweep(limit: number): ReturnType<VoteStore['sweep']> {
     const now = this.#clock.now();
-    const turnOf = ({ vote: { result, closesAt } }: Kept): number =>
-      result === undefined ? closesAt : result.endedAt + this.#retentionMs;
+    const turnOf = ({ vote: { result, closesAt }, readers }: Kept): number =>
+      result === undefined ? closesAt : result.endedAt + Math.max(this.#retentionMs, readers.size > 0 ? KEPT_MS : 0);
     const due = [...this.#votes.values()].filter((kept) => turnOf(kept) <= now);
     const some = due.sort((a, b) => turnOf(a) - turnOf(b) || (a.vote.id < b.vote.id ? -1 : 1)).slice(0, limit);
     const expired: StoredVote[] = [];

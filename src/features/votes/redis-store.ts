@@ -12,7 +12,7 @@ import { VOTE } from './keys.js';
 import type { CastAnswer, NewVote, StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
 
 const script = (name: string) => loadScript('features/votes', name, ['common']);
-const scripts = { open: script('open'), cast: script('cast'), sweep: script('sweep') };
+const scripts = { open: script('open'), cast: script('cast'), keep: script('keep'), sweep: script('sweep') };
 
 export interface VoteStoreOptions {
   /** How long votes are kept after their end, in ms. Default: a day. */
@@ -56,6 +56,10 @@ export class RedisVoteStore implements VoteStore {
 
   async find(id: string): Promise<StoredVote | undefined> {
     return (await this.#load([id]))[0];
+  }
+
+  async keep(id: string, reader: string, isNeeded: boolean): Promise<void> {
+    await this.#run('keep', [id, reader, isNeeded ? 1 : 0]);
   }
 
   async ballots({ id, voters, result }: StoredVote): Promise<readonly StoredBallot[]> {

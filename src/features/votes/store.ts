@@ -47,6 +47,9 @@ export interface VoteQuery {
   readonly limit: number;
 }
 
+/** How long after its end a vote is kept for a task that has not read its result. sweep.lua has the same value. */
+export const KEPT_MS = 90 * 86_400_000;
+
 /** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown. */
 export interface VoteStore {
   /** repeated: there is a vote with this id and digest. conflict: one with this id, for something else. */
@@ -54,6 +57,11 @@ export interface VoteStore {
   /** The first ballot of each voter counts. Ends the vote as soon as the others cannot change its result. */
   cast(id: string, voter: string, ballot: BallotSpec): Promise<CastAnswer>;
   find(id: string): Promise<StoredVote | undefined>;
+  /**
+   * Records whether a task still has to read the result. A vote with such readers outlives its retention, until KEPT_MS after its end.
+   * No effect on an unknown vote.
+   */
+  keep(id: string, reader: string, isNeeded: boolean): Promise<void>;
   /** The ballots of a vote, in the order of its voters. Empty while it is open. */
   ballots(vote: StoredVote): Promise<readonly StoredBallot[]>;
   /** The newest first. */

@@ -1,30 +1,22 @@
 // client.workflows: the state and the timeline of workflows, and changes from outside.
-import { checkJson, encodeResult } from '../../base/encode-json.js';
-import { InvalidInput, NotSupported, PayloadTooLarge } from '../../base/errors.js';
+import { errorRecord } from '../../base/error-record.js';
+import { InvalidInput } from '../../base/errors.js';
 import { name as nameSchema, taskId } from '../../base/names.js';
 import { checkOptions } from '../../base/options.js';
 import { listLimit } from '../../base/paging.js';
 import { validate } from '../../base/validate.js';
 import type { Instance } from '../instance.js';
-import { APPROVAL, EVENT, MOST_EFFECTS, REFUSAL } from '../tasks/model/model.js';
-import { runIdOfKey } from '../tasks/prepare.js';
-import { QUESTION, RISK } from '../tasks/rules/approvals.js';
-import { handBack } from '../tasks/settle.js';
+import type { SubmitOptions, TaskHandle } from '../tasks/client.js';
 import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.js';
-import { STATUSES, stepName } from './contract.js';
-import {
-  StepNotFound,
-  WorkflowEnded,
-  WorkflowExists,
-  WorkflowFull,
-  WorkflowNotFound,
-  WorkflowStateChanged,
-} from './errors.js';
-import { type Entry, Progress, type StepEntry } from './log.js';
-import { isOver, keyOfStep, resumedEvent } from './rules.js';
+import { messageKey, STATUSES, stepName } from './contract.js';
+import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
+import type { Entry } from './history.js';
+import { sendMessage } from './outside.js';
+import { restore } from './restore.js';
+import { isOver, resumeTarget } from './rules.js';
 import { checkedState } from './state.js';
-import { type Change, MOST_LOG, type StoredWorkflow, type Written } from './store.js';
-import { viewStep, viewWorkflow } from './view.js';
+import { type Change, MAX_HISTORY, type StoredWorkflow, type Written } from './store.js';
+import { findWorkflow, readTimeline, viewWorkflow } from './view.js';
 
 export interface NewWorkflow {
   /** Default: a new one. */
@@ -46,22 +38,44 @@ export interface StateChange {
   readonly version?: number;
 }
 
+export interface PostOptions {
+  /** A second message with this key to the same inbox is ignored, so that the call can be repeated safely. */
+  readonly idempotencyKey?: string | undefined;
+}
+
+/** The workflow of a conversation. */
+export interface Conversation extends Omit<SubmitOptions, 'idempotencyKey' | 'unique' | 'after'> {
+  /** The workflow, or its name. */
+  readonly workflow: string | { readonly name: string };
+  /** Identifies the conversation among those of this workflow, such as the id of a chat. */
+  readonly key: string;
+  /** The input, if the call starts the workflow. */
+  readonly input?: unknown;
+}
+
+export interface WorkflowsDeps {
+  /** Who changes workflows. */
+  readonly identity: string;
+  readonly submit: (capability: string, input: unknown, options: SubmitOptions) => Promise<TaskHandle>;
+}
+
 /** A workflow, or its task. */
 type WorkflowRef = string | { readonly id: string };
 const idOf = (workflow: WorkflowRef): string =>
   validate(taskId, typeof workflow === 'string' ? workflow : workflow?.id, 'The workflow');
 
 const TRIES = 100;
-const READ_AT_ONCE = 5000;
 
 export class Workflows {
   readonly #instance: Instance;
   readonly #identity: string;
+  readonly #submit: WorkflowsDeps['submit'];
 
-  /** Use client.workflows. `identity`: who changes workflows. */
-  constructor(instance: Instance, identity: string) {
+  /** Use client.workflows. */
+  constructor(instance: Instance, { identity, submit }: WorkflowsDeps) {
     this.#instance = instance;
     this.#identity = identity;
+    this.#submit = submit;
   }
 
   /**
@@ -78,7 +92,7 @@ export class Workflows {
 
   /** The state of a workflow; undefined: there is none, or its task has not started yet. */
   async getState(workflow: WorkflowRef): Promise<WorkflowState | undefined> {
-    const found = await this.#instance.ports.workflows.find(idOf(workflow));
+    const found = await findWorkflow(this.#instance.ports.workflows, idOf(workflow));
     return found && this.#view(found);
   }
 
@@ -103,12 +117,10 @@ export class Workflows {
     options: { readonly after?: number; readonly limit?: number } = {},
   ): Promise<readonly WorkflowStep[]> {
     checkOptions('workflows.steps', options, { after: true, limit: true });
-    const entries = await this.#instance.ports.workflows.log(
-      idOf(workflow),
-      options.after ?? 0,
-      listLimit(options.limit),
-    );
-    return entries.flatMap((entry) => viewStep(entry) ?? []);
+    const { workflows } = this.#instance.ports;
+    const limit = listLimit(options.limit);
+    const found = await findWorkflow(workflows, idOf(workflow));
+    return found === undefined ? [] : (await readTimeline(workflows, found, options.after ?? 0, limit)).items;
   }
 
   /**
@@ -179,45 +191,10 @@ export class Workflows {
    */
   async restoreCheckpoint(workflow: WorkflowRef, step: string | number): Promise<WorkflowState> {
     const id = idOf(workflow);
-    const { ports, emitter } = this.#instance;
-    const stored = await this.#find(id);
-    const task = stored.hasTask ? await ports.tasks.find(id) : undefined;
-    if (task?.status === 'completed' || task?.status === 'cancelled') throw WorkflowEnded(id, task.status);
-    const { dropped, progress, ...to } = await this.#findStep(stored, step);
-    const entry: Entry = { kind: 'restore', name: String(step), agent: this.#identity, renews: true, ...to };
-    const set = { state: to.state, status: 'running', isPaused: false } as const;
-    // A step stays there after its end, until another one begins.
-    const doing = stored.hasTask ? Object.keys(stored.doing).filter((name) => !progress.steps.has(name)) : [];
-    // Agents of the previous version ignore `renews`. Without this entry they would wait for the tasks that are cancelled below.
-    const repeated: Entry = { kind: 'repeat', names: doing, ...(dropped.length === 0 && { keepsKeys: true }) };
-    const entries = [entry, ...(doing.length === 0 ? [] : [repeated])].map((each) => JSON.stringify(each));
-    const restored = await this.#write(id, { isFence: true, entries, set });
-    emitter.emit('workflow.restored', {
-      ...{ workflow: id, workflow_type: stored.type, step: String(step), by: this.#identity },
-    });
-    if (stored.hasTask) {
-      // What was approved or sent before counts no longer.
-      const answers = [...dropped.map(({ name }) => name), ...doing].flatMap((name) => [
-        ...[APPROVAL, REFUSAL, EVENT].map((kind) => `${kind}:${name}`),
-        ...[RISK, QUESTION].map((kind) => kind + name),
-      ]);
-      if (answers.length > 0) await ports.tasks.forget(id, answers);
-      await this.#runAgain(id);
-      for (const name of doing) {
-        await this.#cancelTask(runIdOfKey(keyOfStep(id, name, progress.taskNumber(name))));
-        // Somebody may have replayed the task that failed, and the step waits for it.
-        const failed = progress.failedTasks.get(name);
-        if (failed !== undefined) await this.#cancelTask(failed);
-      }
-    }
-    return this.#view(restored);
-  }
-
-  async #cancelTask(id: string): Promise<void> {
-    const { ports, taskCommands } = this.#instance;
-    // Most steps that are no tasks have none.
-    if ((await ports.tasks.find(id)) !== undefined)
-      await taskCommands.cancel(id, 'cancelled_by_request', undefined, this.#identity);
+    const write = (change: Change): Promise<StoredWorkflow> => this.#write(id, change);
+    return this.#view(
+      await restore(this.#instance, { workflow: await this.#find(id), step, by: this.#identity, write }),
+    );
   }
 
   /** Lets a workflow stop before its next step, until somebody resumes it. Steps under way go on. */
@@ -230,7 +207,8 @@ export class Workflows {
     const id = idOf(workflow);
     const resumed = await this.#setPaused(id, false);
     // Also if it was not paused: whoever resumed it before may have ended between these two calls.
-    if (resumed.hasTask && resumed.pauses > 0) await this.#sendEvent(id, resumedEvent(resumed), null);
+    const { ports, taskCommands } = this.#instance;
+    if (resumed.hasTask && resumed.pauses > 0) taskCommands.release(await ports.tasks.wake(id, resumeTarget(resumed)));
     return this.#view(resumed);
   }
 
@@ -239,23 +217,41 @@ export class Workflows {
    * WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
    */
   async send(workflow: WorkflowRef, event: string, data: unknown = null): Promise<boolean> {
-    if (typeof event !== 'string' || event.startsWith('#')) throw InvalidInput('The event', "its name begins with '#'");
-    return this.#sendEvent(idOf(workflow), validate(stepName, event, 'The event'), data);
+    const topic = checkedTopic(event, 'The event');
+    return sendMessage(this.#instance, idOf(workflow), { to: 'event', topic, data, agent: this.#identity });
   }
 
-  async #sendEvent(id: string, event: string, data: unknown): Promise<boolean> {
-    checkJson(data, 'The data of the event');
-    const { ports, taskCommands, config } = this.#instance;
-    const sent = { name: event, data: encodeResult(data, 'The data of the event') };
-    const bytes = Buffer.byteLength(sent.data);
-    if (bytes > config.MUSTER_MAX_PAYLOAD)
-      throw PayloadTooLarge('The data of the event', bytes, config.MUSTER_MAX_PAYLOAD);
-    const { outcome, ready } = await ports.tasks.sendEvent(id, sent);
-    taskCommands.release(ready);
-    if (outcome === 'unknown') throw WorkflowNotFound(id);
-    if (outcome === 'ended') throw WorkflowEnded(id, (await ports.tasks.find(id))?.status ?? 'deleted');
-    if (outcome === 'full') throw WorkflowFull(id, `${MOST_EFFECTS} approvals and events`);
-    return outcome === 'sent';
+  /**
+   * Appends a message to an inbox of a workflow, which reads it with flow.inbox(). false: a message with this
+   * `idempotencyKey` was posted before. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
+   */
+  async post(workflow: WorkflowRef, inbox: string, data: unknown = null, options: PostOptions = {}): Promise<boolean> {
+    checkOptions('workflows.post', options, { idempotencyKey: true });
+    const key = validate(messageKey.optional(), options.idempotencyKey, 'The idempotency key');
+    const topic = checkedTopic(inbox, 'The inbox');
+    return sendMessage(this.#instance, idOf(workflow), { to: 'inbox', topic, data, agent: this.#identity, key });
+  }
+
+  /**
+   * Posts a message to the workflow of a conversation, and starts that workflow first unless it is running. Concurrent
+   * callers start one workflow. If the last workflow of the conversation has ended, the call starts another. Resolves to
+   * the id of the workflow.
+   */
+  async postOrStart(conversation: Conversation, inbox: string, data?: unknown, options?: PostOptions): Promise<string> {
+    const { workflow, key, input, ...submitOptions } = conversation;
+    checkedTopic(inbox, 'The inbox');
+    const unique = { key: `conversation ${validate(messageKey, key, 'The key of the conversation')}` };
+    for (let tries = 1; ; tries++) {
+      const task = await this.#submit(workflow as string, input, { ...submitOptions, unique });
+      try {
+        await this.post(task, inbox, data, options);
+        return task.id;
+      } catch (error) {
+        // It ended between the two calls. If this call started it, another one would end as early.
+        if (errorRecord(error).code !== 'WORKFLOW_ENDED' || !task.deduplicated || tries === TRIES) throw error;
+        await this.#instance.outcomes.wait(task.id);
+      }
+    }
   }
 
   async #setPaused(id: string, isPaused: boolean): Promise<StoredWorkflow> {
@@ -265,65 +261,12 @@ export class Workflows {
     return this.#write(id, { set: { isPaused } });
   }
 
-  /** The entry after which everything is dropped, the state at that time, and the steps that are dropped. */
-  async #findStep(
-    { id, entries }: StoredWorkflow,
-    step: string | number,
-  ): Promise<{
-    readonly to: number;
-    readonly state: StateData;
-    readonly dropped: readonly StepEntry[];
-    readonly progress: Progress;
-  }> {
-    const progress = new Progress();
-    const states: [number, StateData][] = [[0, {}]];
-    const checkpoints = new Map<string, number>();
-    for (let read = 0; read < entries; ) {
-      const some = await this.#instance.ports.workflows.log(id, read, READ_AT_ONCE);
-      if (some.length === 0) break;
-      for (const { number, text } of some) {
-        const entry = JSON.parse(text) as Entry;
-        progress.add(entry);
-        if ('state' in entry && entry.state !== undefined) states.push([number, entry.state]);
-        if (entry.kind === 'checkpoint') checkpoints.set(entry.name!, number);
-      }
-      read += some.length;
-    }
-    const to = typeof step === 'number' ? step : (progress.steps.get(step)?.number ?? checkpoints.get(step) ?? -1);
-    if (!Number.isInteger(to) || to < 0 || to > entries) throw StepNotFound(id, String(step));
-    return { to, state: states.findLast(([number]) => number <= to)![1], dropped: progress.after(to), progress };
-  }
-
-  /** Lets the code of a workflow run again from its start, whatever its task does. */
-  async #runAgain(id: string): Promise<void> {
-    const { ports, taskCommands } = this.#instance;
-    const first = await ports.tasks.find(id);
-    if (first?.status === 'dead') {
-      const { DeadLetters } =
-        require('../dead-letters/dead-letters.js') as typeof import('../dead-letters/dead-letters.js');
-      const letters = await DeadLetters.of(this.#instance, this.#identity);
-      const { redriven, refused } = await letters.replay({ filter: { task: id } });
-      if (redriven === 0)
-        throw NotSupported(
-          `Workflow '${id}' was restored, but stays dead: ${refused[0]?.why ?? 'its dead letter was discarded'}`,
-          `Correct that and run 'muster dlq replay ${id}', or start it again`,
-        );
-    }
-    // An attempt that began before may end by itself, and be suspended, while this looks.
-    for (let task = first; task?.attempt === first?.attempt; task = await ports.tasks.find(id)) {
-      if (task?.status === 'suspended') taskCommands.release((await ports.tasks.sendEvent(id)).ready);
-      if (task?.status !== 'running') return;
-      const token = await ports.tasks.token(id, task.agent!);
-      if (token !== undefined) await handBack(this.#instance, { id, token, holder: task.agent! });
-    }
-  }
-
   async #view(stored: StoredWorkflow): Promise<WorkflowState> {
     return viewWorkflow(stored, stored.hasTask ? await this.#instance.ports.tasks.find(stored.id) : undefined);
   }
 
   async #find(id: string): Promise<StoredWorkflow> {
-    const found = await this.#instance.ports.workflows.find(id);
+    const found = await findWorkflow(this.#instance.ports.workflows, id);
     if (found === undefined) throw WorkflowNotFound(id);
     return found;
   }
@@ -338,7 +281,12 @@ export class Workflows {
     if (answer.outcome === 'written') return answer.workflow;
     if (answer.outcome === 'exists') throw WorkflowExists(id);
     if (answer.outcome === 'unknown') throw WorkflowNotFound(id);
-    if (answer.outcome === 'full') throw WorkflowFull(id, MOST_LOG);
+    if (answer.outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
     return undefined;
   }
+}
+
+function checkedTopic(topic: string, what: string): string {
+  if (validate(stepName, topic, what).startsWith('#')) throw InvalidInput(what, "its name begins with '#'");
+  return topic;
 }

@@ -17,6 +17,7 @@ local LOOK_MS = 60000
 
 local function workflow_key(id) return PREFIX .. ':workflow:' .. id end
 local function log_key(id) return PREFIX .. ':workflow-log:' .. id end
+local function once_key(id) return log_key(id) .. ':once' end
 
 -- Its member in the list, which is in the order of time.
 local function place_of(id, started_at) return string.format('%013.0f', tonumber(started_at)) .. ' ' .. id end

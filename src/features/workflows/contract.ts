@@ -7,6 +7,10 @@ import { identity, name, taskId } from '../../base/names.js';
 export const STATUSES = ['running', 'paused', 'completed', 'failed'] as const;
 export type Status = (typeof STATUSES)[number];
 
+/** Finer than the status, which calls a wait for approval 'paused' and a cancellation 'failed'. */
+export const PHASES = ['running', 'waiting', 'paused', 'completed', 'failed', 'cancelled'] as const;
+export type Phase = (typeof PHASES)[number];
+
 /** The steps of a workflow's code. */
 export const STEP_KINDS = ['step', 'task', 'approval', 'sleep', 'event', 'vote', 'update'] as const;
 /** What else is in a timeline: what was done from outside, and which steps no longer count. */
@@ -14,6 +18,8 @@ const OTHER_KINDS = ['checkpoint', 'change', 'restore', 'repeat', 'undo'] as con
 export type StepKind = (typeof STEP_KINDS)[number];
 
 export const stepName = z.string().min(1).max(100);
+/** The idempotency key of a message, or the key of a conversation. */
+export const messageKey = z.string().min(1).max(240);
 export const stateData = z.record(z.string(), json);
 export type StateData = Record<string, unknown>;
 
@@ -24,20 +30,37 @@ const underWay = z.strictObject({
     description: 'What it waits for, if that takes longer than a moment.',
   }),
   task: taskId.optional().meta({ description: 'The task that it waits for.' }),
+  kind: z.enum(STEP_KINDS).optional().meta({ description: 'The kind of the step, if it is a wait.' }),
+  until: z.string().optional().meta({ description: 'When the wait ends at the latest.' }),
 });
+
+const decision = z.strictObject({
+  outcome: z.enum(['approved', 'refused', 'expired']),
+  by: z.string().optional().meta({ description: 'Who decided.' }),
+  at: z.string(),
+  comment: z.string().optional().meta({ description: 'The note of an approval, or the reason of a refusal.' }),
+  data: json.optional(),
+});
+/** How an approval ended. */
+export type RecordedDecision = z.infer<typeof decision>;
 
 export const workflow = z.strictObject({
   workflow_id: taskId.meta({ description: 'The id of its task, or the one that it was created with.' }),
   type: name,
   pattern: name.optional().meta({ description: 'The name of the pattern that it runs.' }),
   status: z.enum(STATUSES).meta({ description: 'paused: it waits until somebody resumes or approves it.' }),
+  phase: z.enum(PHASES).optional().meta({
+    description:
+      'waiting: every step in progress is a wait, including approvals. paused: an operator paused it. cancelled: its task was cancelled.',
+  }),
+  code_version: z.string().optional().meta({ description: 'The version of the code that runs it.' }),
   paused: z.boolean().meta({ description: 'Somebody paused it: it stops before its next step, until it is resumed.' }),
   current_step: z.string().optional().meta({ description: 'What it does now, or did last.' }),
   doing: z.array(underWay).meta({ description: 'The steps under way, at most 100. Between two steps: the last one.' }),
   state: stateData.meta({ description: 'What it tells people and programs about itself.' }),
   version: z.int().meta({ description: 'Grows with each change of `state`.' }),
   agents: z.array(identity).meta({ description: 'Who has taken part.' }),
-  steps: z.int().meta({ description: 'How many entries its timeline has.' }),
+  steps: z.int().meta({ description: 'How many entries its history has. The timeline shows some of them.' }),
   started_at: z.string(),
   updated_at: z.string(),
   completed_at: z.string().optional(),
@@ -61,6 +84,9 @@ export const workflowStep = z.strictObject({
   attempts: z.int().optional(),
   output: json.optional(),
   error: errorRecord.optional(),
+  question: z.string().optional().meta({ description: 'approval: what was asked.' }),
+  risk: z.number().optional(),
+  decision: decision.optional().meta({ description: 'approval: who decided what, and when.' }),
   state: stateData.optional().meta({ description: 'The state after it, if it changed.' }),
   to: z.int().optional().meta({ description: 'restore: no step after this number counts, up to this entry.' }),
 });

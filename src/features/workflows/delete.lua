@@ -1,11 +1,12 @@
 #!lua flags=allow-oom
 -- Deletes a workflow.
 --
--- ARGV[3]: id
-local id = ARGV[3]
+-- ARGV[3..]: id, the start time that it must have | ''
+local id, started_at = unpack(ARGV, 3, 4)
 local workflow = HMGET(workflow_key(id), WORKFLOW.started_at)
+if started_at ~= '' and tonumber(started_at) ~= tonumber(workflow.started_at or '') then return 0 end
 if workflow.started_at then redis.call('ZREM', LIST, place_of(id, workflow.started_at)) end
-redis.call('UNLINK', workflow_key(id), log_key(id))
+redis.call('UNLINK', workflow_key(id), log_key(id), once_key(id))
 redis.call('ZREM', LOOKS, id)
 redis.call('HDEL', UNDERWAY, id)
 return 1

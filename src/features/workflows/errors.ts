@@ -59,3 +59,21 @@ export const CannotUndo = defineError(
   (type: string, steps: string) =>
     `The code of workflow '${type}' no longer reaches ${steps}, so nobody knows how to undo that. Run an agent with the earlier code and replay this task, or undo it by hand and discard the dead letter.`,
 );
+export const UndoIncomplete = defineError(
+  'UNDO_INCOMPLETE',
+  { status: 424, retryable: false },
+  (id: string, failures: string) =>
+    `Not all steps of workflow '${id}' were undone: ${failures}. The other steps were. Fix the cause and replay this task, which repeats only what failed.`,
+);
+export const FailureIsFinal = defineError(
+  'FAILURE_IS_FINAL',
+  { status: 409, retryable: false },
+  (id: string, step: string, message: string) =>
+    `Step '${step}' failed (${message}), and the workflow has acted on that failure, so a replay does not repeat the step. Restore the workflow to an earlier step with 'muster workflow restore ${id} STEP'.`,
+);
+export const VersionUnavailable = defineError(
+  'WORKFLOW_VERSION_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (type: string, version: string, agent: string) =>
+    `This workflow was started by version '${version}' of '${type}', which agent '${agent}' does not have. It waits for an agent that does: keep one running, or list that version in the option 'previous' of workflow().`,
+);

@@ -18,9 +18,16 @@ export const workflowEvents = {
     level: 'debug',
     message: (e) => `workflow ${e.workflow} has done '${e.step}'`,
   }),
-  'workflow.ended': event<OfWorkflow & { readonly status: 'completed' | 'failed'; readonly duration_ms: number }>({
+  'workflow.ended': event<
+    OfWorkflow & {
+      readonly status: 'completed' | 'failed';
+      /** Tells a cancellation from a failure. */
+      readonly phase: 'completed' | 'failed' | 'cancelled';
+      readonly duration_ms: number;
+    }
+  >({
     level: 'info',
-    message: (e) => `workflow ${e.workflow} (${e.workflow_type}) ${e.status}`,
+    message: (e) => `workflow ${e.workflow} (${e.workflow_type}) ${e.phase ?? e.status}`,
   }),
   'workflow.restored': event<OfWorkflow & { readonly step: string; readonly by: string }>({
     level: 'info',

@@ -1,64 +1,81 @@
-// Notes that workflows have ended, and deletes them together with their tasks. Every manager does this; each workflow is looked at by one.
+// Records that workflows have ended, wakes those that missed a message, and deletes histories together with their tasks.
+// Every manager does this; each workflow is checked by one.
+import type { Cancel } from '../../base/clock.js';
 import { inBackground, repeat, type Service } from '../../base/service.js';
 import type { Instance } from '../instance.js';
+import type { Task } from '../tasks/contract.js';
+import { EVENT, INBOX } from '../tasks/model/model.js';
 import { isFinalState } from '../tasks/rules/states.js';
+import { recordEnd, recordEndOf } from './outside.js';
+import { canOutliveTask } from './ownership.js';
 import { isOver } from './rules.js';
 import type { StoredWorkflow } from './store.js';
 
 const TURN_MS = 1000;
-const AT_ONCE = 100;
+const BATCH = 100;
 /**
- * A workflow that has not ended is looked at again after a tenth of its age, within these bounds: nobody tells if it was cancelled or lost its
- * agent. An agent whose attempt failed says when to look earlier.
+ * The process that ends a task records that in its history. In case it fails first, a workflow that has not ended is
+ * checked again after a tenth of its age, within these bounds.
  */
-const LEAST_MS = 60_000;
-const MOST_MS = 600_000;
+const MIN_LOOK_MS = 60_000;
+const MAX_LOOK_MS = 600_000;
 /** One that no task runs is kept at least this long after its last change, unless it has ended. */
 const UNFINISHED_MS = 30 * 86_400_000;
 
 export function workflowKeeper(instance: Instance): Service {
   const { ports, emitter } = instance;
   const turn = async (signal: AbortSignal): Promise<void> => {
-    for (let looked = AT_ONCE; looked === AT_ONCE && !signal.aborted; ) {
-      const due = await ports.workflows.due(AT_ONCE);
-      await Promise.all(due.map((workflow) => lookAt(instance, workflow)));
-      looked = due.length;
+    for (let checked = BATCH; checked === BATCH && !signal.aborted; ) {
+      const due = await ports.workflows.due(BATCH);
+      await Promise.all(due.map((workflow) => check(instance, workflow)));
+      checked = due.length;
     }
   };
-  return repeat('workflows', turn, { clock: ports.clock, emitter, everyMs: TURN_MS });
+  const loop = repeat('workflows', turn, { clock: ports.clock, emitter, everyMs: TURN_MS });
+  let off: Cancel | undefined;
+  return {
+    start() {
+      // Managers end the tasks whose agents were lost or too slow.
+      off = emitter.on(
+        (event) => {
+          if (event.event === 'task.dead') inBackground(emitter, 'workflows', recordEnd(instance, event.task));
+        },
+        (name) => name === 'task.dead',
+      );
+      return loop.start();
+    },
+    stop() {
+      off?.();
+      return loop.stop();
+    },
+  };
 }
 
-async function lookAt(instance: Instance, workflow: StoredWorkflow): Promise<void> {
+async function check(instance: Instance, workflow: StoredWorkflow): Promise<void> {
   const { ports, config } = instance;
   const { id, hasTask, status, startedAt, updatedAt } = workflow;
   const now = ports.clock.now();
   const keep = (ms: number): Promise<void> => ports.workflows.lookAgain(id, now + ms);
   const retention = config.MUSTER_RETENTION_MS;
-  if (!hasTask) {
-    const left = updatedAt + (isOver(status) ? retention : Math.max(retention, UNFINISHED_MS)) - now;
-    return left > 0 ? keep(left) : ports.workflows.delete(id);
+  const task = hasTask ? await ports.tasks.find(id) : undefined;
+  if (task === undefined) {
+    const keptMs = isOver(status) ? retention : Math.max(retention, UNFINISHED_MS);
+    const left = hasTask && !canOutliveTask(instance, id) ? 0 : updatedAt + keptMs - now;
+    return left > 0 ? keep(left) : ports.workflows.delete(id, startedAt);
   }
-  const task = await ports.tasks.find(id);
-  if (task === undefined) return ports.workflows.delete(id);
-  if (!isFinalState(task.status)) return keep(Math.min(MOST_MS, Math.max(LEAST_MS, (now - startedAt) / 10)));
-  const endedAt = task.finished_at === undefined ? now : Date.parse(task.finished_at);
-  announceEnded(instance, workflow, task.status === 'completed' ? 'completed' : 'failed', endedAt);
-  return keep(retention + 1000);
+  if (isFinalState(task.status)) {
+    await recordEndOf(instance, workflow, task);
+    return keep(retention + 1000);
+  }
+  if (workflow.isUnread === true) await wakeForMessages(instance, task);
+  return keep(Math.min(MAX_LOOK_MS, Math.max(MIN_LOOK_MS, (now - startedAt) / 10)));
 }
 
-/** Emits `workflow.ended`, unless that was done. */
-function announceEnded(
-  { ports, emitter }: Instance,
-  { id, type, status: before, startedAt }: StoredWorkflow,
-  status: 'completed' | 'failed',
-  endedAt: number,
-): void {
-  if (before === status) return;
-  const announce = async (): Promise<void> => {
-    const answer = await ports.workflows.write(id, { set: { status } });
-    if (answer.outcome !== 'written') return;
-    const duration_ms = Math.max(0, endedAt - startedAt);
-    emitter.emit('workflow.ended', { workflow: id, workflow_type: type, status, duration_ms });
-  };
-  inBackground(emitter, 'note the end of a workflow', announce());
+/** A running attempt polls its history, and a task in any other state reads it when it starts. */
+async function wakeForMessages({ ports, taskCommands }: Instance, task: Task): Promise<void> {
+  const waitsForMessage = task.waiting_for.some((target) => target.startsWith(EVENT) || target.startsWith(INBOX));
+  // `waiting_for` lists at most 100 targets.
+  if (task.status !== 'running' && !waitsForMessage && task.waiting_for.length < 100) return;
+  taskCommands.release(await ports.tasks.wake(task.id));
+  await ports.workflows.write(task.id, { set: { isUnread: null } });
 }

@@ -3,10 +3,18 @@ import { defineHash, flag, json, number, text, time } from '../../base/redis/fie
 import { key } from '../../base/redis/keys.js';
 
 export const workflowKeys = {
-  workflow: key((id: string) => `workflow:${id}`, 'hash per workflow; its state; as long as its task'),
+  workflow: key(
+    (id: string) => `workflow:${id}`,
+    'hash per workflow, and per handler that waits; its state; as long as its task',
+  ),
   workflowLog: key(
     (id: string) => `workflow-log:${id}`,
-    'list per workflow; "<ms> <JSON>" of each step that ended, and of each change from outside; with the workflow',
+    'list per workflow; "<ms> <JSON>" of each entry of its history; with the workflow',
+  ),
+  // Redis users of the first release may write keys with this prefix.
+  workflowOnce: key(
+    (id: string) => `workflow-log:${id}:once`,
+    'set per workflow; keys of the events and messages that it has received; with the workflow',
   ),
   workflows: key('workflows', 'zset; "<ms when it started> <workflow>" for each workflow; with the workflow'),
   workflowsUnderway: key('workflows-underway', 'hash; workflow -> its type; those that have not ended'),
@@ -28,6 +36,13 @@ export const WORKFLOW = defineHash('WORKFLOW', {
   pauses: number('pc', 'how often it was paused'),
   paused: flag('p', '1: it is paused'),
   undo: text('un', 'the task that undoes its steps if it fails'),
+  hidden: flag('hi', '1: the history of a plain handler, or of a workflow that has not started'),
+  owner: json('ow', 'ms when its task was submitted'),
+  first_owner: json('fo', 'ms when its task was first submitted, if the task was lost and stored again'),
+  code_version: json('cv', 'JSON of the version of the code that started it'),
+  ended: json('en', 'JSON; how and when its task ended'),
+  waits: json('wa', 'JSON; what its steps in progress wait for'),
+  unread: json('ur', 'true: a caller has added an entry that no attempt may have read'),
   started_at: time('t0', 'ms when it started'),
   updated_at: time('t1', 'ms of its last change'),
 });

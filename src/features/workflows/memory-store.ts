@@ -2,13 +2,21 @@
 import type { Clock } from '../../base/clock.js';
 import { placeInTime } from '../../base/paging.js';
 import { applyChange, countOf, isOver, type KeptWorkflow } from './rules.js';
-import type { Change, StoredEntry, StoredWorkflow, WorkflowQuery, WorkflowStore, Written } from './store.js';
+import {
+  type Change,
+  FIRST_LOOK_MS,
+  type StoredEntry,
+  type StoredWorkflow,
+  type WorkflowQuery,
+  type WorkflowStore,
+  type Written,
+} from './store.js';
 
 const LOOK_MS = 60_000;
 
 export class MemoryWorkflowStore implements WorkflowStore {
   readonly #clock: Clock;
-  readonly #workflows = new Map<string, KeptWorkflow & { readonly log: StoredEntry[] }>();
+  readonly #workflows = new Map<string, KeptWorkflow & { readonly log: StoredEntry[]; readonly keys: Set<string> }>();
   readonly #looks = new Map<string, number>();
 
   constructor(clock: Clock) {
@@ -18,12 +26,17 @@ export class MemoryWorkflowStore implements WorkflowStore {
   async write(id: string, change: Change): Promise<Written> {
     const before = this.#workflows.get(id);
     const now = this.#clock.now();
-    const { answer, kept, entries = [] } = applyChange(id, before, structuredClone(change), now);
+    const { once, forgets = [], lookInMs = Number.POSITIVE_INFINITY } = change;
+    const keys = before?.keys ?? new Set<string>();
+    const isRepeated = once !== undefined && keys.has(once);
+    const { answer, kept, entries = [] } = applyChange(id, before, structuredClone(change), now, isRepeated);
     if (kept === undefined) return structuredClone(answer);
     const log = before?.log ?? [];
     for (const text of entries) log.push({ number: log.length + 1, at: now, text });
-    this.#workflows.set(id, { ...kept, log });
-    if (before === undefined) this.#looks.set(id, now + LOOK_MS);
+    for (const key of forgets) keys.delete(key);
+    if (once !== undefined) keys.add(once);
+    this.#workflows.set(id, { ...kept, log, keys });
+    this.#looks.set(id, Math.min(this.#looks.get(id) ?? now + FIRST_LOOK_MS, now + lookInMs));
     return structuredClone(answer);
   }
 
@@ -37,8 +50,7 @@ export class MemoryWorkflowStore implements WorkflowStore {
 
   async list({ type, after, limit }: WorkflowQuery): ReturnType<WorkflowStore['list']> {
     const placeOf = ({ id, startedAt }: StoredWorkflow): string => placeInTime({ id, openedAt: startedAt });
-    const found = [...this.#workflows.values()]
-      .map(({ workflow }) => workflow)
+    const found = this.#listed()
       .filter((each) => (type === undefined || each.type === type) && (!after || placeOf(each) < placeInTime(after)))
       .sort((a, b) => (placeOf(a) > placeOf(b) ? -1 : 1));
     const some = structuredClone(found.slice(0, limit));
@@ -47,8 +59,11 @@ export class MemoryWorkflowStore implements WorkflowStore {
   }
 
   async underway(): Promise<ReadonlyMap<string, number>> {
-    const all = [...this.#workflows.values()].map(({ workflow }) => workflow);
-    return countOf(all.filter((each) => !isOver(each.status)).map(({ type }) => type));
+    return countOf(this.#listed().flatMap(({ status, type }) => (isOver(status) ? [] : [type])));
+  }
+
+  #listed(): StoredWorkflow[] {
+    return [...this.#workflows.values()].flatMap(({ workflow }) => (workflow.isHidden === true ? [] : [workflow]));
   }
 
   async due(limit: number): Promise<readonly StoredWorkflow[]> {
@@ -64,7 +79,8 @@ export class MemoryWorkflowStore implements WorkflowStore {
     if (this.#looks.has(id)) this.#looks.set(id, at);
   }
 
-  async delete(id: string): Promise<void> {
+  async delete(id: string, startedAt?: number): Promise<void> {
+    if (startedAt !== undefined && this.#workflows.get(id)?.workflow.startedAt !== startedAt) return;
     this.#workflows.delete(id);
     this.#looks.delete(id);
   }

@@ -10,7 +10,7 @@ import { schemaChecks } from '../dead-letters/schema.js';
 import { operation, storeQuery } from '../operation.js';
 import { stateData, stepName, workflow, workflowStep } from './contract.js';
 import { WorkflowNotFound } from './errors.js';
-import { viewStep, viewWorkflow } from './view.js';
+import { findWorkflow, readTimeline, viewWorkflow } from './view.js';
 
 const stored = gives('Workflow', workflow);
 const params = z.strictObject({ workflow_id: taskId });
@@ -68,7 +68,11 @@ export const listWorkflows = storeQuery({
     const { found, next } =
       id === undefined
         ? await workflows.list({ ...(type && { type }), ...(after && { after }), limit })
-        : { found: [await workflows.find(id)].flatMap((one) => (one && (type ?? one.type) === one.type ? [one] : [])) };
+        : {
+            found: [await findWorkflow(workflows, id)].flatMap((one) =>
+              one && (type ?? one.type) === one.type ? [one] : [],
+            ),
+          };
     const items = await Promise.all(
       found.map(async (each) => viewWorkflow(each, each.hasTask ? await tasks.find(each.id) : undefined)),
     );
@@ -87,7 +91,7 @@ export const showWorkflow = storeQuery({
   answer: 'The workflow.',
   errors: ['WORKFLOW_NOT_FOUND'],
   async run({ workflows, tasks }, { workflow_id: id }) {
-    const found = await workflows.find(id);
+    const found = await findWorkflow(workflows, id);
     if (found === undefined) throw WorkflowNotFound(id);
     const task = found.hasTask ? await tasks.find(id) : undefined;
     return { ...viewWorkflow(found, task), ...(task?.result === undefined ? {} : { output: task.result }) };
@@ -109,15 +113,11 @@ export const listWorkflowSteps = storeQuery({
   answer: 'A page of its timeline, in order.',
   errors: ['WORKFLOW_NOT_FOUND'],
   async run({ workflows }, { workflow_id: id, after, limit, cursor }) {
-    const found = await workflows.find(id);
+    const found = await findWorkflow(workflows, id);
     if (found === undefined) throw WorkflowNotFound(id);
-    const entries = await workflows.log(id, fromCursor('workflow-steps', z.int().min(0), cursor) ?? after, limit);
-    // A page with large results ends before its limit.
-    const last = entries.at(-1)?.number ?? found.entries;
-    return {
-      items: entries.flatMap((entry) => viewStep(entry) ?? []),
-      ...(last < found.entries ? { next: toCursor('workflow-steps', last) } : {}),
-    };
+    const from = fromCursor('workflow-steps', z.int().min(0), cursor) ?? after;
+    const { items, last } = await readTimeline(workflows, found, from, limit);
+    return { items, ...(last < found.entries && { next: toCursor('workflow-steps', last) }) };
   },
 });
 

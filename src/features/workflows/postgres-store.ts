@@ -3,7 +3,15 @@ import type { Postgres, Query } from '../../base/postgres/client.js';
 import { type Tables, timeOf, type Version } from '../../base/postgres/tables.js';
 import type { WorkflowStoreOptions } from './redis-store.js';
 import { applyChange, isOver, type KeptWorkflow } from './rules.js';
-import type { Change, StoredEntry, StoredWorkflow, WorkflowQuery, WorkflowStore, Written } from './store.js';
+import {
+  type Change,
+  FIRST_LOOK_MS,
+  type StoredEntry,
+  type StoredWorkflow,
+  type WorkflowQuery,
+  type WorkflowStore,
+  type Written,
+} from './store.js';
 
 // `workflow` and `entry` are JSON, as text: the JSON types of PostgreSQL refuse some characters. Times are ms since 1970.
 const VERSIONS: readonly Version[] = [
@@ -26,6 +34,13 @@ const VERSIONS: readonly Version[] = [
       at bigint NOT NULL,
       entry text NOT NULL,
       PRIMARY KEY (workflow, number)
+    )`,
+  (schema) => `
+    ALTER TABLE ${schema}.workflows ADD COLUMN is_hidden boolean NOT NULL DEFAULT false;
+    CREATE TABLE ${schema}.workflow_keys (
+      workflow text COLLATE "C" REFERENCES ${schema}.workflows ON DELETE CASCADE,
+      key text COLLATE "C",
+      PRIMARY KEY (workflow, key)
     )`,
 ];
 
@@ -63,21 +78,47 @@ export class PostgresWorkflowStore implements WorkflowStore {
     const now = Number(row!.now);
     const before: KeptWorkflow | undefined =
       row!.workflow === null ? undefined : { workflow: JSON.parse(row!.workflow), batch: Number(row!.batch) };
-    const { answer, kept, entries = [] } = applyChange(id, before, change, now);
+    const { once, forgets = [], lookInMs } = change;
+    const keys = `${schema}.workflow_keys`;
+    const isRepeated =
+      once !== undefined &&
+      (await query(`SELECT FROM ${keys} WHERE workflow = $1 AND key = $2`, [id, once])).length > 0;
+    const { answer, kept, entries = [] } = applyChange(id, before, change, now, isRepeated);
     if (kept === undefined) return answer;
     const { workflow, batch } = kept;
     const text = JSON.stringify(workflow);
     if (before === undefined) {
       const created = await query(
-        `INSERT INTO ${schema}.workflows VALUES ($1, $2, $3, $4, $5, $6, $7) ON CONFLICT DO NOTHING RETURNING id`,
-        [id, workflow.type, isOver(workflow.status), now, now + LOOK_MS, batch, text],
+        `INSERT INTO ${schema}.workflows VALUES ($1, $2, $3, $4, $5, $6, $7, $8) ON CONFLICT DO NOTHING RETURNING id`,
+        [
+          id,
+          workflow.type,
+          isOver(workflow.status),
+          now,
+          now + Math.min(FIRST_LOOK_MS, lookInMs ?? FIRST_LOOK_MS),
+          batch,
+          text,
+          workflow.isHidden === true,
+        ],
       );
       if (created.length === 0) return undefined;
     } else {
-      await query(`UPDATE ${schema}.workflows SET workflow = $2, batch = $3, is_over = $4 WHERE id = $1`, [
-        ...[id, text, batch, isOver(workflow.status)],
-      ]);
+      await query(
+        `UPDATE ${schema}.workflows SET workflow = $2, batch = $3, is_over = $4, type = $5, is_hidden = $6,
+        look_at = least(look_at, $7) WHERE id = $1`,
+        [
+          id,
+          text,
+          batch,
+          isOver(workflow.status),
+          workflow.type,
+          workflow.isHidden === true,
+          lookInMs === undefined ? null : now + lookInMs,
+        ],
+      );
     }
+    if (forgets.length > 0) await query(`DELETE FROM ${keys} WHERE workflow = $1 AND key = ANY($2)`, [id, forgets]);
+    if (once !== undefined) await query(`INSERT INTO ${keys} VALUES ($1, $2)`, [id, once]);
     if (entries.length > 0)
       await query(
         `INSERT INTO ${schema}.workflow_log
@@ -110,7 +151,7 @@ export class PostgresWorkflowStore implements WorkflowStore {
   async list({ type, after, limit }: WorkflowQuery): ReturnType<WorkflowStore['list']> {
     const rows = await this.#tables.query<{ workflow: string }>(
       `SELECT workflow FROM ${this.#tables.schema}.workflows
-      WHERE ($1::text IS NULL OR type = $1) AND ($2::bigint IS NULL OR (started_at, id) < ($2, $3))
+      WHERE NOT is_hidden AND ($1::text IS NULL OR type = $1) AND ($2::bigint IS NULL OR (started_at, id) < ($2, $3))
       ORDER BY started_at DESC, id DESC LIMIT $4`,
       [type ?? null, after?.openedAt ?? null, after?.id ?? null, limit],
     );
@@ -121,7 +162,7 @@ export class PostgresWorkflowStore implements WorkflowStore {
 
   async underway(): Promise<ReadonlyMap<string, number>> {
     const rows = await this.#tables.query<{ type: string; count: string }>(
-      `SELECT type, count(*) AS count FROM ${this.#tables.schema}.workflows WHERE NOT is_over GROUP BY type`,
+      `SELECT type, count(*) AS count FROM ${this.#tables.schema}.workflows WHERE NOT is_over AND NOT is_hidden GROUP BY type`,
     );
     return new Map(rows.map(({ type, count }) => [type, Number(count)]));
   }
@@ -144,7 +185,10 @@ export class PostgresWorkflowStore implements WorkflowStore {
     ]);
   }
 
-  async delete(id: string): Promise<void> {
-    await this.#tables.query(`DELETE FROM ${this.#tables.schema}.workflows WHERE id = $1`, [id]);
+  async delete(id: string, startedAt?: number): Promise<void> {
+    await this.#tables.query(
+      `DELETE FROM ${this.#tables.schema}.workflows WHERE id = $1 AND ($2::bigint IS NULL OR started_at = $2)`,
+      [id, startedAt ?? null],
+    );
   }
 }

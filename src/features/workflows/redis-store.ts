@@ -11,8 +11,10 @@ import { WORKFLOW } from './keys.js';
 import { countOf } from './rules.js';
 import {
   type Change,
-  MOST_BYTES,
-  MOST_ENTRIES,
+  DETAILS,
+  type Details,
+  MAX_BYTES,
+  MAX_ENTRIES,
   type StoredEntry,
   type StoredWorkflow,
   type WorkflowQuery,
@@ -59,16 +61,17 @@ export class RedisWorkflowStore implements WorkflowStore {
   }
 
   async write(id: string, change: Change): Promise<Written> {
-    const { creates, token = '', batch = '', isFence, version = '', entries = [], set = {} } = change;
-    const { doing, state, status = '', agents, isPaused, undo } = set;
-    const [outcome, fields] = (await this.#write([
-      ...[id, creates?.ifExists ?? '', creates?.type ?? '', creates?.hasTask === true ? 1 : 0, token, batch],
-      ...[isFence === true ? 1 : 0, version, MOST_ENTRIES, MOST_BYTES],
-      ...[doing, state].map((value) => (value === undefined ? '' : jsonForLua(value))),
-      ...[status, agents === undefined ? '' : jsonForLua([...agents])],
-      ...[isPaused === undefined ? '' : isPaused ? 1 : 0, undo === '' ? '-' : (undo ?? ''), ...entries],
+    const { creates, owner = '', once = '', forgets = [], lookInMs = '', entries = [], set = {} } = change;
+    const { token = '', batch = '', isFence, version = '' } = change;
+    const { state, status = '', isPaused } = set;
+    const fields = plainFields(set);
+    const [outcome, hash] = (await this.#write([
+      ...[id, creates?.ifExists ?? '', creates?.type ?? '', flagOf(creates?.hasTask), flagOf(creates?.isHidden)],
+      ...[owner, token, batch, flagOf(isFence), version, once, lookInMs, MAX_ENTRIES, MAX_BYTES],
+      ...[state === undefined ? '' : jsonForLua(state), status, isPaused === undefined ? '' : flagOf(isPaused)],
+      ...[fields.length, forgets.length, ...fields, ...forgets, ...entries],
     ])) as [Written['outcome'], string[]];
-    return outcome === 'written' ? { outcome, workflow: toWorkflow(id, recordOf(fields)) } : { outcome };
+    return outcome === 'written' ? { outcome, workflow: toWorkflow(id, recordOf(hash)) } : { outcome };
   }
 
   async find(id: string): Promise<StoredWorkflow | undefined> {
@@ -129,8 +132,8 @@ export class RedisWorkflowStore implements WorkflowStore {
     await this.#asked(() => this.#redis.zadd(this.#keys.workflowLooks, 'XX', at, id));
   }
 
-  async delete(id: string): Promise<void> {
-    await this.#run('delete', [id]);
+  async delete(id: string, startedAt?: number): Promise<void> {
+    await this.#run('delete', [id, startedAt ?? '']);
   }
 
   async #load(ids: readonly string[]): Promise<StoredWorkflow[]> {
@@ -150,10 +153,38 @@ export class RedisWorkflowStore implements WorkflowStore {
   }
 }
 
+const flagOf = (value: boolean | undefined): number => (value === true ? 1 : 0);
+
+const DETAIL_FIELDS = {
+  owner: 'owner',
+  firstOwner: 'first_owner',
+  codeVersion: 'code_version',
+  ended: 'ended',
+  waits: 'waits',
+  isUnread: 'unread',
+} as const satisfies Record<keyof Details, keyof typeof WORKFLOW>;
+
+/** The fields that write.lua only stores: name and value of each, where '' deletes the field. */
+function plainFields(set: NonNullable<Change['set']>): string[] {
+  const fields: string[] = [];
+  const put = (field: keyof typeof WORKFLOW, value: unknown): void => {
+    if (value !== undefined) fields.push(WORKFLOW[field].stored, value === null ? '' : jsonForLua(value));
+  };
+  put('doing', set.doing);
+  put('agents', set.agents);
+  for (const name of DETAILS) put(DETAIL_FIELDS[name], set[name]);
+  if (set.undo !== undefined) fields.push(WORKFLOW.undo.stored, set.undo);
+  return fields;
+}
+
 function toWorkflow(id: string, hash: Readonly<Record<string, string>>): StoredWorkflow {
   const stored = readHash(WORKFLOW, hash);
   const { undo } = stored;
+  const details: Record<string, unknown> = {};
+  for (const name of DETAILS) if (DETAIL_FIELDS[name] in stored) details[name] = stored[DETAIL_FIELDS[name]];
   return {
+    ...(details as Details),
+    ...(stored.hidden === true && { isHidden: true }),
     id,
     type: stored.type!,
     hasTask: stored.has_task === true,

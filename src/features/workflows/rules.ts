@@ -1,8 +1,9 @@
 // How a change alters a workflow, for the stores that do not have write.lua.
 import type { AgentRecord } from '../registry/contract.js';
+import { EVENT } from '../tasks/model/model.js';
 import { RESUMED } from '../tasks/rules/of-workflow.js';
 import type { Status } from './contract.js';
-import { type Change, MOST_BYTES, MOST_ENTRIES, type StoredWorkflow, type Written } from './store.js';
+import { type Change, MAX_BYTES, MAX_ENTRIES, type StoredWorkflow, type Written } from './store.js';
 
 /** Capabilities that are workflows have this tag. */
 export const WORKFLOW_TAG = 'workflow';
@@ -42,26 +43,38 @@ export interface Applied {
   readonly entries?: readonly string[];
 }
 
-export function applyChange(id: string, before: KeptWorkflow | undefined, change: Change, now: number): Applied {
-  const { creates, token, batch, version, isFence, set = {} } = change;
+/** `isRepeated`: an earlier change had the same `once`. */
+export function applyChange(
+  id: string,
+  before: KeptWorkflow | undefined,
+  change: Change,
+  now: number,
+  isRepeated = false,
+): Applied {
+  const { creates, owner, token, batch, version, isFence, set = {} } = change;
   if (before === undefined && creates === undefined) return { answer: { outcome: 'unknown' } };
   if (before !== undefined && creates?.ifExists === 'refuse') return { answer: { outcome: 'exists' } };
-  const old = before?.workflow ?? newWorkflow(id, creates!, now);
+  const old = before?.workflow ?? newWorkflow(id, change, now);
+  if (owner !== undefined && owner !== old.owner) return { answer: { outcome: 'foreign' } };
   if (token !== undefined && token < old.token) return { answer: { outcome: 'stale' } };
   const lastBatch = token !== undefined && token > old.token ? 0 : (before?.batch ?? 0);
   // Before the version: the first call may have changed it, and its answer was lost.
   if (batch !== undefined && batch <= lastBatch) return { answer: { outcome: 'written', workflow: old } };
+  if (isRepeated) return { answer: { outcome: 'repeated' } };
   if (version !== undefined && version !== old.version) return { answer: { outcome: 'changed' } };
   const entries = change.entries ?? [];
   const bytes = entries.reduce((sum, entry) => sum + Buffer.byteLength(entry), old.bytes);
-  if (entries.length > 0 && (old.entries + entries.length > MOST_ENTRIES || bytes > MOST_BYTES))
+  // The results of a plain handler's subtasks have no limit.
+  const isLimited = entries.length > 0 && (old.isHidden !== true || token === undefined);
+  if (isLimited && (old.entries + entries.length > MAX_ENTRIES || bytes > MAX_BYTES))
     return { answer: { outcome: 'full' } };
   const { undo = old.undo, isPaused = old.isPaused, state, ...others } = set;
-  const { undo: _, ...rest } = old;
-  const workflow: StoredWorkflow = {
-    ...rest,
+  const isRevealed = old.isHidden === true && creates !== undefined && creates.isHidden !== true;
+  const workflow = withoutNulls({
+    ...old,
     ...others,
-    ...(undo === undefined || undo === '' ? {} : { undo }),
+    ...(isRevealed && { type: creates.type, isHidden: null }),
+    undo: undo || null,
     token: (token ?? old.token) + (isFence === true ? 1 : 0),
     isPaused,
     pauses: old.pauses + (isPaused && !old.isPaused ? 1 : 0),
@@ -70,7 +83,7 @@ export function applyChange(id: string, before: KeptWorkflow | undefined, change
     entries: old.entries + entries.length,
     bytes,
     updatedAt: now,
-  };
+  });
   return {
     answer: { outcome: 'written', workflow },
     kept: { workflow, batch: isFence === true ? 0 : (batch ?? lastBatch) },
@@ -78,21 +91,28 @@ export function applyChange(id: string, before: KeptWorkflow | undefined, change
   };
 }
 
-const newWorkflow = (id: string, { type, hasTask }: NonNullable<Change['creates']>, now: number): StoredWorkflow => ({
-  ...{
-    id,
-    type,
-    hasTask,
-    status: 'running',
-    token: 0,
-    state: {},
-    version: 0,
-    doing: {},
-    agents: [],
-    entries: 0,
-    bytes: 0,
-  },
-  ...{ pauses: 0, isPaused: false, startedAt: now, updatedAt: now },
+function withoutNulls(fields: { [Name in keyof StoredWorkflow]: StoredWorkflow[Name] | null }): StoredWorkflow {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null)) as unknown as StoredWorkflow;
+}
+
+const newWorkflow = (id: string, { creates, owner }: Change, now: number): StoredWorkflow => ({
+  id,
+  type: creates!.type,
+  hasTask: creates!.hasTask,
+  ...(creates!.isHidden === true && { isHidden: true }),
+  ...(owner !== undefined && { owner }),
+  status: 'running',
+  token: 0,
+  state: {},
+  version: 0,
+  doing: {},
+  agents: [],
+  entries: 0,
+  bytes: 0,
+  pauses: 0,
+  isPaused: false,
+  startedAt: now,
+  updatedAt: now,
 });
 
 export const isOver = (status: Status): status is 'completed' | 'failed' =>
@@ -105,8 +125,8 @@ export function countOf(texts: readonly string[]): ReadonlyMap<string, number> {
   return counts;
 }
 
-/** The event that lets a paused workflow go on. Each pause has its own. */
-export const resumedEvent = ({ pauses }: Pick<StoredWorkflow, 'pauses'>): string => `${RESUMED} ${pauses}`;
+/** What the task of a paused workflow is suspended for. Each pause has its own target. */
+export const resumeTarget = ({ pauses }: Pick<StoredWorkflow, 'pauses'>): string => `${EVENT}:${RESUMED} ${pauses}`;
 
 /**
  * The idempotency key of a step. `time`: from 1. A step that was dropped is another one when it runs again. No name begins with '#', so no

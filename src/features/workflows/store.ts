@@ -1,10 +1,31 @@
 // The interface of the store of workflows. The tasks that run them are stored with all others, in Redis.
-import type { StateData, Status } from './contract.js';
+import type { StateData, Status, StepKind } from './contract.js';
+
+/** Fields of a workflow that the store keeps without interpreting them. Format 1 has none of them. */
+export interface Details {
+  /** When the task that this history belongs to was submitted. A later task with the same id has another value. */
+  readonly owner?: number;
+  /** The first `owner`. Set if the task was lost and stored again. */
+  readonly firstOwner?: number;
+  /** The version of the code that started the workflow. */
+  readonly codeVersion?: string;
+  /** How and when its task ended. Unset again if the task is replayed. */
+  readonly ended?: { readonly as: 'completed' | 'failed' | 'cancelled'; readonly at: number };
+  /** What the steps in `doing` wait for. */
+  readonly waits?: Readonly<
+    Record<string, { readonly kind: StepKind; readonly task?: string; readonly until?: number }>
+  >;
+  /** A caller has added an entry that no attempt may have read yet. */
+  readonly isUnread?: true;
+}
+export const DETAILS = ['owner', 'firstOwner', 'codeVersion', 'ended', 'waits', 'isUnread'] as const;
 
 /** Times are ms since 1970, by the clock of the store. */
-export interface StoredWorkflow {
+export interface StoredWorkflow extends Details {
   readonly id: string;
   readonly type: string;
+  /** The history of a plain handler, or of a workflow that has not started. It is in no list. */
+  readonly isHidden?: true;
   /** A task runs it, and its status follows from that task. */
   readonly hasTask: boolean;
   /** Without a task: its status. */
@@ -32,7 +53,21 @@ export interface StoredWorkflow {
 /** What one call writes: all of it or nothing. */
 export interface Change {
   /** Creates the workflow if there is none. `exists`: what then happens if there is one. Without it, there must be one. */
-  readonly creates?: { readonly type: string; readonly hasTask: boolean; readonly ifExists: 'write' | 'refuse' };
+  readonly creates?: {
+    readonly type: string;
+    readonly hasTask: boolean;
+    readonly ifExists: 'write' | 'refuse';
+    /** Without it, a hidden workflow is listed from now on, with this type. */
+    readonly isHidden?: boolean;
+  };
+  /** Only if the workflow has this owner ('foreign' otherwise). A workflow that is created gets it. */
+  readonly owner?: number;
+  /** Only if no earlier change of this workflow had this key ('repeated' otherwise). */
+  readonly once?: string;
+  /** Keys of `once` that may be used again. */
+  readonly forgets?: readonly string[];
+  /** A manager checks the workflow after this time at the latest. */
+  readonly lookInMs?: number;
   /** The attempt that writes. It is refused ('stale') once another one has written with a higher token. */
   readonly token?: number;
   /** With `token`, from 1: the same batch is written once, so that it can be sent again after a lost answer. */
@@ -41,8 +76,9 @@ export interface Change {
   readonly isFence?: boolean;
   /** Only if the state has this version. */
   readonly version?: number;
-  /** JSON texts, see log.ts. */
+  /** JSON of each, see history.ts. */
   readonly entries?: readonly string[];
+  /** null removes a detail. */
   readonly set?: {
     readonly doing?: Readonly<Record<string, number>>;
     readonly state?: StateData;
@@ -51,13 +87,13 @@ export interface Change {
     readonly isPaused?: boolean;
     /** '': nothing is to be undone any more. */
     readonly undo?: string;
-  };
+  } & { readonly [Name in keyof Details]?: Details[Name] | null };
 }
 
 export type Written =
   | { readonly outcome: 'written'; readonly workflow: StoredWorkflow }
   /** Nothing was written. changed: the state has another version. full: the log may not grow further. */
-  | { readonly outcome: 'stale' | 'changed' | 'exists' | 'unknown' | 'full' };
+  | { readonly outcome: 'stale' | 'changed' | 'exists' | 'unknown' | 'full' | 'foreign' | 'repeated' };
 
 export interface StoredEntry {
   /** From 1. */
@@ -73,10 +109,12 @@ export interface WorkflowQuery {
   readonly limit: number;
 }
 
-/** The most entries of a log, and bytes. Each attempt reads all of it. */
-export const MOST_ENTRIES = 100_000;
-export const MOST_BYTES = 64 * 1024 * 1024;
-export const MOST_LOG = `${MOST_ENTRIES} steps, or ${MOST_BYTES / 1024 / 1024} MiB`;
+/** Limits of the history of a workflow. A wait takes two entries and an event three, in which its data is stored twice. */
+export const MAX_ENTRIES = 300_000;
+export const MAX_BYTES = 128 * 1024 * 1024;
+export const MAX_HISTORY = `${MAX_ENTRIES} entries, or ${MAX_BYTES / 1024 / 1024} MiB`;
+/** When a manager first checks a new workflow. */
+export const FIRST_LOOK_MS = 60_000;
 
 /** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown; repeating the call is safe. */
 export interface WorkflowStore {
@@ -94,5 +132,6 @@ export interface WorkflowStore {
   due(limit: number): Promise<readonly StoredWorkflow[]>;
   /** A manager looks at it again then. */
   lookAgain(id: string, at: number): Promise<void>;
-  delete(id: string): Promise<void>;
+  /** With `startedAt`: only if the workflow has that value, and is not a newer one with the same id. */
+  delete(id: string, startedAt?: number): Promise<void>;
 }

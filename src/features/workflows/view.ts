@@ -4,46 +4,78 @@ import { RUN_PATTERN } from '../patterns/run.js';
 import type { Task } from '../tasks/contract.js';
 import { APPROVAL, EVENT } from '../tasks/model/model.js';
 import { runIdOfKey } from '../tasks/prepare.js';
-import type { Status, WorkflowState, WorkflowStep } from './contract.js';
-import type { Entry } from './log.js';
+import type { Phase, Status, WorkflowState, WorkflowStep } from './contract.js';
+import { type Entry, isInternal } from './history.js';
 import { isOver, keyOfStep } from './rules.js';
-import type { StoredEntry, StoredWorkflow } from './store.js';
+import type { StoredEntry, StoredWorkflow, WorkflowStore } from './store.js';
 
-/** A step that was repeated more often is shown without its task. */
-const MOST_TIMES = 10;
+/** Format 1: a step that was repeated more often is shown without its task. */
+const MAX_TIMES = 10;
+
+type Doing = WorkflowState['doing'][number];
+
+/** A workflow that users can see. undefined: there is none, it has not started, or the task is a plain handler. */
+export async function findWorkflow(store: WorkflowStore, id: string): Promise<StoredWorkflow | undefined> {
+  const found = await store.find(id);
+  return found?.isHidden === true ? undefined : found;
+}
 
 /** `task`: the one that runs it; undefined: it has none, or the task is deleted already. */
 export function viewWorkflow(stored: StoredWorkflow, task: Task | undefined): WorkflowState {
-  const { id, type, state, version, agents, entries, startedAt, updatedAt } = stored;
+  const { id, type, state, version, codeVersion, agents, entries, startedAt, updatedAt } = stored;
   const status = statusOf(stored, task);
-  const endedAt = task?.finished_at ?? (isOver(status) ? isoTime(updatedAt) : undefined);
+  const endedAt = task?.finished_at ?? (isOver(status) ? isoTime(stored.ended?.at ?? updatedAt) : undefined);
   const [current, ...others] = Object.keys(stored.doing);
   const pattern = type === RUN_PATTERN ? patternOf(task) : undefined;
+  const doing = isOver(status) ? [] : Object.keys(stored.doing).map((step) => viewDoing(stored, step, task));
   return {
-    ...{ workflow_id: id, type, ...(pattern && { pattern }), status, paused: stored.isPaused },
-    doing: isOver(status) ? [] : Object.entries(stored.doing).map(([step, since]) => viewDoing(id, step, since, task)),
-    ...(current === undefined
-      ? {}
-      : { current_step: others.length === 0 ? current : `${current} and ${others.length} more` }),
-    ...{ state: state as WorkflowState['state'], version, agents: [...agents], steps: entries },
-    ...{ started_at: isoTime(startedAt), updated_at: isoTime(updatedAt) },
-    ...(isOver(status) && endedAt !== undefined ? { completed_at: endedAt } : {}),
-    ...(status === 'failed' && task?.error !== undefined ? { error: task.error } : {}),
+    workflow_id: id,
+    type,
+    ...(pattern && { pattern }),
+    status,
+    phase: phaseOf(stored, task, doing),
+    paused: stored.isPaused,
+    ...(codeVersion !== undefined && { code_version: codeVersion }),
+    doing,
+    ...(current !== undefined && {
+      current_step: others.length === 0 ? current : `${current} and ${others.length} more`,
+    }),
+    state: state as WorkflowState['state'],
+    version,
+    agents: [...agents],
+    steps: entries,
+    started_at: isoTime(startedAt),
+    updated_at: isoTime(updatedAt),
+    ...(isOver(status) && endedAt !== undefined && { completed_at: endedAt }),
+    ...(status === 'failed' && task?.error !== undefined && { error: task.error }),
   };
 }
 
-/** What a task waits for has the name of the step in it, or is a task that the step submitted. */
-function viewDoing(id: string, step: string, since: number, task: Task | undefined): WorkflowState['doing'][number] {
-  const about = { name: step, since: isoTime(since) };
+function viewDoing({ id, doing, waits }: StoredWorkflow, step: string, task: Task | undefined): Doing {
+  const about = { name: step, since: isoTime(doing[step]!) };
+  if (waits === undefined) return { ...about, ...waitOfFormat1(id, step, task) };
+  if (!Object.hasOwn(waits, step)) return about;
+  const { kind, task: own, until } = waits[step]!;
+  return {
+    ...about,
+    kind,
+    ...((kind === 'approval' || kind === 'event' || kind === 'task') && { waits_for: kind }),
+    ...(own !== undefined && { task: own }),
+    ...(until !== undefined && { until: isoTime(until) }),
+  };
+}
+
+/** What a suspended task waits for has the name of the step in it, or is a task that the step submitted. */
+function waitOfFormat1(id: string, step: string, task: Task | undefined): Pick<Doing, 'waits_for' | 'task'> {
   const targets = task?.status === 'suspended' ? task.waiting_for : [];
-  if (targets.includes(`${APPROVAL}:${step}`)) return { ...about, waits_for: 'approval' };
-  if (targets.includes(`${EVENT}:${step}`)) return { ...about, waits_for: 'event' };
+  if (targets.includes(`${APPROVAL}:${step}`)) return { waits_for: 'approval' };
+  if (targets.includes(`${EVENT}:${step}`)) return { waits_for: 'event' };
   const tasks = targets.filter((target) => !target.startsWith('#'));
-  for (let time = 1; time <= MOST_TIMES && tasks.length > 0; time++) {
+  for (let time = 1; time <= MAX_TIMES && tasks.length > 0; time++) {
     const own = runIdOfKey(keyOfStep(id, step, time));
-    if (tasks.includes(own)) return { ...about, waits_for: 'task', task: own };
+    if (tasks.includes(own)) return { waits_for: 'task', task: own };
   }
-  return about;
+  return {};
 }
 
 /** `parameters` are those of a task of `run-pattern`, which its agent checks. */
@@ -64,26 +96,75 @@ export function statusOf({ hasTask, status, isPaused }: StoredWorkflow, task: Ta
     case 'cancelled':
       return 'failed';
     case 'suspended':
-      return isPaused || task.waiting_for.some((each) => each.startsWith('#approval')) ? 'paused' : 'running';
+      return isPaused || task.waiting_for.some((each) => each.startsWith(APPROVAL)) ? 'paused' : 'running';
     default:
       return isPaused ? 'paused' : 'running';
   }
 }
 
-/** undefined: the entry is only for the workflow itself. */
+function phaseOf(stored: StoredWorkflow, task: Task | undefined, doing: readonly Doing[]): Phase {
+  const status = statusOf(stored, task);
+  const isCancelled = task === undefined ? stored.ended?.as === 'cancelled' : task.status === 'cancelled';
+  if (isOver(status)) return isCancelled ? 'cancelled' : status;
+  if (stored.isPaused) return 'paused';
+  const isWaiting = task?.status === 'running' && doing.length > 0 && doing.every(({ kind }) => kind !== undefined);
+  return isWaiting || task?.status === 'suspended' ? 'waiting' : 'running';
+}
+
+/**
+ * Up to `limit` entries of the timeline after the position `after`. `last`: the position up to which the history was
+ * read. A page with large results ends before its limit.
+ */
+export async function readTimeline(
+  store: WorkflowStore,
+  { id, entries }: StoredWorkflow,
+  after: number,
+  limit: number,
+): Promise<{ readonly items: WorkflowStep[]; readonly last: number }> {
+  const items: WorkflowStep[] = [];
+  let last = after;
+  while (items.length < limit && last < entries) {
+    const wanted = Math.min(limit - items.length, entries - last);
+    const some = await store.log(id, last, wanted);
+    items.push(...some.flatMap((entry) => viewStep(entry) ?? []));
+    last = some.at(-1)?.number ?? entries;
+    if (some.length < wanted && items.length > 0) break;
+  }
+  return { items, last };
+}
+
+/** undefined: the entry is only for the engine. */
 export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | undefined {
   const entry = JSON.parse(text) as Entry;
-  if (entry.kind === 'begun' || (entry.kind === 'undo' && entry.names.length === 0)) return undefined;
-  const about = { number, kind: entry.kind, at: isoTime(at) };
-  if (entry.kind === 'repeat' || entry.kind === 'undo') return { ...about, names: [...entry.names] };
-  const {
-    kind: _,
-    ms,
-    undo: __,
-    ...rest
-  } = entry as Extract<Entry, { name: string }> & {
-    ms?: number;
-    undo?: true;
-  };
-  return { ...about, ...rest, ...(ms === undefined ? {} : { duration_ms: ms }) } as WorkflowStep;
+  const about = { number, at: isoTime(at) };
+  switch (entry.kind) {
+    case 'begun':
+    case 'wait':
+    case 'message':
+    case 'answer':
+    case 'final':
+      return undefined;
+    case 'repeat':
+    case 'undo': {
+      const names = entry.names.filter((name) => !isInternal(name));
+      const error = entry.kind === 'undo' ? entry.error : undefined;
+      if (names.length === 0 && error === undefined) return undefined;
+      return { ...about, kind: entry.kind, names, ...(error && { error }) } as WorkflowStep;
+    }
+    case 'restore': {
+      const { renews: _, events: __, ...shown } = entry;
+      return { ...about, ...shown } as WorkflowStep;
+    }
+    case 'checkpoint':
+    case 'change':
+      return { ...about, ...entry } as WorkflowStep;
+    default: {
+      if (isInternal(entry.name)) return undefined;
+      const { kind, name, task, agent, attempts, error, state, decision, asked, ms } = entry;
+      const output = kind === 'step' && error === undefined ? (entry.output ?? null) : entry.output;
+      const fields = { task, agent, attempts, output, error, state, question: asked?.question, risk: asked?.risk };
+      const given = Object.entries({ ...fields, decision, duration_ms: ms }).filter(([, value]) => value !== undefined);
+      return { number, kind, at: isoTime(entry.at ?? at), name, ...Object.fromEntries(given) };
+    }
+  }
 }

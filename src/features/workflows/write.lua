@@ -3,61 +3,87 @@
 -- ARGV[3..], per change: how many values follow, then
 --   id
 --   if_exists: "write" | "refuse" | '': it must exist
---   type, has_task: of one that is created
+--   type, has_task, hidden: of one that is created. Without `hidden`, a hidden one is listed from now on
+--   owner that it must have | ''
 --   token of the attempt that writes | ''
 --   batch of this attempt | ''
 --   fence: 1: makes the present attempt stale
 --   version that the state must have | ''
---   most_entries, most_bytes of the log
---   doing, state, status, agents, paused, undo: new values | '' unchanged. undo: '-' for none
+--   once: a key that no earlier change may have had | ''
+--   look_in: ms within which a manager checks it | ''
+--   max_entries, max_bytes of the log
+--   state, status, paused: new values | '' unchanged
+--   how many values are fields, how many are keys of `once` to forget, and then these
+--     a field: its name, and its value | '' to delete it
 --   entries: JSON of each
 -- Reply, per change: "written", the fields of the workflow | "stale" | "changed" | "exists" | "unknown" | "full"
+--   | "foreign" | "repeated"
 
 -- Lua passes no more than 8,000 values at once.
-local MOST_PUSHED = 1000
+local MAX_PUSHED = 1000
 
 -- `given`: the values of one change. -> its reply
 local function write(given)
-  local id, if_exists, type, has_task, token, batch, fence, version, most_entries, most_bytes = unpack(given, 1, 10)
-  local doing, state, status, agents, paused, undo = unpack(given, 11, 16)
+  local id, if_exists, type, has_task, hidden, owner, token, batch, fence, version = unpack(given, 1, 10)
+  local once, look_in, max_entries, max_bytes, state, status, paused, field_values, forgotten = unpack(given, 11, 19)
+  local first_field = 20
+  local first_forgotten = first_field + tonumber(field_values)
+  local first = first_forgotten + tonumber(forgotten)
   local key = workflow_key(id)
   local workflow = HMGET(key, WORKFLOW.started_at, WORKFLOW.token, WORKFLOW.batch, WORKFLOW.version, WORKFLOW.entries,
-    WORKFLOW.bytes, WORKFLOW.paused)
-  if not workflow.started_at and if_exists == '' then return { 'unknown' } end
-  if workflow.started_at and if_exists == 'refuse' then return { 'exists' } end
+    WORKFLOW.bytes, WORKFLOW.paused, WORKFLOW.owner, WORKFLOW.hidden, WORKFLOW.status)
+  local is_new = not workflow.started_at
+  if is_new and if_exists == '' then return { 'unknown' } end
+  if not is_new and if_exists == 'refuse' then return { 'exists' } end
+  if not is_new and owner ~= '' and owner ~= workflow.owner then return { 'foreign' } end
   local old_token, last_batch = tonumber(workflow.token or 0), tonumber(workflow.batch or 0)
   local new_token = tonumber(token) or old_token
   if new_token < old_token then return { 'stale' } end
   if new_token > old_token then last_batch = 0 end
   -- Before the version: the first call may have changed it, and its answer was lost.
   if batch ~= '' and tonumber(batch) <= last_batch then return { 'written', redis.call('HGETALL', key) } end
+  if once ~= '' and redis.call('SISMEMBER', once_key(id), once) == 1 then return { 'repeated' } end
   if version ~= '' and tonumber(version) ~= tonumber(workflow.version or 0) then return { 'changed' } end
 
-  local first = 17
+  local was_hidden = workflow.hidden or (is_new and hidden == '1')
   local count, bytes = #given - first + 1, 0
   for i = first, #given do bytes = bytes + #given[i] end
-  if count > 0 and (tonumber(workflow.entries or 0) + count > tonumber(most_entries)
-    or tonumber(workflow.bytes or 0) + bytes > tonumber(most_bytes)) then return { 'full' } end
+  if count > 0 and (not was_hidden or token == '') and (tonumber(workflow.entries or 0) + count > tonumber(max_entries)
+    or tonumber(workflow.bytes or 0) + bytes > tonumber(max_bytes)) then return { 'full' } end
 
-  if not workflow.started_at then
+  if is_new then
     redis.call('HSET', key, WORKFLOW.type, type, WORKFLOW.started_at, now)
     if has_task == '1' then redis.call('HSET', key, WORKFLOW.has_task, 1) end
-    redis.call('ZADD', LIST, 0, place_of(id, now))
+    if owner ~= '' then redis.call('HSET', key, WORKFLOW.owner, owner) end
+    if was_hidden then redis.call('HSET', key, WORKFLOW.hidden, 1) end
     redis.call('ZADD', LOOKS, now + LOOK_MS, id)
   end
+  local is_listed_now = if_exists ~= '' and hidden == '0' and (is_new or was_hidden)
+  if is_listed_now then
+    if was_hidden then
+      redis.call('HSET', key, WORKFLOW.type, type)
+      redis.call('HDEL', key, WORKFLOW.hidden)
+    end
+    redis.call('ZADD', LIST, 0, place_of(id, workflow.started_at or now))
+  end
+  if look_in ~= '' then redis.call('ZADD', LOOKS, 'LT', now + tonumber(look_in), id) end
+  for i = first_forgotten, first - 1 do redis.call('SREM', once_key(id), given[i]) end
+  if once ~= '' then redis.call('SADD', once_key(id), once) end
   if fence == '1' then new_token, batch, last_batch = new_token + 1, '', 0 end
   redis.call('HSET', key, WORKFLOW.updated_at, now, WORKFLOW.token, string.format('%.0f', new_token),
     WORKFLOW.batch, batch ~= '' and batch or last_batch)
-  if doing ~= '' then redis.call('HSET', key, WORKFLOW.doing, doing) end
-  if status ~= '' then redis.call('HSET', key, WORKFLOW.status, status) end
-  if status == 'completed' or status == 'failed' then
-    redis.call('HDEL', UNDERWAY, id)
-  elseif status ~= '' or not workflow.started_at then
-    redis.call('HSET', UNDERWAY, id, redis.call('HGET', key, WORKFLOW.type))
+  for i = first_field, first_forgotten - 1, 2 do
+    if given[i + 1] == '' then redis.call('HDEL', key, given[i]) else redis.call('HSET', key, given[i], given[i + 1]) end
   end
-  if agents ~= '' then redis.call('HSET', key, WORKFLOW.agents, agents) end
-  if undo == '-' then redis.call('HDEL', key, WORKFLOW.undo)
-  elseif undo ~= '' then redis.call('HSET', key, WORKFLOW.undo, undo) end
+  if status ~= '' then redis.call('HSET', key, WORKFLOW.status, status) end
+  if is_listed_now or (status ~= '' and not was_hidden) then
+    local present = status ~= '' and status or workflow.status
+    if present == 'completed' or present == 'failed' then
+      redis.call('HDEL', UNDERWAY, id)
+    else
+      redis.call('HSET', UNDERWAY, id, redis.call('HGET', key, WORKFLOW.type))
+    end
+  end
   if state ~= '' then
     redis.call('HSET', key, WORKFLOW.state, state)
     redis.call('HINCRBY', key, WORKFLOW.version, 1)
@@ -69,9 +95,9 @@ local function write(given)
   end
   if count > 0 then
     local at = string.format('%.0f ', now)
-    for from = first, #given, MOST_PUSHED do
+    for from = first, #given, MAX_PUSHED do
       local texts = {}
-      for i = from, math.min(#given, from + MOST_PUSHED - 1) do texts[#texts + 1] = at .. given[i] end
+      for i = from, math.min(#given, from + MAX_PUSHED - 1) do texts[#texts + 1] = at .. given[i] end
       redis.call('RPUSH', log_key(id), unpack(texts))
     end
     redis.call('HINCRBY', key, WORKFLOW.entries, count)

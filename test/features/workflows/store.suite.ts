@@ -1,7 +1,7 @@
 // What every WorkflowStore promises, in the same sentences for memory, Redis and PostgreSQL.
 import fc from 'fast-check';
 import { applyChange, type KeptWorkflow } from '../../../src/features/workflows/rules.js';
-import { type Change, MOST_BYTES, type WorkflowStore } from '../../../src/features/workflows/store.js';
+import { type Change, MAX_BYTES, type WorkflowStore } from '../../../src/features/workflows/store.js';
 
 export interface WorkflowStoreWorld {
   readonly store: WorkflowStore;
@@ -79,7 +79,7 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
   });
 
   it('refuses more than a log may hold', async () => {
-    const large = 'x'.repeat(MOST_BYTES / 16);
+    const large = 'x'.repeat(MAX_BYTES / 16);
     await store.write('large', writing({}));
     for (let i = 0; i < 16; i++) await store.write('large', { entries: [large] });
     expect(await store.write('large', { entries: ['y'] })).toEqual({ outcome: 'full' });
@@ -116,21 +116,43 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
     expect(await world.stored()).toEqual([]);
   });
 
+  it('returns a workflow to managers early if a change asks for that, but never later', async () => {
+    await store.write('soon', writing({}));
+    await store.write('soon', { lookInMs: 50 });
+    await store.write('soon', { lookInMs: 5000 });
+    expect(await store.due(100)).toEqual([]);
+    world.pass(50);
+    expect((await store.due(100)).map(({ id }) => id)).toEqual(['soon']);
+    await store.delete('soon');
+  });
+
   it('does what rules.ts says', async () => {
     const small = fc.integer({ min: 0, max: 3 });
     const maybe = <T>(arbitrary: fc.Arbitrary<T>) => fc.option(arbitrary, { nil: undefined });
     const change = fc.record(
       {
         ...{ token: small, batch: fc.integer({ min: 1, max: 3 }), version: small, isFence: fc.boolean() },
+        owner: fc.constantFrom(5, 5, 5, 6),
+        once: fc.constantFrom('a', 'b'),
+        forgets: fc.subarray(['a', 'b']),
         entries: fc.array(fc.constantFrom('1', '"ü"'), { maxLength: 2 }),
         set: fc.record(
           {
             ...{ state: fc.dictionary(fc.constantFrom('a', 'b'), small), isPaused: fc.boolean() },
             ...{ status: fc.constantFrom('running' as const, 'completed' as const), undo: fc.constantFrom('', 'u') },
+            owner: fc.constantFrom(5, 6),
+            isUnread: fc.constantFrom(true, null),
+            ended: fc.constantFrom({ as: 'cancelled', at: 1_800_000_000_000 }, null),
           },
           { requiredKeys: [] },
         ),
-        creates: maybe(fc.constantFrom({ ...creates }, { ...creates, ifExists: 'refuse' as const })),
+        creates: maybe(
+          fc.constantFrom(
+            { ...creates },
+            { ...creates, type: 'handler', isHidden: true },
+            { ...creates, ifExists: 'refuse' as const },
+          ),
+        ),
       },
       { requiredKeys: [] },
     );
@@ -138,13 +160,26 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
     const agrees = async (changes: readonly object[]) => {
       const id = `random-${run++}`;
       let kept: KeptWorkflow | undefined;
+      const keys = new Set<string | undefined>();
       for (const each of changes as Change[]) {
         const { batch, ...rest } = each;
         const given: Change = batch === undefined || each.token === undefined ? rest : each;
-        const expected = applyChange(id, kept, given, world.now());
+        const expected = applyChange(id, kept, given, world.now(), keys.has(given.once));
         kept = expected.kept ?? kept;
+        if (expected.kept !== undefined) {
+          for (const key of given.forgets ?? []) keys.delete(key);
+          if (given.once !== undefined) keys.add(given.once);
+        }
         expect(await store.write(id, given)).toEqual(expected.answer);
       }
+      const isListed = kept !== undefined && kept.workflow.isHidden !== true;
+      expect((await store.list({ limit: 10 })).found).toEqual(isListed ? [kept!.workflow] : []);
+      const isRunning = isListed && kept!.workflow.status === 'running';
+      expect([...(await store.underway())]).toEqual(isRunning ? [[kept!.workflow.type, 1]] : []);
+      await store.delete(id, world.now() - 1);
+      expect(await store.find(id)).toEqual(kept?.workflow);
+      await store.delete(id, world.now());
+      expect(await world.stored()).toEqual([]);
     };
     await fc.assert(fc.asyncProperty(fc.array(change, { maxLength: 12 }), agrees), { numRuns: 60, seed: 14 });
   });

@@ -1,8 +1,10 @@
 // Approves tasks whose risk a rule allows, and learns from how they end. Every manager does this; each approval and each outcome counts
 // once.
+import { errorRecord } from '../../../base/error-record.js';
 import { repeat, type Service } from '../../../base/service.js';
 import type { Instance } from '../../instance.js';
 import type { Task } from '../../tasks/contract.js';
+import { APPROVAL } from '../../tasks/model/model.js';
 import type { WaitingForApproval } from '../../tasks/store-types.js';
 import { RULE } from '../rules.js';
 import type { GivenApproval, RiskRule } from './contract.js';
@@ -80,7 +82,11 @@ async function approve(
     if (!(await store.change({ ...step, given: { from: before, to: after } }))) continue;
     const by = RULE + capability;
     const note = sentenceOf(one);
-    const isGiven = await taskCommands.approve(id, { by, note, ...(key !== '' && { key }) });
+    const isGiven = await taskCommands.approve(id, { by, note, key: key || APPROVAL, risk }).catch((error) => {
+      // The approval needs data, which only a person can give.
+      if (errorRecord(error).code === 'INVALID_INPUT') return false;
+      throw error;
+    });
     if (isGiven) {
       const details = { risk, threshold, ...(key !== '' && { key }) };
       await journal.append({ actor: by, action: 'task.approve', object: id, reason: note, outcome: 'done', details });

@@ -4,14 +4,12 @@
 import { joinTaskId } from '../../../base/names.js';
 import { admitFreed, clearLimit, setLimit } from '../limits/model-admit.js';
 import type { MendRequest, RecountRequest } from '../repair-store.js';
-import { QUESTION, RISK } from '../rules/approvals.js';
 import { checksOf, confirmedPart, isConfirmed } from '../rules/outbox.js';
 import { cancelError, isFinalState } from '../rules/states.js';
 import { changeSchedule, dueSchedules, fireSchedule, postponeSchedule, putSchedule } from '../schedules/model.js';
 import type { TaskStore } from '../store.js';
 import type {
   ApprovalAnswer,
-  ApprovalAnswered,
   CancelAnswer,
   ClaimRequest,
   EndedRun,
@@ -23,6 +21,7 @@ import type {
   SubmitContext,
   TaskDeath,
 } from '../store-types.js';
+import { approve } from './approvals.js';
 import { setOpenings } from './assign.js';
 import { countAnew, extend, once, progress } from './attempt-reports.js';
 import { claim, overdue, rescue, settle } from './attempts.js';
@@ -36,16 +35,15 @@ import {
   DEPENDENTS_AT_ONCE,
   DISPATCH_MS,
   earliest,
-  REFUSAL,
   type TaskModel,
-  type TaskRecord,
 } from './model.js';
-import { describe, endTask, newChanges, notify, runOf, unblock } from './moves.js';
+import { accepted, describe, endTask, newChanges, notify } from './moves.js';
+import { observe, taskTimes } from './observe.js';
 import { markDeadLettersPublished, redrive, reserveDeadLetters } from './redrive.js';
 import { pulse, reconcile } from './rewind.js';
 import { type RunPart, submitRun } from './submit-run.js';
 import { submit } from './submit-task.js';
-import { neededUntil, resumeFor, resumeWaiters, sendEvent, targetEnded } from './suspended.js';
+import { neededUntil, resumeFor, resumeWaiters, wake } from './suspended.js';
 
 type Answer<Method extends keyof TaskStore> = Awaited<ReturnType<TaskStore[Method]>>;
 type CancelHow = Parameters<TaskStore['cancel']>[1];
@@ -64,7 +62,9 @@ const commands = {
   once: (model: TaskModel, c: { id: string; token: number; key: string; result?: string }) =>
     once(model, c.id, c.token, c.key, c.result),
   resumeFor: (model: TaskModel, c: { target: string }) => resumeFor(model, c.target),
-  sendEvent,
+  wake,
+  observe,
+  taskTimes,
   forget: (model: TaskModel, c: { id: string; keys: readonly string[] }) => {
     for (const key of c.keys) model.tasks.get(c.id)?.effects?.delete(key);
   },
@@ -140,40 +140,6 @@ function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
   resumeWaiters(model, changes);
   const released = { outcome: 'settled', ready: changes.ready, ended: changes.ended, more } as const;
   return { outcome: 'cancelled', state, ...holder, capability, released };
-}
-
-function approve(model: TaskModel, id: string, { key, refuse = false, note }: ApprovalAnswer): ApprovalAnswered {
-  const record = accepted(model, id);
-  if (record === undefined) return { outcome: 'unknown', ready: [], capability: '' };
-  const { capability } = record.task;
-  const changes = newChanges();
-  if (record.state === 'suspended') {
-    const isMeant = (target: string): boolean =>
-      key === undefined ? target.startsWith(`${APPROVAL}:`) : target === `${APPROVAL}:${key}`;
-    const approvals = [...record.open].filter(isMeant);
-    for (const target of approvals) {
-      record.effects ??= new Map();
-      const answer = refuse ? target.replace(APPROVAL, REFUSAL) : target;
-      record.effects.set(answer, JSON.stringify({ at: model.now, note }));
-      for (const about of [QUESTION, RISK]) record.effects.delete(about + target.slice(APPROVAL.length + 1));
-      targetEnded(model, id, target, changes);
-    }
-    if (approvals.length > 0 && ![...record.open].some((target) => target.startsWith(`${APPROVAL}:`)))
-      delete record.asksSince;
-    const outcome = approvals.length === 0 ? 'not_waiting' : refuse ? 'refused' : 'approved';
-    return { outcome, ready: changes.ready, capability };
-  }
-  if (refuse || (key ?? APPROVAL) !== APPROVAL || record.state !== 'blocked' || !record.open.delete(APPROVAL))
-    return { outcome: 'not_waiting', ready: [], capability };
-  delete record.asksSince;
-  if (record.open.size === 0) unblock(model, record, changes);
-  return { outcome: 'approved', ready: changes.ready, capability };
-}
-
-/** The task, unless its run is still being submitted. Until then the task may get more dependents, so it must not end. */
-function accepted(model: TaskModel, id: string): TaskRecord | undefined {
-  const record = model.tasks.get(id);
-  return record !== undefined && runOf(model, record)?.state === 'open' ? undefined : record;
 }
 
 function dispatched(

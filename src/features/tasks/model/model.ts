@@ -34,8 +34,10 @@ export const APPROVAL = '#approval';
 
 /** Begins the name of a refused approval among the effects of its task. */
 export const REFUSAL = '#refusal';
-/** An event for the handler of a task, by its name: '#event:<name>'. */
+/** The target of a wait for an event: '#event:<name>'. Format 1 also stores the event under this key among the effects. */
 export const EVENT = '#event';
+/** The target of a wait for the next message of an inbox: '#inbox:<name>'. */
+export const INBOX = '#inbox';
 
 /** The most past attempts to keep for a task. */
 export const HISTORY = 20;
@@ -89,6 +91,8 @@ export interface TaskRecord {
   asks?: { readonly number: number; readonly token: number };
   /** Since when it waits for nothing but an approval. May be left from before if a suspended task went on without one. */
   asksSince?: number;
+  /** The token of the attempt that listens for new entries of its history, or 'due' if there are some. */
+  wake?: number | 'due';
   /** How often it was handed over. */
   handedOver?: number;
   /** While it is suspended: whether one of the targets in `open` is enough, and when it goes on anyway. */

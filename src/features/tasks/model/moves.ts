@@ -283,3 +283,9 @@ function notifyWatchers(model: TaskModel, id: string, owner: string, notice: Sto
 export function notify(model: TaskModel, instance: string, notice: StoreNotice): void {
   if (instance !== '') model.notices.push({ instance, notice });
 }
+
+/** The task, unless its run is still being submitted. Until then the task may get more dependents, so it must not end. */
+export function accepted(model: TaskModel, id: string): TaskRecord | undefined {
+  const record = model.tasks.get(id);
+  return record !== undefined && runOf(model, record)?.state === 'open' ? undefined : record;
+}

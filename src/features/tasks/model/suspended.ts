@@ -1,9 +1,9 @@
 // Suspended tasks: their attempt ended because its handler waits for something that may take long. The model of suspended.lua.
 import { isFinalState } from '../rules/states.js';
-import type { EventAnswer, ReadyTask, SentEvent, Verdict } from '../store-types.js';
+import type { ReadyTask, Verdict } from '../store-types.js';
 import { closesCircle } from './circles.js';
-import { APPROVAL, EVENT, earliest, MOST_EFFECTS, type TaskModel, type TaskRecord } from './model.js';
-import { type Changes, forgetWaiting, makeReady, moveTo, newChanges, runOf } from './moves.js';
+import { APPROVAL, earliest, type TaskModel, type TaskRecord } from './model.js';
+import { type Changes, forgetWaiting, makeReady, moveTo, newChanges, notify } from './moves.js';
 
 /** A manager looks at each suspended task this often, in case a target ended without a notice. */
 const LOOK_MS = 60_000;
@@ -17,6 +17,11 @@ export function suspend(
   record: TaskRecord,
   { for: asked, any = false, afterMs, reads = [] }: Extract<Verdict, { do: 'suspend' }>,
 ): boolean {
+  // It was woken after it last read its history.
+  if (record.wake === 'due') {
+    delete record.wake;
+    return false;
+  }
   const until = afterMs === undefined ? undefined : model.now + Math.ceil(afterMs);
   // A task that was submitted alone is a run too.
   const targets = asked.map((target) => (isRun(target) && !model.runs.has(runIn(target)) ? runIn(target) : target));
@@ -41,7 +46,7 @@ export function suspend(
   return true;
 }
 
-function keepFor(model: TaskModel, run: string, reader: string): void {
+export function keepFor(model: TaskModel, run: string, reader: string): void {
   const readers = model.kept.get(run) ?? new Map<string, number>();
   model.kept.set(run, readers);
   if (!readers.has(reader)) readers.set(reader, model.now);
@@ -64,7 +69,7 @@ export function neededUntil(model: TaskModel, run: string): number | undefined {
   return readers.size === 0 ? undefined : model.now;
 }
 
-const isAnsweredToTask = (target: string): boolean => /^#(approval|handoff|event):/.test(target);
+const isAnsweredToTask = (target: string): boolean => /^#(approval|handoff|event|inbox):/.test(target);
 const isRun = (target: string): boolean => target.startsWith(RUN);
 const runIn = (target: string): string => target.slice(RUN.length);
 
@@ -117,26 +122,24 @@ export function resumeWaiters(model: TaskModel, changes: Changes): void {
   }
 }
 
-/** The model of send-event.lua. */
-export function sendEvent(
-  model: TaskModel,
-  { id, event }: { readonly id: string; readonly event?: SentEvent | undefined },
-): EventAnswer {
+/** Resumes a task that is suspended for `target` (default: for anything), or notifies its running attempt. */
+export function wakeTask(model: TaskModel, id: string, target: string | undefined, changes: Changes): void {
   const record = model.tasks.get(id);
-  if (record === undefined || runOf(model, record)?.state === 'open') return { outcome: 'unknown', ready: [] };
-  if (isFinalState(record.state)) return { outcome: 'ended', ready: [] };
+  if (record?.state === 'running') {
+    if (record.wake === record.token) notify(model, record.holder!, { kind: 'wake', id });
+    record.wake = 'due';
+  } else if (target !== undefined) targetEnded(model, id, target, changes);
+  else if (record?.state === 'suspended') resume(model, record, changes);
+}
+
+/** The model of wake.lua. */
+export function wake(
+  model: TaskModel,
+  { id, target }: { readonly id: string; readonly target?: string | undefined },
+): readonly ReadyTask[] {
   const changes = newChanges();
-  if (event === undefined) {
-    if (record.state === 'suspended') resume(model, record, changes);
-    return { outcome: 'sent', ready: changes.ready };
-  }
-  const key = `${EVENT}:${event.name}`;
-  record.effects ??= new Map();
-  if (record.effects.has(key)) return { outcome: 'repeated', ready: [] };
-  if (record.effects.size >= MOST_EFFECTS) return { outcome: 'full', ready: [] };
-  record.effects.set(key, event.data);
-  targetEnded(model, id, key, changes);
-  return { outcome: 'sent', ready: changes.ready };
+  wakeTask(model, id, target, changes);
+  return changes.ready;
 }
 
 /** Resumes the tasks that are suspended for something that is no task, and has ended. */

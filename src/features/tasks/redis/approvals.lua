@@ -10,19 +10,16 @@ for i = 4, #ARGV do
   local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval, TASK.risk)
   local open, keys = key_of('open', id), {}
   local asks = tonumber(task.approval or '') == tonumber(since)
-  if asks and task.state == 'suspended' then
-    for _, target in ipairs(redis.call('SMEMBERS', open)) do
-      if string.sub(target, 1, 10) == '#approval:' then
-        local name = string.sub(target, 11)
-        local about = redis.call('HMGET', key_of('once', id), '#risk:' .. name, '#question:' .. name)
-        keys[#keys + 1] = name
-        keys[#keys + 1] = about[1] or ''
-        keys[#keys + 1] = about[2] or ''
-      end
+  if asks and task.state ~= 'blocked' then
+    for _, name in ipairs(open_approvals(id, task.state, task.approval)) do
+      local about = redis.call('HMGET', key_of('once', id), '#risk:' .. name, '#question:' .. name)
+      keys[#keys + 1] = name
+      keys[#keys + 1] = about[1] or ''
+      keys[#keys + 1] = about[2] or ''
     end
     asks = #keys > 0
   elseif asks then
-    asks = task.state == 'blocked' and redis.call('SCARD', open) == 1 and redis.call('SISMEMBER', open, '#approval') == 1
+    asks = redis.call('SCARD', open) == 1 and redis.call('SISMEMBER', open, '#approval') == 1
   end
   if not asks and MAY_WRITE then
     if tonumber(task.approval or '') == tonumber(since) then stop_asking(id, since) end

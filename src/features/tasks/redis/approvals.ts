@@ -10,7 +10,7 @@ import { taskPages } from './pages.js';
 import { taskReader, taskScript } from './scripts.js';
 
 const scripts = {
-  look: taskReader('approvals'),
+  look: taskReader('approvals', 'requested'),
   find: taskScript('find-approvals'),
 };
 /** How many entries to read at once. */

@@ -3,15 +3,19 @@ import type { PriorityClass } from '../../../base/priority.js';
 import type { Reply } from '../../../base/redis/script.js';
 import type { TaskReason } from '../contract.js';
 import type {
+  ApprovalAnswered,
   ClaimAnswer,
   Grant,
   NewTask,
+  Observed,
+  ObservedTask,
   ReadyTask,
   RedriveAnswer,
   ReleaseAnswer,
   SettleAnswer,
   SubmitAnswer,
   SubmitContext,
+  TaskTimes,
 } from '../store-types.js';
 
 /** A reply of `describe` in common.lua. Unset values are '' or 0. */
@@ -187,4 +191,37 @@ function describe(task: NewTask, context: SubmitContext): Building<ReadyTask> {
   };
   if (task.leastConnections === true) ready.leastConnections = true;
   return ready;
+}
+
+/** The reply of approve.lua. */
+export function approvalAnswered(reply: Reply): ApprovalAnswered {
+  const [outcome, ready, capability, pairs] = reply as [ApprovalAnswered['outcome'], Reply, string, string[]];
+  const answers = pairs.flatMap((key, i) => (i % 2 === 0 ? [{ key, text: pairs[i + 1]! }] : []));
+  return { outcome, ready: readyTasks(ready), capability, ...(answers.length > 0 && { answers }) };
+}
+
+/** The reply of observe.lua. */
+export function observed(reply: Reply): Observed {
+  const [outcome, now, state, capability, attempt, submittedAt, woken, values] = reply as [
+    ...[outcome: Observed['outcome'], now: string, state: ObservedTask['state'], capability: string],
+    ...[attempt: number, submittedAt: string, woken: number, values: string[]],
+  ];
+  if (outcome !== 'seen') return { outcome };
+  return {
+    outcome,
+    now: Number(now),
+    state,
+    capability,
+    attempt,
+    submittedAt: Number(submittedAt),
+    isWoken: woken === 1,
+    values: values.map((value) => (value === '' ? undefined : value)),
+  };
+}
+
+/** One item of the reply of task-times.lua. */
+export function taskTimes(reply: Reply): TaskTimes | undefined {
+  if (reply === 0) return undefined;
+  const [submittedAt, finishedAt] = reply as [string, string];
+  return { submittedAt: Number(submittedAt), ...(finishedAt !== '' && { finishedAt: Number(finishedAt) }) };
 }

@@ -16,7 +16,8 @@ const ASSIGNING = ['grant', FREE_AGENTS, 'assign-ready'] as const;
 /** A script of this folder. `shared`: what it needs besides common.lua, limits and locks. */
 export const taskScript = (name: string, ...shared: (string | LuaModule)[]) =>
   loadScript(FOLDER, name, ['common', ...LIMITS_AND_LOCKS, ...shared]);
-export const taskReader = (name: string) => loadReader(FOLDER, name, ['common', ...LIMITS_AND_LOCKS]);
+export const taskReader = (name: string, ...shared: string[]) =>
+  loadReader(FOLDER, name, ['common', ...LIMITS_AND_LOCKS, ...shared]);
 
 export const scripts = {
   submit: taskScript('submit', '../../budgets/descendants', FREE_AGENTS, 'accept'),
@@ -24,13 +25,15 @@ export const scripts = {
   claim: taskScript('claim', 'grant'),
   settle: taskScript('settle', SUSPENDED, CIRCLES, 'ending', ...ASSIGNING),
   cancel: taskScript('cancel', SUSPENDED, 'ending'),
-  approve: taskScript('approve', SUSPENDED),
+  approve: taskScript('approve', SUSPENDED, 'requested'),
   progress: taskScript('progress'),
   countAnew: taskScript('count-anew'),
   extend: taskScript('extend'),
   once: taskScript('once'),
   resumeFor: taskScript('resume', SUSPENDED),
-  sendEvent: taskScript('send-event', SUSPENDED),
+  wake: taskScript('wake', SUSPENDED),
+  observe: taskScript('observe'),
+  taskTimes: taskScript('task-times', SUSPENDED),
   handOff: taskScript('hand-off', SUSPENDED, 'transfer'),
   answerHandoff: taskScript('answer-handoff', SUSPENDED, 'transfer'),
   release: taskScript('release', SUSPENDED, 'ending', ...ASSIGNING),

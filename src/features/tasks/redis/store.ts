@@ -7,7 +7,8 @@ import { Channels } from '../../../base/redis/channels.js';
 import type { Argument, Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../list.js';
-import { EVENT, MOST_EFFECTS } from '../model/model.js';
+import { MOST_EFFECTS } from '../model/model.js';
+import { answerFields, requestFields, requestList } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';
 import { cancelError } from '../rules/states.js';
 import type { TaskStore } from '../store.js';
@@ -18,19 +19,19 @@ import type {
   ClaimAnswer,
   ClaimRequest,
   EndedRun,
-  EventAnswer,
   HandoffAnswer,
   HandoffAnswered,
   HandoffNoted,
   HandoffRequest,
   NewRun,
   NewTask,
+  Observation,
+  Observed,
   OnceAnswer,
   Openings,
   Redrive,
   RedriveAnswer,
   ReleaseAnswer,
-  SentEvent,
   SettleAnswer,
   Settlement,
   StoreNotice,
@@ -38,6 +39,7 @@ import type {
   SubmitContext,
   SubmitRunAnswer,
   TaskDeath,
+  TaskReader,
   Transfer,
   Verdict,
   WaitingWanted,
@@ -45,7 +47,9 @@ import type {
 import { acceptedTask, CHUNK_TASKS, chunkRun, runHead } from './arguments.js';
 import { TaskRepairs, type TaskStoreOptions } from './repairs.js';
 import {
+  approvalAnswered,
   claimAnswer,
+  observed,
   type Released,
   readyTask,
   readyTasks,
@@ -54,6 +58,7 @@ import {
   releasedTasks,
   settleAnswer,
   submitAnswer,
+  taskTimes,
 } from './replies.js';
 import { scripts } from './scripts.js';
 
@@ -193,13 +198,23 @@ export class RedisTaskStore extends TaskRepairs implements TaskStore {
     return readyTasks(await this.#run('resumeFor', [target]));
   }
 
-  async sendEvent(id: string, event?: SentEvent): Promise<EventAnswer> {
-    const key = event === undefined ? '' : `${EVENT}:${event.name}`;
-    const [outcome, ready] = (await this.#run('sendEvent', [id, key, event?.data ?? '', MOST_EFFECTS])) as [
-      string,
-      Reply,
-    ];
-    return { outcome: outcome as EventAnswer['outcome'], ready: readyTasks(ready) };
+  async wake(id: string, target = ''): ReturnType<TaskStore['wake']> {
+    return readyTasks(await this.#run('wake', [id, target]));
+  }
+
+  async observe({ id, token, keys = [], approvals }: Observation): Promise<Observed> {
+    const requested = approvals === undefined ? '' : requestList(approvals);
+    const args = [id, token ?? '', requested, keys.length, ...keys, ...requestFields(approvals ?? []).flat()];
+    return observed(await this.#run('observe', args));
+  }
+
+  async taskTimes(ids: readonly string[], reader?: TaskReader): ReturnType<TaskStore['taskTimes']> {
+    const replies: Reply[] = [];
+    for (let from = 0; from < ids.length; from += CHUNK_TASKS) {
+      const args = [reader?.id ?? '', reader?.instance ?? '', ...ids.slice(from, from + CHUNK_TASKS)];
+      replies.push(...((await this.#run('taskTimes', args)) as Reply[]));
+    }
+    return replies.map(taskTimes);
   }
 
   async handOff({ id, token, most, request, transfer }: HandoffRequest): Promise<HandoffNoted> {
@@ -226,11 +241,10 @@ export class RedisTaskStore extends TaskRepairs implements TaskStore {
     return { outcome, state, ...(holder === '' ? {} : { holder }), capability, released: releasedTasks(released) };
   }
 
-  async approve(id: string, { key = '', refuse = false, note }: ApprovalAnswer = {}): Promise<ApprovalAnswered> {
-    const remark = note === undefined ? '' : JSON.stringify(note);
-    const reply = await this.#run('approve', [id, key, refuse ? 1 : 0, remark]);
-    const [outcome, ready, capability] = reply as [ApprovalAnswered['outcome'], Reply, string];
-    return { outcome, ready: readyTasks(ready), capability };
+  async approve(id: string, given: ApprovalAnswer = {}): Promise<ApprovalAnswered> {
+    const shown = [given.question, given.risk].map((value) => JSON.stringify(value) ?? '');
+    const args = [id, given.key ?? '', given.refuse === true ? 1 : 0, answerFields(given), ...shown];
+    return approvalAnswered(await this.#run('approve', args));
   }
 
   async dispatched(tasks: Parameters<TaskStore['dispatched']>[0], recheckMs: number): Promise<void> {

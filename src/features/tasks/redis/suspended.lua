@@ -1,8 +1,8 @@
 -- Suspended tasks: their attempt ended because its handler waits for something that may take long. A module of the
--- scripts that suspend tasks, or end what these wait for: they call suspended().resume(...), see common.lua.
+-- scripts that suspend tasks, or end what these wait for: they call suspended().wake(...), see common.lua.
 --
--- A target is what a task waits for: the id of a task, '#run:<id>', '#vote:<id>', '#approval:<key>', '#handoff:<number>'
--- or '#event:<name>'. The last three are answered to the task itself.
+-- A target is what a task waits for: the id of a task, '#run:<id>', '#vote:<id>', '#approval:<key>', '#handoff:<number>',
+-- '#event:<name>' or '#inbox:<name>'. The last four are answered to the task itself.
 local SUSPENDED = PREFIX .. ':suspended'
 -- A manager looks at each suspended task this often, in case the target ended without a notice: a process of an earlier
 -- version gives none.
@@ -15,7 +15,7 @@ local function run_of_target(target) return string.match(target, '^#run:(.+)$') 
 
 local function is_answered_to_task(target)
   local kind = string.match(target, '^#(%a+):')
-  return kind == 'approval' or kind == 'handoff' or kind == 'event'
+  return kind == 'approval' or kind == 'handoff' or kind == 'event' or kind == 'inbox'
 end
 
 local function is_final(state) return not state or state == 'completed' or state == 'dead' or state == 'cancelled' end
@@ -75,6 +75,11 @@ end
 -- many ms, whatever is missing; '' = no limit.
 -- -> false: it need not wait, or would wait for ever
 local function suspend(id, targets, any, after)
+  -- It was woken after it last read its history.
+  if redis.call('HGET', key_of('task', id), TASK.wake) == 'due' then
+    redis.call('HDEL', key_of('task', id), TASK.wake)
+    return false
+  end
   for i, target in ipairs(targets) do
     -- A task that was submitted alone is a run too.
     local run = run_of_target(target)
@@ -118,6 +123,20 @@ local function target_ended(id, target, ready)
   local task = HMGET(key_of('task', id), TASK.state, TASK.resumes_on)
   if task.state ~= 'suspended' or redis.call('SREM', key_of('open', id), target) == 0 then return end
   if task.resumes_on == 'any' or redis.call('EXISTS', key_of('open', id)) == 0 then resume(id, ready) end
+end
+
+-- Resumes a task that is suspended for `target` ('': for anything), or notifies its running attempt. The caller must
+-- flush the notices.
+local function wake(id, target, ready)
+  local task = HMGET(key_of('task', id), TASK.state, TASK.token, TASK.holder, TASK.wake)
+  if task.state == 'running' then
+    redis.call('HSET', key_of('task', id), TASK.wake, 'due')
+    if task.wake == task.token then notify(task.holder, '{"kind":"wake","id":"' .. id .. '"}') end
+  elseif target ~= '' then
+    target_ended(id, target, ready)
+  elseif task.state == 'suspended' then
+    resume(id, ready)
+  end
 end
 
 -- Resumes the tasks that waited for what this call has ended.
@@ -169,7 +188,7 @@ return {
   forget_waiting = forget_waiting,
   keep_results = keep_results,
   suspend = suspend,
-  resume = resume,
+  wake = wake,
   target_ended = target_ended,
   resume_waiters = resume_waiters,
   look_at_suspended = look_at_suspended,

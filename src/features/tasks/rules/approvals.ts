@@ -1,9 +1,41 @@
 // What a handler says about the approvals that it asks for: how risky each is, and a question for people. Pure functions.
-import type { WaitingForApproval } from '../store-types.js';
+import type { ApprovalAnswer, RequestedApproval, WaitingForApproval } from '../store-types.js';
 
 /** These begin the names under which the two are among the effects of the task, as JSON. */
 export const RISK = '#risk:';
 export const QUESTION = '#question:';
+export const SCHEMA = '#schema:';
+/** The key among the effects of a task that lists the approvals which its handler waits for. */
+export const REQUESTED = '#requested';
+
+/** The value of REQUESTED: each key, and when it expires or 0. */
+export const requestList = (approvals: readonly RequestedApproval[]): string =>
+  JSON.stringify(approvals.map(({ key, until = 0 }) => [key, until]));
+
+/** The keys among the effects that describe these approvals, each with its JSON, or '' if it has no value. */
+export const requestFields = (approvals: readonly RequestedApproval[]): [key: string, json: string][] =>
+  approvals.flatMap(({ key, question, risk, schema }) => [
+    [QUESTION + key, JSON.stringify(question) ?? ''],
+    [RISK + key, JSON.stringify(risk) ?? ''],
+    [SCHEMA + key, JSON.stringify(schema) ?? ''],
+  ]);
+
+/** The fields that an approver adds to a StoredAnswer, as JSON that begins with a comma; '' if there are none. */
+export function answerFields({ note, by, data }: ApprovalAnswer): string {
+  const fields = JSON.stringify({ note, by, data }).slice(1, -1);
+  return fields === '' ? '' : `,${fields}`;
+}
+
+/** An answer among the effects of a task, under '#approval:<key>' or '#refusal:<key>'. Format 1 has only `at` and `note`. */
+export interface StoredAnswer {
+  /** ms since 1970. */
+  readonly at: number;
+  readonly note?: string;
+  readonly by?: string;
+  readonly data?: unknown;
+  /** What the approver was asked. */
+  readonly asked?: { readonly question: string | null; readonly risk: number | null };
+}
 
 /**
  * `approvals`: their keys; empty: the one before the task runs. `risks` and `questions`: as JSON, in the same order; '' or undefined:

@@ -10,7 +10,12 @@ import type { TaskReason } from '../contract.js';
 import type { Verdict } from '../store-types.js';
 
 /** Errors of a handler that met an open circuit breaker, or gave way to others that wait for locks. The attempt does not count as failed. */
-export const PUTS_OFF: readonly unknown[] = ['CIRCUIT_OPEN', 'CAPABILITY_PAUSED', 'DEADLOCK'];
+export const PUTS_OFF: readonly unknown[] = [
+  'CIRCUIT_OPEN',
+  'CAPABILITY_PAUSED',
+  'DEADLOCK',
+  'WORKFLOW_VERSION_UNAVAILABLE',
+];
 /** Wait for a pause, and for an open breaker if nobody knows when it may be tried: an operator holds it open or another program owns it. */
 const DEFAULT_WAIT_MS = 10_000;
 const MAX_WAIT_MS = 300_000;
@@ -89,7 +94,10 @@ export function policyOf({ message, offered }: Pick<SettleContext, 'message' | '
  *   no                    no                 false        no
  *   no                    no                 otherwise    yes
  */
-function shouldRetry(end: { readonly error: ErrorRecord; readonly retryable: boolean }, policy: RetryPolicy): boolean {
+export function shouldRetry(
+  end: { readonly error: ErrorRecord; readonly retryable: boolean },
+  policy: RetryPolicy,
+): boolean {
   if (isNamedIn(policy.never_retry, end.error)) return false;
   return end.retryable || isNamedIn(policy.retry_on, end.error);
 }

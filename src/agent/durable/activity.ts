@@ -1,0 +1,78 @@
+// What a workflow is doing, for people: its steps in progress and who has taken part. It is stored with the next write.
+import type { Cancel } from '../../base/clock.js';
+import type { Instance } from '../../features/instance.js';
+import { isInternal, type StepEntry, type WaitEntry } from '../../features/workflows/history.js';
+import type { Change, Details } from '../../features/workflows/store.js';
+import type { History } from './history.js';
+
+/** A step that runs for this long is shown without waiting for the next write. */
+const SHOW_AFTER_MS = 250;
+const MAX_NAMED = 100;
+const MAX_AGENTS = 100;
+
+export class Activity {
+  readonly #instance: Instance;
+  readonly #history: History;
+  readonly #onError: (error: unknown) => void;
+  /** By step, in the order in which they began: since when it runs, or its wait. */
+  readonly #steps = new Map<string, number | WaitEntry>();
+  readonly #agents: Set<string>;
+  /** Shown between two steps. */
+  #last: readonly [name: string, since: number] | undefined;
+  #cancelTimer: Cancel | undefined;
+
+  constructor(instance: Instance, history: History, onError: (error: unknown) => void) {
+    this.#instance = instance;
+    this.#history = history;
+    this.#onError = onError;
+    this.#agents = new Set(history.workflow.agents);
+  }
+
+  /** `what`: the time, or the wait of the step. */
+  began(name: string, what: number | WaitEntry): void {
+    if (isInternal(name)) return;
+    this.#steps.set(name, what);
+    const { doing, waits = {} } = this.#history.workflow;
+    if (Object.hasOwn(doing, name) && Object.hasOwn(waits, name)) return;
+    this.#cancelTimer ??= this.#instance.ports.clock.after(SHOW_AFTER_MS, () => this.flush());
+  }
+
+  ended({ name, agent, at = 0, ms = 0 }: StepEntry): void {
+    if (isInternal(name)) return;
+    this.#steps.delete(name);
+    this.#last = [name, at - ms];
+    if (agent !== undefined && this.#agents.size < MAX_AGENTS) this.#agents.add(agent);
+  }
+
+  /** Writes what has not been written. */
+  flush(): void {
+    if (this.#cancelTimer !== undefined) this.#history.append([]).catch(this.#onError);
+    this.stop();
+  }
+
+  stop(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+  }
+
+  fields(): NonNullable<Change['set']> {
+    this.stop();
+    const { workflow } = this.#history;
+    const doing: (readonly [string, number])[] = [];
+    const waits: [string, NonNullable<Details['waits']>[string]][] = [];
+    for (const [name, what] of this.#steps) {
+      if (typeof what !== 'number' && what.for !== 'step') {
+        const task = what.for === 'task' ? { task: what.target! } : {};
+        waits.push([name, { kind: what.for, ...task, ...(what.until !== undefined && { until: what.until }) }]);
+      }
+      if (doing.push([name, typeof what === 'number' ? what : what.at]) === MAX_NAMED) break;
+    }
+    if (doing.length === 0 && this.#last !== undefined) doing.push(this.#last);
+    const hasNoWaits = waits.length === 0 && workflow.waits !== undefined && Object.keys(workflow.waits).length === 0;
+    return {
+      ...(doing.length > 0 && { doing: Object.fromEntries(doing) }),
+      ...(doing.length > 0 && !hasNoWaits && { waits: Object.fromEntries(waits) }),
+      ...(this.#agents.size > workflow.agents.length && { agents: [...this.#agents] }),
+    };
+  }
+}

@@ -1,0 +1,96 @@
+// Decides whether a wait has ended, how, and when. Pure functions of the history and of what the stores returned.
+import { isoTime } from '../../base/clock.js';
+import { WaitCircle, WaitTimeout } from '../../features/tasks/errors.js';
+import { APPROVAL, EVENT, REFUSAL } from '../../features/tasks/model/model.js';
+import type { StoredAnswer } from '../../features/tasks/rules/approvals.js';
+import { circleText, type TaskCircle } from '../../features/tasks/rules/circle.js';
+import type { Asked, MessageEntry, Numbered, Progress, WaitEntry } from '../../features/workflows/history.js';
+import { failedWith } from './failures.js';
+import type { ApprovalStep, StepEnd, WaitStep } from './step.js';
+
+/** A wait that is in the history, and that the code of this attempt has reached. */
+export interface OpenWait {
+  readonly step: WaitStep;
+  readonly entry: Numbered<WaitEntry>;
+}
+
+export interface Completion {
+  /** When it happened, which may be before the wait began. */
+  readonly at: number;
+  /** Orders completions of the same millisecond. Default: the position of the wait. */
+  readonly position?: number;
+  readonly end: StepEnd;
+}
+
+/** The keys among the effects of a task under which a wait may be answered. */
+export function answerKeys({ step }: OpenWait): string[] {
+  if (step.kind === 'approval') return [`${APPROVAL}:${step.key}`, `${REFUSAL}:${step.key}`];
+  // Format 1 stores events there.
+  return step.kind === 'event' && step.inbox === undefined ? [`${EVENT}:${step.name}`] : [];
+}
+
+/** Whether something that happened at `at` ends the wait before its time limit does. */
+export const isInTime = ({ entry }: OpenWait, at: number): boolean => at <= (entry.until ?? at);
+
+/** How a wait ends if nothing happens in time. undefined: its time is not over. */
+export function expiry({ step, entry }: OpenWait, now: number): Completion | undefined {
+  const { until: at, asked, target } = entry;
+  if (at === undefined || at > now) return undefined;
+  if (step.kind === 'approval')
+    return { at, end: { output: false, asked: asked!, decision: { outcome: 'expired', at: isoTime(at) } } };
+  if (step.kind !== 'task') return { at, end: {} };
+  return { at, end: failedWith(WaitTimeout(target!, Number(step.limit), 'This handler continues without it.')) };
+}
+
+export function ofMessage(message: Numbered<MessageEntry>): Completion {
+  const { at, number, data, to } = message;
+  return { at, position: number, end: { output: data, ...(to === 'inbox' && { message: number }) } };
+}
+
+/** `values`: the effects of the task, by key. */
+export function ofEvent(wait: OpenWait, { events }: Progress, values: Values): Completion | undefined {
+  const [format1] = answerKeys(wait).map((key) => values.get(key));
+  // Such an event has no time, and counts as the earliest.
+  if (format1 !== undefined) return { at: 0, end: { output: JSON.parse(format1) } };
+  const message = events.get(wait.step.name);
+  return message && ofMessage(message);
+}
+
+type Values = ReadonlyMap<string, string | undefined>;
+
+/** 'void': the answer is to another question, or its data does not fit. The approver must be asked again. */
+export function ofApproval(wait: OpenWait, { answers }: Progress, values: Values): Completion | 'void' | undefined {
+  const step = wait.step as ApprovalStep<unknown>;
+  const [approval, refusal] = answerKeys(wait).map((key) => values.get(key));
+  const copied = answers.get(step.key);
+  const copy = copied !== undefined && copied.number > wait.entry.number ? copied : undefined;
+  const text = copy?.text ?? approval ?? refusal;
+  if (text === undefined) return undefined;
+  const isApproved = copy === undefined ? approval !== undefined : !copy.isRefusal;
+  const { at, by, note, data, asked: shown } = JSON.parse(text) as StoredAnswer;
+  const asked = wait.entry.asked!;
+  const isSame = (shown?.question ?? undefined) === asked.question && (shown?.risk ?? undefined) === asked.risk;
+  if (shown !== undefined && !isSame) return 'void';
+  if (isApproved && step.schema !== undefined && !step.schema.safeParse(data).success) return 'void';
+  const decision = {
+    outcome: isApproved ? 'approved' : 'refused',
+    ...(by !== undefined && { by }),
+    at: isoTime(at),
+    ...(note !== undefined && { comment: note }),
+    ...(data !== undefined && { data: data as never }),
+  } as const;
+  return { at, end: { output: isApproved, asked, decision } };
+}
+
+/** Whether a request for approval is the recorded one. Format 1 does not record what was asked. */
+export function isSameRequest(recorded: Asked | undefined, asked: Asked): boolean {
+  const fields = ['capability', 'question', 'digest', 'risk'] as const;
+  return recorded === undefined || fields.every((field) => recorded[field] === asked[field]);
+}
+
+/** `cycles`: the waits that the store refused to suspend this task for, since they would never end. */
+export function ofCycle({ entry }: OpenWait, cycles: readonly TaskCircle[], now: number): Completion | undefined {
+  const circle = entry.until === undefined && cycles.find((each) => (each[1] ?? each[0]!)[0] === entry.target);
+  if (!circle) return undefined;
+  return { at: now, end: failedWith(WaitCircle(entry.target!, circleText(circle), { details: { circle } })) };
+}

@@ -1,0 +1,208 @@
+// The steps of `context`: subtasks, results, votes, sleeps and approvals. Their names in the history begin with '#', so they
+// never collide with those of `flow`. A key may be used again, and then refers to the same step.
+import { hash } from 'node:crypto';
+import { types } from 'node:util';
+import { canonical } from '../../base/digest.js';
+import { InvalidInput } from '../../base/errors.js';
+import { checkOptions } from '../../base/options.js';
+import type { Client } from '../../client/client.js';
+import { failureOfOutcome, outcomeOf } from '../../client/typed.js';
+import type { TaskHandle } from '../../features/tasks/client.js';
+import type { TaskOutcome } from '../../features/tasks/contract.js';
+import type { Vote } from '../../features/votes/contract.js';
+import type { Context } from '../context.js';
+import { failedWith } from './failures.js';
+import { type ApprovalStep, beginExposed, type Engine, type StepEnd, type TaskStep } from './step.js';
+import { decodeValue, type Stored } from './values.js';
+import {
+  type ApprovalStepOptions,
+  approvalStep,
+  checkExpiry,
+  type Decision,
+  type DecisionOptions,
+  decisionStep,
+  MAX_SUBTASKS,
+  type Named,
+  namedBy,
+  type SubtaskOptions,
+  sleepStep,
+  taskEnd,
+  taskResult,
+} from './waits.js';
+
+export interface ResultOptions {
+  /** After this time it rejects with WAIT_TIMEOUT, and the task continues. Default: no limit. */
+  readonly timeoutMs?: number;
+}
+
+export interface ContextStepsDeps {
+  /** The task whose history has the steps. */
+  readonly id: string;
+  readonly engine: Engine;
+  readonly client: Client;
+}
+
+export class ContextSteps {
+  readonly #deps: ContextStepsDeps;
+  /** By task: how often the code has waited for it for a limited time. */
+  readonly #limitedWaits = new Map<string, number>();
+  /** By key of an approval: the different requests that the code has made under it, and whether the last is open. */
+  readonly #requests = new Map<string, { readonly asked: string[]; isOpen: boolean }>();
+  /** By key of once(): how often it has failed. */
+  readonly #failedEffects = new Map<string, number>();
+
+  constructor(deps: ContextStepsDeps) {
+    this.#deps = deps;
+  }
+
+  subtask(key: string, capability: string | Named, input: unknown, options?: SubtaskOptions): Promise<unknown> {
+    return beginExposed(this.#deps.engine, () => this.#subtask(`#task:${checkedKey(key)}`, capability, input, options));
+  }
+
+  async subtasks(
+    key: string,
+    capability: string | Named,
+    inputs: readonly unknown[],
+    options?: SubtaskOptions,
+  ): Promise<unknown[]> {
+    checkInputs(inputs);
+    const { engine } = this.#deps;
+    const group = {};
+    const steps = inputs.map((input, i) => this.#subtask(`#tasks:${checkedKey(key)}/${i}`, capability, input, options));
+    const results = Promise.all(steps.map((step) => engine.begin({ ...step, group })));
+    return engine.expose(
+      results,
+      steps.map(({ name }) => name),
+    );
+  }
+
+  #subtask(name: string, capability: string | Named, input: unknown, options: SubtaskOptions = {}): TaskStep<unknown> {
+    const { id, client } = this.#deps;
+    const named = namedBy(capability);
+    return {
+      kind: 'task',
+      name,
+      target: { key: `${id}/${name}`, create: submission(client, named, input, options) },
+      end: (outcome) => taskEnd(outcome, named, taskFailure),
+      read: (entry) => taskResult(entry, named),
+    };
+  }
+
+  result(task: TaskHandle | string, options: ResultOptions = {}): Promise<unknown> {
+    return beginExposed(this.#deps.engine, (): TaskStep<unknown> => {
+      const id = String(task);
+      if (id === this.#deps.id) throw InvalidInput('The task', 'it would wait for itself');
+      checkOptions('context.result', options, { timeoutMs: true });
+      const { timeoutMs: limit } = options;
+      checkExpiry('The time to wait for a result', limit);
+      const count = limit === undefined ? 0 : (this.#limitedWaits.get(id) ?? 0) + 1;
+      if (count > 0) this.#limitedWaits.set(id, count);
+      return {
+        kind: 'task',
+        name: `#result:${id} ${count}`,
+        target: { id },
+        limit,
+        format1Key: `#until:${shortKey(`${id} ${count}`)}`,
+        end: (outcome) => taskEnd(outcome, undefined, taskFailure),
+        read: (entry) => outcomeOf(task, { output: decodeValue(entry) } as TaskOutcome).output,
+      };
+    });
+  }
+
+  vote(vote: string | { readonly id: string }): Promise<Vote> {
+    return beginExposed(this.#deps.engine, () => {
+      const id = typeof vote === 'string' ? vote : vote.id;
+      return { kind: 'vote', name: `#vote:${id}`, target: { id }, read: (entry) => decodeValue(entry) as Vote };
+    });
+  }
+
+  sleep(key: string, time: number | Date): Promise<void> {
+    const { engine, client } = this.#deps;
+    return beginExposed(engine, () =>
+      sleepStep(`#sleep:${checkedKey(key)}`, key, time, client.instance.ports.clock.now()),
+    );
+  }
+
+  approval(key: string, options?: ApprovalStepOptions): Promise<boolean> {
+    return beginExposed(this.#deps.engine, () => this.#request(approvalStep('', checkedKey(key), options)));
+  }
+
+  decision<Data>(key: string, options?: DecisionOptions<Data>): Promise<Decision<Data>> {
+    return beginExposed(this.#deps.engine, () => this.#request(decisionStep('', checkedKey(key), options)));
+  }
+
+  /** Another question or risk under the same key is another step. */
+  #request<T>(step: ApprovalStep<T>): ApprovalStep<T> {
+    const { key } = step;
+    const requests = this.#requests.get(key) ?? { asked: [], isOpen: false };
+    this.#requests.set(key, requests);
+    const asked = canonical(step.asked);
+    if (!requests.asked.includes(asked)) {
+      if (requests.isOpen)
+        throw InvalidInput(`Approval '${key}'`, 'another question is open under this key. Give each its own key');
+      requests.asked.push(asked);
+      requests.isOpen = true;
+    }
+    const number = requests.asked.indexOf(asked) + 1;
+    const read: typeof step.read = (entry) => {
+      if (number === requests.asked.length) requests.isOpen = false;
+      return step.read(entry);
+    };
+    return { ...step, name: `#approval ${number}:${key}`, read };
+  }
+
+  /** once() in a workflow: `effect` is its result among the effects of the task, which is kept even after a restore. */
+  once<T>(key: string, effect: () => Promise<T>): Promise<Stored<T>> {
+    const failed = this.#failedEffects.get(key) ?? 0;
+    const name = `#once ${failed + 1}:${key}`;
+    const { engine } = this.#deps;
+    const result = engine.begin({ kind: 'step', name, act: effect, read: (entry) => decodeValue(entry) as Stored<T> });
+    // The code may call it again after a failure, which is then another step.
+    result.catch(() => this.#failedEffects.set(key, failed + 1));
+    return engine.expose(result, [name]);
+  }
+}
+
+/** The members of a context that ContextSteps implements. */
+export type WaitingSteps = Pick<
+  Context,
+  'subtask' | 'subtasks' | 'result' | 'vote' | 'sleep' | 'approval' | 'decision'
+>;
+
+/** Submits the task of a step under the given idempotency key. */
+export function submission(
+  client: Client,
+  named: Named,
+  input: unknown,
+  options: SubtaskOptions,
+): (key: string) => Promise<unknown> {
+  // The code may change the input before the step is registered.
+  const [given, how] = snapshotOf([input, options]) as [unknown, SubtaskOptions];
+  return (idempotencyKey) => client.submit(named as never, given, { ...how, idempotencyKey });
+}
+
+/** Copies arrays, plain objects and dates. Other values are left to submit(), which converts or refuses them. */
+export function snapshotOf(value: unknown, ancestors: readonly object[] = []): unknown {
+  if (typeof value !== 'object' || value === null || ancestors.length > 64 || ancestors.includes(value)) return value;
+  if (types.isDate(value)) return new Date(value);
+  const within = [...ancestors, value];
+  if (Array.isArray(value)) return value.map((item) => snapshotOf(item, within));
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, snapshotOf(item, within)]));
+}
+
+const taskFailure = (outcome: TaskOutcome): StepEnd => failedWith(failureOfOutcome(outcome));
+
+export function checkInputs(inputs: readonly unknown[]): void {
+  if (!Array.isArray(inputs) || inputs.length > MAX_SUBTASKS)
+    throw InvalidInput('What subtasks() got', `its inputs are not a list of at most ${MAX_SUBTASKS}`);
+}
+
+export function checkedKey(key: string): string {
+  if (typeof key === 'string' && key !== '' && key.length <= 100) return key;
+  throw InvalidInput('The key of a step', 'it is not a string of 1 to 100 characters');
+}
+
+/** Names of capabilities and agents together may be longer than a key. */
+export const shortKey = (key: string): string => (key.length <= 100 ? key : hash('sha256', key, 'hex').slice(0, 40));

@@ -1,0 +1,133 @@
+// Delivers the ends of steps to the code in the order of the history, one at a time. Between two deliveries the code runs
+// until it has to wait. The first run and every replay therefore see the same interleaving, and a race has the same winner.
+import type { Cancel, Clock } from '../../base/clock.js';
+import type { Numbered, Progress, StepEntry } from '../../features/workflows/history.js';
+
+/**
+ * How long to wait for the code to reach the next step of the history. It may be awaiting something that is not a step.
+ * If it does not arrive, the code has changed, and steps that it does not ask for are skipped from then on.
+ */
+const GAP_MS = 500;
+/** A long replay lets timers and sockets run after this many deliveries. */
+const YIELD_EVERY = 1000;
+
+interface Asked {
+  readonly resolve: (entry: StepEntry) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Calls `next` once all promises that can continue have done so: Node runs such a tick after the last microtask. */
+export const afterMicrotasks = (next: () => void): void => queueMicrotask(() => process.nextTick(next));
+
+export class Deliveries {
+  readonly #clock: Clock;
+  readonly #onDelivered: (entry: StepEntry) => void;
+  readonly #asked = new Map<string, Asked>();
+  /** Steps that ended before this attempt and that the code has not asked for, with their positions, in order. */
+  readonly #expected: Map<string, number>;
+  /** Waits that began before this attempt and that the code has not asked for. */
+  readonly #expectedWaits: Set<string>;
+  /** Iterates over `#expected`. `#next` is its current item. */
+  readonly #cursor: Iterator<[string, number]>;
+  #next: [string, number] | undefined;
+  /** Ended and asked for, the latest first. */
+  readonly #ready: Numbered<StepEntry>[] = [];
+  readonly #onCaughtUp: (() => void)[] = [];
+  #isScheduled = false;
+  #cancelGap: Cancel | undefined;
+  #delivered = 0;
+  #isStopped = false;
+
+  constructor({ steps, waits }: Progress, clock: Clock, onDelivered: (entry: StepEntry) => void) {
+    this.#clock = clock;
+    this.#onDelivered = onDelivered;
+    this.#expected = new Map(Array.from(steps.values(), ({ name, number }) => [name, number]));
+    this.#expectedWaits = new Set(waits.keys());
+    this.#cursor = this.#expected.entries();
+    this.#next = this.#cursor.next().value;
+  }
+
+  /** Whether the code can continue without anything new happening. */
+  get isBusy(): boolean {
+    return this.#isScheduled || this.#ready.length > 0;
+  }
+
+  /** Resolves when the step has been passed to offer(), and its turn has come. */
+  ask(name: string): Promise<StepEntry> {
+    if (this.#expected.delete(name) || this.#expectedWaits.delete(name)) {
+      this.#endGap();
+      this.#schedule();
+    }
+    return new Promise((resolve, reject) => this.#asked.set(name, { resolve, reject }));
+  }
+
+  /** No effect if the code has not asked for the step. */
+  offer(step: Numbered<StepEntry>): void {
+    if (!this.#asked.has(step.name)) return;
+    const before = this.#ready.findIndex(({ number }) => number < step.number);
+    this.#ready.splice(before < 0 ? this.#ready.length : before, 0, step);
+    this.#schedule();
+  }
+
+  /** Resolves when the code has received all that it asked for, and has reached every step of the history. */
+  caughtUp(): Promise<void> {
+    if (this.#isStopped) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#onCaughtUp.push(resolve);
+      this.#schedule();
+    });
+  }
+
+  /** Nothing is delivered any more. With `error`, the steps that the code waits for reject. */
+  stop(error?: unknown): void {
+    this.#isStopped = true;
+    this.#endGap();
+    this.#ready.length = 0;
+    if (error !== undefined) for (const { reject } of this.#asked.values()) reject(error);
+    this.#asked.clear();
+    for (const resolve of this.#onCaughtUp.splice(0)) resolve();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#isStopped) return;
+    this.#isScheduled = true;
+    if (this.#delivered % YIELD_EVERY === YIELD_EVERY - 1) setImmediate(this.#turn);
+    else afterMicrotasks(this.#turn);
+  }
+
+  readonly #turn = (): void => {
+    this.#isScheduled = false;
+    if (this.#isStopped) return;
+    while (this.#next !== undefined && !this.#expected.has(this.#next[0])) this.#next = this.#cursor.next().value;
+    const step = this.#ready.at(-1);
+    if (step === undefined) {
+      if (this.#onCaughtUp.length === 0) return;
+      if (this.#next !== undefined || this.#expectedWaits.size > 0) this.#awaitGap();
+      else for (const resolve of this.#onCaughtUp.splice(0)) resolve();
+    } else if (this.#next !== undefined && this.#next[1] < step.number) this.#awaitGap();
+    else this.#deliver(this.#ready.pop()!);
+  };
+
+  #deliver(step: StepEntry): void {
+    const { resolve } = this.#asked.get(step.name)!;
+    this.#asked.delete(step.name);
+    this.#delivered += 1;
+    this.#onDelivered(step);
+    resolve(step);
+    this.#schedule();
+  }
+
+  #awaitGap(): void {
+    this.#cancelGap ??= this.#clock.after(GAP_MS, () => {
+      this.#cancelGap = undefined;
+      this.#expected.clear();
+      this.#expectedWaits.clear();
+      this.#schedule();
+    });
+  }
+
+  #endGap(): void {
+    this.#cancelGap?.();
+    this.#cancelGap = undefined;
+  }
+}

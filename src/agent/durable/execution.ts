@@ -1,0 +1,558 @@
+// Runs the steps of one attempt against the history of its task. A step that has ended is answered from the history, a wait
+// that has begun is continued, and any other step begins. docs/adr/0017-one-ordered-history.md has the design.
+import type { Cancel } from '../../base/clock.js';
+import { errorMessage } from '../../base/error-record.js';
+import { onAbort } from '../../base/on-abort.js';
+import type { ObservedTask } from '../../features/tasks/store-types.js';
+import type { StepKind } from '../../features/workflows/contract.js';
+import { FailureIsFinal, WorkflowChanged } from '../../features/workflows/errors.js';
+import { isInternal, type Numbered, type StepEntry, type WaitEntry } from '../../features/workflows/history.js';
+import { keyOfStep, resumeTarget } from '../../features/workflows/rules.js';
+import type { Change } from '../../features/workflows/store.js';
+import { Activity } from './activity.js';
+import { isSameRequest, type OpenWait } from './completions.js';
+import { Deliveries } from './deliveries.js';
+import { errorOf, Failures, failedWith } from './failures.js';
+import { History, lose } from './history.js';
+import type { Host, Suspension } from './host.js';
+import { Observer } from './observer.js';
+import { Registrar } from './registrar.js';
+import { defersTask, runWithRetries } from './run-code.js';
+import { Sequencer } from './sequencer.js';
+import type { CodeStep, Engine, Step, StepEnd, UpdateStep, WaitStep } from './step.js';
+import { type OutsideWait, Suspender } from './suspender.js';
+import { TaskView } from './task-view.js';
+import { ErrorClasses, encodeValue } from './values.js';
+
+/** What sets a workflow apart from a plain handler that waits. */
+export interface WorkflowTraits {
+  readonly version: string;
+  readonly errors: ErrorClasses;
+  /** Called before a step with `undo` begins. */
+  readonly beforeUndoable: () => Promise<void>;
+}
+
+/** A history that an attempt has taken over. */
+export interface Opened {
+  readonly history: History;
+  readonly view: TaskView;
+  /** When the attempt began to read, by the monotonic clock. */
+  readonly beganAt: number;
+}
+
+export async function openHistory(host: Host, isWorkflow: boolean): Promise<Opened> {
+  const beganAt = host.client.instance.ports.clock.monotonic();
+  const view = new TaskView(host);
+  const task: ObservedTask = await view.observe();
+  return { history: await History.open(host, task, isWorkflow), view, beganAt };
+}
+
+/** A new promise each time, since a promise keeps all that waits for it in memory. */
+const never = (): Promise<never> => new Promise(() => undefined);
+const NO_CLASSES = new ErrorClasses();
+
+export class Execution implements Engine {
+  /** Rejects when the attempt ends, or the engine cannot continue. The steps of a workflow then never return. */
+  readonly interrupted: Promise<never>;
+  readonly #host: Host;
+  readonly #history: History;
+  readonly #view: TaskView;
+  readonly #workflow: WorkflowTraits | undefined;
+  readonly #deliveries: Deliveries;
+  readonly #failures = new Failures();
+  readonly #registrar: Registrar;
+  readonly #sequencer: Sequencer;
+  readonly #suspender: Suspender;
+  readonly #activity: Activity;
+  readonly #asked = new Map<string, { readonly step: Step; readonly ended: Promise<StepEntry> }>();
+  /** What the code of steps threw in this attempt. The code gets the original, which may have more than was stored. */
+  readonly #thrown = new Map<string, unknown>();
+  /** Steps that are being registered, created or started, and code that runs. */
+  readonly #starting = new Set<Promise<void>>();
+  readonly #running = new Set<Promise<void>>();
+  /** The part of `#starting` before a wait is known to the sequencer. */
+  readonly #registering = new Set<Promise<unknown>>();
+  /** Waits whose task or vote is being created. */
+  readonly #creating = new Set<string>();
+  readonly #outside = new Set<OutsideWait>();
+  readonly #offs: Cancel[] = [];
+  /** Steps that begin when the pause ends. */
+  #paused: { readonly wait: OutsideWait; readonly steps: Step[] } | undefined;
+  /** When the last delivered step ended, and when it was delivered by the monotonic clock. */
+  #delivered: { readonly at: number; readonly monotonic: number } | undefined;
+  #beganAt: number | undefined;
+  #holds = 0;
+  #hasProgressed = false;
+  /** The code has returned or thrown, or was interrupted. */
+  #isOver = false;
+  #interruption: { readonly error: unknown } | undefined;
+  #reject: (error: unknown) => void = () => undefined;
+
+  constructor(host: Host, { history, view, beganAt }: Opened, workflow?: WorkflowTraits) {
+    const { instance } = host.client;
+    this.#host = host;
+    this.#history = history;
+    this.#view = view;
+    this.#workflow = workflow;
+    this.#beganAt = beganAt;
+    this.interrupted = new Promise((_, reject) => {
+      this.#reject = reject;
+    });
+    this.interrupted.catch(() => undefined);
+    this.#deliveries = new Deliveries(history.progress, instance.ports.clock, (entry) => this.#onDelivered(entry));
+    this.#activity = new Activity(instance, history, this.#interrupt);
+    const observer = new Observer(host, history, view);
+    this.#sequencer = new Sequencer({
+      host,
+      view,
+      observer,
+      quiescent: () => this.#quiescent(),
+      isRegistering: () => this.#registering.size > 0,
+      isPaused: () => this.#paused !== undefined,
+      record: (entries) => this.#record(entries),
+      repair: (wait, problem) => this.#repair(wait, problem),
+      onError: this.#interrupt,
+    });
+    this.#registrar = new Registrar({ host, history, view, poke: this.#sequencer.poke });
+    this.#suspender = new Suspender({
+      host,
+      isWorkflow: workflow !== undefined,
+      now: () => view.now(),
+      waits: this.#sequencer.waits,
+      outside: this.#outside,
+      closings: observer.closings,
+      isWorking: () => this.#starting.size + this.#running.size + this.#holds > 0,
+      isBusy: () => this.#isBusy(),
+      suspend: (end) => this.#suspend(end),
+    });
+    history.listener = {
+      onStep: (step) => this.#onRecorded(step),
+      onRefreshed: () => this.#onRefreshed(),
+      fields: () => this.#fields(),
+    };
+    this.#offs.push(
+      instance.outcomes.onNotice(host.id, this.#sequencer.poke),
+      onAbort(host.stopping, () => this.#suspender.update()),
+    );
+    onAbort(host.signal, this.#interrupt);
+  }
+
+  /** ms since 1970, by the clock of the task store. */
+  now(): number {
+    return this.#view.now();
+  }
+
+  begin<T>(step: Step<T>): Promise<T> {
+    if (this.#interruption !== undefined && this.#workflow === undefined)
+      return Promise.reject(this.#interruption.error);
+    if (this.#isOver) return never();
+    const ended = this.#asked.get(step.name)?.ended ?? this.#ask(step);
+    return ended.then((entry) => {
+      if (entry.error === undefined) return step.read(entry);
+      const { name } = entry;
+      const error = this.#thrown.has(name) ? this.#thrown.get(name) : errorOf(entry, this.#classes);
+      this.#failures.add(name, error);
+      throw error;
+    });
+  }
+
+  expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T> {
+    return this.#failures.expose(promise, steps);
+  }
+
+  /** The task is not suspended until the returned function is called. For work that the engine cannot see. */
+  hold(): Cancel {
+    this.#holds += 1;
+    this.#suspender.update();
+    let isHeld = true;
+    return () => {
+      if (isHeld) this.#holds -= 1;
+      isHeld = false;
+      this.#suspender.update();
+    };
+  }
+
+  /** Waits for something that only the next attempt can see. */
+  suspendFor(wait: OutsideWait): Promise<never> {
+    this.#outside.add(wait);
+    this.#suspender.update();
+    return this.#workflow === undefined ? this.interrupted : never();
+  }
+
+  /** The code has returned or thrown. Parts of it may still run, but no further step begins or returns. */
+  end(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#deliveries.stop();
+    this.#sequencer.stop();
+    this.#suspender.stop();
+    this.#activity.stop();
+    this.#registrar.stop();
+    for (const off of this.#offs) off();
+  }
+
+  /** The code has returned. Steps that it began still start, but nothing waits for them to end. */
+  async completed(): Promise<void> {
+    this.end();
+    await settled(this.#starting);
+    if (this.#host.signal.aborted) return;
+    const history = this.#history;
+    await history.append([], { status: 'completed', ended: { as: 'completed', at: this.now() } });
+    if (this.#workflow === undefined || (await this.#reopenInbox())) return;
+    const { id: workflow, type: workflow_type, startedAt, updatedAt } = history.workflow;
+    const { unreadCount } = history.progress;
+    if (unreadCount > 0) this.#host.log.warn(`The workflow completed without reading ${unreadCount} of its messages`);
+    const ended = { status: 'completed', phase: 'completed', duration_ms: updatedAt - startedAt } as const;
+    this.#host.client.instance.emitter.emit('workflow.ended', { workflow, workflow_type, ...ended });
+  }
+
+  /**
+   * The code has thrown. Failed steps that it has not acted on run again in the next attempt. Resolves to the error with
+   * which the attempt fails.
+   */
+  async threw(error: unknown): Promise<unknown> {
+    this.end();
+    if (this.#host.signal.aborted) return error;
+    await settled(this.#starting, this.#running);
+    if (this.#host.signal.aborted) return error;
+    const { progress } = this.#history;
+    const causes = this.#failures.stepsIn(error);
+    const failed = [...this.#asked.keys()].filter((name) => progress.steps.get(name)?.error !== undefined);
+    const repeats = (name: string): boolean =>
+      this.#workflow === undefined
+        ? // A handler waits for the same task again, so a repeat has no effect of its own.
+          causes.includes(name) || (!progress.isFinal(name) && progress.steps.get(name)!.task !== undefined)
+        : !progress.isFinal(name);
+    // A failure may have become final in a write that is still in progress.
+    if (failed.length > 0) await this.#history.append([]);
+    const names = failed.filter(repeats);
+    if (names.length > 0) await this.#history.append([{ kind: 'repeat', names, keepsKeys: true }]);
+    const final = causes.find((name) => !names.includes(name));
+    if (final !== undefined && ((await this.#view.call(() => this.#host.client.task(this.#host.id)))?.deaths ?? 0) > 0)
+      return FailureIsFinal(this.#host.id, final, errorMessage(this.#failures.errorOf(final)), { cause: error });
+    const hasOwnRetries = (name: string): boolean =>
+      (this.#asked.get(name)!.step as CodeStep<unknown>).retry !== undefined;
+    // Another attempt would fail in the same way, or multiply the retries of the step.
+    if (final !== undefined || (causes.some(hasOwnRetries) && !defersTask(error))) return withoutRetry(error);
+    return error;
+  }
+
+  get #classes(): ErrorClasses {
+    return this.#workflow?.errors ?? NO_CLASSES;
+  }
+
+  #ask(step: Step): Promise<StepEntry> {
+    const { progress } = this.#history;
+    const recorded = progress.steps.get(step.name);
+    const wait = progress.waits.get(step.name);
+    const before = recorded?.kind ?? wait?.for ?? step.kind;
+    if (before !== step.kind) {
+      this.#interrupt(WorkflowChanged(this.#history.workflow.type, step.name, KINDS[before], KINDS[step.kind]));
+      return never();
+    }
+    this.#finalizeFailures();
+    const ended = this.#deliveries.ask(step.name);
+    this.#asked.set(step.name, { step, ended });
+    const isCurrent =
+      step.kind !== 'approval' || isSameRequest((recorded ?? wait)?.asked, this.#registrar.askedBy(step));
+    if (recorded !== undefined && isCurrent) this.#deliveries.offer(recorded);
+    else if (wait !== undefined && isCurrent && step.kind !== 'step' && step.kind !== 'update')
+      this.#resume(step, wait);
+    else if (this.#history.workflow.isPaused) this.#deferWhilePaused(step);
+    else this.#start(step, this.#logicalNow());
+    return ended;
+  }
+
+  #finalizeFailures(): void {
+    const { progress } = this.#history;
+    const steps = this.#failures.takeSeen().filter((name) => !progress.isFinal(name));
+    if (steps.length === 0) return;
+    this.#history.append([{ kind: 'final', steps }]).catch(this.#interrupt);
+    for (const name of steps) this.#classes.warnIfUndeclared(this.#failures.errorOf(name), this.#host.log);
+  }
+
+  /**
+   * The time at which the code would have got here without interruption. Timers count from it, so that a workflow which no
+   * agent ran for a while decides its races as if one had. The code of a plain handler may repeat effects between its
+   * steps, so its timers count from the present.
+   */
+  #logicalNow(): number {
+    const now = this.now();
+    if (this.#workflow === undefined || this.#delivered === undefined) return now;
+    const elapsed = this.#host.client.instance.ports.clock.monotonic() - this.#delivered.monotonic;
+    return Math.min(now, Math.max(this.#delivered.at + Math.floor(elapsed), this.#history.progress.restoredAt));
+  }
+
+  #start(step: Step, at: number): void {
+    this.#noteReplayed();
+    const start = (): Promise<void> => {
+      if (step.kind === 'step') return this.#startCode(step);
+      if (step.kind === 'update') return this.#update(step);
+      // People, agents and voters get their whole time.
+      return this.#register(step, step.kind === 'sleep' || step.kind === 'event' ? at : this.now());
+    };
+    this.#track(this.#starting, start);
+  }
+
+  async #startCode(step: CodeStep<unknown>): Promise<void> {
+    const { name } = step;
+    const at = this.now();
+    this.#activity.began(name, at);
+    if (step.undo !== undefined) {
+      await this.#workflow!.beforeUndoable();
+      // If the workflow ends while the code runs, compensation must know that the step may have taken effect.
+      const target = this.#host.client.instance.id;
+      await this.#history.append([{ kind: 'wait', step: name, for: 'step', at, target, undo: true }]);
+      if (this.#host.signal.aborted) return this.#withdraw(name);
+    }
+    this.#track(this.#running, () => this.#runCode(step, at));
+  }
+
+  async #runCode(step: CodeStep<unknown>, beganAt: number): Promise<void> {
+    const { name, undo, retry } = step;
+    const key = keyOfStep(this.#host.id, name, this.#history.progress.effectNumber(name));
+    const ran = await runWithRetries(this.#host, retry, () => step.act(key));
+    // After the attempt has ended, an error is most likely caused by its signal.
+    if ('error' in ran && this.#host.signal.aborted) return undo === undefined ? undefined : this.#withdraw(name);
+    const about = { agent: this.#host.agent, ...(retry !== undefined && { attempts: ran.attempts }) };
+    let end: StepEnd;
+    try {
+      if ('error' in ran) throw ran.error;
+      end = { ...encodeValue(ran.value, `The result of step '${name}'`), ...(undo !== undefined && { undo: true }) };
+    } catch (error) {
+      end = this.#failure(name, error);
+    }
+    await this.#finish(step, { ...end, ...about }, beganAt);
+  }
+
+  /** A step with `undo` has not taken effect. */
+  #withdraw(name: string): Promise<void> {
+    return this.#history.append([{ kind: 'repeat', names: [name], keepsKeys: true }]);
+  }
+
+  async #update(step: UpdateStep<unknown>): Promise<void> {
+    const { name } = step;
+    let failure: StepEnd | undefined;
+    const change = (before: Parameters<typeof step.change>[0]) => {
+      try {
+        const entry = { kind: 'update', name, state: step.change(before), at: this.now(), ms: 0 } as const;
+        this.#activity.ended(entry);
+        return entry;
+      } catch (error) {
+        failure = this.#failure(name, error);
+        throw error;
+      }
+    };
+    await this.#history.update(change).catch((error) => {
+      if (failure === undefined) throw error;
+      return this.#finish(step, failure, this.now());
+    });
+  }
+
+  #failure(name: string, error: unknown): StepEnd {
+    this.#thrown.set(name, error);
+    return failedWith(error, this.#classes);
+  }
+
+  #finish({ kind, name }: Step, end: StepEnd, beganAt: number): Promise<void> {
+    const at = Math.max(beganAt, this.now());
+    return this.#sequencer.finish({ kind, name, ...end, at, ms: at - beganAt });
+  }
+
+  async #register(step: WaitStep, at: number): Promise<void> {
+    this.#creating.add(step.name);
+    const wait = await this.#open(async () => {
+      if (step.undo !== undefined) await this.#workflow!.beforeUndoable();
+      return this.#registrar.register(step, at, (entry) => this.#activity.began(step.name, entry));
+    });
+    await this.#create(wait);
+  }
+
+  #resume(step: WaitStep, entry: Numbered<WaitEntry>): void {
+    const wait = { step, entry };
+    this.#noteReplayed();
+    this.#activity.began(step.name, entry);
+    this.#track(this.#starting, () => this.#open(() => this.#registrar.resume(wait)));
+  }
+
+  /** No completion is recorded until the sequencer knows the wait, since this one may have ended earlier. */
+  async #open(make: () => Promise<OpenWait>): Promise<OpenWait> {
+    const opening = make().then(async (wait) => {
+      await this.#registrar.subscribe(wait);
+      this.#sequencer.add(wait);
+      return wait;
+    });
+    this.#registering.add(opening);
+    try {
+      return await opening;
+    } finally {
+      this.#registering.delete(opening);
+      this.#suspender.update();
+    }
+  }
+
+  async #create(wait: OpenWait): Promise<void> {
+    const { step, entry } = wait;
+    try {
+      if (!this.#host.signal.aborted && (await this.#registrar.create(wait))) this.#sequencer.poke();
+    } catch (error) {
+      if (this.#host.signal.aborted) throw error;
+      await this.#finish(step, this.#failure(step.name, error), entry.at);
+    } finally {
+      this.#creating.delete(step.name);
+    }
+  }
+
+  #repair(wait: OpenWait, problem: 'missing' | 'void'): void {
+    const { step } = wait;
+    if (this.#creating.has(step.name)) return;
+    this.#creating.add(step.name);
+    if (problem === 'missing' && this.#registrar.canCreate(wait)) {
+      this.#track(this.#starting, () => this.#create(wait));
+      return;
+    }
+    this.#sequencer.waits.delete(step.name);
+    this.#track(this.#starting, () => this.#register(step, this.now()));
+  }
+
+  #deferWhilePaused(step: Step): void {
+    this.#paused ??= { wait: { target: resumeTarget(this.#history.workflow) }, steps: [] };
+    this.#paused.steps.push(step);
+    this.#outside.add(this.#paused.wait);
+    this.#sequencer.poke();
+    this.#suspender.update();
+  }
+
+  #onRefreshed(): void {
+    const { isPaused, ended } = this.#history.workflow;
+    // The notice of a cancellation may be late or lost.
+    if (ended !== undefined && ended.as !== 'completed') lose(this.#host);
+    const paused = this.#paused;
+    if (paused === undefined || this.#isOver) return;
+    if (isPaused && paused.wait.target === resumeTarget(this.#history.workflow)) return;
+    this.#paused = undefined;
+    this.#outside.delete(paused.wait);
+    for (const step of paused.steps)
+      if (isPaused) this.#deferWhilePaused(step);
+      else this.#start(step, this.now());
+  }
+
+  async #record(entries: readonly StepEntry[]): Promise<void> {
+    const { progress } = this.#history;
+    const waits = entries.map(({ name }) => progress.waits.get(name));
+    for (const entry of entries) this.#activity.ended(entry);
+    const slot = this.#isOver ? undefined : this.#suspender.reclaim();
+    if (slot !== undefined) await slot;
+    await this.#history.append(entries);
+    for (const wait of waits) if (wait !== undefined) this.#registrar.release(wait);
+    this.#suspender.update();
+  }
+
+  #onRecorded(step: Numbered<StepEntry>): void {
+    this.#deliveries.offer(step);
+    const { name, kind, error, ms = 0 } = step;
+    if (error !== undefined || this.#workflow === undefined) return;
+    // Otherwise a workflow of a month would be dead after a few failures or lost agents, however far apart.
+    if (!this.#hasProgressed && this.#host.attempt > 1) this.#host.countAnew();
+    this.#hasProgressed = true;
+    if (isInternal(name)) return;
+    const { id: workflow, type: workflow_type } = this.#history.workflow;
+    const completed = { workflow, workflow_type, step: name, kind, duration_ms: ms };
+    this.#host.client.instance.emitter.emit('workflow.step.completed', completed);
+  }
+
+  #onDelivered({ at }: StepEntry): void {
+    const monotonic = this.#host.client.instance.ports.clock.monotonic();
+    this.#delivered = at === undefined ? undefined : { at, monotonic };
+  }
+
+  #noteReplayed(): void {
+    if (this.#beganAt === undefined) return;
+    this.#suspender.replayMs = this.#host.client.instance.ports.clock.monotonic() - this.#beganAt;
+    this.#beganAt = undefined;
+  }
+
+  #fields(): NonNullable<Change['set']> {
+    const { codeVersion, isUnread } = this.#history.workflow;
+    return {
+      ...this.#activity.fields(),
+      ...(codeVersion === undefined && this.#workflow !== undefined && { codeVersion: this.#workflow.version }),
+      ...(isUnread === true && { isUnread: null }),
+    };
+  }
+
+  /**
+   * A message was accepted after the last wait for one had expired, and before the workflow completed. Nothing has been done
+   * because of that expiry, so the wait is repeated, and receives the message.
+   */
+  async #reopenInbox(): Promise<boolean> {
+    const { progress } = this.#history;
+    if (progress.unreadCount === 0) return false;
+    const last = [...this.#asked.values()].at(-1)?.step;
+    if (last?.kind !== 'event' || last.inbox === undefined || progress.unread(last.inbox).next().done) return false;
+    const recorded = progress.steps.get(last.name);
+    if (recorded === undefined || recorded.message !== undefined) return false;
+    await this.#history.append([{ kind: 'repeat', names: [last.name] }], { status: 'running', ended: null });
+    this.#host.handBack(new Error('A message arrived while the workflow completed'));
+    return true;
+  }
+
+  async #quiescent(): Promise<void> {
+    do {
+      await settled(this.#registering);
+      await this.#deliveries.caughtUp();
+    } while (this.#registering.size > 0);
+  }
+
+  #track(set: Set<Promise<void>>, work: () => Promise<unknown>): void {
+    const tracked: Promise<void> = work()
+      .catch(this.#interrupt)
+      .then(() => {
+        set.delete(tracked);
+        this.#suspender.update();
+      });
+    set.add(tracked);
+    this.#suspender.update();
+  }
+
+  #isBusy(): boolean {
+    if (this.#sequencer.isBusy || this.#deliveries.isBusy || this.#host.effects.isBusy) return true;
+    this.#activity.flush();
+    return this.#history.isBusy || (this.#workflow !== undefined && this.#host.waitsWithClient);
+  }
+
+  #suspend(end: Suspension): void {
+    this.#history.keep();
+    this.#host.suspend(end);
+  }
+
+  readonly #interrupt = (error: unknown): void => {
+    if (this.#interruption !== undefined) return;
+    this.#interruption = { error };
+    // The code of a workflow must not take this for the failure of a step.
+    if (this.#workflow === undefined) this.#deliveries.stop(error);
+    this.end();
+    this.#reject(error);
+  };
+}
+
+/** Resolves when all the sets are empty. */
+async function settled(...sets: readonly ReadonlySet<Promise<unknown>>[]): Promise<void> {
+  while (sets.some(({ size }) => size > 0)) await Promise.allSettled(sets.flatMap((set) => [...set]));
+}
+
+function withoutRetry(error: unknown): unknown {
+  if (typeof error === 'object' && error !== null) Reflect.defineProperty(error, 'retryable', { value: false });
+  return error;
+}
+
+/** For sentences. */
+const KINDS: Readonly<Record<StepKind, string>> = {
+  step: 'a piece of code',
+  task: 'a task',
+  approval: 'an approval',
+  sleep: 'a sleep',
+  event: 'an event',
+  vote: 'a vote',
+  update: 'a change of the state',
+};

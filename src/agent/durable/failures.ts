@@ -1,0 +1,97 @@
+// Tracks which failures of steps the code has acted on. A failure is acted on once the code has awaited it and a step has
+// begun afterwards. It is final then: if the step ran again and succeeded, both branches of the code would take effect.
+import { errorRecord, propertyOf } from '../../base/error-record.js';
+import { MusterError } from '../../base/muster-error.js';
+import { StepFailed } from '../../features/workflows/errors.js';
+import type { StepEntry } from '../../features/workflows/history.js';
+import type { StepEnd } from './step.js';
+import { decodeValue, ErrorClasses, encodeError } from './values.js';
+
+const MAX_DEPTH = 10;
+const MAX_INNER_ERRORS = 1000;
+
+/** Reports its first subscriber. `await` calls `then` only on a subclass of Promise. */
+class ExposedPromise<T> extends Promise<T> {
+  onAwaited: (() => void) | undefined;
+
+  static override get [Symbol.species](): PromiseConstructor {
+    return Promise;
+  }
+
+  // biome-ignore lint/suspicious/noThenProperty: it is a promise.
+  override then<A = T, B = never>(
+    onFulfilled?: ((value: T) => A | PromiseLike<A>) | null,
+    onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    this.onAwaited?.();
+    this.onAwaited = undefined;
+    return super.then(onFulfilled, onRejected);
+  }
+}
+
+export class Failures {
+  /** What the code got for each step that failed. */
+  readonly #errors = new Map<string, unknown>();
+  /** Failures that the code has awaited since the last step began. */
+  #seen: string[] = [];
+
+  add(step: string, error: unknown): void {
+    this.#errors.set(step, error);
+  }
+
+  errorOf(step: string): unknown {
+    return this.#errors.get(step);
+  }
+
+  /** See Engine.expose. The code may await the promise much later, so its rejection is never reported as unhandled. */
+  expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T> {
+    let missing = 2;
+    const whenSettledAndAwaited = (): void => {
+      missing -= 1;
+      if (missing === 0) for (const step of steps) if (this.#errors.has(step)) this.#seen.push(step);
+    };
+    const exposed = new ExposedPromise<T>((resolve, reject) => {
+      promise.then(resolve, reject);
+    });
+    exposed.then(whenSettledAndAwaited, whenSettledAndAwaited);
+    exposed.onAwaited = whenSettledAndAwaited;
+    return exposed;
+  }
+
+  /** Call it when a step begins. Returns the failures that are final from now on. */
+  takeSeen(): readonly string[] {
+    const seen = this.#seen;
+    if (seen.length > 0) this.#seen = [];
+    return seen;
+  }
+
+  /** The steps whose errors the thrown value is, or has among its causes. */
+  stepsIn(thrown: unknown): string[] {
+    const found = new Set<unknown>();
+    const visit = (error: unknown, depth: number): void => {
+      if (found.has(error) || depth > MAX_DEPTH) return;
+      found.add(error);
+      const errors = propertyOf(error, 'errors');
+      const inner = [propertyOf(error, 'cause'), ...(Array.isArray(errors) ? errors.slice(0, MAX_INNER_ERRORS) : [])];
+      for (const each of inner) if (each !== undefined) visit(each, depth + 1);
+    };
+    visit(thrown, 0);
+    return [...this.#errors].flatMap(([step, error]) => (found.has(error) ? [step] : []));
+  }
+}
+
+/** The end of a step that failed with this error. */
+export const failedWith = (error: unknown, classes = new ErrorClasses()): StepEnd => ({
+  error: errorRecord(error),
+  thrown: encodeError(error, classes),
+});
+
+/** The error that the code gets for a step that failed. */
+export function errorOf({ kind, name, task, error, thrown }: StepEntry, classes: ErrorClasses): unknown {
+  if (thrown !== undefined) return decodeValue(thrown, classes);
+  const { code, message, cause } = structuredClone(error!);
+  if (kind === 'task' && code === 'STEP_FAILED')
+    return StepFailed(name, message, { cause, details: { step: name, task } });
+  // Format 1 stores only the record.
+  return new MusterError(code, { status: 500, retryable: true }, message, { cause });
+}

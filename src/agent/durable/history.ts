@@ -1,0 +1,228 @@
+// Reads and appends to the history of a task for one attempt. `progress` always reflects a prefix of the stored history:
+// an entry is added to it only after it is stored, at the position that the store gave it.
+import { LeaseLost } from '../../features/tasks/errors.js';
+import type { ObservedTask } from '../../features/tasks/store-types.js';
+import type { StateData } from '../../features/workflows/contract.js';
+import { WorkflowFull } from '../../features/workflows/errors.js';
+import { type Entry, type Numbered, Progress, type StepEntry } from '../../features/workflows/history.js';
+import { writeOwn } from '../../features/workflows/ownership.js';
+import { type Change, MAX_HISTORY, type StoredWorkflow, type WorkflowStore } from '../../features/workflows/store.js';
+import { HistoryCache } from './history-cache.js';
+import type { Host } from './host.js';
+import { throughOutages } from './outage.js';
+
+const READ_BATCH = 5000;
+const WRITE_BATCH = 500;
+
+type Fields = NonNullable<Change['set']>;
+
+export interface HistoryListener {
+  /** A step has ended. Called in the order of the history. */
+  onStep(step: Numbered<StepEntry>): void;
+  /** `workflow` was read again. */
+  onRefreshed(): void;
+  /** Fields to store with the next write. */
+  fields(): Fields;
+}
+
+interface Append {
+  readonly entries: readonly Entry[];
+  readonly set: Fields | undefined;
+}
+type Job = { readonly resolve: () => void; readonly reject: (error: unknown) => void } & (
+  | Append
+  | { readonly alone: () => Promise<void> }
+);
+
+export class History {
+  progress = new Progress();
+  /** As of the last response of the store. */
+  workflow: StoredWorkflow;
+  listener: HistoryListener | undefined;
+  readonly #host: Host;
+  readonly #store: WorkflowStore;
+  /** undefined: it is the history of another task, whose attempts are not fenced. */
+  readonly #token: number | undefined;
+  readonly #jobs: Job[] = [];
+  #isWorking = false;
+  #batch = 0;
+  #lastEntry = '';
+
+  private constructor(host: Host, workflow: StoredWorkflow, token: number | undefined) {
+    this.#host = host;
+    this.#store = host.client.instance.ports.workflows;
+    this.#token = token;
+    this.workflow = workflow;
+  }
+
+  /** Takes over the history from earlier attempts, or creates it. */
+  static async open(host: Host, task: ObservedTask, isWorkflow: boolean): Promise<History> {
+    const { id, token, capability, signal, client } = host;
+    const opened = await throughOutages(client.instance, signal, () =>
+      writeOwn(client.instance, id, task, {
+        creates: { type: capability, hasTask: true, ifExists: 'write', isHidden: !isWorkflow },
+        token,
+        set: { status: 'running', ended: null },
+      }),
+    );
+    if (opened.outcome !== 'written') throw lose(host);
+    const history = new History(host, opened.workflow, token);
+    await history.#useCache();
+    await history.#readNew();
+    return history;
+  }
+
+  /** Reads the history of another task. undefined: it has none. */
+  static async of(host: Host, id: string): Promise<History | undefined> {
+    const { instance } = host.client;
+    const found = await throughOutages(instance, host.signal, () => instance.ports.workflows.find(id));
+    if (found === undefined) return undefined;
+    const history = new History(host, found, undefined);
+    await history.#readNew();
+    return history;
+  }
+
+  get isBusy(): boolean {
+    return this.#isWorking;
+  }
+
+  /** Resolves once the entries are stored and in `progress`. Concurrent calls are written together, in order. */
+  append(entries: readonly Entry[], set?: Fields): Promise<void> {
+    return this.#enqueue({ entries, set });
+  }
+
+  /** Changes the state. `change` is called again if the state was changed concurrently. */
+  update(change: (state: StateData) => StepEntry & { readonly state: StateData }): Promise<void> {
+    const alone = async (): Promise<void> => {
+      for (;;) {
+        const entry = change(structuredClone(this.workflow.state));
+        if (await this.#write([entry], { state: entry.state }, this.workflow.version)) return;
+        await this.#refresh();
+      }
+    };
+    return this.#enqueue({ alone });
+  }
+
+  /** Reads what callers have added. */
+  refresh(): Promise<void> {
+    return this.#enqueue({ alone: () => this.#refresh() });
+  }
+
+  /** Offers the history to the next attempt on this agent. This attempt must not use it any more. */
+  keep(): void {
+    const { id, startedAt, bytes } = this.workflow;
+    if (this.#isWorking || this.progress.length === 0) return;
+    const cached = { progress: this.progress, startedAt, bytes, lastEntry: this.#lastEntry };
+    HistoryCache.of(this.#host.client.instance).put(id, cached);
+  }
+
+  #enqueue(job: Append | { readonly alone: () => Promise<void> }): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#jobs.push({ ...job, resolve, reject });
+      if (this.#isWorking) return;
+      this.#isWorking = true;
+      // The code may begin more steps before it awaits one.
+      queueMicrotask(() => void this.#work());
+    });
+  }
+
+  async #work(): Promise<void> {
+    while (this.#jobs.length > 0) {
+      const first = this.#jobs[0]!;
+      let count = 1;
+      if (!('alone' in first)) while (count < WRITE_BATCH && 'entries' in (this.#jobs[count] ?? {})) count += 1;
+      const jobs = this.#jobs.splice(0, count);
+      try {
+        if ('alone' in first) await first.alone();
+        else {
+          const appends = jobs as readonly Append[];
+          const entries = appends.flatMap((append) => append.entries);
+          await this.#write(entries, Object.assign({}, ...appends.map(({ set }) => set)));
+        }
+        for (const { resolve } of jobs) resolve();
+      } catch (error) {
+        for (const { reject } of jobs) reject(error);
+      }
+    }
+    this.#isWorking = false;
+  }
+
+  /** false: the state has another version. */
+  async #write(entries: readonly Entry[], set: Fields, version?: number): Promise<boolean> {
+    const { id } = this.workflow;
+    const texts = entries.map((entry) => JSON.stringify(entry));
+    this.#batch += 1;
+    const change: Change = {
+      ...(this.#token !== undefined && { token: this.#token, batch: this.#batch }),
+      ...(version !== undefined && { version }),
+      entries: texts,
+      set: { ...this.listener?.fields(), ...set },
+    };
+    const answer = await this.#call(() => this.#store.write(id, change));
+    if (answer.outcome === 'changed') return false;
+    if (answer.outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
+    if (answer.outcome === 'stale') throw lose(this.#host);
+    const expected = this.progress.length + entries.length;
+    if (answer.outcome !== 'written' || answer.workflow.entries < expected) throw this.#rewound();
+    this.workflow = answer.workflow;
+    if (this.workflow.entries > expected) await this.#readNew();
+    else for (const [i, entry] of entries.entries()) this.#add(entry, texts[i]!, this.workflow.updatedAt);
+    this.listener?.onRefreshed();
+    return true;
+  }
+
+  async #refresh(): Promise<void> {
+    const found = await this.#call(() => this.#store.find(this.workflow.id));
+    if (found === undefined || found.entries < this.progress.length) throw this.#rewound();
+    if (found.token > (this.#token ?? found.token)) throw lose(this.#host);
+    this.workflow = found;
+    await this.#readNew();
+    this.listener?.onRefreshed();
+  }
+
+  async #useCache(): Promise<void> {
+    const { id, startedAt } = this.workflow;
+    const cached = HistoryCache.of(this.#host.client.instance).take(id);
+    if (cached?.startedAt !== startedAt) return;
+    const [last] = await this.#call(() => this.#store.log(id, cached.progress.length - 1, 1));
+    if (last?.text !== cached.lastEntry) return;
+    this.progress = cached.progress;
+    this.#lastEntry = cached.lastEntry;
+  }
+
+  async #readNew(): Promise<void> {
+    const { id, entries } = this.workflow;
+    while (this.progress.length < entries) {
+      const { length } = this.progress;
+      const some = await this.#call(() => this.#store.log(id, length, Math.min(READ_BATCH, entries - length)));
+      if (some.length === 0) throw this.#rewound();
+      for (const { text, at } of some) this.#add(JSON.parse(text) as Entry, text, at);
+    }
+  }
+
+  #add(entry: Entry, text: string, storedAt: number): void {
+    this.#lastEntry = text;
+    const step = this.progress.add(entry, storedAt);
+    if (step !== undefined) this.listener?.onStep(step);
+  }
+
+  /** Also after the attempt has ended: a step that finishes late has taken effect, and may have to be undone. */
+  #call<T>(call: () => Promise<T>): Promise<T> {
+    const { instance } = this.#host.client;
+    return throughOutages(instance, instance.ending, call);
+  }
+
+  /** The store has lost entries that the code has seen. The next attempt starts from what is left. */
+  #rewound(): Error {
+    const why = LeaseLost(this.#host.id);
+    this.#host.handBack(why);
+    return why;
+  }
+}
+
+/** Ends an attempt that is no longer the newest, and returns the error that says so. */
+export function lose(host: Host): Error {
+  const why = LeaseLost(host.id);
+  host.abandon(why);
+  return why;
+}

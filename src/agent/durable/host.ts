@@ -1,0 +1,36 @@
+// What the engine needs of the attempt that runs the code.
+import type { Await } from '../../base/waiting.js';
+import type { Client } from '../../client/client.js';
+import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
+import type { Log } from '../context.js';
+import type { Effects } from '../effects.js';
+
+export type Suspension = Extract<AttemptEnd, { kind: 'suspended' }>;
+
+export interface Host {
+  readonly id: string;
+  readonly token: number;
+  readonly attempt: number;
+  readonly agent: string;
+  readonly capability: string;
+  readonly client: Client;
+  readonly log: Log;
+  /** Aborts when the attempt ends, for whatever reason. */
+  readonly signal: AbortSignal;
+  /** Aborts when the agent begins to stop. */
+  readonly stopping: AbortSignal;
+  readonly timeoutMs: number | undefined;
+  readonly effects: Effects;
+  /** Lends the slot of the attempt during a wait. */
+  readonly lend: Await;
+  /** Whether the code waits for a task, run or vote through its client. Nothing would resume it for such a wait. */
+  readonly waitsWithClient: boolean;
+  /** Ends the attempt, and returns the error SUSPENDED. */
+  suspend(end: Suspension): Error;
+  /** Ends the attempt without settling it, because the task has ended or runs elsewhere. */
+  abandon(why: Error): void;
+  /** Ends the attempt, so that another one starts immediately. It does not count as failed. */
+  handBack(why: Error): void;
+  /** Earlier attempts that failed or were lost no longer count. */
+  countAnew(): void;
+}

@@ -1,0 +1,168 @@
+// Finds out which waits have ended, by one consistent reading of the stores. The time of the task store is read first, so
+// everything that was acknowledged before that time is in what is read afterwards.
+import { z } from 'zod';
+import { InvalidInput } from '../../base/errors.js';
+import { TaskNotFound } from '../../features/tasks/errors.js';
+import { CIRCLES } from '../../features/tasks/model/circles.js';
+import type { TaskCircle } from '../../features/tasks/rules/circle.js';
+import type { RequestedApproval, TaskTimes } from '../../features/tasks/store-types.js';
+import { VoteNotFound } from '../../features/votes/errors.js';
+import type { MessageEntry, Numbered } from '../../features/workflows/history.js';
+import {
+  answerKeys,
+  type Completion,
+  expiry,
+  isInTime,
+  type OpenWait,
+  ofApproval,
+  ofCycle,
+  ofEvent,
+  ofMessage,
+} from './completions.js';
+import { failedWith } from './failures.js';
+import type { History } from './history.js';
+import type { Host } from './host.js';
+import type { TaskStep, VoteStep } from './step.js';
+import type { TaskView } from './task-view.js';
+
+/** 'missing': the task or vote that the step creates is not stored. 'void': see ofApproval(). */
+type Finding = Completion | 'missing' | 'void' | undefined;
+
+export interface Findings {
+  /** By the clock of the task store. No completion is later. */
+  readonly now: number;
+  readonly findings: ReadonlyMap<OpenWait, NonNullable<Finding>>;
+  /** Something has happened since `now`. */
+  readonly isOutdated: boolean;
+}
+
+export class Observer {
+  /** When each vote that is waited for closes, by id. */
+  readonly closings = new Map<string, number>();
+  readonly #host: Host;
+  readonly #history: History;
+  readonly #view: TaskView;
+  /** The positions of the approvals that the task store lists. undefined: those of an earlier attempt. */
+  #requested: string | undefined;
+
+  constructor(host: Host, history: History, view: TaskView) {
+    this.#host = host;
+    this.#history = history;
+    this.#view = view;
+  }
+
+  /** `waits`: in the order in which they began. */
+  async observe(waits: readonly OpenWait[]): Promise<Findings> {
+    const tasks = waits.filter(({ step }) => step.kind === 'task');
+    const keys = [...waits.flatMap(answerKeys), ...(tasks.length > 0 ? [CIRCLES] : [])];
+    const approvals = waits.filter(({ step }) => step.kind === 'approval');
+    const requested = approvals.map(({ entry }) => entry.number).join();
+    const seen = await this.#view.observe(keys, requested === this.#requested ? undefined : approvals.map(requestOf));
+    this.#requested = requested;
+    const { now } = seen;
+    const values = new Map(keys.map((key, i) => [key, seen.values[i]]));
+    const hasMessages = this.#history.workflow.isPaused || waits.some(({ step }) => step.kind === 'event');
+    const [times] = await Promise.all([
+      this.#view.times(tasks.map(({ entry }) => entry.target!)),
+      hasMessages ? this.#history.refresh() : undefined,
+    ]);
+    const timesOf = new Map(tasks.map((wait, i) => [wait, times[i]]));
+    const cycles = JSON.parse(values.get(CIRCLES) ?? '[]') as TaskCircle[];
+    const { progress } = this.#history;
+    const inboxes = new Map<string, Inbox>();
+
+    const find = (wait: OpenWait): Finding | Promise<Finding> => {
+      const { step } = wait;
+      switch (step.kind) {
+        case 'sleep':
+          return undefined;
+        case 'approval':
+          return ofApproval(wait, progress, values);
+        case 'vote':
+          return this.#ofVote(wait, step, now);
+        case 'task':
+          return ofCycle(wait, cycles, now) ?? this.#ofTask(wait, step, timesOf.get(wait), now);
+        case 'event':
+          if (step.inbox === undefined) return ofEvent(wait, progress, values);
+          if (!inboxes.has(step.inbox)) inboxes.set(step.inbox, new Inbox(progress.unread(step.inbox)));
+          return inboxes.get(step.inbox)!.take(wait);
+      }
+    };
+    const findings = new Map<OpenWait, NonNullable<Finding>>();
+    let isOutdated = false;
+    for (const [i, found] of (await Promise.all(waits.map(find))).entries()) {
+      const wait = waits[i]!;
+      const isLate = typeof found === 'object' && !isInTime(wait, found.at);
+      const isNewer = typeof found === 'object' && !isLate && found.at > now;
+      isOutdated ||= isNewer;
+      const finding = isNewer ? undefined : ((isLate ? undefined : found) ?? expiry(wait, now));
+      if (finding !== undefined) findings.set(wait, finding);
+    }
+    return { now, findings, isOutdated };
+  }
+
+  #ofTask(
+    wait: OpenWait,
+    step: TaskStep<unknown>,
+    times: TaskTimes | undefined,
+    now: number,
+  ): Finding | Promise<Finding> {
+    if (times === undefined && 'create' in step.target) return 'missing';
+    if (times !== undefined && times.finishedAt === undefined) return undefined;
+    const { id: watcher, ports } = this.#host.client.instance;
+    const id = wait.entry.target!;
+    const at = times?.finishedAt ?? now;
+    return this.#view.call(async () => {
+      const outcome = await ports.tasks.watch(id, watcher);
+      const isRun = times === undefined && outcome !== 'unknown' && (await ports.tasks.findRun(id)) !== undefined;
+      if (isRun)
+        return {
+          at,
+          end: failedWith(InvalidInput(`'${id}'`, 'it is a run of several tasks; wait for it with runOutcome()')),
+        };
+      if (outcome === 'unknown') return times === undefined ? { at, end: failedWith(TaskNotFound(id)) } : undefined;
+      // 'pending': it was replayed meanwhile.
+      return outcome === 'pending' || 'run' in outcome ? undefined : { at, end: step.end(outcome) };
+    });
+  }
+
+  async #ofVote({ entry }: OpenWait, step: VoteStep<unknown>, now: number): Promise<Finding> {
+    const id = entry.target!;
+    const vote = await this.#view.call(() => this.#host.client.votes.get(id));
+    if (vote === undefined) return 'create' in step.target ? 'missing' : { at: now, end: failedWith(VoteNotFound(id)) };
+    this.closings.set(id, Date.parse(vote.closes_at));
+    return vote.ended_at === undefined ? undefined : { at: Date.parse(vote.ended_at), end: { output: vote } };
+  }
+}
+
+/** Gives each message to the first wait that it is in time for. */
+class Inbox {
+  readonly #unread: Iterator<Numbered<MessageEntry>>;
+  #first: Numbered<MessageEntry> | undefined;
+
+  constructor(unread: Iterator<Numbered<MessageEntry>>) {
+    this.#unread = unread;
+    this.#first = unread.next().value;
+  }
+
+  take(wait: OpenWait): Completion | undefined {
+    const message = this.#first;
+    if (message === undefined || !isInTime(wait, message.at)) return undefined;
+    this.#first = this.#unread.next().value;
+    return ofMessage(message);
+  }
+}
+
+function requestOf({ step, entry }: OpenWait): RequestedApproval {
+  const schema = step.kind === 'approval' ? step.schema : undefined;
+  return {
+    key: entry.target!,
+    until: entry.until,
+    question: entry.asked?.question,
+    risk: entry.asked?.risk,
+    schema: schema && {
+      json: z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }),
+      isOptional: schema.safeParse(undefined).success,
+    },
+  };
+}

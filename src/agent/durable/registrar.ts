@@ -1,0 +1,211 @@
+// Registers waits: writes each to the history, and only then creates the task or vote that it waits for. After a crash in
+// between, the next attempt finds the wait, and creates what is missing under the same idempotency key.
+import type { Cancel } from '../../base/clock.js';
+import { errorRecord } from '../../base/error-record.js';
+import { partitionOf } from '../../base/partitions.js';
+import { inBackground } from '../../base/service.js';
+import { APPROVAL, REFUSAL } from '../../features/tasks/model/model.js';
+import { idOfKey, runIdOfKey } from '../../features/tasks/prepare.js';
+import { REQUESTED } from '../../features/tasks/rules/approvals.js';
+import type { Asked, Entry, WaitEntry } from '../../features/workflows/history.js';
+import { keyOfStep } from '../../features/workflows/rules.js';
+import type { OpenWait } from './completions.js';
+import type { History } from './history.js';
+import type { Host } from './host.js';
+import type { ApprovalStep, TaskStep, VoteStep, WaitStep } from './step.js';
+import type { TaskView } from './task-view.js';
+
+type Creating = TaskStep<unknown> | VoteStep<unknown>;
+
+export interface RegistrarDeps {
+  readonly host: Host;
+  readonly history: History;
+  readonly view: TaskView;
+  /** Called when something may have ended. */
+  readonly poke: () => void;
+}
+
+export class Registrar {
+  readonly #deps: RegistrarDeps;
+  /** Ends the subscriptions, by step. */
+  readonly #subscriptions = new Map<string, Cancel>();
+  #isStopped = false;
+
+  constructor(deps: RegistrarDeps) {
+    this.#deps = deps;
+  }
+
+  askedBy({ asked }: ApprovalStep<unknown>): Asked {
+    return { capability: this.#deps.host.capability, ...asked };
+  }
+
+  /** Writes a new wait that begins at `at`. It replaces whatever the history has under the name of the step. */
+  async register(step: WaitStep, at: number, onWriting: (entry: WaitEntry) => void): Promise<OpenWait> {
+    const { history } = this.#deps;
+    const { name, limit } = step;
+    const replaces = history.progress.steps.has(name) || history.progress.waits.has(name);
+    const [terms, format1] = await Promise.all([
+      this.#termsOf(step, replaces),
+      replaces ? undefined : this.#format1Until(step),
+    ]);
+    const until = format1 ?? (limit instanceof Date ? limit.getTime() : limit === undefined ? limit : at + limit);
+    const wait: WaitEntry = {
+      kind: 'wait',
+      step: name,
+      for: step.kind,
+      at,
+      ...(until !== undefined && { until: Math.ceil(until) }),
+      ...terms,
+      ...(step.undo !== undefined && { undo: true }),
+    };
+    const repeat: Entry[] = history.progress.steps.has(name)
+      ? [{ kind: 'repeat', names: [name], keepsKeys: true }]
+      : [];
+    onWriting(wait);
+    await history.append([...repeat, wait]);
+    return { step, entry: history.progress.waits.get(name)! };
+  }
+
+  /** Continues a wait that an earlier attempt registered. */
+  async resume(wait: OpenWait): Promise<OpenWait> {
+    if (wait.step.kind === 'task') await this.#deps.view.reserve(wait.entry.target!);
+    return wait;
+  }
+
+  /** Subscribes to the end of a wait. Events and approvals wake the task itself. */
+  async subscribe({ step, entry }: OpenWait): Promise<void> {
+    const { host, view, poke } = this.#deps;
+    const { outcomes, ports } = host.client.instance;
+    const id = entry.target!;
+    if (step.kind === 'task') this.#subscribed(step.name, outcomes.onNotice(id, poke));
+    if (step.kind !== 'vote') return;
+    const onEnded = (ended: string): void => (ended === id ? poke() : undefined);
+    this.#subscribed(step.name, await view.call(() => ports.votes.onEnded(onEnded)));
+    await view.call(() => ports.votes.keep(id, host.id, true));
+  }
+
+  #subscribed(name: string, off: Cancel): void {
+    this.#subscriptions.get(name)?.();
+    if (this.#isStopped) off();
+    else this.#subscriptions.set(name, off);
+  }
+
+  /** false: the wait is for the task of an earlier failure, which was replayed. Its key is no longer that of the step. */
+  canCreate(wait: OpenWait): boolean {
+    return this.#creation(wait) !== undefined;
+  }
+
+  /** Creates the task or vote of a wait, unless it exists. false: the wait creates nothing. Rejects if it is refused. */
+  async create(wait: OpenWait): Promise<boolean> {
+    const { host, view } = this.#deps;
+    const create = this.#creation(wait);
+    if (create === undefined) return false;
+    try {
+      await view.call(create);
+    } catch (error) {
+      // An earlier attempt created it, with another input.
+      if (errorRecord(error).code !== 'IDEMPOTENCY_CONFLICT') throw error;
+    }
+    const id = wait.entry.target!;
+    if (wait.step.kind === 'task') await view.reserve(id);
+    else await view.call(() => host.client.instance.ports.votes.keep(id, host.id, true));
+    return true;
+  }
+
+  #creation({ step, entry }: OpenWait): (() => Promise<unknown>) | undefined {
+    if ((step.kind !== 'task' && step.kind !== 'vote') || !('create' in step.target)) return undefined;
+    const { create } = step.target;
+    const key = this.#keysOf(step).find((each) => idOf(step, each) === entry.target);
+    return key === undefined ? undefined : () => create(key);
+  }
+
+  /** The end of the wait is in the history. */
+  release(wait: WaitEntry): void {
+    const { id, client } = this.#deps.host;
+    this.#subscriptions.get(wait.step)?.();
+    this.#subscriptions.delete(wait.step);
+    const { emitter, ports } = client.instance;
+    if (wait.for === 'vote') inBackground(emitter, 'release a vote', ports.votes.keep(wait.target!, id, false));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const off of this.#subscriptions.values()) off();
+    this.#subscriptions.clear();
+  }
+
+  async #termsOf(step: WaitStep, replaces: boolean): Promise<Pick<WaitEntry, 'target' | 'inbox' | 'asked'>> {
+    const { host, history, view } = this.#deps;
+    switch (step.kind) {
+      case 'sleep':
+        return {};
+      case 'event':
+        return step.inbox === undefined ? {} : { inbox: step.inbox };
+      case 'approval': {
+        // An earlier request under this key must be neither answerable nor answered when the new one begins.
+        const earlier = [REQUESTED, `${APPROVAL}:${step.key}`, `${REFUSAL}:${step.key}`];
+        if (replaces || history.progress.requested.has(step.key))
+          await view.call(() => host.client.instance.ports.tasks.forget(host.id, earlier));
+        return { target: step.key, asked: this.askedBy(step) };
+      }
+      default:
+        return { target: await this.#targetOf(step) };
+    }
+  }
+
+  async #targetOf(step: Creating): Promise<string> {
+    const { host, history, view } = this.#deps;
+    const { target } = step;
+    if ('id' in target) {
+      if (step.kind === 'task') await view.reserve(target.id);
+      return target.id;
+    }
+    const failed = history.progress.failedTasks.get(step.name);
+    if (failed !== undefined && (await this.#continuesWith(failed, target.key !== undefined))) return failed;
+    const [key, keyOfReusedId] = this.#keysOf(step);
+    const id = idOf(step, key);
+    const createdAt =
+      step.kind === 'task'
+        ? (await view.reserve(id))?.submittedAt
+        : (await view.call(() => host.client.instance.ports.votes.find(id)))?.openedAt;
+    // Ids in other partitions are never used again, and the clocks of partitions differ.
+    const isOfEarlierTask = createdAt !== undefined && createdAt < this.#bornAt && partitionOf(host.id) === 0;
+    if (!isOfEarlierTask) return id;
+    if (step.kind === 'task') await view.reserve(idOf(step, keyOfReusedId));
+    return idOf(step, keyOfReusedId);
+  }
+
+  /** Whether a step that runs again waits for the task that failed before: an operator may have replayed that task. */
+  async #continuesWith(failed: string, isFixed: boolean): Promise<boolean> {
+    const { host, view } = this.#deps;
+    const status = (await view.call(() => host.client.task(failed)))?.status;
+    if (status === undefined || (!isFixed && (status === 'dead' || status === 'cancelled'))) return false;
+    await view.reserve(failed);
+    return true;
+  }
+
+  /** The idempotency key of a step, and the one to use if an earlier task with the same id has used the first. */
+  #keysOf({ name, kind, target }: Creating): readonly [string, string] {
+    const { host, history } = this.#deps;
+    const number = kind === 'task' ? history.progress.taskNumber(name) : history.progress.effectNumber(name);
+    const key = ('key' in target ? target.key : undefined) ?? keyOfStep(host.id, name, number);
+    return [key, `${key}/${this.#bornAt}`];
+  }
+
+  get #bornAt(): number {
+    const { firstOwner, owner } = this.#deps.history.workflow;
+    return firstOwner ?? owner!;
+  }
+
+  /** When the wait ends, if format 1 began it: a workflow has that in its history, and a handler among its effects. */
+  async #format1Until({ name, format1Key: key, limit }: WaitStep): Promise<number | undefined> {
+    const { host, history, view } = this.#deps;
+    if (key === undefined || limit === undefined || host.attempt === 1 || history.progress.isRepeated(name))
+      return undefined;
+    if (history.workflow.isHidden !== true) return history.progress.begun.get(key)?.output as number | undefined;
+    const [stored] = (await view.observe([key])).values;
+    return stored === undefined ? undefined : Number(stored);
+  }
+}
+
+const idOf = ({ kind }: Creating, key: string): string => (kind === 'task' ? runIdOfKey(key) : idOfKey(key));

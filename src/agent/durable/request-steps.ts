@@ -1,0 +1,32 @@
+// The waiting steps of a request. A request runs once and its caller waits, so they wait in memory and record nothing.
+import { sleep } from '../../base/clock.js';
+import { NotSupported } from '../../base/errors.js';
+import type { Client } from '../../client/client.js';
+import type { Context } from '../context.js';
+import { checkedKey, checkInputs, submission, type WaitingSteps } from './context-steps.js';
+import { checkSleep, type Named, namedBy, type SubtaskOptions } from './waits.js';
+
+export function requestSteps(id: string, client: Client): WaitingSteps & Pick<Context, 'handOff'> {
+  const { clock } = client.instance.ports;
+  const run = async (key: string, capability: string | Named, input: unknown, options: SubtaskOptions = {}) =>
+    client.result((await submission(client, namedBy(capability), input, options)(`${id}/${key}`)) as string);
+  const approval = async (): Promise<never> => {
+    throw NotSupported('A request cannot wait for an approval', 'Submit a task, and ask for the approval there');
+  };
+  return {
+    subtask: async (key: string, capability: string | Named, input?: unknown, options?: SubtaskOptions) =>
+      run(`#task:${checkedKey(key)}`, capability, input, options),
+    async subtasks(key: string, capability: string | Named, inputs: readonly unknown[], options?: SubtaskOptions) {
+      checkInputs(inputs);
+      return Promise.all(inputs.map((input, i) => run(`#tasks:${checkedKey(key)}/${i}`, capability, input, options)));
+    },
+    result: (task, options) => client.result(task, options),
+    vote: (vote) => client.votes.result(vote),
+    sleep: async (_key, time) => sleep(clock, checkSleep(time, clock.now())),
+    approval,
+    decision: approval,
+    handOff: async () => {
+      throw NotSupported('A request cannot be handed over', 'Submit a task to the other agent instead');
+    },
+  };
+}

@@ -1,0 +1,46 @@
+// Runs the code of a step, with the retries of its own policy.
+import { errorRecord, propertyOf } from '../../base/error-record.js';
+import { onAbort } from '../../base/on-abort.js';
+import { backoffMs, DEFAULT_RETRY, type RetryPolicy } from '../../base/retry.js';
+import { PUTS_OFF, shouldRetry } from '../../features/tasks/rules/verdict.js';
+import type { Host } from './host.js';
+import { throughOutages } from './outage.js';
+
+export type Ran<T> = { readonly attempts: number } & ({ readonly value: T } | { readonly error: unknown });
+
+/** Never rejects. Without `policy` the code runs once, apart from Muster's own outages. */
+export async function runWithRetries<T>(
+  { client, signal }: Pick<Host, 'client' | 'signal'>,
+  policy: RetryPolicy | undefined,
+  act: () => T | Promise<T>,
+): Promise<Ran<T>> {
+  const { instance } = client;
+  const { clock, random } = instance.ports;
+  for (let attempts = 1; ; attempts++) {
+    try {
+      return { attempts, value: await throughOutages(instance, signal, act) };
+    } catch (error) {
+      if (policy === undefined || signal.aborted || !isWorthRetrying(error, policy, attempts))
+        return { attempts, error };
+      await new Promise<void>((resolve) => {
+        const cancel = clock.after(backoffMs(policy, attempts, random()), () => {
+          off();
+          resolve();
+        });
+        const off = onAbort(signal, () => {
+          cancel();
+          resolve();
+        });
+      });
+      if (signal.aborted) return { attempts, error };
+    }
+  }
+}
+
+/** Whether the task as a whole waits after this error, such as for an open breaker, without using up an attempt. */
+export const defersTask = (error: unknown): boolean => PUTS_OFF.includes(propertyOf(error, 'code'));
+
+function isWorthRetrying(error: unknown, policy: RetryPolicy, attempts: number): boolean {
+  if (attempts >= (policy.max_attempts ?? DEFAULT_RETRY.max_attempts) || defersTask(error)) return false;
+  return shouldRetry({ error: errorRecord(error), retryable: propertyOf(error, 'retryable') !== false }, policy);
+}

@@ -1,0 +1,165 @@
+// Gives every completion its position in the history. Completions are recorded in the order in which they happened, by the
+// clock of the task store, whether or not an agent was running then. After each one the code reacts before the next is
+// chosen, since it may begin a wait that has ended earlier: a short timer, or an event that was sent already.
+import type { Cancel } from '../../base/clock.js';
+import type { StepEntry } from '../../features/workflows/history.js';
+import type { Completion, OpenWait } from './completions.js';
+import type { Host } from './host.js';
+import type { Observer } from './observer.js';
+import type { TaskView } from './task-view.js';
+
+/** Notices may be lost. */
+const POLL_MS = 2000;
+
+export interface SequencerDeps {
+  readonly host: Host;
+  readonly view: TaskView;
+  readonly observer: Observer;
+  /** Resolves when the code cannot continue, and all waits that it has begun were passed to add(). */
+  readonly quiescent: () => Promise<void>;
+  /** Whether a wait is about to be added. */
+  readonly isRegistering: () => boolean;
+  /** Whether the code waits for the end of a pause. */
+  readonly isPaused: () => boolean;
+  /** Appends the ends of steps to the history. */
+  readonly record: (entries: readonly StepEntry[]) => Promise<void>;
+  /** The wait cannot end as it is. See Finding in observer.ts. */
+  readonly repair: (wait: OpenWait, problem: 'missing' | 'void') => void;
+  readonly onError: (error: unknown) => void;
+}
+
+interface Candidate {
+  readonly entry: StepEntry & { readonly at: number };
+  /** Order of candidates with the same time: first by when it really happened, then by position. */
+  readonly happenedAt: number;
+  readonly position: number;
+  readonly group?: object | undefined;
+  /** Of code that has finished. */
+  readonly done?: (recorded: Promise<void>) => void;
+}
+
+export class Sequencer {
+  /** By step, in the order in which they began. */
+  readonly waits = new Map<string, OpenWait>();
+  readonly #deps: SequencerDeps;
+  /** Code that has finished while there were waits, which may have ended earlier. */
+  readonly #finished = new Set<Candidate>();
+  #added = 0;
+  #isDue = false;
+  #isRunning = false;
+  #isStopped = false;
+  #cancelTimer: Cancel | undefined;
+
+  constructor(deps: SequencerDeps) {
+    this.#deps = deps;
+  }
+
+  get isBusy(): boolean {
+    return this.#isRunning;
+  }
+
+  add(wait: OpenWait): void {
+    this.waits.set(wait.step.name, wait);
+    this.#added += 1;
+    this.poke();
+  }
+
+  /** Records the end of a step that ran in this process. */
+  finish(entry: StepEntry & { readonly at: number }): Promise<void> {
+    this.waits.delete(entry.name);
+    const isAlone = !this.#isRunning && this.waits.size === 0 && !this.#deps.isRegistering();
+    if (isAlone || this.#isStopped) return this.#deps.record([entry]);
+    return new Promise((done) => {
+      this.#finished.add({ entry, happenedAt: entry.at, position: Number.MAX_SAFE_INTEGER, done });
+      this.poke();
+    });
+  }
+
+  /** Something may have happened. */
+  readonly poke = (): void => {
+    this.#isDue = true;
+    if (this.#isRunning || this.#isStopped) return;
+    this.#isRunning = true;
+    this.#run().catch(this.#deps.onError);
+  };
+
+  /** No wait ends any more. Code that finishes is still recorded. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTimer?.();
+    for (const { entry, done } of this.#finished) done!(this.#deps.record([entry]));
+    this.#finished.clear();
+  }
+
+  async #run(): Promise<void> {
+    try {
+      while (this.#isDue && !this.#isStopped) {
+        await this.#deps.quiescent();
+        this.#isDue = false;
+        const added = this.#added;
+        await this.#recordInOrder(await this.#candidates(), added);
+      }
+    } finally {
+      this.#isRunning = false;
+    }
+    this.#setTimer();
+  }
+
+  async #candidates(): Promise<Candidate[]> {
+    const { observer, isPaused, repair } = this.#deps;
+    const before = new Set(this.#finished);
+    if (this.#isStopped || (this.waits.size === 0 && !isPaused())) return [...before];
+    const waits = [...this.waits.values()].sort((a, b) => a.entry.number - b.entry.number);
+    const { now, findings, isOutdated } = await observer.observe(waits);
+    this.#isDue ||= isOutdated;
+    const candidates = [...this.#finished].filter((each) => before.has(each) || each.entry.at <= now);
+    for (const [wait, found] of findings) {
+      if (this.#isStopped || this.waits.get(wait.step.name) !== wait) continue;
+      if (typeof found === 'string') repair(wait, found);
+      else candidates.push(candidateOf(wait, found));
+    }
+    return candidates.sort((a, b) => a.entry.at - b.entry.at || a.happenedAt - b.happenedAt || a.position - b.position);
+  }
+
+  /** `added`: how many waits had been added when the candidates were found. */
+  async #recordInOrder(candidates: readonly Candidate[], added: number): Promise<void> {
+    for (let from = 0; from < candidates.length && !this.#isStopped; ) {
+      let to = from + 1;
+      while (to < candidates.length && isInseparable(candidates[to - 1]!, candidates[to]!)) to += 1;
+      const batch = candidates.slice(from, to);
+      for (const candidate of batch) if (!this.#finished.delete(candidate)) this.waits.delete(candidate.entry.name);
+      const recorded = this.#deps.record(batch.map(({ entry }) => entry));
+      for (const { done } of batch) done?.(recorded);
+      await recorded;
+      await this.#deps.quiescent();
+      // add() has asked for another round.
+      if (this.#added !== added) return;
+      from = to;
+    }
+  }
+
+  #setTimer(): void {
+    const { host, view, isPaused } = this.#deps;
+    this.#cancelTimer?.();
+    if (this.#isStopped || (this.waits.size === 0 && !isPaused())) return;
+    const now = view.now();
+    let ms = POLL_MS;
+    for (const { entry } of this.waits.values()) ms = Math.min(ms, (entry.until ?? Number.POSITIVE_INFINITY) - now);
+    this.#cancelTimer = host.client.instance.ports.clock.after(Math.max(1, ms), this.poke);
+  }
+}
+
+function candidateOf({ step, entry: wait }: OpenWait, { at: happenedAt, position, end }: Completion): Candidate {
+  const at = Math.max(happenedAt, wait.at);
+  return {
+    entry: { kind: step.kind, name: step.name, ...end, at, ms: at - wait.at },
+    happenedAt,
+    position: position ?? wait.number,
+    group: step.kind === 'task' ? step.group : undefined,
+  };
+}
+
+/** Whether nothing that the code begins after the first can come before the second, so that one write may store both. */
+const isInseparable = (first: Candidate, second: Candidate): boolean =>
+  (first.group !== undefined && first.group === second.group) ||
+  (first.done !== undefined && second.done !== undefined && first.entry.at === second.entry.at);

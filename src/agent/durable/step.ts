@@ -1,0 +1,91 @@
+// The steps that the engine runs. `flow`, the waiting steps of `context`, patterns and graphs are built from these.
+import type { z } from 'zod';
+import type { RetryPolicy } from '../../base/retry.js';
+import type { TaskOutcome } from '../../features/tasks/contract.js';
+import type { StateData } from '../../features/workflows/contract.js';
+import type { Asked, StepEntry } from '../../features/workflows/history.js';
+import type { Context } from '../context.js';
+
+/** How a step ended. */
+export type StepEnd = Omit<StepEntry, 'kind' | 'name' | 'at' | 'ms'>;
+
+interface BaseStep<T> {
+  /** Unique in the history. A step that is begun twice in one attempt has one result. */
+  readonly name: string;
+  /** Converts the entry of a step that succeeded to the value that the code gets. Each call returns a new copy. */
+  read(entry: StepEntry): T;
+  readonly undo?: ((result: never, context: Context) => unknown) | undefined;
+}
+
+export interface CodeStep<T> extends BaseStep<T> {
+  readonly kind: 'step';
+  act(idempotencyKey: string): unknown;
+  readonly retry?: RetryPolicy | undefined;
+}
+
+export interface UpdateStep<T> extends BaseStep<T> {
+  readonly kind: 'update';
+  /** Called again if the state was changed concurrently. */
+  change(state: StateData): StateData;
+}
+
+interface TimedStep<T> extends BaseStep<T> {
+  /** When the wait ends at the latest: after a number of ms, or at a time. */
+  readonly limit?: number | Date | undefined;
+  /** The key under which format 1 stores that time. */
+  readonly format1Key?: string;
+}
+
+export interface SleepStep<T> extends TimedStep<T> {
+  readonly kind: 'sleep';
+}
+
+export interface EventStep<T> extends TimedStep<T> {
+  readonly kind: 'event';
+  /** Set: it waits for the next message of this inbox. Unset: for the event that has the name of the step. */
+  readonly inbox?: string;
+}
+
+export interface ApprovalStep<T> extends TimedStep<T> {
+  readonly kind: 'approval';
+  /** How approvers name it. */
+  readonly key: string;
+  readonly asked: Omit<Asked, 'capability'>;
+  readonly schema?: z.ZodType | undefined;
+}
+
+/** A task or vote that exists, or that the step creates with an idempotency key. Default key: from the step's name. */
+export type Target = { readonly id: string } | { readonly key?: string; create(key: string): Promise<unknown> };
+
+export interface TaskStep<T> extends TimedStep<T> {
+  readonly kind: 'task';
+  readonly target: Target;
+  /** Steps of one group are awaited together, so the code cannot react between two of them. */
+  readonly group?: object | undefined;
+  end(outcome: TaskOutcome): StepEnd;
+}
+
+export interface VoteStep<T> extends TimedStep<T> {
+  readonly kind: 'vote';
+  readonly target: Target;
+}
+
+export type WaitStep<T = unknown> = SleepStep<T> | EventStep<T> | ApprovalStep<T> | TaskStep<T> | VoteStep<T>;
+export type Step<T = unknown> = CodeStep<T> | UpdateStep<T> | WaitStep<T>;
+
+export interface Engine {
+  /** Resolves when the end of the step is in the history and all earlier ends have been delivered. */
+  begin<T>(step: Step<T>): Promise<T>;
+  /** Every promise that user code gets passes through here. `steps`: the names of the steps whose results it carries. */
+  expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T>;
+}
+
+/** Begins a step for user code. Invalid arguments reject the promise. */
+export function beginExposed<T>(engine: Engine, make: () => Step<T>): Promise<T> {
+  try {
+    const step = make();
+    return engine.expose(engine.begin(step), [step.name]);
+  } catch (error) {
+    return engine.expose(Promise.reject(error), []);
+  }
+}

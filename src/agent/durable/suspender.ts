@@ -1,0 +1,154 @@
+// Ends an attempt whose code only waits. The task is then suspended, and holds neither a slot nor memory. Until then, the
+// slot of the attempt is lent to other tasks.
+import type { Cancel } from '../../base/clock.js';
+import { errorRecord } from '../../base/error-record.js';
+import { APPROVAL, EVENT, INBOX } from '../../features/tasks/model/model.js';
+import type { OpenWait } from './completions.js';
+import type { Host, Suspension } from './host.js';
+
+/** Waits that end within this time do not suspend the task: running the code again costs more. */
+const SOON_MS = 1000;
+/** For waits that will not end soon. The code may begin further waits in the same moment. */
+const IMMEDIATELY_MS = 10;
+/** A wait in memory may take this many times as long as the code needed to get back to it. */
+const REPLAYS = 50;
+const MAX_SOON_MS = 60_000;
+
+/** A wait that is not in the history: for the end of a pause, or for the answer to a handoff. */
+export interface OutsideWait {
+  readonly target: string;
+  /** By the clock of the task store. */
+  readonly until?: number | undefined;
+}
+
+export interface SuspenderDeps {
+  readonly host: Host;
+  readonly isWorkflow: boolean;
+  readonly now: () => number;
+  readonly waits: ReadonlyMap<string, OpenWait>;
+  readonly outside: ReadonlySet<OutsideWait>;
+  /** When votes close, by id. */
+  readonly closings: ReadonlyMap<string, number>;
+  /** Whether the code of a step runs, or a wait is being registered. update() is called when that ends. */
+  readonly isWorking: () => boolean;
+  /** Whether anything else is in progress that the attempt has to finish. */
+  readonly isBusy: () => boolean;
+  readonly suspend: (end: Suspension) => void;
+}
+
+export class Suspender {
+  /** How long the code needed to get to its first new step. */
+  replayMs = 0;
+  readonly #deps: SuspenderDeps;
+  #cancelTimer: Cancel | undefined;
+  #loan: { readonly end: () => void; readonly returned: Promise<void> } | undefined;
+  #isCrowded = false;
+  #isStopped = false;
+
+  constructor(deps: SuspenderDeps) {
+    this.#deps = deps;
+  }
+
+  /** Call it after a step has begun or ended. */
+  update(): void {
+    const { waits, outside, isWorking } = this.#deps;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    if (this.#isStopped) return;
+    const isIdle = waits.size + outside.size > 0 && !isWorking();
+    // The tasks that it waits for may need this slot, even while a step runs.
+    if (isIdle || this.#waitsForWork()) this.#lend();
+    else void this.reclaim();
+    if (isIdle) this.#suspendIn(this.#lingerMs());
+  }
+
+  /** Resolves when the attempt has a slot again. undefined: it has one, or still waits for other tasks. */
+  reclaim(): Promise<void> | undefined {
+    const loan = this.#loan;
+    if (loan === undefined || this.#waitsForWork()) return undefined;
+    this.#loan = undefined;
+    loan.end();
+    return loan.returned;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTimer?.();
+    this.#loan?.end();
+  }
+
+  #waitsForWork(): boolean {
+    for (const { step } of this.#deps.waits.values()) if (step.kind === 'task' || step.kind === 'vote') return true;
+    return false;
+  }
+
+  #lend(): void {
+    if (this.#loan !== undefined || this.#isCrowded) return;
+    let end = (): void => undefined;
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    const returned = this.#deps.host
+      .lend('its steps', () => ended, undefined)
+      .catch((error) => {
+        if (errorRecord(error).code !== 'TOO_MANY_WAITING') throw error;
+        this.#isCrowded = true;
+        this.#loan = undefined;
+        this.update();
+      });
+    this.#loan = { end, returned };
+  }
+
+  #lingerMs(): number {
+    const { host, isWorkflow, waits, outside, now } = this.#deps;
+    if (this.#isCrowded || host.stopping.aborted || (outside.size > 0 && waits.size === 0)) return IMMEDIATELY_MS;
+    const soon = now() + SOON_MS;
+    const isShort = ({ step, entry }: OpenWait): boolean => step.kind === 'sleep' && entry.until! <= soon;
+    if (this.#waitsForWork() || [...waits.values()].some(isShort))
+      return isWorkflow ? Math.min(MAX_SOON_MS, Math.max(SOON_MS, this.replayMs * REPLAYS)) : SOON_MS;
+    // Another branch may be awaiting something that is not a step. But the wait must not use up the attempt's time.
+    return isWorkflow && host.timeoutMs === undefined ? SOON_MS : IMMEDIATELY_MS;
+  }
+
+  #suspendIn(ms: number): void {
+    this.#cancelTimer = this.#deps.host.client.instance.ports.clock.after(ms, () => {
+      if (this.#deps.isBusy()) this.#suspendIn(IMMEDIATELY_MS);
+      else this.#deps.suspend(this.#suspension());
+    });
+  }
+
+  #suspension(): Suspension {
+    const { isWorkflow, now, closings, outside } = this.#deps;
+    const waits = [...this.#deps.waits.values()];
+    const time = now();
+    // A manager closes a vote, and then resumes its waiters. The closing time is only a fallback.
+    const closing = ({ entry }: OpenWait): number => Math.max(closings.get(entry.target!) ?? 0, time + SOON_MS);
+    const ends = [
+      ...waits.flatMap((wait) => (wait.step.kind === 'vote' ? closing(wait) : (wait.entry.until ?? []))),
+      ...[...outside].flatMap(({ until }) => until ?? []),
+    ];
+    const groups = new Set(waits.map(({ step }) => (step.kind === 'task' && step.group) || step));
+    return {
+      kind: 'suspended',
+      for: [...new Set([...waits.flatMap(targetOf), ...[...outside].map(({ target }) => target)])],
+      // The timeline of a workflow shows each task of a group when it ends. A handler runs again only after the last.
+      any: isWorkflow || groups.size + outside.size > 1,
+      ...(ends.length > 0 && { afterMs: Math.max(0, ends.reduce((a, b) => Math.min(a, b)) - time) }),
+    };
+  }
+}
+
+function targetOf({ step, entry }: OpenWait): string[] {
+  switch (step.kind) {
+    case 'sleep':
+      return [];
+    case 'task':
+      return [entry.target!];
+    case 'vote':
+      return [`#vote:${entry.target}`];
+    case 'approval':
+      return [`${APPROVAL}:${step.key}`];
+    case 'event':
+      return [step.inbox === undefined ? `${EVENT}:${step.name}` : `${INBOX}:${step.inbox}`];
+  }
+}

@@ -1,0 +1,163 @@
+// Builds the waiting steps from the arguments of `flow` and `context`, and checks these arguments.
+import { z } from 'zod';
+import { digestOf } from '../../base/digest.js';
+import { errorRecord } from '../../base/error-record.js';
+import { InvalidInput } from '../../base/errors.js';
+import { agentOf } from '../../base/instances.js';
+import { dateRestorer } from '../../base/json-dates.js';
+import { compileSchema } from '../../base/json-schema.js';
+import { show } from '../../base/names.js';
+import { checkOptions } from '../../base/options.js';
+import { validate } from '../../base/validate.js';
+import type { SubmitOptions } from '../../client/client.js';
+import type { CapabilityContract } from '../../client/contract.js';
+import { risk as riskSchema, type TaskOutcome } from '../../features/tasks/contract.js';
+import type { StepEntry } from '../../features/workflows/history.js';
+import { redactText } from '../../telemetry/redact.js';
+import { requireZod } from '../require-zod.js';
+import { failedWith } from './failures.js';
+import type { ApprovalStep, SleepStep, StepEnd } from './step.js';
+import { decodeValue } from './values.js';
+
+/** The most tasks of one fan-out that run concurrently. */
+export const MAX_SUBTASKS = 1000;
+const MAX_WAIT_MS = 366 * 86_400_000;
+/** Characters of the question of an approval. */
+const MAX_QUESTION = 1000;
+
+export type SubtaskOptions = Omit<
+  SubmitOptions,
+  'after' | 'budget' | 'idempotencyKey' | 'key' | 'onFailure' | 'unique'
+>;
+
+export interface ApprovalStepOptions {
+  /** After this time the approval has expired. Default: no limit. */
+  readonly expiresMs?: number;
+  /** How risky it is, from 0 (harmless) to 1. */
+  readonly risk?: number;
+  /** What the person is asked. The first 1000 characters are shown. */
+  readonly question?: string;
+}
+
+export interface DecisionOptions<Data = unknown> extends ApprovalStepOptions {
+  /** The data that the approver must provide. An approval with other data is refused. */
+  readonly schema?: z.ZodType<Data>;
+}
+
+/** How an approval ended. `at`: in ISO 8601. `comment`: the note of an approval, or the reason of a refusal. */
+export type Decision<Data = unknown> = { readonly at: string; readonly by?: string; readonly comment?: string } & (
+  | { readonly approved: true; readonly outcome: 'approved'; readonly data: Data }
+  | { readonly approved: false; readonly outcome: 'refused' | 'expired'; readonly data?: undefined }
+);
+
+export type Named = { readonly name: string; readonly options?: CapabilityContract<unknown, unknown>['options'] };
+
+export function namedBy(capability: string | Named): Named {
+  if (typeof capability === 'string') return { name: capability };
+  if (typeof capability?.name === 'string') return capability;
+  throw InvalidInput('The capability of a step', 'it is neither a name nor what capability() returned');
+}
+
+export function checkExpiry(what: string, ms: number | undefined): void {
+  if (ms !== undefined && !(typeof ms === 'number' && ms > 0 && ms <= MAX_WAIT_MS))
+    throw InvalidInput(what, `${show(ms)} is not a number of ms above 0, at most 366 days`);
+}
+
+/** Returns the number of ms until `time`. `now`: ms since 1970. */
+export function checkSleep(time: number | Date, now: number): number {
+  const ms = time instanceof Date ? time.getTime() - now : time;
+  if (typeof ms === 'number' && ms <= MAX_WAIT_MS) return Math.max(0, ms);
+  throw InvalidInput('The time to sleep', `${show(time)} is not a Date or a number of ms, at most 366 days`);
+}
+
+/** `key`: what the caller named it. */
+export function sleepStep(name: string, key: string, time: number | Date, now: number): SleepStep<void> {
+  const ms = checkSleep(time, now);
+  const limit = time instanceof Date ? new Date(time) : ms;
+  return { kind: 'sleep', name, limit, format1Key: `#sleep:${key}`, read: () => undefined };
+}
+
+export function decisionStep<Data>(
+  name: string,
+  key: string,
+  options: DecisionOptions<Data> = {},
+): ApprovalStep<Decision<Data>> {
+  checkOptions('the approval', options, { expiresMs: true, risk: true, question: true, schema: true });
+  const { expiresMs, risk, question, schema } = options;
+  checkExpiry('The time to wait for an approval', expiresMs);
+  if (risk !== undefined) validate(riskSchema, risk, 'The risk of an approval');
+  if (question !== undefined && typeof question !== 'string')
+    throw InvalidInput('The question of an approval', `${show(question)} is not a string`);
+  requireZod(schema, 'The schema of an approval');
+  const shown = question === undefined ? undefined : shownQuestion(question);
+  return {
+    kind: 'approval',
+    name,
+    key,
+    limit: expiresMs,
+    format1Key: `#expires:${key}`,
+    schema,
+    asked: {
+      ...(shown !== undefined && { question: shown }),
+      ...(shown !== question && { digest: digestOf(question) }),
+      ...(risk !== undefined && { risk }),
+    },
+    read({ output, decision }) {
+      // Format 1 stores only whether it was approved.
+      const { data, ...rest } = decision ?? { outcome: output === true ? 'approved' : 'refused', at: '' };
+      if (output !== true) return { ...rest, approved: false } as Decision<Data>;
+      const given = decodeValue({ output: data });
+      const checked = schema === undefined ? given : validate(schema, given, `The data of approval '${key}'`);
+      return { ...rest, approved: true, ...(checked !== undefined && { data: checked }) } as Decision<Data>;
+    },
+  };
+}
+
+export const approvalStep = (name: string, key: string, options?: ApprovalStepOptions): ApprovalStep<boolean> => ({
+  ...decisionStep(name, key, options),
+  read: ({ output }) => output === true,
+});
+
+/** Without half a character at its end. */
+const shownQuestion = (text: string): string =>
+  redactText(text)
+    .slice(0, MAX_QUESTION)
+    .replace(/[\ud800-\udbff]$/, '');
+
+/** The end of a step that waited for a task. `failure`: describes a task that did not complete. */
+export function taskEnd(outcome: TaskOutcome, named: Named | undefined, failure = stepFailure): StepEnd {
+  const { id, status, agent, attempt, output = null } = outcome;
+  const about = { task: id, attempts: attempt, ...(agent !== undefined && { agent: agentOf(agent) }) };
+  if (status !== 'completed') return { ...about, ...failure(outcome) };
+  try {
+    if (named !== undefined) checkResult(id, output, named);
+    return { ...about, output };
+  } catch (error) {
+    return { ...about, output, ...failedWith(error) };
+  }
+}
+
+function stepFailure({ id, status, error, reason = status }: TaskOutcome): StepEnd {
+  const message = `task '${id}' is ${status} (${reason})${error === undefined ? '' : `: ${error.message}`}`;
+  return { error: { code: 'STEP_FAILED', message, ...(error && { cause: errorRecord(error) }) } };
+}
+
+/** The result of a task as the caller's definition of its capability types it. */
+export function taskResult(entry: StepEntry, named: Named | undefined): unknown {
+  const output = decodeValue(entry);
+  return dateRestorer(named?.options?.output, 'output')?.(output) ?? output;
+}
+
+/** The agent that ran the task may have no schema, or another one than the caller. */
+function checkResult(id: string, output: unknown, named: Named): void {
+  const schema = named.options?.output;
+  if (schema === undefined) return;
+  try {
+    validate(schema, taskResult({ output } as StepEntry, named), `The result of task '${id}' (${named.name})`);
+  } catch (error) {
+    // The agent has applied the schema's transformations already, and JSON has no undefined.
+    const ofResults = z.toJSONSchema(schema, { io: 'output', unrepresentable: 'any' });
+    const fits = compileSchema(JSON.stringify(ofResults))(output).length === 0;
+    if (!fits && !(output === null && schema.safeParse(undefined).success)) throw error;
+  }
+}

@@ -1,0 +1,47 @@
+// Runs one attempt at a workflow, or at the task that undoes its steps.
+import { Memoized } from '../../base/memoized.js';
+import { undoneBy } from '../../features/tasks/rules/of-workflow.js';
+import { VersionUnavailable } from '../../features/workflows/errors.js';
+import type { Attempt } from '../attempt.js';
+import { Execution, openHistory } from '../durable/execution.js';
+import type { History } from '../durable/history.js';
+import { RunningFlow } from './running-flow.js';
+import { undoSteps } from './undo.js';
+import { awaitUndoTask, submitUndoTask } from './undo-task.js';
+import { FIRST_VERSION, type Versions, type WorkflowCode } from './workflow.js';
+
+/** A workflow whose version an agent does not have is offered to the agents again after this time. */
+const OFFER_AGAIN_MS = 1000;
+
+export async function runTask(versions: Versions, input: unknown, attempt: Attempt): Promise<unknown> {
+  const codeOf = (history: History): WorkflowCode => codeFor(versions, history, attempt.agent);
+  const undone = undoneBy(input);
+  if (undone !== undefined) return undoSteps(undone, attempt, codeOf);
+
+  const { host } = attempt.steps;
+  const opened = await openHistory(host, true);
+  const { history } = opened;
+  await awaitUndoTask(attempt, history);
+  const { version, errors, run } = codeOf(history);
+  if (attempt.attempt === 1) {
+    const started = { workflow: attempt.id, workflow_type: attempt.capability, agent: attempt.agent };
+    attempt.client.instance.emitter.emit('workflow.started', started);
+  }
+  const undoTask = new Memoized(() => submitUndoTask(attempt, history));
+  const execution = new Execution(host, opened, { version, errors, beforeUndoable: () => undoTask.get() });
+  attempt.steps.useWorkflow(execution);
+  try {
+    attempt.signal.throwIfAborted();
+    return await Promise.race([execution.interrupted, run(input, new RunningFlow(attempt.id, attempt, execution))]);
+  } finally {
+    execution.end();
+  }
+}
+
+function codeFor(versions: Versions, { workflow, progress }: History, agent: string): WorkflowCode {
+  const hasBegun = progress.steps.size + progress.begun.size + Object.keys(workflow.doing).length > 0;
+  const version = workflow.codeVersion ?? (hasBegun ? FIRST_VERSION : versions[0].version);
+  const code = versions.find((each) => each.version === version);
+  if (code !== undefined) return code;
+  throw VersionUnavailable(workflow.type, version, agent, { details: { retry_after_ms: OFFER_AGAIN_MS } });
+}

@@ -1,0 +1,145 @@
+// Finds the `undo` functions of a workflow by running its code once more. Steps that ended return their results, and no
+// step begins.
+import type { Clock } from '../../base/clock.js';
+import type { Progress, StepEntry } from '../../features/workflows/history.js';
+import type { Context } from '../context.js';
+import { ContextSteps } from '../durable/context-steps.js';
+import { Deliveries } from '../durable/deliveries.js';
+import { errorOf, Failures } from '../durable/failures.js';
+import type { Engine, Step } from '../durable/step.js';
+import { RunningFlow } from './running-flow.js';
+import type { WorkflowCode } from './workflow.js';
+
+/** How long the code may await something that is not a step. */
+const AWAIT_MS = 10_000;
+/** How often the code is moved past steps that it did not have when the workflow ran. */
+const MAX_SKIPS = 100;
+
+export interface UndoReplay {
+  readonly id: string;
+  readonly input: unknown;
+  readonly code: WorkflowCode;
+  readonly progress: Progress;
+  /** Of the task that undoes. */
+  readonly context: Context;
+}
+
+/**
+ * Resolves to those of the `wanted` steps that the code reaches. If a step that was added later is in the way, it returns a
+ * stand-in instead of running: first an opaque object, and in a second pass undefined, for code that branches on it.
+ */
+export async function findSteps(replay: UndoReplay, wanted: readonly string[]): Promise<ReadonlyMap<string, Step>> {
+  const found = new Map<string, Step>();
+  const isComplete = (): boolean => wanted.every((name) => found.has(name));
+  const opaque = opaqueValue();
+  for (const standIn of [opaque.value, undefined]) {
+    if (isComplete()) break;
+    const replayer = new Replayer(replay, found);
+    await replayer.run(standIn, isComplete);
+    opaque.revoke();
+    if (!replayer.hasSkipped) break;
+  }
+  return found;
+}
+
+class Replayer implements Engine {
+  hasSkipped = false;
+  readonly #replay: UndoReplay;
+  readonly #clock: Clock;
+  readonly #found: Map<string, Step>;
+  readonly #deliveries: Deliveries;
+  readonly #failures = new Failures();
+  readonly #asked = new Map<string, Promise<StepEntry>>();
+  /** Steps that have not ended. */
+  readonly #blocked: ((standIn: never) => void)[] = [];
+  #onActivity: () => void = () => undefined;
+
+  constructor(replay: UndoReplay, found: Map<string, Step>) {
+    this.#replay = replay;
+    this.#found = found;
+    this.#clock = replay.context.client.instance.ports.clock;
+    this.#deliveries = new Deliveries(replay.progress, this.#clock, () => undefined);
+  }
+
+  begin<T>(step: Step<T>): Promise<T> {
+    const { progress, code } = this.#replay;
+    const { name, kind } = step;
+    const recorded = progress.steps.get(name);
+    const isSame = (recorded?.kind ?? progress.waits.get(name)?.for) === kind;
+    if (isSame && step.undo !== undefined && !this.#found.has(name)) this.#found.set(name, step);
+    if (!this.#asked.has(name)) {
+      this.#asked.set(name, this.#deliveries.ask(name));
+      if (recorded !== undefined && isSame) this.#deliveries.offer(recorded);
+    }
+    this.#onActivity();
+    if (recorded === undefined || !isSame) return this.#block();
+    return this.#asked.get(name)!.then((entry) => {
+      if (entry.error !== undefined) throw errorOf(entry, code.errors);
+      return step.read(entry);
+    });
+  }
+
+  expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T> {
+    return this.#failures.expose(promise, steps);
+  }
+
+  async run(standIn: unknown, isComplete: () => boolean): Promise<void> {
+    const { id, input, code } = this.#replay;
+    let hasEnded = false;
+    // How the code ends is known: the workflow has failed or was cancelled.
+    void Promise.allSettled([code.run(structuredClone(input), new RunningFlow(id, this.#context(), this))]).then(() => {
+      hasEnded = true;
+      this.#onActivity();
+    });
+    for (let skips = 0; skips < MAX_SKIPS; ) {
+      await this.#deliveries.caughtUp();
+      if (isComplete()) break;
+      if (this.#blocked.length > 0) {
+        skips += 1;
+        this.hasSkipped = true;
+        for (const resolve of this.#blocked.splice(0)) resolve(standIn as never);
+      } else if (hasEnded || !(await this.#activity())) break;
+    }
+    this.#deliveries.stop();
+  }
+
+  /** Resolves to whether the code reached a step or ended in time. */
+  #activity(): Promise<boolean> {
+    return new Promise((resolve) => {
+      const cancel = this.#clock.after(AWAIT_MS, () => resolve(false));
+      this.#onActivity = () => {
+        cancel();
+        resolve(true);
+      };
+    });
+  }
+
+  #block<T>(): Promise<T> {
+    return new Promise((resolve) => this.#blocked.push(resolve));
+  }
+
+  /** The context of the task that undoes, with the steps of the workflow, and without effects. */
+  #context(): Context {
+    const { id, context } = this.#replay;
+    const steps = new ContextSteps({ id, engine: this, client: context.client });
+    const names = ['once', 'subtask', 'subtasks', 'result', 'vote', 'sleep', 'approval', 'decision'] as const;
+    const replaced: Partial<Record<string | symbol, unknown>> = {
+      __proto__: null,
+      ...Object.fromEntries(names.map((name) => [name, steps[name].bind(steps)])),
+      handOff: () => this.#block(),
+      spend: () => this.#block(),
+      lock: async (lock: string, work: (held: object) => unknown) => work({ lock, token: 0, signal: context.signal }),
+      id,
+    };
+    return new Proxy(context, { get: (target, name) => replaced[name] ?? Reflect.get(target, name, target) });
+  }
+}
+
+/** Any property or call gives the value again. It cannot become a string or number, and throws once it is revoked. */
+function opaqueValue(): { readonly value: unknown; readonly revoke: () => void } {
+  const { proxy, revoke } = Proxy.revocable(() => undefined, {
+    get: (_, name): unknown => (name === 'then' || typeof name === 'symbol' ? undefined : proxy),
+    apply: (): unknown => proxy,
+  });
+  return { value: proxy, revoke };
+}

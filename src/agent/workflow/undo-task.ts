@@ -1,0 +1,44 @@
+// The task that undoes the steps of a workflow. The first step with `undo` submits it. It depends on the workflow, so it
+// runs as soon as the workflow has ended, however that happened.
+import { digestOf } from '../../base/digest.js';
+import { errorRecord } from '../../base/error-record.js';
+import { joinTaskId, splitTaskId } from '../../base/names.js';
+import { isFinalState } from '../../features/tasks/rules/states.js';
+import { UndoFailed } from '../../features/workflows/errors.js';
+import type { Attempt } from '../attempt.js';
+import type { History } from '../durable/history.js';
+import { throughOutages } from '../durable/outage.js';
+
+export async function submitUndoTask(attempt: Attempt, history: History): Promise<void> {
+  if (history.workflow.undo !== undefined) return;
+  const { run, key: own } = splitTaskId(attempt.id);
+  const of = own.length <= 50 ? own : `${own.slice(0, 33)}-${digestOf([own]).slice(0, 16).toLowerCase()}`;
+  const key = `${of === '' ? '' : `${of}-`}undo-${history.progress.undone + 1}`;
+  await submit(attempt, key);
+  await history.append([], { undo: joinTaskId(run, key) });
+}
+
+async function submit({ id, capability, priority, client, signal }: Attempt, key: string): Promise<void> {
+  const options = { after: [id], onFailure: 'continue', key, priority } as const;
+  try {
+    await throughOutages(client.instance, signal, () => client.submit(capability, { $undo: id }, options));
+  } catch (error) {
+    // An earlier attempt submitted it, and ended before it could record that.
+    if (errorRecord(error).code !== 'DUPLICATE_TASK') throw error;
+  }
+}
+
+/** A workflow that failed and was replayed continues only after its steps have been undone. Suspends it until then. */
+export async function awaitUndoTask(attempt: Attempt, history: History): Promise<void> {
+  const { id, client, signal } = attempt;
+  const { undo } = history.workflow;
+  if (undo === undefined) return;
+  const status = (await throughOutages(client.instance, signal, () => client.task(undo)))?.status;
+  if (status === 'blocked') return;
+  if (status !== undefined && !isFinalState(status))
+    throw attempt.steps.host.suspend({ kind: 'suspended', for: [undo] });
+  if (status !== undefined && status !== 'completed') throw UndoFailed(id, undo);
+  await history.refresh();
+  // Redis has lost the task.
+  if (status === undefined && history.workflow.undo === undo) await submit(attempt, splitTaskId(undo).key);
+}

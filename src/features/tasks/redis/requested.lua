@@ -1,0 +1,26 @@
+-- The approvals that the handler of a task waits for. Put after common.lua. The same is in model/approvals.ts.
+
+-- `state`: that of the task. `approval`: its field TASK.approval.
+-- -> the keys that can be answered now, sorted
+local function open_approvals(id, state, approval)
+  if not state or state == 'blocked' or state == 'completed' or state == 'dead' or state == 'cancelled' then return {} end
+  local effects, is_open_key = key_of('once', id), {}
+  -- Agents of format 1 request an approval only by suspending the task.
+  if state == 'suspended' then
+    for _, target in ipairs(redis.call('SMEMBERS', key_of('open', id))) do
+      if string.sub(target, 1, 10) == '#approval:' then is_open_key[string.sub(target, 11)] = true end
+    end
+  end
+  local requested = (tonumber(approval) or 0) > 0 and redis.call('HGET', effects, '#requested')
+  for _, request in ipairs(requested and cjson.decode(requested) or {}) do
+    local key, expires_at = unpack(request)
+    is_open_key[key] = (expires_at == 0 or now < expires_at)
+      and redis.call('HEXISTS', effects, '#approval:' .. key) == 0 and redis.call('HEXISTS', effects, '#refusal:' .. key) == 0
+  end
+  local keys = {}
+  for key, is_answerable in pairs(is_open_key) do
+    if is_answerable then keys[#keys + 1] = key end
+  end
+  table.sort(keys)
+  return keys
+end

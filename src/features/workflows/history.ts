@@ -1,0 +1,293 @@
+// The entries of a history, and what follows from reading them in order. Entries are only ever appended.
+//
+// Times in entries are ms since 1970 by the clock of the task store, so that they are comparable with the ends of tasks
+// and votes.
+import type { ErrorRecord } from '../../base/error-record.js';
+import type { RecordedDecision, StateData, StepKind } from './contract.js';
+
+/** What an approval covers. A decision counts only while the code asks for the same. */
+export interface Asked {
+  readonly capability: string;
+  /** As the approver sees it: redacted and shortened. */
+  readonly question?: string;
+  /** Of the whole question, if `question` differs from it. */
+  readonly digest?: string;
+  readonly risk?: number;
+}
+
+/** A value as JSON, and the paths of its parts that JSON cannot represent, with their types. */
+export interface EncodedValue {
+  readonly output?: unknown;
+  readonly types?: readonly (readonly [path: readonly (string | number)[], type: string])[];
+}
+
+/** A step that ended. Its position in the history is the order in which the code sees it. */
+export interface StepEntry extends EncodedValue {
+  readonly kind: StepKind;
+  readonly name: string;
+  /** When it ended. Format 1 does not have it. */
+  readonly at?: number;
+  readonly ms?: number;
+  readonly task?: string;
+  readonly agent?: string;
+  readonly attempts?: number;
+  /** It failed. This record is for people. */
+  readonly error?: ErrorRecord;
+  /** What the code gets instead of `error`. */
+  readonly thrown?: EncodedValue;
+  /** It took effect, and the workflow can undo it. */
+  readonly undo?: true;
+  /** The state after it, if it changed. */
+  readonly state?: StateData;
+  /** The position of the inbox message that it consumed. */
+  readonly message?: number;
+  readonly asked?: Asked;
+  readonly decision?: RecordedDecision;
+}
+
+/**
+ * A step has begun to wait, or code with an `undo` has begun to run. It has `step` rather than `name`, because readers of
+ * format 1 take an entry of an unknown kind for the end of the step that it names.
+ */
+export interface WaitEntry {
+  readonly kind: 'wait';
+  readonly step: string;
+  readonly for: StepKind;
+  readonly at: number;
+  readonly until?: number;
+  /** The id of the task or vote, the key of the approval, or the instance that runs the code. */
+  readonly target?: string;
+  /** For an event: it is the next message of this inbox. */
+  readonly inbox?: string;
+  readonly asked?: Asked;
+  readonly undo?: true;
+}
+
+/** A caller has sent an event, or posted a message to an inbox. */
+export interface MessageEntry {
+  readonly kind: 'message';
+  readonly to: 'event' | 'inbox';
+  readonly topic: string;
+  readonly at: number;
+  readonly data: unknown;
+  readonly agent: string;
+}
+
+/** A copy of the answer to an approval. The task store decides it; this copy survives the loss of that store. */
+export interface AnswerEntry {
+  readonly kind: 'answer';
+  readonly key: string;
+  readonly isRefusal: boolean;
+  /** JSON of a StoredAnswer. */
+  readonly text: string;
+}
+
+export type Entry =
+  | StepEntry
+  | WaitEntry
+  | MessageEntry
+  | AnswerEntry
+  /** The code has acted on the failures of these steps, so they are not repeated. */
+  | { readonly kind: 'final'; readonly steps: readonly string[] }
+  /** Format 1: when a wait ends, under a key such as '#sleep:<name>'. */
+  | { readonly kind: 'begun'; readonly name: string; readonly output: unknown }
+  /** The steps in `names` no longer count: their effect was undone. With `error`: the attempt to undo steps failed. */
+  | { readonly kind: 'undo'; readonly names: readonly string[]; readonly error?: ErrorRecord }
+  /**
+   * These run again, since they failed or were interrupted. `keepsKeys`: their code has the same idempotency key then.
+   * Entries of the first release lack it.
+   */
+  | { readonly kind: 'repeat'; readonly names: readonly string[]; readonly keepsKeys?: true }
+  /** No step after the entry `to` counts. */
+  | {
+      readonly kind: 'restore';
+      readonly name: string;
+      readonly to: number;
+      /** Steps that begin after it get new tasks, also those that were in progress. */
+      readonly renews?: true;
+      /** Events that no longer count, and may be sent again. */
+      readonly events?: readonly string[];
+      readonly agent: string;
+      readonly state: StateData;
+    }
+  | {
+      readonly kind: 'checkpoint' | 'change';
+      readonly name?: string;
+      readonly agent: string;
+      readonly state: StateData;
+    };
+
+/** An entry with its position in the history, from 1. */
+export type Numbered<T> = T & { readonly number: number };
+
+/** Steps with such a name belong to `context`. The timeline does not show them. */
+export const isInternal = (name: string): boolean => name.startsWith('#');
+
+/** What counts at present. */
+export class Progress {
+  /** Steps that ended, by name, in the order of the history. */
+  readonly steps = new Map<string, Numbered<StepEntry>>();
+  /** Steps that have begun and not ended, by name. */
+  readonly waits = new Map<string, Numbered<WaitEntry>>();
+  /** By name. */
+  readonly events = new Map<string, Numbered<MessageEntry>>();
+  /** The latest of each approval, by key. */
+  readonly answers = new Map<string, Numbered<AnswerEntry>>();
+  /** Format 1: what steps in progress have to remember, by key. */
+  readonly begun = new Map<string, Numbered<{ readonly output: unknown }>>();
+  /** The tasks of steps that failed and run again, by the name of the step. */
+  readonly failedTasks = new Map<string, string>();
+  /** Approvals that have been requested before, by key. */
+  readonly requested = new Set<string>();
+  /** How often steps were undone. */
+  undone = 0;
+  /** When an earlier step was last restored, by the clock of the history's store. */
+  restoredAt = 0;
+  /** How many entries were read. */
+  length = 0;
+  /** How often a step was dropped. When it runs again, it is another task. */
+  readonly #dropped = new Map<string, number>();
+  /** How often it was dropped although it had not failed. Code that fails and runs again keeps its idempotency key. */
+  readonly #renewed = new Map<string, number>();
+  /** How often an earlier step was restored. Tasks that begin afterwards are new ones. */
+  #restores = 0;
+  /** How many of these dropped steps that had ended. After the others, code in progress keeps its idempotency key. */
+  #restoresThatDropped = 0;
+  /** The waits of sleeps that ended. A restore to a position between the two resumes the timer. */
+  readonly #timers = new Map<string, Numbered<WaitEntry>>();
+  readonly #final = new Set<string>();
+  readonly #posted = new Map<number, Numbered<MessageEntry>>();
+  /** By inbox: the messages that no step has consumed, by position. */
+  readonly #unread = new Map<string, Map<number, Numbered<MessageEntry>>>();
+
+  /** Reads the next entry. `storedAt`: when the store appended it. Returns it if it is the end of a step. */
+  add(entry: Entry, storedAt = 0): Numbered<StepEntry> | undefined {
+    this.length += 1;
+    const number = this.length;
+    switch (entry.kind) {
+      case 'wait':
+        this.waits.set(entry.step, { ...entry, number });
+        if (entry.for === 'approval') this.requested.add(entry.target!);
+        return undefined;
+      case 'message':
+        this.#receive({ ...entry, number });
+        return undefined;
+      case 'answer':
+        this.answers.set(entry.key, { ...entry, number });
+        return undefined;
+      case 'final':
+        for (const name of entry.steps) this.#final.add(name);
+        return undefined;
+      case 'begun':
+        this.begun.set(entry.name, { output: entry.output, number });
+        return undefined;
+      case 'repeat':
+        for (const name of entry.names) {
+          const { task } = this.steps.get(name) ?? {};
+          this.#drop(name, entry.keepsKeys === true);
+          if (task !== undefined) this.failedTasks.set(name, task);
+        }
+        return undefined;
+      case 'undo':
+        this.undone += 1;
+        for (const name of entry.names) this.#drop(name);
+        return undefined;
+      case 'restore':
+        this.#restore(entry);
+        this.restoredAt = storedAt;
+        return undefined;
+      case 'checkpoint':
+      case 'change':
+        return undefined;
+      default:
+        return this.#end({ ...entry, number });
+    }
+  }
+
+  /** The messages of an inbox that no step has consumed, in order. */
+  unread(inbox: string): IterableIterator<Numbered<MessageEntry>> {
+    return (this.#unread.get(inbox) ?? new Map()).values();
+  }
+
+  /** How many messages no step has consumed. */
+  get unreadCount(): number {
+    return [...this.#unread.values()].reduce((sum, { size }) => sum + size, 0);
+  }
+
+  /** The number of the task that runs a step now, from 1. A task that failed has ended, so a repeat needs another. */
+  taskNumber(name: string): number {
+    return (this.#dropped.get(name) ?? 0) + 1 + this.#restores;
+  }
+
+  /** The same for other effects, which keep their number until they are undone or restored. */
+  effectNumber(name: string): number {
+    return (this.#renewed.get(name) ?? 0) + 1 + this.#restoresThatDropped;
+  }
+
+  /** Whether an earlier end of this step was dropped. */
+  isRepeated(name: string): boolean {
+    return this.#dropped.has(name);
+  }
+
+  /** Whether the code has acted on the failure of a step. Format 1 keeps only such failures. */
+  isFinal(name: string): boolean {
+    return this.#final.has(name) || this.steps.get(name)?.at === undefined;
+  }
+
+  /** The steps that ended after an entry. */
+  after(entry: number): Numbered<StepEntry>[] {
+    return [...this.steps.values()].filter(({ number }) => number > entry);
+  }
+
+  #end(step: Numbered<StepEntry>): Numbered<StepEntry> {
+    const wait = this.waits.get(step.name);
+    if (wait?.for === 'sleep') this.#timers.set(step.name, wait);
+    this.waits.delete(step.name);
+    this.steps.delete(step.name);
+    this.steps.set(step.name, step);
+    const message = this.#posted.get(step.message ?? 0);
+    if (message !== undefined) this.#unread.get(message.topic)!.delete(message.number);
+    return step;
+  }
+
+  #receive(message: Numbered<MessageEntry>): void {
+    if (message.to === 'event') {
+      if (!this.events.has(message.topic)) this.events.set(message.topic, message);
+      return;
+    }
+    this.#posted.set(message.number, message);
+    const unread = this.#unread.get(message.topic) ?? new Map();
+    this.#unread.set(message.topic, unread.set(message.number, message));
+  }
+
+  #restore({ to, renews, events = [] }: Extract<Entry, { kind: 'restore' }>): void {
+    const dropped = this.after(to);
+    if (renews) {
+      this.#restores += 1;
+      this.failedTasks.clear();
+      if (dropped.length > 0) this.#restoresThatDropped += 1;
+    }
+    const timers = [...this.waits.values(), ...dropped.flatMap(({ name }) => this.#timers.get(name) ?? [])];
+    for (const { name } of dropped) this.#drop(name);
+    this.waits.clear();
+    for (const wait of timers) if (wait.for === 'sleep' && wait.number <= to) this.waits.set(wait.step, wait);
+    for (const [key, { number }] of this.begun) if (number > to) this.begun.delete(key);
+    for (const name of events) this.events.delete(name);
+    // The dropped steps receive their messages again.
+    const returned = dropped.flatMap(({ message }) => this.#posted.get(message ?? 0) ?? []);
+    for (const topic of new Set(returned.map((message) => message.topic))) {
+      const all = [...returned.filter((message) => message.topic === topic), ...this.unread(topic)];
+      this.#unread.set(topic, new Map(all.sort((a, b) => a.number - b.number).map((each) => [each.number, each])));
+    }
+  }
+
+  #drop(name: string, keepsKey = false): void {
+    this.steps.delete(name);
+    this.waits.delete(name);
+    this.#timers.delete(name);
+    this.#final.delete(name);
+    this.failedTasks.delete(name);
+    this.#dropped.set(name, (this.#dropped.get(name) ?? 0) + 1);
+    if (!keepsKey) this.#renewed.set(name, (this.#renewed.get(name) ?? 0) + 1);
+  }
+}

@@ -1,0 +1,106 @@
+// Records in a history what happens to its task outside of any attempt: events, messages, answers and its end.
+import { digestOf } from '../../base/digest.js';
+import { checkJson, encodeResult } from '../../base/encode-json.js';
+import { PayloadTooLarge } from '../../base/errors.js';
+import { reportFailure } from '../../base/service.js';
+import type { Instance } from '../instance.js';
+import type { HistoryRecorder } from '../tasks/commands.js';
+import type { Task } from '../tasks/contract.js';
+import { EVENT, INBOX } from '../tasks/model/model.js';
+import { isFinalState } from '../tasks/rules/states.js';
+import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
+import type { AnswerEntry, MessageEntry } from './history.js';
+import { writeOwn } from './ownership.js';
+import { MAX_HISTORY, type StoredWorkflow } from './store.js';
+
+/** If the sender fails between storing a message and waking the task, a manager wakes the task after this time. */
+const WAKE_MS = 5000;
+/** How long a cancellation waits until it is recorded. If that fails, a manager records it later. */
+const END_MS = 5000;
+
+export interface NewMessage extends Pick<MessageEntry, 'to' | 'topic' | 'data' | 'agent'> {
+  /** A second message with this key is ignored. An event needs none, since each name can be sent once. */
+  readonly key?: string | undefined;
+}
+
+/** The `once` key of an event. A digest, since PostgreSQL cannot store every character of a name. */
+export const eventKey = (name: string): string => digestOf(['event', name]);
+
+/** Resolves to false if the workflow had received it before. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED. */
+export async function sendMessage(instance: Instance, id: string, { key, ...message }: NewMessage): Promise<boolean> {
+  const { ports, taskCommands, config } = instance;
+  const { to, topic } = message;
+  const what = to === 'event' ? 'The data of the event' : 'The message';
+  checkJson(message.data, what);
+  const text = encodeResult(message.data, what);
+  const bytes = Buffer.byteLength(text);
+  if (bytes > config.MUSTER_MAX_PAYLOAD) throw PayloadTooLarge(what, bytes, config.MUSTER_MAX_PAYLOAD);
+  const target = `${to === 'event' ? EVENT : INBOX}:${topic}`;
+  // Format 1 stores events among the effects of the task.
+  const task = await ports.tasks.observe({ id, keys: [target] });
+  if (task.outcome !== 'seen') throw WorkflowNotFound(id);
+  if (isFinalState(task.state)) throw WorkflowEnded(id, task.state);
+  if (task.values[0] !== undefined) return false;
+  const entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
+  const once = to === 'event' ? eventKey(topic) : key && digestOf(['inbox', topic, key]);
+  const written = await writeOwn(instance, id, task, {
+    creates: { type: task.capability, hasTask: true, ifExists: 'write', isHidden: true },
+    entries: [JSON.stringify(entry)],
+    set: { isUnread: true },
+    lookInMs: WAKE_MS,
+    ...(once && { once }),
+  });
+  const { outcome } = written;
+  // Its code has returned, and its task is about to end.
+  if (outcome === 'written' && written.workflow.ended?.as === 'completed') throw WorkflowEnded(id, 'completed');
+  if (outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
+  if (outcome === 'stale') throw WorkflowNotFound(id);
+  // Also for a repeat: the first call may have failed before this point.
+  taskCommands.release(await ports.tasks.wake(id, target));
+  return outcome === 'written';
+}
+
+export function historyRecorder(instance: Instance): HistoryRecorder {
+  const { ports } = instance;
+  return {
+    async answers(id, answers) {
+      const entries = answers.map((answer) => JSON.stringify({ kind: 'answer', ...answer } satisfies AnswerEntry));
+      await ports.workflows.write(id, { entries });
+    },
+    end: (id) =>
+      new Promise((resolve) => {
+        const cancel = ports.clock.after(END_MS, resolve);
+        recordEnd(instance, id)
+          .catch((error) => reportFailure(instance.emitter, 'record the end of a workflow', error))
+          .finally(() => {
+            cancel();
+            resolve();
+          });
+      }),
+  };
+}
+
+/** Records the end of a task in its history, if it has one, and emits `workflow.ended` once for each end. */
+export async function recordEnd(instance: Instance, id: string): Promise<void> {
+  // The history first: if the task is replayed after it was read, the token of the history is outdated.
+  const history = await instance.ports.workflows.find(id);
+  const task = history?.hasTask === true ? await instance.ports.tasks.find(id) : undefined;
+  if (task !== undefined) await recordEndOf(instance, history!, task);
+}
+
+/** The same for a caller that has read the history, and then its task. */
+export async function recordEndOf({ ports, emitter }: Instance, history: StoredWorkflow, task: Task): Promise<void> {
+  const { id, type, token, startedAt, owner } = history;
+  if (!isFinalState(task.status) || (owner !== undefined && owner !== Date.parse(task.submitted_at))) return;
+  const phase = task.status === 'dead' ? 'failed' : task.status === 'completed' ? 'completed' : 'cancelled';
+  const status = phase === 'completed' ? phase : 'failed';
+  if (history.ended?.as === phase) return;
+  const at = task.finished_at === undefined ? ports.clock.now() : Date.parse(task.finished_at);
+  const set = { status, ended: { as: phase, at } } as const;
+  const { outcome } = await ports.workflows.write(id, { token, once: `end ${phase} ${at} ${token}`, set });
+  // Format 1 has only the status, which says that the end was announced.
+  const isAnnounced = history.ended === undefined && history.status === status;
+  if (outcome !== 'written' || history.isHidden === true || isAnnounced) return;
+  const duration_ms = Math.max(0, at - startedAt);
+  emitter.emit('workflow.ended', { workflow: id, workflow_type: type, status, phase, duration_ms });
+}

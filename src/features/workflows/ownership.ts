@@ -1,0 +1,36 @@
+// Ties a history to one task. An id can be used again after its retention, and Redis can lose a task whose history is in
+// PostgreSQL. A new task must start a new history, and a task that was stored again must continue its own.
+import { partitionOf } from '../../base/partitions.js';
+import type { Instance } from '../instance.js';
+import type { ObservedTask } from '../tasks/store-types.js';
+import { isOver } from './rules.js';
+import type { Change, StoredWorkflow, Written } from './store.js';
+
+/** Writes to the history of a task, and creates it if the task has none. `change.creates` must be set. */
+export async function writeOwn(instance: Instance, id: string, task: ObservedTask, change: Change): Promise<Written> {
+  const { workflows } = instance.ports;
+  for (;;) {
+    const answer = await workflows.write(id, { ...change, owner: task.submittedAt });
+    if (answer.outcome !== 'foreign') return answer;
+    const found = await workflows.find(id);
+    if (found === undefined || found.owner === task.submittedAt) continue;
+    // The caller has read a task that was replaced since.
+    if ((await instance.ports.tasks.taskTimes([id]))[0]?.submittedAt !== task.submittedAt) return { outcome: 'stale' };
+    if (isContinuedBy(instance, found, task)) {
+      const firstOwner = found.firstOwner ?? found.owner ?? null;
+      await workflows.write(id, { set: { owner: task.submittedAt, firstOwner } });
+    } else await workflows.delete(id, found.startedAt);
+  }
+}
+
+/** Whether a history can exist although its task has neither ended nor expired: the two are on different servers. */
+export const canOutliveTask = ({ ports }: Instance, id: string): boolean =>
+  ports.postgres !== undefined || partitionOf(id) > 0;
+
+function isContinuedBy(instance: Instance, history: StoredWorkflow, task: ObservedTask): boolean {
+  // Format 1 has no owner. A history that has ended belongs to a task that has not started only if the id was used again.
+  if (history.owner === undefined) return !isOver(history.status) || task.attempt > (task.state === 'running' ? 1 : 0);
+  if (!canOutliveTask(instance, history.id)) return false;
+  // The earlier task cannot have expired yet, so it was lost.
+  return history.ended === undefined || task.submittedAt < history.ended.at + instance.config.MUSTER_RETENTION_MS;
+}

@@ -1,0 +1,112 @@
+// Restores a workflow to an earlier step or checkpoint, and makes its code run again from there.
+import { NotSupported } from '../../base/errors.js';
+import type { Instance } from '../instance.js';
+import { APPROVAL, EVENT, REFUSAL } from '../tasks/model/model.js';
+import { runIdOfKey } from '../tasks/prepare.js';
+import { QUESTION, REQUESTED, RISK } from '../tasks/rules/approvals.js';
+import { handBack } from '../tasks/settle.js';
+import type { StateData } from './contract.js';
+import { StepNotFound, WorkflowEnded } from './errors.js';
+import { type Entry, isInternal, Progress } from './history.js';
+import { eventKey } from './outside.js';
+import { keyOfStep } from './rules.js';
+import type { Change, StoredWorkflow } from './store.js';
+
+const READ_BATCH = 5000;
+
+export interface Restore {
+  readonly workflow: StoredWorkflow;
+  /** The name of a step or checkpoint, or a position in the timeline. */
+  readonly step: string | number;
+  readonly by: string;
+  readonly write: (change: Change) => Promise<StoredWorkflow>;
+}
+
+export async function restore(instance: Instance, { workflow, step, by, write }: Restore): Promise<StoredWorkflow> {
+  const { ports, emitter, taskCommands } = instance;
+  const { id, hasTask } = workflow;
+  const task = hasTask ? await ports.tasks.find(id) : undefined;
+  if (task?.status === 'completed' || task?.status === 'cancelled') throw WorkflowEnded(id, task.status);
+  const { to, state, progress } = await findStep(instance, workflow, step);
+  const dropped = progress.after(to).map(({ name }) => name);
+  // Format 1 records no waits. A step stays in `doing` after its end, until another one begins.
+  const unrecorded = Object.keys(hasTask ? workflow.doing : {}).filter(
+    (name) => !progress.steps.has(name) && !progress.waits.has(name),
+  );
+  const names = [...dropped, ...progress.waits.keys(), ...unrecorded];
+  const events = names.filter((name) => progress.events.has(name));
+  const entry: Entry = { kind: 'restore', name: String(step), agent: by, renews: true, to, state, events };
+  const restored = await write({
+    isFence: true,
+    entries: [JSON.stringify(entry)],
+    forgets: events.map(eventKey),
+    set: { state, status: 'running', isPaused: false, ended: null },
+  });
+  emitter.emit('workflow.restored', { workflow: id, workflow_type: workflow.type, step: String(step), by });
+  if (!hasTask) return restored;
+
+  // What was approved or sent before no longer counts.
+  const kinds = [`${APPROVAL}:`, `${REFUSAL}:`, `${EVENT}:`, RISK, QUESTION];
+  await ports.tasks.forget(id, [REQUESTED, ...names.flatMap((name) => kinds.map((kind) => kind + name))]);
+  // The waiting steps of `context` keep their tasks.
+  const abandoned = [
+    ...[...progress.waits.values()].flatMap((wait) =>
+      wait.for === 'task' && !isInternal(wait.step) ? [wait.target!] : [],
+    ),
+    ...unrecorded.map((name) => runIdOfKey(keyOfStep(id, name, progress.taskNumber(name)))),
+    // An operator may have replayed the task that failed, and the step waits for it.
+    ...unrecorded.flatMap((name) => progress.failedTasks.get(name) ?? []),
+  ];
+  await runAgain(instance, id, by);
+  for (const [i, times] of (await ports.tasks.taskTimes(abandoned)).entries())
+    if (times !== undefined && times.finishedAt === undefined)
+      await taskCommands.cancel(abandoned[i]!, 'cancelled_by_request', undefined, by);
+  return restored;
+}
+
+/** The position after which everything is dropped, the state at that time, and the whole history. */
+async function findStep(
+  { ports }: Instance,
+  { id, entries }: StoredWorkflow,
+  step: string | number,
+): Promise<{ readonly to: number; readonly state: StateData; readonly progress: Progress }> {
+  const progress = new Progress();
+  const states: [number, StateData][] = [[0, {}]];
+  const checkpoints = new Map<string, number>();
+  while (progress.length < entries) {
+    const some = await ports.workflows.log(id, progress.length, READ_BATCH);
+    if (some.length === 0) break;
+    for (const { number, text } of some) {
+      const entry = JSON.parse(text) as Entry;
+      progress.add(entry);
+      if ('state' in entry && entry.state !== undefined) states.push([number, entry.state]);
+      if (entry.kind === 'checkpoint') checkpoints.set(entry.name!, number);
+    }
+  }
+  const to = typeof step === 'number' ? step : (progress.steps.get(step)?.number ?? checkpoints.get(step) ?? -1);
+  if (!Number.isInteger(to) || to < 0 || to > entries) throw StepNotFound(id, String(step));
+  return { to, state: states.findLast(([number]) => number <= to)![1], progress };
+}
+
+/** Lets the code of a workflow run again from its start, whatever its task does. */
+async function runAgain(instance: Instance, id: string, by: string): Promise<void> {
+  const { ports, taskCommands } = instance;
+  const first = await ports.tasks.find(id);
+  if (first?.status === 'dead') {
+    const { DeadLetters } =
+      require('../dead-letters/dead-letters.js') as typeof import('../dead-letters/dead-letters.js');
+    const { redriven, refused } = await (await DeadLetters.of(instance, by)).replay({ filter: { task: id } });
+    if (redriven === 0)
+      throw NotSupported(
+        `Workflow '${id}' was restored, but stays dead: ${refused[0]?.why ?? 'its dead letter was discarded'}`,
+        `Correct that and run 'muster dlq replay ${id}', or start it again`,
+      );
+  }
+  // An attempt that began before the restore may be suspended while this loop runs.
+  for (let task = first; task?.attempt === first?.attempt; task = await ports.tasks.find(id)) {
+    if (task?.status === 'suspended') taskCommands.release(await ports.tasks.wake(id));
+    if (task?.status !== 'running') return;
+    const token = await ports.tasks.token(id, task.agent!);
+    if (token !== undefined) await handBack(instance, { id, token, holder: task.agent! });
+  }
+}
