@@ -14,13 +14,14 @@ const AT_ONCE = 4;
 export function batched<I, O>(
   most: number,
   send: (items: readonly I[]) => Promise<readonly O[]>,
+  concurrency = AT_ONCE,
 ): (item: I) => Promise<O> {
   const waiting: Waiting<I, O>[] = [];
   let scheduled = false;
   let underWay = 0;
 
   const schedule = (): void => {
-    if (scheduled || waiting.length === 0 || underWay >= AT_ONCE) return;
+    if (scheduled || waiting.length === 0 || underWay >= concurrency) return;
     scheduled = true;
     // setImmediate runs after the poll phase, so everything that arrived in one read of a socket shares a batch.
     setImmediate(flush);
@@ -31,7 +32,7 @@ export function batched<I, O>(
   };
   /** Sends what waits, as long as it is at least so much. */
   const sendFrom = (least: number): void => {
-    while (waiting.length >= least && underWay < AT_ONCE) void sendSlice(waiting.splice(0, most));
+    while (waiting.length >= least && underWay < concurrency) void sendSlice(waiting.splice(0, most));
   };
   const sendSlice = async (slice: readonly Waiting<I, O>[]): Promise<void> => {
     underWay += 1;

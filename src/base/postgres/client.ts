@@ -2,7 +2,8 @@
 
 import type { Pool, PoolClient } from 'pg';
 import type { Config } from '../config.js';
-import { Closed, InvalidConfig } from '../errors.js';
+import { errorMessage } from '../error-record.js';
+import { Closed, InvalidConfig, PostgresUnavailable } from '../errors.js';
 import { loadError } from '../packages.js';
 import { type ClientTls, clientTls } from '../tls.js';
 import { type PostgresAddress, parsePostgresUrl, placeOf } from './address.js';
@@ -34,6 +35,12 @@ const IDLE_MS = 30_000;
 const QUERY_MS = 30_000;
 /** How often a transaction is tried that PostgreSQL undid because of another one. */
 const TRIES = 10;
+/**
+ * The server ends the transaction of a process that hangs, and frees its locks before others give up waiting for them.
+ * Settings of the transaction, unlike those of the session, also work behind a connection pooler.
+ */
+const BEGIN = `BEGIN ISOLATION LEVEL READ COMMITTED;
+  SET LOCAL idle_in_transaction_session_timeout = '5s'; SET LOCAL lock_timeout = '10s'`;
 
 export class Postgres {
   /** The name of the schema as SQL has it, in quotes. */
@@ -62,29 +69,35 @@ export class Postgres {
   /**
    * Rejects with PACKAGE_MISSING, STORE_UNAVAILABLE or STORE_REFUSED, and with the error of PostgreSQL if it refuses the statement itself.
    */
-  query: Query = (text, values) => this.#connected((client) => queryOn(client)(text, values));
+  query: Query = (text, values) => this.#repeated((client) => queryOn(client)(text, values));
 
   /**
    * All queries of `work` take effect, or none. `work` may run several times, if PostgreSQL undid it because of another transaction; so it
    * must do nothing else.
    */
-  async transaction<T>(work: (query: Query) => Promise<T>): Promise<T> {
+  transaction<T>(work: (query: Query) => Promise<T>): Promise<T> {
+    return this.#repeated(async (client) => {
+      await client.query(BEGIN);
+      try {
+        const result = await work(queryOn(client));
+        await client.query('COMMIT');
+        return result;
+      } catch (error) {
+        // If even this fails, the connection is closed, which undoes the transaction too.
+        await client.query('ROLLBACK');
+        throw error;
+      }
+    });
+  }
+
+  /** Single statements are repeated too: they run at the server's default isolation, which may be stricter than ours. */
+  async #repeated<T>(work: (client: PoolClient) => Promise<T>): Promise<T> {
     for (let tries = 1; ; tries++) {
       try {
-        return await this.#connected(async (client) => {
-          await client.query('BEGIN');
-          try {
-            const result = await work(queryOn(client));
-            await client.query('COMMIT');
-            return result;
-          } catch (error) {
-            // If even this fails, the connection is closed, which undoes the transaction too.
-            await client.query('ROLLBACK');
-            throw error;
-          }
-        });
+        return await this.#connected(work);
       } catch (error) {
-        if (!isUndone(error) || tries === TRIES) throw error;
+        if (!isUndone(error)) throw error;
+        if (tries === TRIES) throw PostgresUnavailable(this.where, errorMessage(error), { cause: error });
       }
     }
   }

@@ -37,8 +37,8 @@ export function connectError(where: string, error: unknown): MusterError {
   );
 }
 
-/** Resources used up, an operator who stops the server, a replica that takes no changes. */
-const UNAVAILABLE = /^(08|53|57|58)|^25006$/;
+/** Resources used up, an operator who stops the server, a replica that takes no changes, a lock or idle timeout. */
+const UNAVAILABLE = /^(08|53|57|58)|^(25006|25P03|55P03)$/;
 
 /** The error for a query that failed. */
 export function queryError(where: string, error: unknown): unknown {

@@ -1,16 +1,16 @@
 // The WorkflowStore on PostgreSQL.
-import type { Postgres, Query } from '../../base/postgres/client.js';
+import type { Postgres } from '../../base/postgres/client.js';
 import { type Tables, timeOf, type Version } from '../../base/postgres/tables.js';
+import { PostgresWriter } from './postgres-writer.js';
 import type { WorkflowStoreOptions } from './redis-store.js';
-import { applyChange, isOver, type KeptWorkflow } from './rules.js';
-import {
-  type Change,
-  FIRST_LOOK_MS,
-  type StoredEntry,
-  type StoredWorkflow,
-  type WorkflowQuery,
-  type WorkflowStore,
-  type Written,
+import type {
+  Change,
+  StoredEntry,
+  StoredWorkflow,
+  SubmissionStore,
+  WorkflowQuery,
+  WorkflowStore,
+  Written,
 } from './store.js';
 
 // `workflow` and `entry` are JSON, as text: the JSON types of PostgreSQL refuse some characters. Times are ms since 1970.
@@ -36,7 +36,14 @@ const VERSIONS: readonly Version[] = [
       PRIMARY KEY (workflow, number)
     )`,
   (schema) => `
-    ALTER TABLE ${schema}.workflows ADD COLUMN is_hidden boolean NOT NULL DEFAULT false;
+    ALTER TABLE ${schema}.workflows ADD COLUMN is_hidden boolean NOT NULL DEFAULT false,
+      ADD COLUMN revision bigint NOT NULL DEFAULT 0, ADD COLUMN reserved_until timestamptz;
+    CREATE TABLE ${schema}.workflow_submissions (
+      workflow text COLLATE "C" PRIMARY KEY REFERENCES ${schema}.workflows ON DELETE CASCADE,
+      unique_key text COLLATE "C",
+      submission text NOT NULL
+    );
+    CREATE INDEX ON ${schema}.workflow_submissions (unique_key) WHERE unique_key IS NOT NULL;
     CREATE TABLE ${schema}.workflow_keys (
       workflow text COLLATE "C" REFERENCES ${schema}.workflows ON DELETE CASCADE,
       key text COLLATE "C",
@@ -48,11 +55,15 @@ const LOOK_MS = 60_000;
 const PAGE_BYTES = 1024 * 1024;
 
 export class PostgresWorkflowStore implements WorkflowStore {
+  readonly submissions: SubmissionStore;
   readonly #tables: Tables;
+  readonly #writer: PostgresWriter;
   readonly #options: WorkflowStoreOptions;
 
   constructor(postgres: Postgres, options: WorkflowStoreOptions = {}) {
     this.#tables = postgres.tables('workflows', VERSIONS);
+    this.#writer = new PostgresWriter(this.#tables, postgres.where, options.now);
+    this.submissions = submissionsIn(this.#tables);
     this.#options = options;
   }
 
@@ -60,72 +71,8 @@ export class PostgresWorkflowStore implements WorkflowStore {
     return timeOf(this.#options.now);
   }
 
-  async write(id: string, change: Change): Promise<Written> {
-    for (;;) {
-      const answer = await this.#tables.transaction((query) => this.#write(query, id, change));
-      // undefined: another process created it in the same moment.
-      if (answer !== undefined) return answer;
-    }
-  }
-
-  async #write(query: Query, id: string, change: Change): Promise<Written | undefined> {
-    const { schema } = this.#tables;
-    const [row] = await query<{ now: string; workflow: string | null; batch: string | null }>(
-      `SELECT ${this.#now} AS now, workflow, batch FROM (SELECT 1) AS one
-      LEFT JOIN LATERAL (SELECT workflow, batch FROM ${schema}.workflows WHERE id = $1 FOR UPDATE) AS found ON true`,
-      [id],
-    );
-    const now = Number(row!.now);
-    const before: KeptWorkflow | undefined =
-      row!.workflow === null ? undefined : { workflow: JSON.parse(row!.workflow), batch: Number(row!.batch) };
-    const { once, forgets = [], lookInMs } = change;
-    const keys = `${schema}.workflow_keys`;
-    const isRepeated =
-      once !== undefined &&
-      (await query(`SELECT FROM ${keys} WHERE workflow = $1 AND key = $2`, [id, once])).length > 0;
-    const { answer, kept, entries = [] } = applyChange(id, before, change, now, isRepeated);
-    if (kept === undefined) return answer;
-    const { workflow, batch } = kept;
-    const text = JSON.stringify(workflow);
-    if (before === undefined) {
-      const created = await query(
-        `INSERT INTO ${schema}.workflows VALUES ($1, $2, $3, $4, $5, $6, $7, $8) ON CONFLICT DO NOTHING RETURNING id`,
-        [
-          id,
-          workflow.type,
-          isOver(workflow.status),
-          now,
-          now + Math.min(FIRST_LOOK_MS, lookInMs ?? FIRST_LOOK_MS),
-          batch,
-          text,
-          workflow.isHidden === true,
-        ],
-      );
-      if (created.length === 0) return undefined;
-    } else {
-      await query(
-        `UPDATE ${schema}.workflows SET workflow = $2, batch = $3, is_over = $4, type = $5, is_hidden = $6,
-        look_at = least(look_at, $7) WHERE id = $1`,
-        [
-          id,
-          text,
-          batch,
-          isOver(workflow.status),
-          workflow.type,
-          workflow.isHidden === true,
-          lookInMs === undefined ? null : now + lookInMs,
-        ],
-      );
-    }
-    if (forgets.length > 0) await query(`DELETE FROM ${keys} WHERE workflow = $1 AND key = ANY($2)`, [id, forgets]);
-    if (once !== undefined) await query(`INSERT INTO ${keys} VALUES ($1, $2)`, [id, once]);
-    if (entries.length > 0)
-      await query(
-        `INSERT INTO ${schema}.workflow_log
-        SELECT $1, $2 + place, $3, entry FROM unnest($4::text[]) WITH ORDINALITY AS given (entry, place)`,
-        [id, workflow.entries - entries.length, now, entries],
-      );
-    return answer;
+  write(id: string, change: Change): Promise<Written> {
+    return this.#writer.write(id, change);
   }
 
   async find(id: string): Promise<StoredWorkflow | undefined> {
@@ -169,11 +116,17 @@ export class PostgresWorkflowStore implements WorkflowStore {
 
   async due(limit: number): Promise<readonly StoredWorkflow[]> {
     const { schema } = this.#tables;
-    const rows = await this.#tables.query<{ workflow: string }>(
+    // Returns only ids: the rows stay locked until the response is sent, and a large one would wait for a hung manager.
+    const due = await this.#tables.query<{ id: string }>(
       `UPDATE ${schema}.workflows SET look_at = ${this.#now} + ${LOOK_MS} WHERE id IN (
         SELECT id FROM ${schema}.workflows WHERE look_at <= ${this.#now} ORDER BY look_at LIMIT $1 FOR UPDATE SKIP LOCKED
-      ) RETURNING workflow`,
+      ) RETURNING id`,
       [limit],
+    );
+    if (due.length === 0) return [];
+    const rows = await this.#tables.query<{ workflow: string }>(
+      `SELECT workflow FROM ${schema}.workflows WHERE id = ANY($1)`,
+      [due.map(({ id }) => id)],
     );
     return rows.map(({ workflow }) => JSON.parse(workflow) as StoredWorkflow);
   }
@@ -191,4 +144,28 @@ export class PostgresWorkflowStore implements WorkflowStore {
       [id, startedAt ?? null],
     );
   }
+}
+
+function submissionsIn(tables: Tables): SubmissionStore {
+  const { schema } = tables;
+  const ids = async (text: string, values: readonly unknown[]): Promise<string[]> =>
+    (await tables.query<{ id: string }>(text, values)).map(({ id }) => id);
+  return {
+    async find(id) {
+      const text = `SELECT submission FROM ${schema}.workflow_submissions WHERE workflow = $1`;
+      return (await tables.query<{ submission: string }>(text, [id]))[0]?.submission;
+    },
+    async holder(unique) {
+      const text = `SELECT id FROM ${schema}.workflow_submissions AS s JOIN ${schema}.workflows ON id = s.workflow
+        WHERE unique_key = $1 ORDER BY started_at DESC LIMIT 1`;
+      return (await ids(text, [unique]))[0];
+    },
+    unfinished: (after, limit, prefix = '') =>
+      ids(
+        `SELECT id FROM ${schema}.workflows
+        WHERE id > $1 AND id >= $3 AND id < $3 || chr(127) AND (NOT is_over OR strpos(workflow, '"undo":') > 0)
+        ORDER BY id LIMIT $2`,
+        [after, limit, prefix],
+      ),
+  };
 }

@@ -73,7 +73,7 @@ export function applyChange(
   const workflow = withoutNulls({
     ...old,
     ...others,
-    ...(isRevealed && { type: creates.type, isHidden: null }),
+    ...(isRevealed && { type: creates.type, isHidden: null, startedAt: now }),
     undo: undo || null,
     token: (token ?? old.token) + (isFence === true ? 1 : 0),
     isPaused,

@@ -57,7 +57,7 @@ export interface Change {
     readonly type: string;
     readonly hasTask: boolean;
     readonly ifExists: 'write' | 'refuse';
-    /** Without it, a hidden workflow is listed from now on, with this type. */
+    /** Without it, a hidden workflow is listed from now on, with this type, and starts now. */
     readonly isHidden?: boolean;
   };
   /** Only if the workflow has this owner ('foreign' otherwise). A workflow that is created gets it. */
@@ -78,6 +78,8 @@ export interface Change {
   readonly version?: number;
   /** JSON of each, see history.ts. */
   readonly entries?: readonly string[];
+  /** What is needed to store its task again, see submission.ts. Only for a store that has `submissions`. */
+  readonly submission?: { readonly text: string; readonly unique?: string | undefined };
   /** null removes a detail. */
   readonly set?: {
     readonly doing?: Readonly<Record<string, number>>;
@@ -116,8 +118,20 @@ export const MAX_HISTORY = `${MAX_ENTRIES} entries, or ${MAX_BYTES / 1024 / 1024
 /** When a manager first checks a new workflow. */
 export const FIRST_LOOK_MS = 60_000;
 
+/** Reads what is needed after Redis has lost the tasks of workflows. */
+export interface SubmissionStore {
+  /** The text of `Change.submission`. */
+  find(id: string): Promise<string | undefined>;
+  /** The latest workflow that was submitted with this digest of a unique key. */
+  holder(unique: string): Promise<string | undefined>;
+  /** Ids in order, including all hidden and listed workflows that have not ended or may have steps to undo. */
+  unfinished(after: string, limit: number, prefix?: string): Promise<readonly string[]>;
+}
+
 /** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown; repeating the call is safe. */
 export interface WorkflowStore {
+  /** Only a store that survives the loss of Redis has it. */
+  readonly submissions?: SubmissionStore;
   write(id: string, change: Change): Promise<Written>;
   find(id: string): Promise<StoredWorkflow | undefined>;
   /** A part of the log, in order: up to `limit` entries after that number. It ends early at about 1 MiB; empty: there are no more. */

@@ -61,10 +61,10 @@ local function write(given)
   local is_listed_now = if_exists ~= '' and hidden == '0' and (is_new or was_hidden)
   if is_listed_now then
     if was_hidden then
-      redis.call('HSET', key, WORKFLOW.type, type)
+      redis.call('HSET', key, WORKFLOW.type, type, WORKFLOW.started_at, now)
       redis.call('HDEL', key, WORKFLOW.hidden)
     end
-    redis.call('ZADD', LIST, 0, place_of(id, workflow.started_at or now))
+    redis.call('ZADD', LIST, 0, place_of(id, now))
   end
   if look_in ~= '' then redis.call('ZADD', LOOKS, 'LT', now + tonumber(look_in), id) end
   for i = first_forgotten, first - 1 do redis.call('SREM', once_key(id), given[i]) end
