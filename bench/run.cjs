@@ -27,6 +27,7 @@ const figures = {
   ...require('./figures/page.cjs'),
   ...require('./figures/workflows.cjs'),
   ...require('./figures/steps.cjs'),
+  ...require('./figures/histories.cjs'),
   ...require('./figures/partitions.cjs'),
 };
 

@@ -37,6 +37,15 @@ const offers = [
     for (let i = 0; i < steps; i++) await flow.task(`step ${i}`, 'bench-nothing');
     return steps;
   }),
+  workflow('bench-trivial', async ({ steps }, flow) => {
+    let sum = 0;
+    for (let i = 0; i < steps; i++) sum += await flow.step(`step ${i}`, () => 1);
+    return sum;
+  }),
+  workflow('bench-chat', async (_, flow) => {
+    let turn = 0;
+    for await (const message of flow.inbox('chat')) await flow.step(`reply ${turn++}`, () => message);
+  }),
 ];
 
 async function join(id, names, options) {

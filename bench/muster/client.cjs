@@ -19,6 +19,13 @@ async function inWindow(count, window, once) {
   await Promise.all(Array.from({ length: window }, lane));
 }
 
+async function suspended(id) {
+  for (let task = await client.task(id); task.status !== 'suspended'; task = await client.task(id)) {
+    if (task.finished_at !== undefined) throw new Error(`workflow ${id} is ${task.status}: ${task.error?.message}`);
+    await new Promise((resolve) => setTimeout(resolve, 5));
+  }
+}
+
 actor({
   async open(settings) {
     client = await connect({ settings });
@@ -82,6 +89,29 @@ actor({
     const run = async () => client.result(await client.submit('bench-steps', { steps }));
     await Promise.all(Array.from({ length: count }, run));
     return now() - began;
+  },
+
+  trivial: (span, steps) =>
+    drive(span, (done) => {
+      client
+        .submit('bench-trivial', { steps })
+        .then((task) => client.result(task))
+        .then((sum) => done(sum === steps ? undefined : new Error(`the result is ${sum}`)), done);
+    }),
+
+  /** With a timeout, a workflow that waits is suspended immediately instead of after a second. */
+  async startChat() {
+    const { id } = await client.submit('bench-chat', {}, { timeoutMs: 60_000 });
+    await suspended(id);
+    return id;
+  },
+
+  /** Posts messages of 1 KiB, each after the workflow was suspended. */
+  async chat(id, turns) {
+    for (let i = 0; i < turns; i++) {
+      await client.workflows.post(id, 'chat', body);
+      await suspended(id);
+    }
   },
 
   /** Stores so many workflows. */
