@@ -237,6 +237,7 @@ export class Client {
     this.#checkOpen();
     const named = typeof capability === 'string' ? { name: capability } : capability;
     checkInput(named, input);
+    this.#instance.backup?.types.noteDefinition(named);
     const { idempotencyKey, after } = options;
     const task = await submitTask(this.#instance, toSpec(named.name, input, options), this.#origin, {
       idempotencyKey,

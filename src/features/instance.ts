@@ -11,6 +11,7 @@ import type { ClientTls } from '../base/tls.js';
 import { waitForAll } from '../base/wait-for-all.js';
 import { createEmitter, type Emitter } from '../telemetry/emitter.js';
 import type { LogSink } from '../telemetry/loki.js';
+import type { WorkflowAudit } from './audit/audit.js';
 import { Breakers } from './breakers/breakers.js';
 import { limitsOf } from './breakers/capability.js';
 import { EventFeed } from './events/publish.js';
@@ -28,6 +29,7 @@ import { Dispatcher } from './tasks/dispatcher.js';
 import { Outcomes } from './tasks/outcomes.js';
 import { Unpacker } from './tasks/packs/unpacker.js';
 import type { OfferWatch } from './tasks/unoffered-warnings.js';
+import type { WorkflowBackup } from './workflows/backup.js';
 import { historyRecorder } from './workflows/outside.js';
 
 /** The address of Redis, for threads that open their own connection. */
@@ -82,6 +84,8 @@ export class Instance {
   readonly taskQueues: Unpacker;
   readonly outcomes: Outcomes;
   readonly taskCommands: TaskCommands;
+  /** Set with PostgreSQL. */
+  readonly backup: WorkflowBackup | undefined;
   readonly mailbox: Mailbox;
   readonly requests: Requests;
   readonly registry: Registry;
@@ -126,7 +130,12 @@ export class Instance {
       packs: readCapabilities(config.MUSTER_PACK),
     });
     this.taskQueues = new Unpacker({ bus, clock, prefix, emitter });
+    if (ports.postgres !== undefined) {
+      const { WorkflowBackup } = require('./workflows/backup.js') as typeof import('./workflows/backup.js');
+      this.backup = new WorkflowBackup(this);
+    }
     this.outcomes = new Outcomes({
+      backup: this.backup,
       tasks,
       clock,
       instance: id,
@@ -137,6 +146,7 @@ export class Instance {
       bus,
       budgets: ports.budgets,
       history: historyRecorder(this),
+      backup: this.backup,
       partitions: ports.partitions,
       spreads: readCapabilities(config.MUSTER_SPREAD),
       tasks,
@@ -209,6 +219,12 @@ export class Instance {
     return this.#locks;
   }
 
+  /** Loaded at first use, since few processes run the audit. */
+  workflowAudit(): WorkflowAudit {
+    const { strandedWorkflows } = require('./workflows/stranded.js') as typeof import('./workflows/stranded.js');
+    return strandedWorkflows(this);
+  }
+
   /** The live view of the registry. Loaded at first use, since many clients do not need it. */
   async agents(): Promise<Registry> {
     await this.#registryStarted.get();
@@ -266,6 +282,7 @@ export class Instance {
     this.feed.stop();
     this.breakers.stop();
     this.#offRegistry?.();
+    this.backup?.types.stop();
     // In the background: it ends with a read from Redis, which may be unavailable.
     if (this.#registryStarted.made !== undefined) void this.registry.stop();
     await this.mailbox.close();

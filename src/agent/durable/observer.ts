@@ -61,7 +61,10 @@ export class Observer {
     this.#requested = requested;
     const { now } = seen;
     const values = new Map(keys.map((key, i) => [key, seen.values[i]]));
-    const hasMessages = this.#history.workflow.isPaused || waits.some(({ step }) => step.kind === 'event');
+    const { isPaused, firstOwner } = this.#history.workflow;
+    // An approval of a recovered workflow may be answered in its history.
+    const hasMessages =
+      isPaused || (firstOwner !== undefined && approvals.length > 0) || waits.some(({ step }) => step.kind === 'event');
     const [times] = await Promise.all([
       this.#view.times(tasks.map(({ entry }) => entry.target!)),
       hasMessages ? this.#history.refresh() : undefined,

@@ -23,7 +23,8 @@ export async function runTask(versions: Versions, input: unknown, attempt: Attem
   const { history } = opened;
   await awaitUndoTask(attempt, history);
   const { version, errors, run } = codeOf(history);
-  if (attempt.attempt === 1) {
+  // A workflow that was recovered has a first attempt again.
+  if (attempt.attempt === 1 && history.workflow.codeVersion === undefined) {
     const started = { workflow: attempt.id, workflow_type: attempt.capability, agent: attempt.agent };
     attempt.client.instance.emitter.emit('workflow.started', started);
   }

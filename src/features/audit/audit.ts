@@ -18,11 +18,21 @@ import { checkRun } from './rules/run.js';
 import { checkTask } from './rules/task.js';
 import type { AuditStore, AuditSubject, TaskSnapshot, TaskSubject } from './store.js';
 
+/** Compares the histories of workflows with their tasks. */
+export interface WorkflowAudit {
+  /** Each finding was seen twice. */
+  findings(run?: string): AsyncIterable<readonly Finding[]>;
+  check(id: string): Promise<Finding | undefined>;
+  /** Stores a lost task again. false: that is not possible. */
+  recover(id: string): Promise<boolean>;
+}
+
 export interface AuditParts extends Pick<QueueParts, 'packs'> {
   readonly store: AuditStore;
   readonly tasks: TaskStore;
   readonly agents: AgentStore;
   readonly letters: DeadLetterStore;
+  readonly workflows: WorkflowAudit;
   /** Scans a dead-letter queue, and has letters published again whose messages are missing. */
   readonly repairLetterQueue: (queue: string) => Promise<void>;
   readonly bus: Bus;
@@ -115,6 +125,7 @@ export class Audit {
       this.#progress('tasks', this.#tasks + this.#runs);
     }
     await this.#checkSuspects();
+    for await (const findings of this.#parts.workflows.findings(options.run)) this.#report(findings);
     this.#report(await this.#letters.check(options));
     this.#progress('letters', this.#letters.indexed);
     let queues = 0;

@@ -44,6 +44,11 @@ async function repairOne(parts: AuditParts, repair: Repair): Promise<string> {
     case 'hand_back':
       await handBack({ ...parts, ports: parts }, repair);
       return `taken from ${repair.holder}`;
+    case 'recover':
+      return (await parts.workflows.recover(repair.id)) ? 'stored again' : 'it can no longer be stored again';
+    case 'wake':
+      parts.taskCommands.release(await parts.tasks.wake(repair.id));
+      return 'resumed';
     case 'recount':
       return recount(parts, repair.run);
     case 'redispatch':
@@ -86,9 +91,13 @@ async function redispatch({ store, tasks, prefix }: AuditParts, queue: string): 
   return `${sent} dispatched again`;
 }
 
-async function isRepaired({ store }: AuditParts, { rule, subject, kind, repair }: Finding): Promise<boolean> {
+async function isRepaired(
+  { store, workflows }: AuditParts,
+  { rule, subject, kind, repair }: Finding,
+): Promise<boolean> {
   // The messages were sent again; the next audit counts them.
   if (kind === 'queue') return true;
+  if (rule === 'workflow' || rule === 'wake') return (await workflows.check(subject))?.rule !== rule;
   if (kind === 'run') {
     const seen = await store.readRun(subject);
     return seen !== undefined && !checkRun(seen).some((finding) => finding.rule === rule);

@@ -15,7 +15,8 @@ export function audit(instance: Instance, options: AuditOptions = {}): Promise<A
   const common = { tasks, letters, bus, clock, random, names, emitter, prefix: config.MUSTER_PREFIX };
   const repairLetterQueue = (queue: string): Promise<void> => indexSyncOf(instance).mend([queue]);
   const packs = readCapabilities(config.MUSTER_PACK);
-  return Audit.run({ ...common, packs, store, agents, taskCommands, repairLetterQueue }, options);
+  const workflows = instance.workflowAudit();
+  return Audit.run({ ...common, workflows, packs, store, agents, taskCommands, repairLetterQueue }, options);
 }
 
 /** At most so many repairs are named in the journal. */

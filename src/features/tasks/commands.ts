@@ -25,6 +25,7 @@ import { TooManyDescendants } from '../budgets/errors.js';
 import type { BudgetStore } from '../budgets/store.js';
 import type { Partitioning } from '../stores.js';
 import { checkApprovalData } from './approval-data.js';
+import type { SubmittedWith, TaskBackup } from './backup.js';
 import type { RunSpec, SingleTaskSpec, TaskMessage, TaskReason } from './contract.js';
 import type { Dispatcher } from './dispatcher.js';
 import { DuplicateTask, IdempotencyConflict, SubmissionInProgress, TaskNotFound, UnknownDependency } from './errors.js';
@@ -42,6 +43,7 @@ import {
 import type { TaskStore } from './store.js';
 import type {
   ApprovalAnswer,
+  NewRun,
   NewTask,
   ReadyTask,
   Redrive,
@@ -96,6 +98,8 @@ export interface TaskCommandsParts {
   readonly limits: Limits & { readonly maxHops: number; readonly maxDescendants: number };
   readonly budgets: BudgetStore;
   readonly history: HistoryRecorder;
+  /** Set with PostgreSQL. */
+  readonly backup?: TaskBackup | undefined;
   readonly partitions?: Partitioning | undefined;
   /** Whether the tasks of a capability may be in any partition. */
   readonly spreads: (capability: string) => boolean;
@@ -103,6 +107,7 @@ export interface TaskCommandsParts {
 
 /** How many dependents one call to the store releases. */
 const RELEASE = 250;
+const MAX_APPENDED = 500;
 
 export class TaskCommands {
   readonly #parts: TaskCommandsParts;
@@ -123,12 +128,27 @@ export class TaskCommands {
     checkBeside(id, [spec]);
     const { budget } = spec;
     const task = prepareTask(id, spec, origin.traceparent, this.#parts.limits);
+    const { backup } = this.#parts;
+    if (backup !== undefined) await backup.prepare(task, idempotencyKey !== undefined);
     if (budget !== undefined) await this.#openBudget(id, origin, budget, idempotencyKey !== undefined);
     const digest = idempotencyKey === undefined ? '' : digestOf(spec);
     const answer = await this.#storeCounted(task, origin, digest);
     if (answer.outcome === 'too_many') throw this.#tooMany(origin);
     if (answer.outcome === 'conflict') throw IdempotencyConflict(idempotencyKey ?? id, { details: { id } });
+    if (backup !== undefined) await this.#save(task, origin, { digest, budget }, answer.outcome);
     return answer.outcome === 'deduplicated' ? { id: answer.id, deduplicated: true } : { id, deduplicated: false };
+  }
+
+  /** Copies a task to the backup, if `outcome` says that it is stored. */
+  async #save(
+    task: NewTask,
+    origin: Origin,
+    how: Pick<SubmittedWith, 'digest' | 'labels' | 'budget'>,
+    outcome: SubmitAnswer['outcome'],
+  ): Promise<void> {
+    if (outcome !== 'accepted' && outcome !== 'duplicate') return;
+    const { traceparent, root, hops } = this.#context(task.id, origin, {});
+    await this.#parts.backup?.save(task, { ...how, traceparent, root, hops }, outcome === 'duplicate');
   }
 
   /** Stores a task, and counts it in the budget of its root. The script that stores it does both, if both are in one partition. */
@@ -160,7 +180,9 @@ export class TaskCommands {
    */
   async adopt(task: NewTask, origin: Origin): Promise<'stored' | 'conflict' | 'deduplicated'> {
     if (!isKnown(task.id, this.#parts.partitions)) throw PartitionUnknown(task.id);
+    await this.#parts.backup?.prepare(task, true);
     const { outcome } = await this.#store(task, origin, 'adopted', { adopted: true });
+    await this.#save(task, origin, { digest: 'adopted' }, outcome);
     if (outcome === 'accepted') return 'stored';
     if (outcome === 'deduplicated') return outcome;
     return (await this.isStored(task)) ? 'stored' : 'conflict';
@@ -225,15 +247,18 @@ export class TaskCommands {
     appendTo?: string,
   ): Promise<{ run: string; tasks: readonly string[] }> {
     this.#checkAccepting();
-    if (appendTo !== undefined && spec.tasks.length > 500) {
+    if (appendTo !== undefined && spec.tasks.length > MAX_APPENDED) {
       throw InvalidInput(
         'The run',
-        `at most 500 tasks can be added to a run at once, and these are ${spec.tasks.length}; add them in parts`,
+        `at most ${MAX_APPENDED} tasks can be added to a run at once, and these are ${spec.tasks.length}; add them in parts`,
       );
     }
     const { id, idempotency_key: key } = spec;
     const run = appendTo ?? id ?? this.#newRun(spec.tasks, origin, key);
     checkBeside(run, spec.tasks);
+    const { backup } = this.#parts;
+    if (backup !== undefined && appendTo !== undefined && (await this.#parts.tasks.runTasks(run)).length === 0)
+      await backup.recoverUnfinished(run);
     const joined = appendTo === undefined ? undefined : await this.#joined(run);
     const prepared = prepareRun(
       run,
@@ -244,6 +269,7 @@ export class TaskCommands {
     );
     const repeatable = key !== undefined || id !== undefined;
     const context = this.#context(run, origin, { counts: true });
+    if (backup !== undefined) await Promise.all(prepared.map((task) => backup.prepare(task, repeatable)));
     if (spec.budget !== undefined)
       await this.#openBudget(run, origin, spec.budget, repeatable && appendTo === undefined);
     const stored = {
@@ -270,6 +296,7 @@ export class TaskCommands {
         );
         break;
       case 'duplicate':
+        if (backup !== undefined) await this.#addLost(stored, context);
         break;
       case 'conflict':
         throw IdempotencyConflict(key ?? run, { details: { id: run } });
@@ -282,7 +309,32 @@ export class TaskCommands {
       case 'unknown_dependency':
         throw UnknownDependency(answer.task, answer.dependency);
     }
+    if (backup !== undefined) {
+      const how = { digest: stored.digest, labels: joined?.labels ?? stored.labels, budget: spec.budget };
+      await Promise.all(prepared.map((task) => this.#save(task, origin, how, answer.outcome)));
+    }
     return { run, tasks: prepared.map((task) => task.id) };
+  }
+
+  /** A run that was recovered has only its workflows. Its repeated submission adds the other tasks. */
+  async #addLost(run: NewRun, context: SubmitContext): Promise<void> {
+    const { tasks } = this.#parts;
+    const findLost = async (): Promise<NewTask[]> => {
+      const known = new Set(await tasks.runTasks(run.run));
+      return run.tasks.filter(({ id }) => !known.has(id));
+    };
+    const lost = await findLost();
+    if (lost.length === 0) return;
+    const answer =
+      lost.length > MAX_APPENDED ? undefined : await tasks.submitRun({ ...run, tasks: lost, append: true }, context);
+    if (answer?.outcome === 'accepted')
+      return this.follow({ outcome: 'settled', ready: answer.ready, ended: [], more: answer.more === true });
+    // A concurrent call has added them.
+    if ((await findLost()).length === 0) return;
+    throw InvalidInput(
+      `Run '${run.run}'`,
+      `Redis has lost it, and only its workflows were recovered; submit its other ${lost.length} tasks as a new run`,
+    );
   }
 
   /** The id of a new run. If that may be in any partition, the id says in which it is. */
@@ -316,7 +368,12 @@ export class TaskCommands {
     by?: string,
   ): Promise<{ cancelled: boolean; state: string }> {
     const state = reason === 'deadline' || reason === 'timeout' ? 'dead' : 'cancelled';
-    const answer = await this.#parts.tasks.cancel(id, { state, reason, note });
+    const { tasks, backup } = this.#parts;
+    let answer = await tasks.cancel(id, { state, reason, note });
+    if (answer.outcome === 'unknown' && backup !== undefined) {
+      if (await backup.hasCompleted(id)) return { cancelled: false, state: 'completed' };
+      if (await backup.recover(id)) answer = await tasks.cancel(id, { state, reason, note });
+    }
     if (answer.outcome === 'unknown') throw TaskNotFound(id);
     if (answer.outcome === 'already_final') return { cancelled: false, state: answer.state };
     const capability = answer.capability ?? '';
@@ -346,19 +403,23 @@ export class TaskCommands {
     await this.#parts.dispatcher.room();
     const { outcome } = await this.#store(task, origin, 'adopted');
     if (outcome === 'too_many') throw this.#tooMany(origin);
+    await this.#save(task, origin, { digest: 'adopted' }, outcome);
     return outcome;
   }
 
   /** Stores a task again that the store has lost with its latest changes. If it belonged to a run, it comes back as a single task. */
   async storeAgain({ id, body, traceparent, root, hops }: LostTask): Promise<void> {
     const task = prepareForeign(id, JSON.parse(body) as TaskMessage, traceparent, this.#parts.limits);
+    await this.#parts.backup?.prepare(task, true);
     await this.resubmit(task, { traceparent, root, hops });
   }
 
   /** Cancels all tasks of a run that have not ended, and resolves to their number. */
   async cancelRun(run: string, by?: string): Promise<number> {
+    const { tasks, backup } = this.#parts;
+    if (backup !== undefined && (await tasks.runTasks(run)).length === 0) await backup.recoverUnfinished(run);
     // The last first: cancelling a task may release others that wait for it, and most of these were submitted later.
-    const ids = [...(await this.#parts.tasks.runTasks(run))].reverse();
+    const ids = [...(await tasks.runTasks(run))].reverse();
     if (ids.length === 0) throw TaskNotFound(run);
     let cancelled = 0;
     for (let from = 0; from < ids.length; from += 100) {
@@ -406,10 +467,13 @@ export class TaskCommands {
     how: ApprovalAnswer,
     announce: (about: { task: string; capability: string; approval?: string }) => void,
   ): Promise<boolean> {
-    const { outcome, ready, capability, answers } = await this.#parts.tasks.approve(id, how);
+    const { tasks, backup } = this.#parts;
+    let answered = await tasks.approve(id, how);
+    if (answered.outcome === 'unknown' && (await backup?.recover(id))) answered = await tasks.approve(id, how);
+    const { outcome, ready, capability, answers } = answered;
     if (outcome === 'unknown') throw TaskNotFound(id);
     this.release(ready);
-    if (outcome === 'not_waiting') return false;
+    if (outcome === 'not_waiting' && !(await backup?.answer(id, capability, how))) return false;
     announce({ task: id, capability, ...((how.key ?? APPROVAL) === APPROVAL ? {} : { approval: how.key! }) });
     const isRefusal = outcome === 'refused';
     if (answers !== undefined)
@@ -417,6 +481,7 @@ export class TaskCommands {
         id,
         answers.map((answer) => ({ ...answer, isRefusal })),
       );
+    else if (outcome === 'approved') await backup?.approved(id, capability);
     return true;
   }
 
@@ -436,6 +501,7 @@ export class TaskCommands {
         const [{ capability, attempt } = await this.#waiting(redrive.id)] = answer.ready;
         emitter.emit('task.redriven', { task: redrive.id, capability, attempt });
         this.release(answer.ready);
+        await this.#parts.backup?.replayed(redrive.id, capability);
       }
       return answer;
     }
@@ -465,6 +531,7 @@ export class TaskCommands {
       this.release(step.ready);
       for (const end of step.ended) {
         const { id: task, capability, reason } = end;
+        this.#parts.backup?.ended(task, capability);
         if (end.state === 'dead')
           this.#parts.emitter.emit('task.dead', { task, capability, reason, attempt: 0, error: reason });
         else this.#parts.emitter.emit('task.cancelled', { task, capability, reason });

@@ -7,6 +7,7 @@ import { InFlightMap } from '../../base/in-flight-map.js';
 import { onAbort } from '../../base/on-abort.js';
 import { inBackground, repeat, type Service } from '../../base/service.js';
 import type { Emitter } from '../../telemetry/emitter.js';
+import type { TaskBackup } from './backup.js';
 import type { TaskOutcome } from './contract.js';
 import { TaskNotFound } from './errors.js';
 import type { TaskStore } from './store.js';
@@ -32,6 +33,7 @@ export interface OutcomesParts {
   readonly emitter: Emitter;
   /** Called for every ended task that this instance is notified of. */
   readonly onEnded: (id: string) => void;
+  readonly backup?: Pick<TaskBackup, 'recover'> | undefined;
 }
 
 export class Outcomes {
@@ -40,6 +42,7 @@ export class Outcomes {
   readonly #instance: string;
   readonly #emitter: Emitter;
   readonly #onEnded: (id: string) => void;
+  readonly #backup: OutcomesParts['backup'];
   /**
    * Tasks submitted here that have not ended, and when that was, ms by the monotonic clock. The store notifies this instance of them without
    * watch().
@@ -59,6 +62,7 @@ export class Outcomes {
     this.#instance = parts.instance;
     this.#emitter = parts.emitter;
     this.#onEnded = parts.onEnded;
+    this.#backup = parts.backup;
     this.#poll = repeat('outcomes', async () => this.#askAgain(), { ...parts, everyMs: POLL_MS, startsWithWait: true });
   }
 
@@ -129,7 +133,9 @@ export class Outcomes {
   /** While the store is away the next poll asks again. */
   #ask(id: string): void {
     const ask = async (): Promise<void> => {
-      const answer = await this.#tasks.watch(id, this.#instance);
+      let answer = await this.#tasks.watch(id, this.#instance);
+      if (answer === 'unknown' && (await this.#backup?.recover(id)))
+        answer = await this.#tasks.watch(id, this.#instance);
       if (answer === 'unknown') fail(this.#waiters, id, TaskNotFound(id));
       else if (answer === 'pending') return;
       else if ('run' in answer) fail(this.#waiters, id, NotATask(id));
@@ -140,7 +146,9 @@ export class Outcomes {
 
   #askOfRun(run: string): void {
     const ask = async (): Promise<void> => {
-      const answer = await this.#tasks.watch(run, this.#instance);
+      let answer = await this.#tasks.watch(run, this.#instance);
+      if (answer === 'unknown' && (await this.#backup?.recover(run)))
+        answer = await this.#tasks.watch(run, this.#instance);
       if (answer === 'unknown') fail(this.#runWaiters, run, TaskNotFound(run));
       else if (answer === 'pending') return;
       else if ('run' in answer) settle(this.#runWaiters, run, answer as RunOutcome);

@@ -77,3 +77,15 @@ export const VersionUnavailable = defineError(
   (type: string, version: string, agent: string) =>
     `This workflow was started by version '${version}' of '${type}', which agent '${agent}' does not have. It waits for an agent that does: keep one running, or list that version in the option 'previous' of workflow().`,
 );
+export const WorkflowNotSaved = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (id: string, why: string) =>
+    `Workflow '${id}' was submitted and may run, but would not survive the loss of Redis yet. Submit it again with the same idempotency key, or cancel it. Saving it failed: ${why}`,
+);
+export const WorkflowNotRecovered = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (id: string, outcome: string) =>
+    `Redis has lost task '${id}' of a workflow, and did not accept it again (${outcome}). Try again; if this persists, check with 'muster task show ${id}' whether another task or run has its id.`,
+);

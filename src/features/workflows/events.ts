@@ -29,6 +29,25 @@ export const workflowEvents = {
     level: 'info',
     message: (e) => `workflow ${e.workflow} (${e.workflow_type}) ${e.phase ?? e.status}`,
   }),
+  'workflow.recovered': event<
+    OfWorkflow & {
+      /** 'held': it had not started, and tasks that it depends on are lost. It waits for an approval instead. */
+      readonly as: 'running' | 'held' | 'completed' | 'failed' | 'cancelled';
+    }
+  >({
+    level: 'warn',
+    message: (e) =>
+      `Redis had lost workflow ${e.workflow} (${e.workflow_type}); it was recovered from PostgreSQL ${
+        e.as === 'held'
+          ? `without the tasks that it depends on. Run 'muster task approve ${e.workflow}' to start it, or cancel it`
+          : `as ${e.as}`
+      }`,
+  }),
+  'workflow.stranded': event<OfWorkflow>({
+    level: 'warn',
+    message: (e) =>
+      `workflow ${e.workflow} (${e.workflow_type}) is unfinished, but its task is lost and cannot be recovered; submit it again`,
+  }),
   'workflow.restored': event<OfWorkflow & { readonly step: string; readonly by: string }>({
     level: 'info',
     message: (e) => `${e.by} restored workflow ${e.workflow} to what it was after '${e.step}'`,

@@ -1,13 +1,14 @@
-// Records that workflows have ended, wakes those that missed a message, and deletes histories together with their tasks.
-// Every manager does this; each workflow is checked by one.
+// Records that workflows have ended, wakes those that missed a message, recovers those whose tasks Redis has
+// lost, and deletes histories together with their tasks. Every manager does this; each workflow is checked by one.
 import type { Cancel } from '../../base/clock.js';
 import { inBackground, repeat, type Service } from '../../base/service.js';
 import type { Instance } from '../instance.js';
 import type { Task } from '../tasks/contract.js';
-import { EVENT, INBOX } from '../tasks/model/model.js';
+import { APPROVAL, EVENT, INBOX } from '../tasks/model/model.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import { recordEnd, recordEndOf } from './outside.js';
 import { canOutliveTask } from './ownership.js';
+import { completeRecovery, isUnfinished, recover } from './recovery.js';
 import { isOver } from './rules.js';
 import type { StoredWorkflow } from './store.js';
 
@@ -23,7 +24,25 @@ const MAX_LOOK_MS = 600_000;
 const UNFINISHED_MS = 30 * 86_400_000;
 
 export function workflowKeeper(instance: Instance): Service {
-  const { ports, emitter } = instance;
+  const { ports, emitter, backup } = instance;
+  /** Redis may have lost its data while no manager was running. */
+  let mayHaveLost = true;
+  const recoverAll = async (signal: AbortSignal): Promise<void> => {
+    // While Redis has its registry, so that this manager can tell workflows from plain tasks after a loss.
+    await backup?.types.load();
+    if (!mayHaveLost) return;
+    mayHaveLost = false;
+    await backup?.recoverUnfinished(undefined, signal).catch((error) => {
+      mayHaveLost = true;
+      throw error;
+    });
+  };
+  const recovery = repeat('recover workflows', recoverAll, {
+    clock: ports.clock,
+    emitter,
+    everyMs: TURN_MS,
+    reportsOnce: true,
+  });
   const turn = async (signal: AbortSignal): Promise<void> => {
     for (let checked = BATCH; checked === BATCH && !signal.aborted; ) {
       const due = await ports.workflows.due(BATCH);
@@ -39,41 +58,53 @@ export function workflowKeeper(instance: Instance): Service {
       off = emitter.on(
         (event) => {
           if (event.event === 'task.dead') inBackground(emitter, 'workflows', recordEnd(instance, event.task));
+          if (event.event !== 'store.rewound') return;
+          mayHaveLost = true;
+          recovery.turnNow();
         },
-        (name) => name === 'task.dead',
+        (name) => name === 'task.dead' || name === 'store.rewound',
       );
+      if (backup !== undefined) void recovery.start();
       return loop.start();
     },
     stop() {
       off?.();
+      void recovery.stop();
       return loop.stop();
     },
   };
 }
 
 async function check(instance: Instance, workflow: StoredWorkflow): Promise<void> {
-  const { ports, config } = instance;
+  const { ports, config, emitter, backup } = instance;
   const { id, hasTask, status, startedAt, updatedAt } = workflow;
   const now = ports.clock.now();
   const keep = (ms: number): Promise<void> => ports.workflows.lookAgain(id, now + ms);
   const retention = config.MUSTER_RETENTION_MS;
   const task = hasTask ? await ports.tasks.find(id) : undefined;
   if (task === undefined) {
+    if (isUnfinished(workflow) && (await recover(instance, id, { onlyUnfinished: true }))) return keep(MIN_LOOK_MS);
+    if (hasTask && !isOver(status) && workflow.isHidden !== true && canOutliveTask(instance, id))
+      emitter.emit('workflow.stranded', { workflow: id, workflow_type: workflow.type });
     const keptMs = isOver(status) ? retention : Math.max(retention, UNFINISHED_MS);
     const left = hasTask && !canOutliveTask(instance, id) ? 0 : updatedAt + keptMs - now;
     return left > 0 ? keep(left) : ports.workflows.delete(id, startedAt);
   }
+  if (workflow.isSaved === true) await completeRecovery(instance, workflow, task);
   if (isFinalState(task.status)) {
     await recordEndOf(instance, workflow, task);
     return keep(retention + 1000);
   }
+  if (workflow.isSaved !== true && workflow.isHidden !== true) await backup?.saveLate(task);
   if (workflow.isUnread === true) await wakeForMessages(instance, task);
   return keep(Math.min(MAX_LOOK_MS, Math.max(MIN_LOOK_MS, (now - startedAt) / 10)));
 }
 
 /** A running attempt polls its history, and a task in any other state reads it when it starts. */
 async function wakeForMessages({ ports, taskCommands }: Instance, task: Task): Promise<void> {
-  const waitsForMessage = task.waiting_for.some((target) => target.startsWith(EVENT) || target.startsWith(INBOX));
+  const waitsForMessage = task.waiting_for.some((target) =>
+    [EVENT, INBOX, APPROVAL].some((kind) => target.startsWith(kind)),
+  );
   // `waiting_for` lists at most 100 targets.
   if (task.status !== 'running' && !waitsForMessage && task.waiting_for.length < 100) return;
   taskCommands.release(await ports.tasks.wake(task.id));

@@ -43,6 +43,8 @@ export const WORKFLOW = defineHash('WORKFLOW', {
   ended: json('en', 'JSON; how and when its task ended'),
   waits: json('wa', 'JSON; what its steps in progress wait for'),
   unread: json('ur', 'true: a caller has added an entry that no attempt may have read'),
+  saved: json('sv', 'true: the store has the submission of its task; only PostgreSQL does'),
+  approved: json('ap', 'true: the approval that its task needs before it runs was given'),
   started_at: time('t0', 'ms when it started'),
   updated_at: time('t1', 'ms of its last change'),
 });

@@ -5,18 +5,19 @@ import { PayloadTooLarge } from '../../base/errors.js';
 import { reportFailure } from '../../base/service.js';
 import type { Instance } from '../instance.js';
 import type { HistoryRecorder } from '../tasks/commands.js';
-import type { Task } from '../tasks/contract.js';
+import type { Task, TaskReason } from '../tasks/contract.js';
 import { EVENT, INBOX } from '../tasks/model/model.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
-import { writeOwn } from './ownership.js';
+import { adopt, writeOwn } from './ownership.js';
 import { MAX_HISTORY, type StoredWorkflow } from './store.js';
 
 /** If the sender fails between storing a message and waking the task, a manager wakes the task after this time. */
-const WAKE_MS = 5000;
+export const WAKE_MS = 5000;
 /** How long a cancellation waits until it is recorded. If that fails, a manager records it later. */
 const END_MS = 5000;
+const MAX_ERROR_CHARS = 2000;
 
 export interface NewMessage extends Pick<MessageEntry, 'to' | 'topic' | 'data' | 'agent'> {
   /** A second message with this key is ignored. An event needs none, since each name can be sent once. */
@@ -37,7 +38,12 @@ export async function sendMessage(instance: Instance, id: string, { key, ...mess
   if (bytes > config.MUSTER_MAX_PAYLOAD) throw PayloadTooLarge(what, bytes, config.MUSTER_MAX_PAYLOAD);
   const target = `${to === 'event' ? EVENT : INBOX}:${topic}`;
   // Format 1 stores events among the effects of the task.
-  const task = await ports.tasks.observe({ id, keys: [target] });
+  let task = await ports.tasks.observe({ id, keys: [target] });
+  if (task.outcome !== 'seen' && instance.backup !== undefined) {
+    const ended = (await ports.workflows.find(id))?.ended?.as;
+    if (ended !== undefined) throw WorkflowEnded(id, ended === 'failed' ? 'dead' : ended);
+    if (await instance.backup.recover(id)) task = await ports.tasks.observe({ id, keys: [target] });
+  }
   if (task.outcome !== 'seen') throw WorkflowNotFound(id);
   if (isFinalState(task.state)) throw WorkflowEnded(id, task.state);
   if (task.values[0] !== undefined) return false;
@@ -89,14 +95,16 @@ export async function recordEnd(instance: Instance, id: string): Promise<void> {
 }
 
 /** The same for a caller that has read the history, and then its task. */
-export async function recordEndOf({ ports, emitter }: Instance, history: StoredWorkflow, task: Task): Promise<void> {
-  const { id, type, token, startedAt, owner } = history;
-  if (!isFinalState(task.status) || (owner !== undefined && owner !== Date.parse(task.submitted_at))) return;
+export async function recordEndOf(instance: Instance, history: StoredWorkflow, task: Task): Promise<void> {
+  const { ports, emitter } = instance;
+  const { id, type, token, startedAt } = history;
+  if (!isFinalState(task.status) || !(await adopt(instance, history, task))) return;
   const phase = task.status === 'dead' ? 'failed' : task.status === 'completed' ? 'completed' : 'cancelled';
   const status = phase === 'completed' ? phase : 'failed';
   if (history.ended?.as === phase) return;
   const at = task.finished_at === undefined ? ports.clock.now() : Date.parse(task.finished_at);
-  const set = { status, ended: { as: phase, at } } as const;
+  const error = task.error && { code: task.error.code, message: task.error.message.slice(0, MAX_ERROR_CHARS) };
+  const set = { status, ended: { as: phase, at, ...(error && { reason: task.reason as TaskReason, error }) } } as const;
   const { outcome } = await ports.workflows.write(id, { token, once: `end ${phase} ${at} ${token}`, set });
   // Format 1 has only the status, which says that the end was announced.
   const isAnnounced = history.ended === undefined && history.status === status;

@@ -2,6 +2,7 @@
 // PostgreSQL. A new task must start a new history, and a task that was stored again must continue its own.
 import { partitionOf } from '../../base/partitions.js';
 import type { Instance } from '../instance.js';
+import type { Task } from '../tasks/contract.js';
 import type { ObservedTask } from '../tasks/store-types.js';
 import { isOver } from './rules.js';
 import type { Change, StoredWorkflow, Written } from './store.js';
@@ -16,18 +17,34 @@ export async function writeOwn(instance: Instance, id: string, task: ObservedTas
     if (found === undefined || found.owner === task.submittedAt) continue;
     // The caller has read a task that was replaced since.
     if ((await instance.ports.tasks.taskTimes([id]))[0]?.submittedAt !== task.submittedAt) return { outcome: 'stale' };
-    if (isContinuedBy(instance, found, task)) {
-      const firstOwner = found.firstOwner ?? found.owner ?? null;
-      await workflows.write(id, { set: { owner: task.submittedAt, firstOwner } });
-    } else await workflows.delete(id, found.startedAt);
+    if (isContinuedBy(instance, found, task)) await changeOwner(instance, found, task.submittedAt);
+    else await workflows.delete(id, found.startedAt);
   }
+}
+
+/** Gives a history to a task that was stored again. Resolves to whether the history belongs to that task now. */
+export async function adopt(instance: Instance, history: StoredWorkflow, task: Task): Promise<boolean> {
+  const submittedAt = Date.parse(task.submitted_at);
+  if (history.owner === undefined || history.owner === submittedAt) return true;
+  if (!isContinuedBy(instance, history, { submittedAt, attempt: task.attempt, state: task.status })) return false;
+  await changeOwner(instance, history, submittedAt);
+  return true;
+}
+
+async function changeOwner({ ports }: Instance, history: StoredWorkflow, owner: number): Promise<void> {
+  const set = { owner, firstOwner: history.firstOwner ?? history.owner ?? null };
+  await ports.workflows.write(history.id, { set, ...(history.owner !== undefined && { owner: history.owner }) });
 }
 
 /** Whether a history can exist although its task has neither ended nor expired: the two are on different servers. */
 export const canOutliveTask = ({ ports }: Instance, id: string): boolean =>
   ports.postgres !== undefined || partitionOf(id) > 0;
 
-function isContinuedBy(instance: Instance, history: StoredWorkflow, task: ObservedTask): boolean {
+function isContinuedBy(
+  instance: Instance,
+  history: StoredWorkflow,
+  task: Pick<ObservedTask, 'submittedAt' | 'attempt' | 'state'>,
+): boolean {
   // Format 1 has no owner. A history that has ended belongs to a task that has not started only if the id was used again.
   if (history.owner === undefined) return !isOver(history.status) || task.attempt > (task.state === 'running' ? 1 : 0);
   if (!canOutliveTask(instance, history.id)) return false;

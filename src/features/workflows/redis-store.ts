@@ -162,6 +162,8 @@ const DETAIL_FIELDS = {
   ended: 'ended',
   waits: 'waits',
   isUnread: 'unread',
+  isSaved: 'saved',
+  isApproved: 'approved',
 } as const satisfies Record<keyof Details, keyof typeof WORKFLOW>;
 
 /** The fields that write.lua only stores: name and value of each, where '' deletes the field. */

@@ -25,6 +25,10 @@ export interface Restore {
 export async function restore(instance: Instance, { workflow, step, by, write }: Restore): Promise<StoredWorkflow> {
   const { ports, emitter, taskCommands } = instance;
   const { id, hasTask } = workflow;
+  if (hasTask && instance.backup !== undefined) {
+    if (workflow.ended?.as === 'completed') throw WorkflowEnded(id, 'completed');
+    await instance.backup.recover(id);
+  }
   const task = hasTask ? await ports.tasks.find(id) : undefined;
   if (task?.status === 'completed' || task?.status === 'cancelled') throw WorkflowEnded(id, task.status);
   const { to, state, progress } = await findStep(instance, workflow, step);

@@ -1,4 +1,5 @@
 // The interface of the store of workflows. The tasks that run them are stored with all others, in Redis.
+import type { TaskReason } from '../tasks/contract.js';
 import type { StateData, Status, StepKind } from './contract.js';
 
 /** Fields of a workflow that the store keeps without interpreting them. Format 1 has none of them. */
@@ -10,15 +11,33 @@ export interface Details {
   /** The version of the code that started the workflow. */
   readonly codeVersion?: string;
   /** How and when its task ended. Unset again if the task is replayed. */
-  readonly ended?: { readonly as: 'completed' | 'failed' | 'cancelled'; readonly at: number };
+  readonly ended?: {
+    readonly as: 'completed' | 'failed' | 'cancelled';
+    readonly at: number;
+    readonly reason?: TaskReason;
+    readonly error?: { readonly code: string; readonly message: string };
+  };
   /** What the steps in `doing` wait for. */
   readonly waits?: Readonly<
     Record<string, { readonly kind: StepKind; readonly task?: string; readonly until?: number }>
   >;
   /** A caller has added an entry that no attempt may have read yet. */
   readonly isUnread?: true;
+  /** The store has the submission of its task. */
+  readonly isSaved?: true;
+  /** The approval that its task needs before it runs was given. */
+  readonly isApproved?: true;
 }
-export const DETAILS = ['owner', 'firstOwner', 'codeVersion', 'ended', 'waits', 'isUnread'] as const;
+export const DETAILS = [
+  'owner',
+  'firstOwner',
+  'codeVersion',
+  'ended',
+  'waits',
+  'isUnread',
+  'isSaved',
+  'isApproved',
+] as const;
 
 /** Times are ms since 1970, by the clock of the store. */
 export interface StoredWorkflow extends Details {
@@ -78,7 +97,7 @@ export interface Change {
   readonly version?: number;
   /** JSON of each, see history.ts. */
   readonly entries?: readonly string[];
-  /** What is needed to store its task again, see submission.ts. Only for a store that has `submissions`. */
+  /** What is needed to store its task again, see backup.ts. Only for a store that has `submissions`. */
   readonly submission?: { readonly text: string; readonly unique?: string | undefined };
   /** null removes a detail. */
   readonly set?: {

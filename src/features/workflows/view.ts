@@ -5,12 +5,13 @@ import type { Task } from '../tasks/contract.js';
 import { APPROVAL, EVENT } from '../tasks/model/model.js';
 import { runIdOfKey } from '../tasks/prepare.js';
 import type { Phase, Status, WorkflowState, WorkflowStep } from './contract.js';
-import { type Entry, isInternal } from './history.js';
+import { type Entry, isInternal, Progress } from './history.js';
 import { isOver, keyOfStep } from './rules.js';
 import type { StoredEntry, StoredWorkflow, WorkflowStore } from './store.js';
 
 /** Format 1: a step that was repeated more often is shown without its task. */
 const MAX_TIMES = 10;
+const READ_BATCH = 5000;
 
 type Doing = WorkflowState['doing'][number];
 
@@ -20,13 +21,25 @@ export async function findWorkflow(store: WorkflowStore, id: string): Promise<St
   return found?.isHidden === true ? undefined : found;
 }
 
-/** `task`: the one that runs it; undefined: it has none, or the task is deleted already. */
+/** Reads a whole history. */
+export async function readProgress(store: WorkflowStore, { id, entries }: StoredWorkflow): Promise<Progress> {
+  const progress = new Progress();
+  while (progress.length < entries) {
+    const some = await store.log(id, progress.length, READ_BATCH);
+    if (some.length === 0) break;
+    for (const { text, at } of some) progress.add(JSON.parse(text) as Entry, at);
+  }
+  return progress;
+}
+
+/** `task`: the one that runs it; undefined: it has none, or the task is deleted or lost. */
 export function viewWorkflow(stored: StoredWorkflow, task: Task | undefined): WorkflowState {
   const { id, type, state, version, codeVersion, agents, entries, startedAt, updatedAt } = stored;
   const status = statusOf(stored, task);
   const endedAt = task?.finished_at ?? (isOver(status) ? isoTime(stored.ended?.at ?? updatedAt) : undefined);
   const [current, ...others] = Object.keys(stored.doing);
   const pattern = type === RUN_PATTERN ? patternOf(task) : undefined;
+  const error = task === undefined ? stored.ended?.error : task.error;
   const doing = isOver(status) ? [] : Object.keys(stored.doing).map((step) => viewDoing(stored, step, task));
   return {
     workflow_id: id,
@@ -47,7 +60,7 @@ export function viewWorkflow(stored: StoredWorkflow, task: Task | undefined): Wo
     started_at: isoTime(startedAt),
     updated_at: isoTime(updatedAt),
     ...(isOver(status) && endedAt !== undefined && { completed_at: endedAt }),
-    ...(status === 'failed' && task?.error !== undefined && { error: task.error }),
+    ...(status === 'failed' && error !== undefined && { error }),
   };
 }
 
@@ -84,12 +97,13 @@ function patternOf(task: Task | undefined): string | undefined {
   return typeof pattern?.pattern === 'string' ? pattern.pattern.slice(0, 63) : undefined;
 }
 
-export function statusOf({ hasTask, status, isPaused }: StoredWorkflow, task: Task | undefined): Status {
+export function statusOf({ hasTask, status, isPaused, waits = {} }: StoredWorkflow, task: Task | undefined): Status {
   // Earlier versions stored 'paused' here too, and it stayed after the pause.
   if (!hasTask) return isOver(status) ? status : isPaused ? 'paused' : 'running';
   switch (task?.status) {
     case undefined:
-      return status;
+      if (isOver(status)) return status;
+      return isPaused || Object.values(waits).some(({ kind }) => kind === 'approval') ? 'paused' : 'running';
     case 'completed':
       return 'completed';
     case 'dead':
@@ -107,7 +121,8 @@ function phaseOf(stored: StoredWorkflow, task: Task | undefined, doing: readonly
   const isCancelled = task === undefined ? stored.ended?.as === 'cancelled' : task.status === 'cancelled';
   if (isOver(status)) return isCancelled ? 'cancelled' : status;
   if (stored.isPaused) return 'paused';
-  const isWaiting = task?.status === 'running' && doing.length > 0 && doing.every(({ kind }) => kind !== undefined);
+  const isActive = task === undefined ? stored.hasTask : task.status === 'running';
+  const isWaiting = isActive && doing.length > 0 && doing.every(({ kind }) => kind !== undefined);
   return isWaiting || task?.status === 'suspended' ? 'waiting' : 'running';
 }
 

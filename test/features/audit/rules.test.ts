@@ -138,12 +138,14 @@ describe('drift', () => {
     expect(judged(1_860_001, false)).toMatchObject([{ rule: 'lease', harm: 'loss', repair }]);
   });
 
-  it('has a mutation for every rule but those of queues and of dead letters', () => {
+  it('has a mutation for every rule but those of queues, dead letters and workflows', () => {
     const planted = new Set(PLANTED.map(({ rule }) => rule));
     expect(Object.keys(RULES).filter((rule) => !planted.has(rule as keyof typeof RULES))).toEqual([
       'letter',
       'shelf',
       'message',
+      'workflow',
+      'wake',
     ]);
   });
 

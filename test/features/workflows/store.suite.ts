@@ -126,6 +126,17 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
     await store.delete('soon');
   });
 
+  it('starts a hidden workflow when it is listed', async () => {
+    await store.write('late', { creates: { ...creates, isHidden: true } });
+    world.pass(10);
+    await store.write('early', writing({}));
+    world.pass(10);
+    expect(await store.write('late', writing({}))).toMatchObject({ workflow: { startedAt: world.now() } });
+    expect((await store.list({ limit: 10 })).found.map(({ id }) => id)).toEqual(['late', 'early']);
+    await Promise.all([store.delete('late', world.now()), store.delete('early')]);
+    expect(await world.stored()).toEqual([]);
+  });
+
   it('does what rules.ts says', async () => {
     const small = fc.integer({ min: 0, max: 3 });
     const maybe = <T>(arbitrary: fc.Arbitrary<T>) => fc.option(arbitrary, { nil: undefined });

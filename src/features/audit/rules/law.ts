@@ -150,6 +150,16 @@ export const RULES = {
     harm: 'loss',
     mend: 'dispatched again; a copy too many is dropped at the claim',
   },
+  workflow: {
+    law: 'A workflow that has not ended, or has steps to undo, has a task',
+    harm: 'loss',
+    mend: 'with PostgreSQL, the task is stored again; otherwise a person has to submit it again',
+  },
+  wake: {
+    law: 'A workflow is not suspended for an event, message, answer or end of a pause that its history has',
+    harm: 'loss',
+    mend: 'resumed',
+  },
 } as const satisfies Record<string, Rule>;
 export type RuleName = keyof typeof RULES;
 
@@ -182,5 +192,6 @@ export type Repair =
   | { readonly do: 'sweep'; readonly queue: string }
   | { readonly do: 'rescue'; readonly holder: string }
   | { readonly do: 'hand_back'; readonly id: string; readonly holder: string; readonly token: number }
+  | { readonly do: 'recover' | 'wake'; readonly id: string }
   | { readonly do: 'recount'; readonly run: string }
   | { readonly do: 'redispatch'; readonly queue: string };

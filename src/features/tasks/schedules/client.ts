@@ -97,11 +97,15 @@ export class Schedules {
       const task = prepareScheduled(spec, id, moment, undefined, traceparent, this.#limits);
       const step = { name, revision, kind: 'by_hand', overlap: spec.overlap ?? 'skip', moment, skipped: 0 } as const;
       const context = { owner: '', traceparent, root: id, hops: 0 };
-      const answer = await schedules.fire(step, task, context, scheduleDigest(name, moment));
-      if (answer.outcome === 'fired_before' && key !== undefined) return new TaskHandle(id);
+      const digest = scheduleDigest(name, moment);
+      const { backup } = this.#instance;
+      await backup?.prepare(task, key !== undefined);
+      const answer = await schedules.fire(step, task, context, digest);
+      const isRepeat = answer.outcome === 'fired_before' && key !== undefined;
       // The schedule was changed between the two calls: read it again.
-      if (answer.outcome !== 'fired') continue;
-      announceFired({ emitter, dispatcher, clock }, name, task, moment, answer);
+      if (answer.outcome !== 'fired' && !isRepeat) continue;
+      if (answer.outcome === 'fired') announceFired({ emitter, dispatcher, clock }, name, task, moment, answer);
+      await backup?.save(task, { traceparent, root: id, hops: 0, digest }, isRepeat);
       return new TaskHandle(id);
     }
   }

@@ -3,10 +3,11 @@
 
 import type { Clock, Random } from '../../../base/clock.js';
 import { PRIORITIES } from '../../../base/priority.js';
-import { repeat, reportFailure, type Service } from '../../../base/service.js';
+import { inBackground, repeat, reportFailure, type Service } from '../../../base/service.js';
 import type { Emitter } from '../../../telemetry/emitter.js';
 import { newTraceparent } from '../../../telemetry/tracing.js';
 import type { Instance } from '../../instance.js';
+import type { TaskBackup } from '../backup.js';
 import type { TaskCommands } from '../commands.js';
 import type { Dispatcher } from '../dispatcher.js';
 import type { Limits } from '../prepare.js';
@@ -26,6 +27,7 @@ const POSTPONE_MS = 5000;
 interface SchedulerParts {
   readonly schedules: ScheduleStore;
   readonly taskCommands: TaskCommands;
+  readonly backup: TaskBackup | undefined;
   readonly dispatcher: Dispatcher;
   readonly clock: Clock;
   readonly random: Random;
@@ -34,10 +36,10 @@ interface SchedulerParts {
 }
 
 /** Makes the tasks of schedules that are due, and dispatches them. */
-export function scheduler({ ports, taskCommands, dispatcher, emitter, config }: Instance): Service {
+export function scheduler({ ports, taskCommands, backup, dispatcher, emitter, config }: Instance): Service {
   const { schedules, clock, random } = ports;
   const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
-  const work = new Scheduler({ schedules, taskCommands, dispatcher, clock, random, emitter, limits });
+  const work = new Scheduler({ schedules, taskCommands, backup, dispatcher, clock, random, emitter, limits });
   return repeat(LOOP, (signal) => work.turn(signal), { clock, emitter, everyMs: TURN_MS, stopWaits: true });
 }
 
@@ -83,7 +85,7 @@ class Scheduler {
   }
 
   async #fire(found: StoredSchedule, step: ScheduleStep): Promise<FireAnswer['outcome']> {
-    const { schedules, taskCommands, random, limits } = this.#parts;
+    const { schedules, taskCommands, backup, emitter, random, limits } = this.#parts;
     const { spec } = found;
     const traceparent = newTraceparent(random, true);
     const id = scheduledTaskId(spec.name, step.moment);
@@ -99,6 +101,9 @@ class Scheduler {
       answer = await schedules.fire(step, task, context, digest);
     }
     if (answer.outcome === 'fired') announceFired(this.#parts, spec.name, task, step.moment, answer);
+    // No caller waits for this, and an outage of PostgreSQL must not delay other schedules.
+    if (answer.outcome === 'fired' && backup !== undefined)
+      inBackground(emitter, LOOP, backup.save(task, { traceparent, root: id, hops: 0, digest }, false));
     if (answer.outcome === 'skipped') this.#announceSkipped(spec.name, 'overlap', 1);
     return answer.outcome;
   }

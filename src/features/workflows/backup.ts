@@ -1,0 +1,181 @@
+// With PostgreSQL: stores the submission of each workflow with its history, so that recovery.ts can store its task again
+// after Redis has lost it. Tasks of capabilities that are known to be no workflows never get here.
+import { errorMessage, errorRecord } from '../../base/error-record.js';
+import { StoreUnavailable } from '../../base/errors.js';
+import { inBackground, reportFailure } from '../../base/service.js';
+import type { Instance } from '../instance.js';
+import type { SubmittedWith, TaskBackup } from '../tasks/backup.js';
+import type { Task, TaskMessage } from '../tasks/contract.js';
+import { undoneBy } from '../tasks/rules/of-workflow.js';
+import { isFinalState } from '../tasks/rules/states.js';
+import type { ApprovalAnswer, NewTask } from '../tasks/store-types.js';
+import { WorkflowNotSaved } from './errors.js';
+import { recordEnd } from './outside.js';
+import { writeOwn } from './ownership.js';
+import { answerInHistory } from './recovered-approvals.js';
+import { recover, type Submission, submissionOf } from './recovery.js';
+import type { Change, SubmissionStore } from './store.js';
+import { WorkflowTypes } from './workflow-types.js';
+
+/**
+ * A capability that no agent was seen to offer may be a workflow or not. Its tasks are saved too, but wait for PostgreSQL
+ * only this long. After a failure they are not saved for a while.
+ */
+const UNKNOWN_WAIT_MS = 1000;
+const UNKNOWN_PAUSE_MS = 10_000;
+const PAGE = 200;
+
+export class WorkflowBackup implements TaskBackup {
+  readonly types: WorkflowTypes;
+  readonly #instance: Instance;
+  /** By the monotonic clock. */
+  #skipsUnknownUntil = Number.NEGATIVE_INFINITY;
+
+  constructor(instance: Instance) {
+    this.#instance = instance;
+    this.types = new WorkflowTypes(instance.ports.agents);
+  }
+
+  get #submissions(): SubmissionStore {
+    return this.#instance.ports.workflows.submissions!;
+  }
+
+  async prepare(task: NewTask, mayBeKnown: boolean): Promise<void> {
+    const { id, capability, unique } = task;
+    if (!mayBeKnown && unique === undefined) return;
+    await this.#ifWorkflow(capability, async () => {
+      // The task that undoes steps is stored again together with its workflow.
+      if (mayBeKnown) await this.recover(undoneByTask(task) ?? id);
+      const holder = unique && (await this.#submissions.holder(unique.digest));
+      if (holder !== undefined) await recover(this.#instance, holder, { onlyUnfinished: true });
+    });
+  }
+
+  save(task: NewTask, how: SubmittedWith, isRepeat: boolean): Promise<void> {
+    return this.#ifWorkflow(task.capability, async () => {
+      if (undoneByTask(task) !== undefined) return;
+      const { id, body, dependencies, unique } = task;
+      try {
+        if (isRepeat && (await this.#instance.ports.workflows.find(id))?.isSaved === true) return;
+        await this.#save(id, { ...how, body, dependencies }, unique?.digest);
+      } catch (error) {
+        if (errorRecord(error).code !== 'STORE_UNAVAILABLE') throw error;
+        throw WorkflowNotSaved(id, errorMessage(error), { cause: error, details: { id } });
+      }
+    });
+  }
+
+  /** For a workflow whose submitter did not save it: it failed, or is of the first release. */
+  async saveLate(task: Task): Promise<void> {
+    const { id, run, key, traceparent = '', root = run, after } = task;
+    const { tasks } = this.#instance.ports;
+    const [body, found] = await Promise.all([tasks.body(id), key === '' ? undefined : tasks.findRun(run)]);
+    if (body === undefined) return;
+    const dependencies = after.map(({ task, on_failure }) => ({ key: task, rule: on_failure }));
+    await this.#save(id, { body, traceparent, root, hops: 0, digest: 'adopted', dependencies, labels: found?.labels });
+  }
+
+  recover(id: string): Promise<boolean> {
+    return recover(this.#instance, id);
+  }
+
+  async recoverUnfinished(run?: string, signal?: AbortSignal): Promise<void> {
+    if (run !== undefined) await recover(this.#instance, run, { onlyUnfinished: true });
+    const failures: unknown[] = [];
+    for await (const ids of this.unfinished(run)) {
+      if (signal?.aborted) return;
+      const missing = await this.#instance.ports.tasks.missing(ids);
+      const recovered = missing.map((id) => recover(this.#instance, id, { onlyUnfinished: true }));
+      // One that cannot be recovered does not keep the others waiting.
+      for (const each of await Promise.allSettled(recovered))
+        if (each.status === 'rejected') failures.push(each.reason);
+    }
+    if (failures.length > 0) throw failures[0];
+  }
+
+  /** Pages of ids, see SubmissionStore.unfinished. */
+  async *unfinished(run?: string): AsyncIterable<readonly string[]> {
+    for (let after = ''; ; ) {
+      const ids = await this.#submissions.unfinished(after, PAGE, run && `${run}.`);
+      if (ids.length > 0) yield ids;
+      if (ids.length < PAGE) return;
+      after = ids.at(-1)!;
+    }
+  }
+
+  async hasCompleted(id: string): Promise<boolean> {
+    return (await this.#instance.ports.workflows.find(id))?.ended?.as === 'completed';
+  }
+
+  approved(id: string, capability: string): Promise<void> {
+    return this.#ifWorkflow(capability, () => this.#write(id, { set: { isApproved: true } }));
+  }
+
+  async answer(id: string, capability: string, how: ApprovalAnswer): Promise<boolean> {
+    let isAnswered = false;
+    await this.#ifWorkflow(capability, async () => {
+      isAnswered = await answerInHistory(this.#instance, id, how);
+    });
+    return isAnswered;
+  }
+
+  ended(id: string, capability: string): void {
+    const recorded = this.#ifWorkflow(capability, () => recordEnd(this.#instance, id));
+    inBackground(this.#instance.emitter, 'record the end of a workflow', recorded);
+  }
+
+  async replayed(id: string, capability: string): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    const record = async (): Promise<void> => {
+      // The history first: if an attempt begins after it was read, its token is outdated.
+      const history = await ports.workflows.find(id);
+      const [task, body] = await Promise.all([ports.tasks.find(id), ports.tasks.body(id)]);
+      const saved = await submissionOf(this.#instance, id);
+      if (history === undefined || task === undefined || body === undefined || saved === undefined) return;
+      if (body !== saved.body)
+        await ports.workflows.write(id, { submission: { text: JSON.stringify({ ...saved, body }) } });
+      if (history.ended?.as === 'failed' && !isFinalState(task.status))
+        await ports.workflows.write(id, { token: history.token, set: { status: 'running', ended: null } });
+    };
+    // The task runs again in any case, so the replay must not be reported as failed.
+    await this.#ifWorkflow(capability, record).catch((error) => reportFailure(emitter, 'record a replay', error));
+  }
+
+  async #save(id: string, submission: Submission, unique?: string): Promise<void> {
+    await this.#write(id, { submission: { text: JSON.stringify(submission), unique }, set: { isSaved: true } });
+    // The process that ended it may have found no history yet.
+    const [times] = await this.#instance.ports.tasks.taskTimes([id]);
+    if (times?.finishedAt !== undefined) await recordEnd(this.#instance, id);
+  }
+
+  async #write(id: string, change: Change): Promise<void> {
+    const task = await this.#instance.ports.tasks.observe({ id });
+    if (task.outcome === 'seen') {
+      const creates = { type: task.capability, hasTask: true, ifExists: 'write', isHidden: true } as const;
+      if ((await writeOwn(this.#instance, id, task, { ...change, creates })).outcome === 'written') return;
+    }
+    throw StoreUnavailable(`it has just lost task '${id}'`);
+  }
+
+  async #ifWorkflow(capability: string, work: () => Promise<unknown>): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    const isWorkflow = await this.types.isWorkflow(capability);
+    if (isWorkflow === true) await work();
+    if (isWorkflow !== undefined || ports.clock.monotonic() < this.#skipsUnknownUntil) return;
+    await new Promise<void>((resolve) => {
+      const giveUp = (why: unknown): void => {
+        const now = ports.clock.monotonic();
+        if (now >= this.#skipsUnknownUntil) reportFailure(emitter, 'save a task that may be a workflow', why);
+        this.#skipsUnknownUntil = now + UNKNOWN_PAUSE_MS;
+        resolve();
+      };
+      const cancel = ports.clock.after(UNKNOWN_WAIT_MS, () => giveUp(`No response within ${UNKNOWN_WAIT_MS} ms`));
+      void work()
+        .then(() => resolve(), giveUp)
+        .finally(cancel);
+    });
+  }
+}
+
+const undoneByTask = ({ body }: NewTask): string | undefined =>
+  body.includes('"$undo"') ? undoneBy((JSON.parse(body) as TaskMessage).parameters) : undefined;

@@ -1,0 +1,152 @@
+// Stores the task of a workflow again from the submission in PostgreSQL, after Redis has lost it. Any process may do this,
+// and several at the same time: each step is atomic and has its effect once, and a manager finishes what was left.
+import { isoTime } from '../../base/clock.js';
+import { joinTaskId, splitTaskId } from '../../base/names.js';
+import type { Instance } from '../instance.js';
+import type { SubmittedWith } from '../tasks/backup.js';
+import type { Task, TaskMessage } from '../tasks/contract.js';
+import { prepareForeign, prepareTask } from '../tasks/prepare.js';
+import { isFinalState } from '../tasks/rules/states.js';
+import type { NewTask, ReadyTask, SubmitContext } from '../tasks/store-types.js';
+import { WorkflowNotRecovered } from './errors.js';
+import { adopt } from './ownership.js';
+import { isOver } from './rules.js';
+import type { StoredWorkflow } from './store.js';
+
+export interface Submission extends SubmittedWith, Pick<NewTask, 'body' | 'dependencies'> {}
+
+/** The task of a workflow that failed or was cancelled is stored for this time, so that it cannot start before it is ended. */
+const NEVER = Date.UTC(9999, 0);
+/** The submission was accepted once, perhaps by a process with a higher limit. */
+const NO_LIMITS = { maxPayload: Number.POSITIVE_INFINITY };
+
+export async function submissionOf({ ports }: Instance, id: string): Promise<Submission | undefined> {
+  const text = await ports.workflows.submissions?.find(id);
+  return text === undefined ? undefined : (JSON.parse(text) as Submission);
+}
+
+/** Whether a history needs a task: it has not ended, or it has steps to undo. */
+export const isUnfinished = ({ hasTask, status, undo }: StoredWorkflow): boolean =>
+  hasTask && (!isOver(status) || (status === 'failed' && undo !== undefined));
+
+/** Whether the task of a history that has none can be stored again. After its retention the id is free for a new task. */
+export async function isRecoverable({ backup, ports, config }: Instance, history: StoredWorkflow): Promise<boolean> {
+  const { isSaved, isHidden, ended, type } = history;
+  if (backup === undefined || isSaved !== true) return false;
+  if (ended !== undefined && ended.at + config.MUSTER_RETENTION_MS <= ports.clock.now()) return false;
+  // It was saved while no agent offered its capability, and may have turned out to be a plain task.
+  return isHidden !== true || (ended?.as !== 'completed' && (await backup.types.isWorkflow(type)) !== false);
+}
+
+/**
+ * Resolves to whether the task is stored now. A workflow that completed runs again from its history, which repeats no step
+ * and yields its result.
+ */
+export async function recover(instance: Instance, id: string, { onlyUnfinished = false } = {}): Promise<boolean> {
+  const { ports, emitter, taskCommands } = instance;
+  if ((await ports.tasks.missing([id])).length === 0) return true;
+  const history = await ports.workflows.find(id);
+  if (history === undefined || (onlyUnfinished && !isUnfinished(history))) return false;
+  const submission = (await isRecoverable(instance, history)) ? await submissionOf(instance, id) : undefined;
+  if (submission === undefined) return false;
+
+  const { run, key } = splitTaskId(id);
+  const { budget, dependencies } = submission;
+  // Otherwise its id would be taken by the run.
+  if (key !== '' && submission.labels !== undefined) await recover(instance, run);
+  const isWaiting = history.isHidden === true && history.ended === undefined;
+  const found = isWaiting
+    ? await Promise.all(dependencies.map((on) => recover(instance, joinTaskId(run, on.key))))
+    : [];
+  if (budget !== undefined && (await ports.tasks.findRun(run)) === undefined) await ports.budgets.open(run, budget);
+  const task = taskOf(history, submission, ports.clock.now());
+  let isHeld = found.includes(false);
+  let stored = isHeld ? 'unknown_dependency' : await store(instance, task, submission);
+  if (stored === 'unknown_dependency') {
+    // Whether the lost dependencies had completed is unknown, so a person has to decide.
+    isHeld = true;
+    stored = await store(instance, { ...task, dependencies: [], requiresApproval: true, risk: 1 }, submission);
+  }
+  const current = await ports.tasks.find(id);
+  if (current === undefined) throw WorkflowNotRecovered(id, typeof stored === 'string' ? stored : 'lost again');
+  await completeRecovery(instance, history, current);
+  if (typeof stored === 'string') return true;
+  taskCommands.release(stored);
+  const as = history.ended?.as ?? (isHeld ? 'held' : 'running');
+  emitter.emit('workflow.recovered', { workflow: id, workflow_type: history.type, as });
+  return true;
+}
+
+/** The steps after the task is stored: it adopts its history, gets its undo task, and ends as its history has. */
+export async function completeRecovery(instance: Instance, history: StoredWorkflow, task: Task): Promise<void> {
+  const { ports, taskCommands } = instance;
+  const { id, ended, undo } = history;
+  if (!(await adopt(instance, history, task))) return;
+  if (undo !== undefined && ended?.as !== 'completed' && (await ports.tasks.missing([undo])).length > 0)
+    await storeUndoTask(instance, task, undo);
+  // A failed workflow may have been replayed since, but a cancellation is final.
+  const isToEnd = ended?.as === 'cancelled' || (ended?.as === 'failed' && task.due_at === isoTime(NEVER));
+  if (!isToEnd || isFinalState(task.status)) return;
+  const state = ended.as === 'cancelled' ? 'cancelled' : 'dead';
+  const { reason = state === 'dead' ? 'not_retryable' : 'cancelled_by_request', error } = ended;
+  const { released } = await ports.tasks.cancel(id, { state, reason, code: error?.code, note: error?.message });
+  await taskCommands.follow(released);
+}
+
+/** The task, without the conditions for its start that it has met. */
+function taskOf(history: StoredWorkflow, submission: Submission, now: number): NewTask {
+  const { id, isHidden, isApproved, ended, owner = now, firstOwner = owner } = history;
+  const { body, traceparent, dependencies } = submission;
+  const { notBefore, risk, requiresApproval, unique, ...task } = {
+    ...prepareForeign(id, JSON.parse(body) as TaskMessage, traceparent, NO_LIMITS),
+    body,
+  };
+  if (ended !== undefined) {
+    const { capability, priority, maxAttempts } = task;
+    const bare = { id, capability, priority, body, maxAttempts, dependencies: [], requiresApproval: false };
+    return ended.as === 'completed' ? bare : { ...bare, notBefore: NEVER };
+  }
+  const hasStarted = isHidden !== true;
+  const until = typeof unique?.until === 'number' ? firstOwner + unique.until - now : unique?.until;
+  const holdsKey = typeof until === 'number' ? until > 0 : until === 'finished' || (until === 'started' && !hasStarted);
+  const needsApproval = requiresApproval && !hasStarted && isApproved !== true;
+  return {
+    ...task,
+    requiresApproval: needsApproval,
+    ...(needsApproval && risk !== undefined && { risk }),
+    ...(!hasStarted && { dependencies, notBefore }),
+    ...(holdsKey && { unique: { digest: unique!.digest, until: until! } }),
+  };
+}
+
+/** Resolves to the tasks that are ready, or to the outcome if this call has stored nothing. */
+async function store(instance: Instance, task: NewTask, how: SubmittedWith): Promise<readonly ReadyTask[] | string> {
+  const { tasks } = instance.ports;
+  const { traceparent, root, hops, digest, labels } = how;
+  const context: SubmitContext = { owner: '', traceparent, root, hops };
+  if (labels === undefined) {
+    const answer = await tasks.submit(task, context, digest);
+    // Another task has taken the key since the loss. Both were acknowledged, so both run.
+    if (answer.outcome === 'deduplicated') return store(instance, { ...task, unique: undefined }, how);
+    return answer.outcome === 'accepted' ? (answer.ready === undefined ? [] : [answer.ready]) : answer.outcome;
+  }
+  const run = { run: splitTaskId(task.id).run, tasks: [task], labels, digest };
+  let answer = await tasks.submitRun({ ...run, append: true }, context);
+  if (answer.outcome === 'no_run') answer = await tasks.submitRun({ ...run, append: false }, context);
+  // The run was just created for another of its workflows.
+  if (answer.outcome === 'duplicate' || answer.outcome === 'conflict')
+    answer = await tasks.submitRun({ ...run, append: true }, context);
+  return answer.outcome === 'accepted' ? answer.ready : answer.outcome;
+}
+
+/** The task that agent/workflow/undo-task.ts submitted. */
+async function storeUndoTask(instance: Instance, workflow: Task, id: string): Promise<void> {
+  const { capability, priority, key, run, root = run, traceparent = '' } = workflow;
+  const { hops = 0, labels = {} } = (await submissionOf(instance, workflow.id)) ?? {};
+  const spec = { capability, priority, parameters: { $undo: workflow.id }, workflow_type: labels.workflow_type };
+  const dependencies = [{ key, rule: 'continue' }] as const;
+  const task = { ...prepareTask(id, spec, traceparent, NO_LIMITS), dependencies };
+  const stored = await store(instance, task, { traceparent, root, hops: hops + 1, digest: '', labels });
+  if (typeof stored !== 'string') instance.taskCommands.release(stored);
+  else if (stored !== 'task_exists') throw WorkflowNotRecovered(id, stored);
+}

@@ -1,0 +1,88 @@
+// Finds workflows that nothing would continue, for the audit: their task is lost, or has missed what it waits for.
+import { sleep } from '../../base/clock.js';
+import { splitTaskId } from '../../base/names.js';
+import type { WorkflowAudit } from '../audit/audit.js';
+import { type Finding, RULES } from '../audit/rules/law.js';
+import type { Instance } from '../instance.js';
+import { APPROVAL, EVENT, INBOX } from '../tasks/model/model.js';
+import { RESUMED } from '../tasks/rules/of-workflow.js';
+import type { Progress } from './history.js';
+import { canOutliveTask } from './ownership.js';
+import { hasAnswer } from './recovered-approvals.js';
+import { isRecoverable, isUnfinished } from './recovery.js';
+import { resumeTarget } from './rules.js';
+import type { StoredWorkflow, WorkflowQuery } from './store.js';
+import { readProgress } from './view.js';
+
+const PAGE = 100;
+/** A sender wakes the task right after it has written to the history. */
+const RECHECK_MS = 600;
+
+export function strandedWorkflows(instance: Instance): WorkflowAudit {
+  const checkAll = async (ids: readonly string[]): Promise<Finding[]> =>
+    (await Promise.all(ids.map((id) => check(instance, id)))).flatMap((finding) => finding ?? []);
+  return {
+    async *findings(run) {
+      for await (const ids of unfinished(instance)) {
+        const suspects = await checkAll(ids.filter((id) => run === undefined || splitTaskId(id).run === run));
+        if (suspects.length === 0) continue;
+        await sleep(instance.ports.clock, RECHECK_MS);
+        const again = await checkAll(suspects.map(({ subject }) => subject));
+        yield again.filter(({ subject, what }) => suspects.some((it) => it.subject === subject && it.what === what));
+      }
+    },
+    check: (id) => check(instance, id),
+    recover: async (id) => (await instance.backup?.recover(id)) === true,
+  };
+}
+
+async function* unfinished({ backup, ports }: Instance): AsyncIterable<readonly string[]> {
+  if (backup !== undefined) return yield* backup.unfinished();
+  let after: WorkflowQuery['after'];
+  do {
+    const page = await ports.workflows.list({ limit: PAGE, ...(after && { after }) });
+    yield page.found.filter(isUnfinished).map(({ id }) => id);
+    after = page.next;
+  } while (after !== undefined);
+}
+
+async function check(instance: Instance, id: string): Promise<Finding | undefined> {
+  const { ports, config } = instance;
+  // The task first: a history that is read later has all that the task has reacted to.
+  const task = await ports.tasks.find(id);
+  if (task !== undefined && task.status !== 'suspended') return undefined;
+  const history = await ports.workflows.find(id);
+  if (history === undefined || !isUnfinished(history)) return undefined;
+  const about = { subject: id, kind: 'task', harm: RULES.workflow.harm } as const;
+  if (task === undefined) {
+    const lost = {
+      ...about,
+      rule: 'workflow',
+      what: `workflow '${history.type}' is unfinished, and has no task`,
+    } as const;
+    if (await isRecoverable(instance, history)) return { ...lost, repair: { do: 'recover', id } };
+    const hasExpired =
+      (history.ended?.at ?? Number.POSITIVE_INFINITY) + config.MUSTER_RETENTION_MS <= ports.clock.now();
+    if (history.isHidden === true || hasExpired) return undefined;
+    const again = canOutliveTask(instance, id) ? 'under the same id or idempotency key continues' : 'repeats';
+    return { ...lost, next: `'muster workflow show ${id}' lists its steps. Submitting it again ${again} them.` };
+  }
+  const targets = task.waiting_for.filter((target) => [EVENT, INBOX, APPROVAL].some((kind) => target.startsWith(kind)));
+  if (targets.length === 0) return undefined;
+  const progress = await readProgress(ports.workflows, history);
+  const arrived = targets.find((target) => hasArrived(target, history, progress));
+  if (arrived === undefined) return undefined;
+  const what = `attempt ${task.attempt} was suspended for '${arrived}', which is in its history`;
+  return { ...about, rule: 'wake', harm: RULES.wake.harm, what, repair: { do: 'wake', id } };
+}
+
+function hasArrived(target: string, history: StoredWorkflow, progress: Progress): boolean {
+  if (target.startsWith(`${EVENT}:${RESUMED}`)) return !history.isPaused || target !== resumeTarget(history);
+  const name = target.slice(target.indexOf(':') + 1);
+  if (target.startsWith(EVENT)) return progress.events.has(name);
+  // Without an open wait, the history is ahead of the task. Format 1 records no waits, but has no answers either.
+  const waits = [...progress.waits.values()];
+  if (target.startsWith(INBOX)) return !progress.unread(name).next().done || !waits.some(({ inbox }) => inbox === name);
+  const wait = waits.find((each) => each.for === 'approval' && each.target === name);
+  return wait === undefined ? progress.answers.has(name) : hasAnswer(progress, wait);
+}

@@ -1,0 +1,64 @@
+// Which capabilities are workflows, as far as this process has seen agents offer them. It remembers them after their
+// agents have left, or Redis has lost the registry.
+import type { Cancel } from '../../base/clock.js';
+import { Memoized } from '../../base/memoized.js';
+import type { AgentRecord, CapabilityRecord } from '../registry/contract.js';
+import type { AgentStore } from '../registry/store.js';
+import { WORKFLOW_TAG } from './rules.js';
+
+export class WorkflowTypes {
+  readonly #agents: AgentStore;
+  readonly #isWorkflow = new Map<string, boolean>();
+  readonly #subscribed = new Memoized(() => this.#subscribe());
+  #loaded = new Memoized(() => this.#load());
+  #off: Cancel | undefined;
+  #isStopped = false;
+
+  constructor(agents: AgentStore) {
+    this.#agents = agents;
+  }
+
+  /** Reads the registry, unless this process follows it already. */
+  load(): Promise<void> {
+    return this.#loaded.get();
+  }
+
+  /** undefined: no agent was seen to offer it. */
+  async isWorkflow(capability: string): Promise<boolean | undefined> {
+    await this.load();
+    return this.#isWorkflow.get(capability);
+  }
+
+  /** What workflow() returns identifies a workflow, also if no agent offers it. */
+  noteDefinition({ name, record }: { readonly name: string; readonly record?: Pick<CapabilityRecord, 'tags'> }): void {
+    if (record?.tags.includes(WORKFLOW_TAG)) this.#isWorkflow.set(name, true);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#off?.();
+  }
+
+  async #load(): Promise<void> {
+    await this.#subscribed.get();
+    this.#learn(await this.#agents.all());
+  }
+
+  async #subscribe(): Promise<void> {
+    this.#off = await this.#agents.onChange(
+      (change) => {
+        if (change.kind === 'joined' || change.kind === 'changed') this.#learn([change.agent]);
+      },
+      () => {
+        this.#loaded = new Memoized(() => this.#load());
+      },
+    );
+    if (this.#isStopped) this.#off();
+  }
+
+  /** If agents disagree, the capability counts as a workflow: that costs time, but loses nothing. */
+  #learn(agents: readonly AgentRecord[]): void {
+    for (const { name, tags } of agents.flatMap(({ capabilities }) => capabilities))
+      this.#isWorkflow.set(name, this.#isWorkflow.get(name) === true || tags.includes(WORKFLOW_TAG));
+  }
+}

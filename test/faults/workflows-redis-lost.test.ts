@@ -1,0 +1,253 @@
+// Redis loses all its data. With PostgreSQL, everything that was acknowledged about a workflow still holds.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { capability } from '../../src/agent/capability.js';
+import { workflow } from '../../src/agent/workflow/workflow.js';
+import { audit } from '../../src/features/audit/run.js';
+import { freePorts } from '../../src/local/ports.js';
+import { type Services, startServices } from '../../src/local/services.js';
+import { eventually } from '../support/eventually.js';
+import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
+import { type World, world } from '../support/world.js';
+
+jest.setTimeout(90_000);
+
+type Waits = 'event' | 'inbox' | 'approval' | 'task' | 'failure' | 'nothing';
+
+/** `effects`: what was done for each name, in order. */
+function trips() {
+  const effects: Record<string, string[]> = {};
+  const note = (name: string, effect: string): null => {
+    effects[name] = [...(effects[name] ?? []), effect];
+    return null;
+  };
+  const trip = workflow('trip', async ({ name, waits }: { name: string; waits: Waits }, flow) => {
+    await flow.step('book', () => note(name, 'book'), { undo: () => note(name, 'undo') });
+    if (waits === 'event') return flow.event('paid');
+    if (waits === 'inbox') return [await flow.inbox('chat').receive(), await flow.inbox('chat').receive()];
+    if (waits === 'approval') return flow.approval('go', { question: 'Go?' });
+    if (waits === 'task') return flow.task('pack', 'pack', {}, { requiresApproval: true });
+    if (waits === 'failure') throw Object.assign(new Error('No seats'), { retryable: false });
+    return 'booked';
+  });
+  return { effects, offers: [trip, capability('pack').handle(() => 'packed')], trip };
+}
+
+describeWithPostgres('after Redis has lost everything', () => {
+  let services: Services;
+  let directory: string;
+  let w: World;
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'muster-redis-lost-'));
+    services = await startServices({ directory, rabbitmq: false });
+  }, 120_000);
+  afterAll(async () => {
+    await services.stop();
+    rmSync(directory, { recursive: true, force: true });
+  }, 30_000);
+  const open = async (url: string): Promise<void> => {
+    w = await world({ redisUrl: services.redisUrl, settings: { MUSTER_POSTGRES_URL: url } });
+  };
+  afterEach(() => w.close(), 60_000);
+
+  const submit = (name: string, waits: Waits, options = {}) =>
+    w.client.submit('trip', { name, waits }, { idempotencyKey: name, ...options });
+  const reaches = (task: { id: string } | string, status: string) =>
+    eventually(
+      () => w.client.task(typeof task === 'string' ? task : task.id),
+      (found) => found?.status === status,
+    );
+
+  it('a manager resumes workflows in every state, and compensates those that ended', async () => {
+    await open(await postgresUrl());
+    const { effects, offers } = trips();
+    const { client } = w;
+    await w.manager();
+    const agent = await w.join('ann', offers);
+    const [sent, approved, subtask, cancelled, failed, completed] = await Promise.all([
+      submit('sent', 'event'),
+      submit('approved', 'approval'),
+      submit('subtask', 'task'),
+      submit('cancelled', 'event'),
+      submit('failed', 'failure'),
+      submit('completed', 'nothing'),
+    ]);
+    const run = await client.run({
+      tasks: [
+        { key: 'pack', capability: 'pack' },
+        { key: 'begun', capability: 'trip', parameters: { name: 'begun', waits: 'event' }, after: ['pack'] },
+        { key: 'next', capability: 'trip', parameters: { name: 'next', waits: 'nothing' }, after: ['begun'] },
+        { key: 'gate', capability: 'pack', constraints: { requires_approval: true } },
+        { key: 'held', capability: 'trip', parameters: { name: 'held', waits: 'nothing' }, after: ['gate'] },
+      ],
+    });
+    const [, begun, next, , held] = run.tasks as string[];
+    await Promise.all([sent, approved, subtask, cancelled, begun!].map((task) => reaches(task, 'suspended')));
+    await Promise.all([reaches(`${failed.id}.undo-1`, 'completed'), reaches(completed, 'completed')]);
+    await agent.stop();
+
+    await client.workflows.send(sent, 'paid', 'cash');
+    await client.approve(approved);
+    await client.cancel(cancelled);
+    const gated = await submit('gated', 'nothing', { requiresApproval: true });
+    const allowed = await submit('allowed', 'nothing', { requiresApproval: true });
+    await client.approve(allowed);
+    const dropped = await submit('dropped', 'nothing');
+    await client.cancel(dropped);
+    const notBefore = new Date(Date.now() + 3_600_000);
+    const later = await submit('later', 'nothing', { notBefore });
+    const packing = (await client.workflows.getState(subtask))!.doing[0]!.task!;
+
+    await w.redis.flushall();
+    for (const { id } of [sent, approved, subtask, gated, allowed, later])
+      await w.until('workflow.recovered', { workflow: id, as: 'running' });
+    await w.until('workflow.recovered', { workflow: cancelled.id, as: 'cancelled' });
+    await w.until('workflow.recovered', { workflow: held!, as: 'held' });
+    await w.join('bob', offers);
+    expect(await Promise.all([sent, approved, allowed].map((task) => client.result(task)))).toEqual([
+      'cash',
+      true,
+      'booked',
+    ]);
+    await reaches(packing, 'blocked');
+    await client.approve(packing);
+    expect(await client.result(subtask)).toBe('packed');
+    await reaches(`${cancelled.id}.undo-1`, 'completed');
+    expect(await client.task(later.id)).toMatchObject({ status: 'scheduled', due_at: notBefore.toISOString() });
+    for (const id of [gated.id, held!, next!]) expect(await client.task(id)).toMatchObject({ status: 'blocked' });
+    await client.workflows.send(begun!, 'paid');
+    await client.approve(gated);
+    await Promise.all([client.result(next!), client.result(gated)]);
+    expect(await client.outcome(dropped)).toMatchObject({ status: 'cancelled' });
+    const once = ['sent', 'approved', 'subtask', 'completed', 'begun', 'next', 'gated', 'allowed'];
+    expect(effects).toEqual({
+      ...Object.fromEntries(once.map((name) => [name, ['book']])),
+      cancelled: ['book', 'undo'],
+      failed: ['book', 'undo'],
+    });
+    const started = w.seen('workflow.started').map(({ workflow }) => workflow);
+    expect(started).toEqual([...new Set(started)]);
+    expect((await audit(client.instance, { queues: false })).findings).toEqual([]);
+  });
+
+  it('callers continue immediately, without a manager or an agent', async () => {
+    await open(await postgresUrl());
+    const { effects, offers } = trips();
+    const agent = await w.join('ann', offers);
+    const chat = { workflow: 'trip', key: 'chat', input: { name: 'chat', waits: 'inbox' } };
+    const conversation = await w.client.workflows.postOrStart(chat, 'chat', 'hello');
+    const [sent, approved, refused, cancelled, repeated, audited, failed, completed] = await Promise.all([
+      submit('sent', 'event'),
+      submit('approved', 'approval'),
+      submit('refused', 'approval'),
+      submit('cancelled', 'event'),
+      submit('repeated', 'event'),
+      submit('audited', 'event'),
+      submit('failed', 'failure'),
+      submit('completed', 'nothing'),
+    ]);
+    const spec = {
+      idempotency_key: 'run',
+      tasks: [
+        { key: 'trip', capability: 'trip', parameters: { name: 'in-run', waits: 'event' } },
+        { key: 'pack', capability: 'pack', after: ['trip'] },
+      ],
+    };
+    const run = await w.client.run(spec);
+    const waiting = [sent, approved, refused, cancelled, repeated, audited, conversation, run.tasks[0]!];
+    await Promise.all(waiting.map((task) => reaches(task, 'suspended')));
+    await Promise.all([reaches(`${failed.id}.undo-1`, 'completed'), reaches(completed, 'completed')]);
+    await agent.stop();
+    const before = await Promise.all([sent, approved, completed].map((task) => w.client.workflows.getState(task)));
+
+    await w.redis.flushall();
+    // It has never seen an agent offer the workflow.
+    const client = await w.connect('new');
+    const { workflows } = client;
+    for (const { workflow_id, status, phase, doing } of before.map((state) => state!))
+      expect(await workflows.getState(workflow_id)).toMatchObject({ status, phase, doing });
+    expect(await workflows.getState(failed)).toMatchObject({ phase: 'failed', error: { message: 'No seats' } });
+    expect(await workflows.send(sent, 'paid', 'card')).toBe(true);
+    await expect(workflows.send(completed, 'paid')).rejects.toMatchObject({ code: 'WORKFLOW_ENDED' });
+    expect(await client.approve(approved, { question: 'Stay?' })).toBe(false);
+    expect([await client.approve(approved), await client.refuse(approved, { reason: 'late' })]).toEqual([true, false]);
+    expect(await client.refuse(refused, { reason: 'no' })).toBe(true);
+    expect(await client.cancel(cancelled)).toEqual({ cancelled: true, state: 'cancelled' });
+    expect(await client.cancel(completed)).toEqual({ cancelled: false, state: 'completed' });
+    expect(await workflows.postOrStart(chat, 'chat', 'again')).toBe(conversation);
+    await expect(submit('repeated', 'nothing')).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' });
+    expect((await submit('repeated', 'event')).id).toBe(repeated.id);
+    await Promise.all([submit('completed', 'nothing'), submit('failed', 'failure')]);
+    expect(await client.task(failed.id)).toMatchObject({ status: 'dead', error: { message: 'No seats' } });
+    expect(await client.run(spec)).toEqual(run);
+    const { findings } = await audit(client.instance, { queues: false, repair: true });
+    expect(findings).toMatchObject([{ rule: 'workflow', subject: audited.id, mended: true }]);
+
+    await w.manager();
+    await w.join('bob', offers);
+    for (const task of [repeated, audited, run.tasks[0]!]) await workflows.send(task, 'paid', 1);
+    const results = [sent, approved, refused, conversation, repeated, audited, completed, run.tasks[1]!];
+    expect(await Promise.all(results.map((task) => client.result(task)))).toEqual([
+      'card',
+      true,
+      false,
+      ['hello', 'again'],
+      1,
+      1,
+      'booked',
+      'packed',
+    ]);
+    await reaches(`${cancelled.id}.undo-1`, 'completed');
+    const once = ['chat', 'sent', 'approved', 'refused', 'repeated', 'audited', 'completed', 'in-run'];
+    expect(effects).toEqual({
+      ...Object.fromEntries(once.map((name) => [name, ['book']])),
+      cancelled: ['book', 'undo'],
+      failed: ['book', 'undo'],
+    });
+  });
+
+  it('a workflow survives that no agent has ever offered, and one that was in the middle of a step', async () => {
+    await open(await postgresUrl());
+    const { effects, offers } = trips();
+    const gated = await submit('gated', 'nothing', { requiresApproval: true });
+    await w.client.schedules.add({
+      name: 'yearly',
+      cron: '0 0 1 1 *',
+      task: { capability: 'trip', parameters: { name: 'fired', waits: 'nothing' } },
+    });
+    const fired = await w.client.schedules.run('yearly');
+    const steps: string[] = [];
+    const flushing = workflow('flushing', async (_, flow) => {
+      await flow.step('first', () => steps.push('first'));
+      await flow.step('flush', async () => steps.push('flush') === 2 && (await w.redis.flushall()));
+      return flow.step('last', () => 'done');
+    });
+    await w.join('ann', flushing);
+    const running = await w.client.submit(flushing, {});
+    expect(await w.client.result(running)).toBe('done');
+    expect(steps.filter((step) => step === 'first')).toHaveLength(1);
+    await w.manager();
+    for (const { id } of [gated, fired]) await w.until('workflow.recovered', { workflow: id });
+    await w.join('bob', offers);
+    await w.client.approve(gated);
+    await Promise.all([w.client.result(gated), w.client.result(fired)]);
+    expect(effects).toEqual({ gated: ['book'], fired: ['book'] });
+  });
+
+  it('plain tasks never needed PostgreSQL, and a workflow is not acknowledged without it', async () => {
+    const url = new URL(await postgresUrl());
+    url.port = String((await freePorts([undefined]))[0]);
+    await open(url.href);
+    await w.manager();
+    const { offers, trip } = trips();
+    const early = await w.client.submit('pack', {}, { idempotencyKey: 'early' });
+    await w.join('ann', offers[1]!);
+    const late = await w.client.submit('pack', {}, { idempotencyKey: 'late' });
+    expect(await Promise.all([early, late].map((task) => w.client.result(task)))).toEqual(['packed', 'packed']);
+    await expect(w.client.submit(trip, { name: 'x', waits: 'nothing' })).rejects.toMatchObject({
+      code: 'STORE_UNAVAILABLE',
+      message: expect.stringContaining('would not survive'),
+    });
+  });
+});
