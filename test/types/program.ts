@@ -1,6 +1,7 @@
 // Never run: `tsc` checks it. A program that was written for the last recorded release of `muster` and `muster/testing`, and uses each export
 // with every argument, option and value that it took. It has to compile as it stands: an error here is one that users would see.
-// What they read of answers and events is in received.ts. At a release, add what is new; take out nothing.
+// program-workflows.ts and program-collaboration.ts continue it. What programs read of responses and events is in received.ts.
+// At a release, add what is new; take out nothing.
 import {
   type AgentCard,
   type AgentDefinition,
@@ -42,6 +43,7 @@ import {
   type TaskState,
   type TopicEvent,
   type TopicHandler,
+  type WaitOptions,
 } from 'muster';
 import {
   Chance,
@@ -79,7 +81,7 @@ const classes: Priority[] = ['P0', 'P1', 'P2', 'P3'];
 export const priorities: PriorityInput[] = [...words, ...classes];
 const strategies: Strategy[] = ['least-connections', 'round-robin', 'weighted', 'latency-aware'];
 export const states: TaskState[] = [
-  ...(['blocked', 'scheduled', 'limited', 'ready', 'dispatched', 'running', 'retrying'] as const),
+  ...(['blocked', 'scheduled', 'limited', 'ready', 'dispatched', 'running', 'suspended', 'retrying'] as const),
   ...(['completed', 'dead', 'cancelled'] as const),
 ];
 
@@ -109,6 +111,9 @@ const submit: SubmitOptions = {
   deadlineAt: new Date(),
   notBefore: new Date(),
   requiresApproval: true,
+  risk: 0.2,
+  locks: ['db:orders'],
+  budget: { tokens: 1000 },
   assignedTo: 'ann',
   route: 'least-connections',
   limits: ['gpu'],
@@ -137,8 +142,9 @@ const task: TaskSpec = {
   on_failure: 'fail',
   priority: 'P1',
   parameters: { ref: 'main', deep: [{ a: null }] },
-  constraints: { timeout: 60, requires_approval: true },
+  constraints: { timeout: 60, requires_approval: true, risk: 0.2 },
   assigned_to: 'ann',
+  locks: ['db:orders'],
   route: 'queue',
   limits: ['gpu'],
   tenant: 'acme',
@@ -152,6 +158,7 @@ const run: RunSpec = {
   labels: { workflow_type: 'release' },
   on_failure: 'skip',
   tasks: [task],
+  budget: { tokens: 1000 },
   traceparent,
 };
 const schedule: ScheduleSpec = {
@@ -167,8 +174,9 @@ const schedule: ScheduleSpec = {
     capability: 'build',
     parameters: {},
     priority: 'P3',
-    constraints: { timeout: 60, requires_approval: true },
+    constraints: { timeout: 60, requires_approval: true, risk: 0.2 },
     assigned_to: 'ann',
+    locks: ['db:orders'],
     route: 'least-connections',
     limits: ['gpu'],
     tenant: 'acme',
@@ -186,6 +194,7 @@ const query: AgentQuery = { capabilities: ['build'], keyword: 'fast', tags: ['gp
 const connection: ConnectOptions = {
   memory: true,
   name: 'shop',
+  signals: false,
   settings: {
     AMQP_URL: '',
     REDIS_URL: '',
@@ -245,6 +254,22 @@ const connection: ConnectOptions = {
     MUSTER_CALLBACK_HOSTS: '',
     MUSTER_CALLBACK_SECRET: '',
     MUSTER_LOG_LEVEL: '',
+    MUSTER_POSTGRES_URL: '',
+    MUSTER_PARTITIONS: '',
+    MUSTER_SPREAD: '',
+    MUSTER_THREAD_IDLE_MS: '',
+    MUSTER_SIGNALS: '',
+    MUSTER_MAX_DESCENDANTS: '',
+    MUSTER_ASSIGN: '',
+    MUSTER_PACK: '',
+    MUSTER_LLM_URL: '',
+    MUSTER_LLM_KEY: '',
+    MUSTER_LLM_MODEL: '',
+    MUSTER_QUEUE_IDLE_MS: '',
+    AGENT_ID: '',
+    SWARM_BACKEND: '',
+    MUSTER_MCP_NAMES: '',
+    MUSTER_MCP_OPERATIONS: '',
   },
 };
 
@@ -252,6 +277,7 @@ const agentOptions: AgentOptions = {
   name: 'Ann',
   version: '1.0.0',
   concurrency: 2,
+  waiting: 100,
   reserveP0: 1,
   drain: 'auto',
   requests: 4,
@@ -361,6 +387,19 @@ export async function aClient(): Promise<void> {
   const cancelledTasks: number = await client.cancelRun(id);
   const approved: boolean[] = [await client.approve(built), await client.approve('build-1')];
   void [names, known, text, untyped, typed, outcomes, tasks, status, cancelled, state, cancelledTasks, approved];
+
+  const wait: WaitOptions = { timeoutMs: 1000, signal };
+  await client.result(built, wait);
+  await client.result(built, signal);
+  await client.outcome(built, wait);
+  await client.runOutcome(id, wait);
+  const decided: boolean[] = [
+    await client.approve(built, { key: 'ship', note: 'fine', by: client.identity }),
+    await client.refuse(built, { reason: 'not yet', key: 'ship', by: 'ann' }),
+    await client.refuse('build-1', { reason: 'not yet' }),
+  ];
+  await client.approvals();
+  void [decided, (await client.approvals({ limit: 10 })).length];
 
   const found: string | undefined = (await client.task('build-1'))?.capability;
   await client.tasks();
@@ -483,7 +522,7 @@ export async function inMemory(): Promise<void> {
   await world.advance(1000);
   await world.client.submit('build');
   await world.close();
-  const memory = new MemoryWorld({ clock, retentionMs: 1000 });
+  const memory = new MemoryWorld({ clock, retentionMs: 1000, threadIdleMs: 1000 });
   const again = new MemoryWorld({ random: memory.random, tasks: memory.tasks });
   void [times, done, world.clock.now(), new MemoryWorld(), again.clock, again.users, again.manager, again.broker];
   void [again.agents, again.breakers, again.letters, again.journal, again.feed];
@@ -543,6 +582,7 @@ const plan: SimulationPlan = {
   latency: { share: 0.5, mostMs: 5 },
   loadMs: 1000,
   drainMs: 1000,
+  packs: true,
 };
 const tampering: Tampering = {
   store: (store) => store,

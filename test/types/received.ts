@@ -2,18 +2,30 @@
 // Where a field always was there, it still is. Fields and values may be added at any time; an error here names what programs would miss.
 // At a release, add what is new. Values of a closed set are written `string`: a program reads new ones too.
 import type {
+  Action,
   AgentCard,
   AgentMatch,
   AgentRecord,
   CapabilityRecord,
+  Client,
   EventName,
   EventRecord,
+  Finding,
   Limit,
+  Lock,
+  Message,
   ReadyForWork,
   Run,
   Schedule,
+  Session,
+  SessionRecord,
+  Split,
   Task,
   TaskOutcome,
+  Thread,
+  Vote,
+  WorkflowState,
+  WorkflowStep,
 } from 'muster';
 import type { Entry, Violation } from 'muster/testing';
 
@@ -29,6 +41,8 @@ interface ErrorFields {
   code: string;
   message: string;
   stack?: string;
+  cause?: unknown;
+  errors?: unknown;
 }
 interface CapabilityRecordFields {
   name: string;
@@ -71,8 +85,29 @@ interface AgentRecordFields extends AgentCardFields {
   updated_at: string;
   open_breakers?: readonly string[];
 }
+interface ScheduledTaskFields {
+  capability: string;
+  parameters?: unknown;
+  priority?: number | string;
+  constraints?: { timeout?: number; requires_approval?: boolean; risk?: number };
+  assigned_to?: string;
+  route?: string;
+  limits?: readonly string[];
+  locks?: readonly string[];
+  tenant?: string;
+  retry?: RetryFields;
+}
+interface ShareFields {
+  ended: number;
+  by_itself: number;
+  share: unknown;
+}
+interface SeriesFields extends ShareFields {
+  days: readonly (ShareFields & { day: string })[];
+  deeds: readonly { deed: string; times: number }[];
+}
 
-/** By the name of the export. */
+/** By the name of the export, or of the function that returns it. */
 interface Read {
   CapabilityRecord: CapabilityRecordFields;
   AgentCard: AgentCardFields;
@@ -98,6 +133,9 @@ interface Read {
     submitted_at: string;
     reason?: string;
     deaths?: number;
+    locks?: readonly string[];
+    risk?: number;
+    root?: string;
     limits?: readonly string[];
     tenant?: string;
     assigned_to?: string;
@@ -136,17 +174,7 @@ interface Read {
   };
   Schedule: {
     name: string;
-    task: {
-      capability: string;
-      parameters?: unknown;
-      priority?: number | string;
-      constraints?: { timeout?: number; requires_approval?: boolean };
-      assigned_to?: string;
-      route?: string;
-      limits?: readonly string[];
-      tenant?: string;
-      retry?: RetryFields;
-    };
+    task: ScheduledTaskFields;
     paused: boolean;
     fired: number;
     skipped: number;
@@ -174,6 +202,225 @@ interface Read {
     next_token_ms?: number;
   };
   Violation: { rule: string; task: string; text: string };
+  Lock: {
+    lock: string;
+    resource_type: string;
+    resource_id: string;
+    lock_mode: string;
+    holders: readonly {
+      agent: string;
+      instance: string;
+      token: number;
+      since: string;
+      task?: string;
+      ends_at?: string;
+    }[];
+    waiting: number;
+    line: readonly { agent: string; instance: string; lock_mode: string; since: string; task?: string }[];
+  };
+  SessionRecord: {
+    id: string;
+    topic: string;
+    state: string;
+    started_by: string;
+    started_at: string;
+    changed_at: string;
+    findings: number;
+    actions: number;
+    context: object;
+    version: number;
+    confidence: number;
+    participants: readonly { name: string; joined_at: string; focus?: string }[];
+    questions: readonly { question: string; by: string; until?: string; finding?: string }[];
+    outcome?: string;
+    completed_by?: string;
+    completed_at?: string;
+  };
+  Finding: {
+    id: string;
+    at: string;
+    by: string;
+    category: string;
+    content: string;
+    confidence: number;
+    evidence: readonly { source: string; query?: string; result?: unknown }[];
+    answers?: string;
+    tests?: string;
+    holds?: boolean;
+    status?: string;
+  };
+  Action: {
+    id: string;
+    at: string;
+    by: string;
+    type: string;
+    target: string;
+    parameters: object;
+    requires_approval: boolean;
+    status: string;
+    decided_by?: string;
+    reason?: string;
+    ended_by?: string;
+    result?: unknown;
+    error?: string;
+  };
+  Thread: {
+    status: string;
+    id: string;
+    task?: string;
+    participants: readonly string[];
+    ended_by?: string;
+    subject: string;
+    ticket?: string;
+    sent: number;
+    opened_by: string;
+    opened_at: string;
+    last_message_at?: string;
+    ended_at?: string;
+  };
+  Message: {
+    metadata?: object;
+    id: string;
+    type: string;
+    thread: string;
+    from: string;
+    to?: string;
+    text: string;
+    sent_at: string;
+    read_by: readonly { by: string; at: string }[];
+  };
+  Vote: {
+    id: string;
+    question: string;
+    voters: readonly string[];
+    quorum: string;
+    opened_by: string;
+    opened_at: string;
+    closes_at: string;
+    threshold?: number;
+    decision?: string;
+    ended_at?: string;
+    yes?: number;
+    no?: number;
+    abstain?: number;
+    silent?: number;
+    ballots?: readonly { choice: string; voter: string; at: string; confidence?: number; reason?: string }[];
+  };
+  Split: { run: string; parts: readonly string[]; join?: string };
+  WorkflowState: {
+    workflow_id: string;
+    type: string;
+    status: string;
+    paused: boolean;
+    doing: readonly { name: string; since: string; waits_for?: string; task?: string }[];
+    state: object;
+    version: number;
+    agents: readonly string[];
+    steps: number;
+    started_at: string;
+    updated_at: string;
+    pattern?: string;
+    current_step?: string;
+    completed_at?: string;
+    error?: ErrorFields;
+    output?: unknown;
+  };
+  WorkflowStep: {
+    number: number;
+    kind: string;
+    at: string;
+    name?: string;
+    names?: readonly string[];
+    duration_ms?: number;
+    task?: string;
+    agent?: string;
+    attempts?: number;
+    output?: unknown;
+    error?: ErrorFields;
+    state?: object;
+    to?: number;
+  };
+  approvals: {
+    task: string;
+    run: string;
+    key: string;
+    capability: string;
+    labels: Readonly<Record<string, string>>;
+    since: string;
+    approvals: readonly string[];
+    risks?: Readonly<Record<string, number>>;
+    questions?: Readonly<Record<string, string>>;
+  };
+  'sessions.list': {
+    id: string;
+    topic: string;
+    state: string;
+    started_by: string;
+    started_at: string;
+    changed_at: string;
+    findings: number;
+    actions: number;
+  };
+  'session.ask': { question: string; by: string; until?: string; finding?: string; granted: boolean };
+  'handoffs.list': {
+    capability: string;
+    reason: string;
+    id: string;
+    task: string;
+    from: string;
+    status: string;
+    requested_at: string;
+    agent?: string;
+    context?: unknown;
+    answered_by?: string;
+    answer?: string;
+    answered_at?: string;
+  };
+  'triggers.list': {
+    name: string;
+    when:
+      | { url: string; fails: number; every_ms: number }
+      | { capability: string; failed_percent: number; within_ms: number; at_least: number };
+    task: ScheduledTaskFields;
+    most_per_hour: number;
+    status: string;
+    failures: number;
+    fired: number;
+    set_by: string;
+    set_at: string;
+    last_at?: string;
+    last_task?: string;
+    last_reason?: string;
+    problem?: string;
+    stopped_at?: string;
+  };
+  'autonomy.shares': {
+    target: number;
+    tasks: SeriesFields;
+    runs: SeriesFields;
+    capabilities: readonly (SeriesFields & { type: string })[];
+    workflows: readonly (SeriesFields & { type: string })[];
+  };
+  'autonomy.rules': {
+    capability: string;
+    threshold: number;
+    min: number;
+    max: number;
+    set_by: string;
+    set_at: string;
+    succeeded: number;
+    failed: number;
+  };
+  'autonomy.routing': {
+    capability: string;
+    mode: string;
+    used: boolean;
+    learned: { attempts: number; succeeded: unknown; typical_ms: unknown };
+    others: { attempts: number; succeeded: unknown; typical_ms: unknown };
+    faster: unknown;
+    says: string;
+    set_by?: string;
+  };
 }
 
 /** Beside `event`, `at` and `source`, which each has. */
@@ -205,7 +452,7 @@ interface Events {
   'task.approved': { task: string; capability: string; by: string; approval?: string; note?: string };
   'task.refused': { task: string; capability: string; by: string; approval?: string; reason: string };
   'task.redriven': { task: string; capability: string; attempt: number };
-  'task.cancelled': { task: string; capability: string; reason: string };
+  'task.cancelled': { task: string; capability: string; reason: string; by?: string };
   'task.rescued': { task: string; capability: string; agent: string; cause: string };
   'task.stale': { task: string; capability: string; agent: string };
   'task.duplicate': { task: string; capability: string; state: string };
@@ -240,7 +487,7 @@ interface Events {
   'http.failed': { operation: string; request: string; error: string };
   'callback.delivered': { request: string; host: string; attempts: number };
   'callback.failed': { request: string; host: string; attempts: number; error: string };
-  'queue.paused': { capability: string };
+  'queue.paused': { capability: string; by?: string; reason?: string };
   'queue.resumed': { capability: string };
   'audit.mended': { rule: string; subject: string; what: string };
   'audit.finished': { tasks: number; drift: number; mended: number; duration_ms: number };
@@ -259,6 +506,103 @@ interface Events {
   'store.rewound': { epoch: number; cause: string };
   'store.reconciled': { epoch: number; dispatched: number };
   'loop.failed': { loop: string; error: string };
+  'mcp.refused': { error: string };
+  'autonomy.allowed': { capability: string; threshold: number; by: string };
+  'autonomy.forbidden': { capability: string; by: string };
+  'autonomy.learned': { capability: string; task: string; outcome: string; threshold: number; before: number };
+  'routing.changed': { capability: string; used: boolean; faster: number };
+  'coordination.sync.created': { sync: string; parties: readonly string[]; at_least: number };
+  'coordination.sync.ready': { sync: string; arrived: readonly string[] };
+  'coordination.split.created': { run: string; capability: string; parts: number };
+  'coordination.join.created': { run: string; task: string; capability: string };
+  'coordination.merge.completed': { strategy: string; results: number };
+  'letter.edited': { letter: string; capability: string; task?: string };
+  'task.unoffered': { task: string; capability: string; alike: readonly string[] };
+  'task.suspended': {
+    task: string;
+    capability: string;
+    attempt: number;
+    agent: string;
+    waiting_for: string;
+    after_ms?: number;
+  };
+  'message.newer': { capability: string; fields: string };
+  'queue.removed': { capability: string; queues: number };
+  'agent.handoff.requested': {
+    task: string;
+    capability: string;
+    handoff: string;
+    from: string;
+    agent?: string;
+    reason: string;
+  };
+  'agent.handoff.accepted': { task: string; capability: string; handoff: string; from: string; by: string };
+  'agent.handoff.declined': {
+    task: string;
+    capability: string;
+    handoff: string;
+    from: string;
+    by: string;
+    reason: string;
+  };
+  'lock.acquired': {
+    lock: string;
+    lock_mode: string;
+    holder: string;
+    task?: string;
+    token: number;
+    waited_ms: number;
+    contended: boolean;
+  };
+  'lock.released': { lock: string; holder: string; task?: string; held_ms: number };
+  'lock.refused': { lock: string; holder: string; task?: string; cause: string; waited_ms: number };
+  'lock.lost': { lock: string; holder: string; task?: string; why: string };
+  'lock.freed': { lock: string; holder: string; task?: string; cause: string; by?: string; reason?: string };
+  'agent.replaced': { agent: string; instance: string; by: string };
+  'session.started': { session: string; agent: string; topic: string };
+  'session.completed': { session: string; agent: string; findings: number; duration_ms: number };
+  'agent.collab.started': { agent: string; session: string; focus?: string };
+  'agent.collab.ended': { agent: string; session: string };
+  'finding.reported': { session: string; finding: string; category: string; agent: string; confidence: number };
+  'hypothesis.proposed': { session: string; finding: string; agent: string };
+  'hypothesis.validated': { session: string; finding: string; agent: string; holds: boolean };
+  'agent.action.proposed': {
+    session: string;
+    action: string;
+    type: string;
+    target: string;
+    agent: string;
+    requires_approval: boolean;
+  };
+  'agent.action.completed': { session: string; action: string; type: string; agent: string; status: string };
+  'thread.opened': { thread: string; participants: readonly string[] };
+  'thread.ended': { thread: string; status: string; messages: number };
+  'agent.message.sent': { thread: string; message: string; from: string; to?: string; type: string };
+  'trigger.set': { trigger: string; capability: string; by: string };
+  'trigger.removed': { trigger: string; by: string };
+  'trigger.fired': { trigger: string; task: string; capability: string; reason: string };
+  'trigger.stopped': { trigger: string; fired: number; reason: string };
+  'trigger.resumed': { trigger: string; by: string };
+  'vote.opened': { vote: string; voters: readonly string[]; quorum: string; closes_at: string };
+  'vote.ended': {
+    vote: string;
+    decision: string;
+    yes: number;
+    no: number;
+    abstain: number;
+    silent: number;
+    duration_ms: number;
+  };
+  'workflow.started': { workflow: string; workflow_type: string; agent: string };
+  'workflow.step.completed': {
+    workflow: string;
+    workflow_type: string;
+    step: string;
+    kind: string;
+    duration_ms: number;
+  };
+  'workflow.ended': { workflow: string; workflow_type: string; status: string; duration_ms: number };
+  'workflow.restored': { workflow: string; workflow_type: string; step: string; by: string };
 }
 
 /** What a simulation records, by `what`; beside `at` and `by`, which each has. */
@@ -321,6 +665,8 @@ type Loose<T> = [null] extends [T]
     ? { [K in keyof T]: T extends Record<K, T[K]> ? Loose<T[K]> : Loose<T[K]> | undefined }
     : T;
 
+type Returned<F extends (...args: never[]) => unknown> = Awaited<ReturnType<F>>;
+
 interface Now {
   readonly CapabilityRecord: CapabilityRecord;
   readonly AgentCard: AgentCard;
@@ -333,6 +679,24 @@ interface Now {
   readonly Schedule: Schedule;
   readonly Limit: Limit;
   readonly Violation: Violation;
+  readonly Lock: Lock;
+  readonly SessionRecord: SessionRecord;
+  readonly Finding: Finding;
+  readonly Action: Action;
+  readonly Thread: Omit<Thread, 'send' | 'messages' | 'close'>;
+  readonly Message: Omit<Message, 'read' | 'reply'>;
+  readonly Vote: Vote;
+  readonly Split: Split;
+  readonly WorkflowState: WorkflowState;
+  readonly WorkflowStep: WorkflowStep;
+  readonly approvals: Returned<Client['approvals']>[number];
+  readonly 'sessions.list': Returned<Client['sessions']['list']>[number];
+  readonly 'session.ask': Returned<Session['ask']>;
+  readonly 'handoffs.list': Returned<Client['handoffs']['list']>[number];
+  readonly 'triggers.list': Returned<Client['triggers']['list']>[number];
+  readonly 'autonomy.shares': Returned<Client['autonomy']['shares']>;
+  readonly 'autonomy.rules': Returned<Client['autonomy']['rules']>[number];
+  readonly 'autonomy.routing': Returned<Client['autonomy']['routing']>[number];
 }
 type EventsNow = { readonly [N in EventName]: EventRecord<N> };
 type EntriesNow = { readonly [W in Entry['what']]: Extract<Entry, { readonly what: W }> };
