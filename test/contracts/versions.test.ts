@@ -1,12 +1,12 @@
 // Two neighbouring versions on one bus: whoever reads ignores what it does not know, and does without what the other does not send. Every
-// contract is held to it, by generated messages and against the schemas and messages of the version before (test/upgrade/record.cjs).
+// contract is held to it, by generated messages and against the schemas and messages of each release (test/upgrade/record.cjs).
 import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
 import fc from 'fast-check';
 import { CONTRACTS, schemaOf } from '../../src/features/contracts.js';
 import { type Schema, schemaChanges } from '../support/schema-changes.js';
-import earlier from '../upgrade/fixtures/earlier.json';
-import earlierSchemas from '../upgrade/fixtures/earlier-schemas.json';
+import type { TaskRecording } from '../upgrade/recording.js';
+import { RELEASES, readFixture } from '../upgrade/releases.js';
 
 /** What the processes of an installation say to each other: read by those of another version. */
 const MESSAGES = [
@@ -178,47 +178,51 @@ it.each(SUBMITTED)('%s: a field that is not known is refused by its name, not pa
   }
 });
 
-// ---------------------------------------------------------------- against the version before
+// ---------------------------------------------------------------- against each release
 
-const schemasBefore = earlierSchemas as unknown as Readonly<Record<string, Schema & { examples: readonly object[] }>>;
-const ajv = new Ajv2020({ strict: false });
-addFormats(ajv);
+type Schemas = Readonly<Record<string, Schema & { examples: readonly object[] }>>;
 
-describe.each(MESSAGES.filter((name) => name in schemasBefore))('%s of the version before', (name) => {
-  const before = schemasBefore[name]!;
+describe.each(RELEASES)('release %s', (release) => {
+  const schemasBefore = readFixture<Schemas>(release, 'schemas');
+  const ajv = new Ajv2020({ strict: false });
+  addFormats(ajv);
 
-  it('asks for nothing that this version does not send, and the other way round', () => {
-    expect(schemaChanges({ schema: before }, { schema: schemaNow(name) }, 'sent')).toEqual([]);
-    const back = schemaChanges({ schema: schemaNow(name) }, { schema: before }, 'sent');
-    // Fields that the version before does not know are passed over by it.
-    expect(back.filter((change) => !change.endsWith('is gone'))).toEqual([]);
+  describe.each(MESSAGES.filter((name) => name in schemasBefore))('%s of the version before', (name) => {
+    const before = schemasBefore[name]!;
+
+    it('asks for nothing that this version does not send, and the other way round', () => {
+      expect(schemaChanges({ schema: before }, { schema: schemaNow(name) }, 'sent')).toEqual([]);
+      const back = schemaChanges({ schema: schemaNow(name) }, { schema: before }, 'sent');
+      // Fields that the version before does not know are passed over by it.
+      expect(back.filter((change) => !change.endsWith('is gone'))).toEqual([]);
+    });
+
+    it('is read by this version', () => {
+      for (const example of before.examples) expect(CONTRACTS[name]!.schema.safeParse(example).success).toBe(true);
+    });
+
+    it("takes this version's messages", () => {
+      const isValid = ajv.compile(before);
+      for (const sample of CONTRACTS[name]!.examples)
+        expect({ sample, valid: isValid(sample) }).toEqual({ sample, valid: true });
+    });
   });
 
-  it('is read by this version', () => {
-    for (const example of before.examples) expect(CONTRACTS[name]!.schema.safeParse(example).success).toBe(true);
+  it('every task message that the version before left in the broker is read', () => {
+    const bodies = readFixture<TaskRecording>(release, 'tasks')
+      .messages.filter(({ properties }) => properties.type === 'task')
+      .map(({ body }) => JSON.parse(body) as unknown);
+    expect(bodies.length).toBeGreaterThan(10);
+    for (const body of bodies) expect(CONTRACTS.task!.schema.safeParse(body).error).toBeUndefined();
   });
 
-  it("takes this version's messages", () => {
-    const isValid = ajv.compile(before);
-    for (const sample of CONTRACTS[name]!.examples)
-      expect({ sample, valid: isValid(sample) }).toEqual({ sample, valid: true });
+  it.each(SUBMITTED.filter((name) => name in schemasBefore))('%s: what was taken is taken', (name) => {
+    expect(schemaChanges({ schema: schemasBefore[name]! }, { schema: schemaNow(name) }, 'sent')).toEqual([]);
   });
-});
 
-it('every task message that the version before left in the broker is read', () => {
-  const bodies = earlier.messages
-    .filter(({ properties }) => properties.type === 'task')
-    .map(({ body }) => JSON.parse(body) as unknown);
-  expect(bodies.length).toBeGreaterThan(10);
-  for (const body of bodies) expect(CONTRACTS.task!.schema.safeParse(body).error).toBeUndefined();
-});
-
-it.each(SUBMITTED.filter((name) => name in schemasBefore))('%s: what was taken is taken', (name) => {
-  expect(schemaChanges({ schema: schemasBefore[name]! }, { schema: schemaNow(name) }, 'sent')).toEqual([]);
-});
-
-it.each(PRINTED.filter((name) => name in schemasBefore))('%s: what was read is there', (name) => {
-  expect(schemaChanges({ schema: schemasBefore[name]! }, { schema: schemaNow(name) }, 'received')).toEqual([]);
+  it.each(PRINTED.filter((name) => name in schemasBefore))('%s: what was read is there', (name) => {
+    expect(schemaChanges({ schema: schemasBefore[name]! }, { schema: schemaNow(name) }, 'received')).toEqual([]);
+  });
 });
 
 describe('a change between versions is seen', () => {

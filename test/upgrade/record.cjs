@@ -1,41 +1,75 @@
-// node test/upgrade/record.cjs COMMIT: records what a fleet of that version leaves in Redis and RabbitMQ into fixtures/earlier.json, and its
-// schemas into fixtures/earlier-schemas.json. The tests beside it hold this version to them. Run it at a release. earlier-fleet.ts runs with the
-// sources of COMMIT and imports them by path: to record a version from before its files moved, take this folder as it was at that commit.
-const { execFileSync } = require('node:child_process');
-const { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } = require('node:fs');
-const { join } = require('node:path');
+// node test/upgrade/record.cjs COMMIT [FIXTURE...]: records a release into fixtures/<commit>/, or only the named fixtures of it.
+// The recorders run in a checkout of COMMIT and import its sources by path. To record a version from before those files moved, use this
+// folder as it was at that commit.
+const { execFile } = require('node:child_process');
+const { cpSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } = require('node:fs');
+const { basename, join } = require('node:path');
+const { promisify } = require('node:util');
 const { checkOut } = require('./check-out.cjs');
 const startServers = require('../support/global-setup.cjs');
 const stopServers = require('../support/global-teardown.cjs');
 
+const RECORDERS = {
+  schemas: readSchemas,
+  tasks: (release) => run(release, 'record-tasks.ts'),
+  'scenarios-redis': (release) => run(release, 'record-scenarios.ts', 'redis'),
+  'scenarios-postgres': (release) => run(release, 'record-scenarios.ts', 'postgres'),
+};
+
 async function main() {
-  const [, , revision] = process.argv;
-  if (revision === undefined) throw new Error('Say which version: node test/upgrade/record.cjs COMMIT');
-  const earlier = checkOut(revision);
-  if (earlier === undefined) throw new Error(`${revision} is no commit of this repository, or git is not here.`);
-  await startServers({});
+  const [, , revision, ...named] = process.argv;
+  if (revision === undefined || named.some((fixture) => !Object.hasOwn(RECORDERS, fixture)))
+    throw new Error(`Usage: node test/upgrade/record.cjs COMMIT [${Object.keys(RECORDERS).join('] [')}]`);
+  const release = checkOut(revision);
+  if (release === undefined) throw new Error(`${revision} is not a commit of this repository, or git is missing.`);
   try {
-    mkdirSync(join(earlier.directory, 'test/upgrade'), { recursive: true });
-    cpSync(join(__dirname, 'earlier-fleet.ts'), join(earlier.directory, 'test/upgrade/earlier-fleet.ts'));
-    const printed = execFileSync(
-      process.execPath,
-      ['-r', './test/support/register.cjs', 'test/upgrade/earlier-fleet.ts'],
-      { cwd: earlier.directory, maxBuffer: 64 * 2 ** 20, encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] },
-    );
-    // Stacks of errors name the folder.
-    const state = JSON.parse(printed.replaceAll(earlier.directory, '/muster'));
-    write('earlier.json', { commit: earlier.commit, ...state });
-    const schemas = join(earlier.directory, 'schemas');
-    const read = (file) => [file.replace('.json', ''), JSON.parse(readFileSync(join(schemas, file), 'utf8'))];
-    write('earlier-schemas.json', Object.fromEntries(readdirSync(schemas).map(read)));
+    await startServers({});
+    const filter = (path) => basename(path) !== 'fixtures';
+    cpSync(__dirname, join(release.directory, 'test/upgrade'), { recursive: true, filter });
+    const folder = join(__dirname, 'fixtures', release.commit.slice(0, 8));
+    for (const fixture of named.length > 0 ? named : Object.keys(RECORDERS)) {
+      const recording = await RECORDERS[fixture](release);
+      mkdirSync(folder, { recursive: true });
+      writeFileSync(join(folder, `${fixture}.json`), `${format(recording)}\n`);
+    }
   } finally {
-    earlier.remove();
+    release.remove();
     await stopServers();
   }
 }
 
-function write(file, value) {
-  writeFileSync(join(__dirname, 'fixtures', file), `${JSON.stringify(value, null, 1)}\n`);
+function readSchemas({ directory }) {
+  const schemas = join(directory, 'schemas');
+  const read = (file) => [basename(file, '.json'), JSON.parse(readFileSync(join(schemas, file), 'utf8'))];
+  return Object.fromEntries(readdirSync(schemas).map(read));
+}
+
+/** Asynchronous, because this process starts PostgreSQL when the recorder asks for it. */
+async function run({ commit, directory }, recorder, ...args) {
+  const running = promisify(execFile)(
+    process.execPath,
+    // Short stack traces keep the fixtures small.
+    ['--stack-trace-limit=3', '-r', './test/support/register.cjs', `test/upgrade/${recorder}`, ...args],
+    // The default actor is user@host.
+    { cwd: directory, env: { ...process.env, MUSTER_ACTOR: 'recorder' }, maxBuffer: 2 ** 26 },
+  );
+  const { stdout, stderr } = await running;
+  process.stderr.write(stderr);
+  // Stack traces contain paths of this machine.
+  const packages = realpathSync(join(directory, 'node_modules'));
+  const printed = stdout.replaceAll(packages, '/muster/node_modules').replaceAll(directory, '/muster');
+  return { commit, ...JSON.parse(printed) };
+}
+
+/** JSON with one line for each Redis key, message, SQL statement or scenario. */
+function format(value, depth = 0) {
+  if (depth === 2 || typeof value !== 'object' || value === null) return JSON.stringify(value);
+  const isArray = Array.isArray(value);
+  const indent = ' '.repeat(depth);
+  const lines = Object.entries(value).map(
+    ([key, item]) => `${indent} ${isArray ? '' : `${JSON.stringify(key)}: `}${format(item, depth + 1)}`,
+  );
+  return `${isArray ? '[' : '{'}\n${lines.join(',\n')}\n${indent}${isArray ? ']' : '}'}`;
 }
 
 main().catch((error) => {

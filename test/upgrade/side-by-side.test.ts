@@ -5,14 +5,10 @@ import type { RunSpec } from '../../src/features/tasks/contract.js';
 import { eventually } from '../support/eventually.js';
 import { type Spawned, step, type World, world } from '../support/world.js';
 import { checkOut } from './check-out.cjs';
-import { EARLIER } from './state.js';
+import type { TaskRecording } from './recording.js';
+import { RELEASES, readFixture } from './releases.js';
 
 jest.setTimeout(400_000);
-
-const earlier = checkOut(EARLIER);
-if (earlier === undefined)
-  process.stdout.write(`skipped: commit ${EARLIER} is not in this clone: no two versions side by side\n`);
-afterAll(() => earlier?.remove());
 
 let w: World;
 beforeEach(async () => {
@@ -73,29 +69,36 @@ async function replaced(w: World, from: Version, to: Version): Promise<string[]>
   return runs;
 }
 
-(earlier === undefined ? it.skip : it).each([
-  ['up', 'from the earlier version to this one', earlier?.directory, undefined],
-  ['down', 'from this version to the earlier one', undefined, earlier?.directory],
-] as const)('a fleet is replaced %s: %s', async (_, __, from, to) => {
-  const runs = await replaced(w, from, to);
-  const nth = (run: string): string => run.split('-').at(-1)!;
-  const states = async () => Promise.all(runs.map(async (id) => (await w.client.runState(id))?.status));
-  const wanted = runs.map((run) => (nth(run) === '1' ? 'failed' : 'completed'));
-  await eventually(states, (seen) => seen.join() === wanted.join(), { withinMs: 120_000 });
-  const tasks = await w.client.tasks({ limit: 1000 });
-  const seen = tasks.map(({ id, status, attempt }) => `${id} ${status} ${attempt}`).sort();
-  const ends = (run: string): string[] => [
-    `${run}.a completed 1`,
-    `${run}.b completed ${nth(run) === '2' ? 2 : 1}`,
-    `${run}.c ${nth(run) === '1' ? 'dead' : 'completed'} 1`,
-    `${run}.d completed 1`,
-  ];
-  expect(seen).toEqual(runs.flatMap(ends).sort());
-  const completions = w.seen('task.completed').map(({ task }) => task);
-  expect(completions).toHaveLength(new Set(completions).size);
-  await eventually(
-    () => audit(w.client.instance),
-    ({ findings }) => findings.length === 0,
-    { withinMs: 60_000, everyMs: 200 },
-  );
+describe.each(RELEASES)('beside release %s', (release) => {
+  const earlier = checkOut(readFixture<TaskRecording>(release, 'tasks').commit);
+  if (earlier === undefined)
+    process.stdout.write(`skipped: commit ${release} is not in this clone: no two versions side by side\n`);
+  afterAll(() => earlier?.remove());
+
+  (earlier === undefined ? it.skip : it).each([
+    ['up', 'from the earlier version to this one', earlier?.directory, undefined],
+    ['down', 'from this version to the earlier one', undefined, earlier?.directory],
+  ] as const)('a fleet is replaced %s: %s', async (_, __, from, to) => {
+    const runs = await replaced(w, from, to);
+    const nth = (run: string): string => run.split('-').at(-1)!;
+    const states = async () => Promise.all(runs.map(async (id) => (await w.client.runState(id))?.status));
+    const wanted = runs.map((run) => (nth(run) === '1' ? 'failed' : 'completed'));
+    await eventually(states, (seen) => seen.join() === wanted.join(), { withinMs: 120_000 });
+    const tasks = await w.client.tasks({ limit: 1000 });
+    const seen = tasks.map(({ id, status, attempt }) => `${id} ${status} ${attempt}`).sort();
+    const ends = (run: string): string[] => [
+      `${run}.a completed 1`,
+      `${run}.b completed ${nth(run) === '2' ? 2 : 1}`,
+      `${run}.c ${nth(run) === '1' ? 'dead' : 'completed'} 1`,
+      `${run}.d completed 1`,
+    ];
+    expect(seen).toEqual(runs.flatMap(ends).sort());
+    const completions = w.seen('task.completed').map(({ task }) => task);
+    expect(completions).toHaveLength(new Set(completions).size);
+    await eventually(
+      () => audit(w.client.instance),
+      ({ findings }) => findings.length === 0,
+      { withinMs: 60_000, everyMs: 200 },
+    );
+  });
 });

@@ -1,19 +1,8 @@
-// Records what a fleet leaves in Redis and RabbitMQ when all of it dies in the middle of its work. record.cjs runs this file inside a
-// checkout of the version that is recorded; it prints the state as JSON (state.ts). It makes data of every kind in features/list.ts, but for
-// `reviving` and `releasing`, which exist for moments only, while a task has more than 250 dependents.
-import type { Channel, Message } from 'amqplib';
+// Records what a fleet leaves in Redis and RabbitMQ when all its processes are killed: tasks in every state, runs, dead letters, schedules,
+// limits, breakers, API keys, the journal and the event feed. record.cjs runs this file in a checkout of the release; it prints a
+// TaskRecording. The keys `reviving` and `releasing` are missing: they exist only briefly, for a task with more than 250 dependents.
 import { capability } from '../../src/agent/capability.js';
 import type { Topology } from '../../src/base/bus/port.js';
-import {
-  baseTopology,
-  capabilityReturns,
-  capabilityTopology,
-  feedQueue,
-  feedTopology,
-  inboxReturns,
-  inboxTopology,
-  ladderTopology,
-} from '../../src/base/bus/topology.js';
 import { systemClock, systemNames } from '../../src/base/clock.js';
 import { ApiKeys } from '../../src/features/access/api-keys.js';
 import { RedisKeyStore } from '../../src/features/access/redis-store.js';
@@ -26,6 +15,7 @@ import { setPaused } from '../../src/features/tasks/queues.js';
 import { eventually } from '../support/eventually.js';
 import { HttpAgent } from '../support/http-agent.js';
 import { type Spawned, step, type World, world } from '../support/world.js';
+import { messagesIn, takeSnapshot, topologyOf } from './snapshot.js';
 
 /** Longer than the recording takes. */
 const FOR_EVER_MS = 600_000;
@@ -378,114 +368,20 @@ class Recorder {
 
   async #written(): Promise<object> {
     const w = this.#w;
-    const topology = [
-      baseTopology(w.prefix),
-      ladderTopology(w.prefix),
-      feedTopology(w.prefix),
-      ...this.#subscribed,
-      ...Object.values(CAN)
-        .flat()
-        .flatMap((name) => [capabilityTopology(w.prefix, name), capabilityReturns(w.prefix, name)]),
-      ...Object.keys(CAN).flatMap((id) => [inboxTopology(w.prefix, id), inboxReturns(w.prefix, id)]),
-    ];
-    const queues = topology.flatMap((part) => part.queues.map(({ name }) => name));
-    // The broker gives back what the dead held.
-    const messages = await eventually(
-      () => this.#messages(queues),
-      (seen) =>
-        ['running', 'running, in a limit', 'sent to an agent that died'].every((name) => {
-          const { id } = this.#tasks.find((task) => task.name === name)!;
-          return seen.some(({ properties }) => (properties as { messageId?: string }).messageId === id);
-        }),
+    const topology = [...(await topologyOf(w, CAN)), ...this.#subscribed];
+    // RabbitMQ moves it from the inbox of the killed agent to the rescue queue.
+    const { id } = this.#tasks.find(({ name }) => name === 'sent to an agent that died')!;
+    await eventually(
+      () => messagesIn(w, topology),
+      (messages) => messages.some(({ properties }) => properties.messageId === id),
     );
     const tasks = [];
     for (const task of this.#tasks) {
       const { status = 'not stored' } = (await w.client.task(task.id)) ?? {};
       tasks.push({ ...task, was: status });
     }
-    const user = new URL(w.amqpUrl).username;
-    return { at: Date.now(), prefix: w.prefix, user, topology, tasks, redis: await this.#redis(), messages };
+    return { tasks, ...(await takeSnapshot(w, topology)) };
   }
-
-  async #messages(queues: readonly string[]): Promise<{ properties: object }[]> {
-    const connection = await this.#w.amqp();
-    const found = [];
-    for (const queue of queues) {
-      // One channel each: what was looked at goes back when it closes.
-      const channel = await connection.createChannel();
-      const read = queue === feedQueue(this.#w.prefix) ? consumed : gotten;
-      for (const { fields, properties, content } of await read(channel, queue))
-        found.push({ queue, routingKey: fields.routingKey, properties: plain(properties), body: content.toString() });
-      await channel.close();
-    }
-    return found;
-  }
-
-  async #redis(): Promise<object> {
-    const { redis, prefix } = this.#w;
-    const all: Record<string, object> = {};
-    for (const key of (await redis.keys(`${prefix}:*`)).sort()) {
-      const [type, ttl] = [await redis.type(key), await redis.pttl(key)];
-      all[key] = { type, value: await this.#valueOf(key, type), ...(ttl > 0 ? { ttlMs: ttl } : {}) };
-    }
-    return all;
-  }
-
-  async #valueOf(key: string, type: string): Promise<unknown> {
-    const { redis } = this.#w;
-    switch (type) {
-      case 'string':
-        return redis.get(key);
-      case 'hash':
-        return redis.hgetall(key);
-      case 'set':
-        return (await redis.smembers(key)).sort();
-      case 'list':
-        return redis.lrange(key, 0, -1);
-      case 'zset': {
-        const flat = await redis.zrange(key, '0', '-1', 'WITHSCORES');
-        return flat.flatMap((member, i) => (i % 2 === 0 ? [[member, flat[i + 1]]] : []));
-      }
-      default:
-        return redis.xrange(key, '-', '+');
-    }
-  }
-}
-
-async function gotten(channel: Channel, queue: string): Promise<Message[]> {
-  const messages: Message[] = [];
-  for (;;) {
-    const message = await channel.get(queue);
-    if (message === false) return messages;
-    messages.push(message);
-  }
-}
-
-/** A queue with a single active consumer gives messages to that one only. */
-async function consumed(channel: Channel, queue: string): Promise<Message[]> {
-  const { messageCount } = await channel.checkQueue(queue);
-  const messages: Message[] = [];
-  await new Promise<void>((resolve, reject) => {
-    const hear = (message: Message | null): void => {
-      if (message !== null) messages.push(message);
-      if (messages.length === messageCount) resolve();
-    };
-    if (messageCount === 0) resolve();
-    else channel.consume(queue, hear).catch(reject);
-  });
-  return messages;
-}
-
-/** Of the properties those that say something; the broker gives them back when they are published again. */
-function plain(properties: Message['properties']): object {
-  const { headers = {}, deliveryMode, clusterId: _, ...rest } = properties;
-  // The broker's own count of deliveries.
-  const { 'x-delivery-count': __, ...own } = headers;
-  return {
-    ...Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined)),
-    headers: own,
-    persistent: deliveryMode === 2,
-  };
 }
 
 async function main(): Promise<void> {

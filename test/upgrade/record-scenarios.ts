@@ -1,0 +1,98 @@
+// Brings each scenario into its state, kills the fleet, and prints a ScenarioRecording. record.cjs runs this file in a checkout of the
+// release, with the store of workflows and graphs as its argument.
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { inTurns } from '../support/in-turns.js';
+import { postgresUrl } from '../support/postgres.js';
+import { type World, world } from '../support/world.js';
+import type { RecordedScenario, ScenarioRecording } from './recording.js';
+import { BeforeUpgrade } from './scenarios/before-upgrade.js';
+import { SCENARIOS, type Store } from './scenarios/index.js';
+import { type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
+import { LAST_PHASE_MS, type Scenario } from './scenarios/scenario.js';
+import { startService } from './scenarios/service.js';
+import { HEALTHY_BEFORE_UPGRADE } from './scenarios/triggers.js';
+import { takeSnapshot, topologyOf } from './snapshot.js';
+
+/** The slower a workflow replays, the longer it waits in memory before it is suspended. */
+const CONCURRENCY = 8;
+
+/** Resolves to a function that kills the agent. */
+async function spawnAgent(w: World, onEffect: (effect: Effect) => void): Promise<() => Promise<unknown>> {
+  const child = fork(join(__dirname, 'scenario-agent.ts'), [JSON.stringify(w.settings)]);
+  const exited = once(child, 'exit');
+  await new Promise<void>((resolve, reject) => {
+    child.on('message', (message) => (message === 'ready' ? resolve() : onEffect(message as Effect)));
+    child.on('exit', (code) => reject(new Error(`The agent exited with code ${code}.`)));
+  });
+  return () => {
+    child.kill('SIGKILL');
+    return exited;
+  };
+}
+
+async function observe({ client, notes, effects }: BeforeUpgrade): Promise<RecordedScenario> {
+  const state = notes.id === undefined ? undefined : await client.workflows.getState(notes.id);
+  if (state === undefined) return { notes, effects };
+  return { notes, effects, workflow: { state, timeline: await client.workflows.steps(notes.id!) } };
+}
+
+async function record(w: World, all: readonly Scenario[], service: string): Promise<Omit<ScenarioRecording, 'commit'>> {
+  const effects = new Map(all.map(({ name }) => [name, [] as string[]]));
+  const onEffect = ({ scenario, name }: Effect): void => void effects.get(scenario)!.push(name);
+  const connectAs = (actor: string) => w.connect(actor, { MUSTER_ACTOR: actor });
+  const stages = all.map(
+    ({ name }) =>
+      new BeforeUpgrade({ scenario: name, client: w.client, connectAs, service, effects: effects.get(name)! }, w),
+  );
+  const runPhase = (phase: 'arrange' | 'whileDown', some: readonly Scenario[]) =>
+    inTurns(
+      some,
+      async (scenario) =>
+        scenario[phase]?.(stages[all.indexOf(scenario)]!).catch((cause) => {
+          throw new Error(`Scenario '${scenario.name}' failed in ${phase}().`, { cause });
+        }),
+      CONCURRENCY,
+    );
+
+  const offers = offersOf('release', onEffect);
+  const manager = await w.spawnManager();
+  // These agents only declare their queues.
+  for (const id of ['meanwhile', 'queued'] as const) await (await w.join(id, offers[id])).stop();
+  const killAgent = await spawnAgent(w, onEffect);
+  await runPhase(
+    'arrange',
+    all.filter(({ isLast }) => !isLast),
+  );
+  const lastPhaseAt = Date.now();
+  await runPhase(
+    'arrange',
+    all.filter(({ isLast }) => isLast),
+  );
+  await manager.kill();
+  await killAgent();
+  const meanwhile = await w.join('meanwhile', offers.meanwhile);
+  await runPhase('whileDown', all);
+  await meanwhile.stop();
+
+  const agents = Object.entries(offers).map(([id, some]) => [id, some.map(({ name }) => name)]);
+  const topology = await topologyOf(w, Object.fromEntries(agents));
+  const scenarios = await Promise.all(stages.map(async (stage) => [stage.scenario, await observe(stage)]));
+  const snapshot = await takeSnapshot(w, topology);
+  if (snapshot.at - lastPhaseAt > LAST_PHASE_MS)
+    throw new Error('The machine is too busy: waits that must end after the upgrade would end before it.');
+  return { service, scenarios: Object.fromEntries(scenarios), ...snapshot };
+}
+
+async function main(store: Store): Promise<void> {
+  const settings = { ...SETTINGS, ...(store === 'postgres' && { MUSTER_POSTGRES_URL: await postgresUrl() }) };
+  const w = await world({ isAlone: true, settings });
+  const service = await startService(HEALTHY_BEFORE_UPGRADE);
+  process.stdout.write(JSON.stringify(await record(w, SCENARIOS[store], service.url)));
+  service.stop();
+  await w.close();
+}
+
+// After a failure the rejection ends this process, and its children exit with it.
+void main(process.argv[2] as Store);

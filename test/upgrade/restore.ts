@@ -1,0 +1,113 @@
+// Loads a recording into the servers of a test, with its times moved to the present.
+import { Client as Postgres } from 'pg';
+import type { World } from '../support/world.js';
+import type { RedisValue, Snapshot } from './recording.js';
+
+/** Longer than the longest wait that Muster stores, 366 days. Numbers outside this span are not times. */
+const SPAN_MS = 400 * 86_400_000;
+
+export interface RestoreOptions {
+  /** How long ago the recorded fleet stopped. Default: 0. */
+  readonly downtimeMs?: number;
+  /** Strings of the recording, such as addresses, and their replacements. */
+  readonly replace?: Readonly<Record<string, string>>;
+}
+
+/** Resolves to the recording as it was loaded: with the prefix, the user and the times of the test. */
+export async function restore<T extends Snapshot>(w: World, recorded: T, options: RestoreOptions = {}): Promise<T> {
+  const { downtimeMs = 0, replace = {} } = options;
+  const renamed = withReplaced(recorded, {
+    [recorded.prefix]: w.prefix,
+    [recorded.user]: new URL(w.amqpUrl).username,
+    ...(await redisIdentity(w, recorded)),
+    ...replace,
+  });
+  const moved = withTimesMoved(renamed, Date.now() - downtimeMs - recorded.at);
+  await restoreRedis(w, moved, downtimeMs);
+  await restoreBroker(w, moved);
+  if (moved.postgres !== undefined) await restorePostgres(w, moved.postgres);
+  return moved;
+}
+
+/**
+ * The ids of the recorded Redis process, and those of the test's. An upgrade does not restart Redis. If Muster detected a restart, it would
+ * dispatch every task again and recover the locks, which would hide data that it cannot read.
+ */
+async function redisIdentity(w: World, { prefix, redis }: Snapshot): Promise<Record<string, string>> {
+  const info = await w.redis.info();
+  const current = (field: string): string => new RegExp(`^${field}:(\\w+)`, 'm').exec(info)![1]!;
+  const hash = (key: string) => (redis[`${prefix}:${key}`]?.value ?? {}) as Record<string, string | undefined>;
+  const { run } = hash('epoch');
+  const { h: replication } = hash('lock-recovery');
+  return {
+    ...(run && { [run]: current('run_id') }),
+    ...(replication && { [replication]: current('master_replid') }),
+  };
+}
+
+function withReplaced<T>(value: T, replacements: Readonly<Record<string, string>>): T {
+  let text = JSON.stringify(value);
+  for (const [from, to] of Object.entries(replacements)) text = text.replaceAll(from, to);
+  return JSON.parse(text) as T;
+}
+
+/**
+ * Moves times in ms, tokens in microseconds and ISO 8601 strings, wherever they are: in keys, scores, nested JSON, messages and SQL. The
+ * journal keeps its times, because it is a hash chain. Ids that derive from a time are opaque, and stay as they are.
+ */
+function withTimesMoved<T extends Snapshot>(snapshot: T, byMs: number): T {
+  const isTime = (ms: number): boolean => Math.abs(ms - snapshot.at) < SPAN_MS;
+  const text = JSON.stringify(snapshot)
+    .replace(/(?<!\d)\d{13}(?!\d)/g, (ms) => (isTime(Number(ms)) ? String(Number(ms) + byMs) : ms))
+    .replace(/(?<!\d)\d{16}(?!\d)/g, (us) => (isTime(Number(us) / 1000) ? String(Number(us) + byMs * 1000) : us))
+    .replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (iso) =>
+      isTime(Date.parse(iso)) ? new Date(Date.parse(iso) + byMs).toISOString() : iso,
+    );
+  const moved = JSON.parse(text) as T;
+  const journal = Object.entries(snapshot.redis).filter(([key]) => key.startsWith(`${snapshot.prefix}:journal`));
+  return { ...moved, redis: { ...moved.redis, ...Object.fromEntries(journal) } };
+}
+
+async function restoreRedis(w: World, { redis }: Snapshot, downtimeMs: number): Promise<void> {
+  for (const [key, stored] of Object.entries(redis)) {
+    await writeKey(w, key, stored);
+    // Redis deletes a key whose remaining time is not positive.
+    if (stored.ttlMs !== undefined) await w.redis.pexpire(key, stored.ttlMs - downtimeMs);
+  }
+}
+
+async function writeKey({ redis }: World, key: string, { type, value }: RedisValue): Promise<void> {
+  if (type === 'string') await redis.set(key, value);
+  else if (type === 'hash') await redis.hset(key, value);
+  else if (type === 'set') await redis.sadd(key, ...value);
+  else if (type === 'list') await redis.rpush(key, ...value);
+  else if (type === 'zset') await redis.zadd(key, ...value.flatMap(([member, score]) => [score, member]));
+  else for (const [id, fields] of value) await redis.xadd(key, id, ...fields);
+}
+
+async function restorePostgres(w: World, statements: readonly string[]): Promise<void> {
+  const postgres = new Postgres(String(w.settings.MUSTER_POSTGRES_URL));
+  await postgres.connect();
+  try {
+    // The client of the world is already connected, and may have created the current tables.
+    await postgres.query([`DROP SCHEMA IF EXISTS "${w.prefix}" CASCADE`, ...statements].join(';\n'));
+  } finally {
+    await postgres.end();
+  }
+}
+
+/** Uses a temporary exchange for each queue, so that a message keeps its routing key and reaches no other queue. */
+async function restoreBroker(w: World, { topology, messages }: Snapshot): Promise<void> {
+  for (const part of topology) await w.client.instance.ports.bus.declare(part);
+  const channel = await (await w.amqp()).createConfirmChannel();
+  for (const [i, queue] of [...new Set(messages.map((message) => message.queue))].entries()) {
+    const into = `${w.prefix}.restore.${i}`;
+    await channel.assertExchange(into, 'fanout', { autoDelete: true, durable: false });
+    await channel.bindQueue(queue, into, '');
+    for (const { routingKey, properties, body } of messages.filter((message) => message.queue === queue))
+      channel.publish(into, routingKey, Buffer.from(body), properties);
+    await channel.waitForConfirms();
+    await channel.deleteExchange(into);
+  }
+  await channel.close();
+}

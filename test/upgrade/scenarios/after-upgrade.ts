@@ -1,0 +1,46 @@
+// What a scenario uses to finish its work in this version, and to check the result.
+import type { Caller } from '../../support/http.js';
+import type { RecordedScenario } from '../recording.js';
+import { Stage, type StageDeps } from './stage.js';
+
+const RESULT_MS = 90_000;
+
+export class AfterUpgrade extends Stage {
+  readonly http: Caller;
+  readonly recorded: RecordedScenario;
+
+  constructor(deps: Omit<StageDeps, 'notes'>, recorded: RecordedScenario, http: Caller) {
+    super({ ...deps, notes: { ...recorded.notes } });
+    this.recorded = recorded;
+    this.http = http;
+  }
+
+  result(id = this.id): Promise<unknown> {
+    return this.client.result(id, { timeoutMs: RESULT_MS });
+  }
+
+  /** `effects`: exactly what may run after the upgrade, in order. Anything else would be a repetition. */
+  async completes(result: unknown, effects: readonly string[]): Promise<void> {
+    expect({ result: await this.result(), effects: this.effects }).toEqual({ result, effects });
+    if (this.recorded.workflow !== undefined)
+      expect(await this.client.workflows.getState(this.id)).toMatchObject({ status: 'completed' });
+  }
+
+  /** Checks that each of these steps is in the timeline once, in this order. */
+  async hasSteps(names: readonly string[]): Promise<void> {
+    const steps = (await this.timeline()).map(({ name }) => name);
+    expect(steps.filter((name) => name !== undefined && names.includes(name))).toEqual(names);
+  }
+
+  /** Replays the dead letter of a task. */
+  async replay(task = this.id): Promise<void> {
+    const { body } = await this.http.ask('POST /api/v1/dead-letters/replay', { body: { select: { task } } });
+    expect(body).toMatchObject({ redriven: 1, refused: [] });
+  }
+
+  /** Checks that operators see the question of the main task. */
+  async isAsking(question: string): Promise<void> {
+    const waiting = (await this.client.approvals()).filter(({ task }) => task === this.id);
+    expect(JSON.stringify(waiting)).toContain(question);
+  }
+}

@@ -1,0 +1,53 @@
+// What a scenario uses to reach its state in the release.
+import type { SubmitOptions } from 'muster';
+import { eventually } from '../../support/eventually.js';
+import type { World } from '../../support/world.js';
+import { Stage, type StageDeps } from './stage.js';
+
+export class BeforeUpgrade extends Stage {
+  readonly #world: World;
+
+  constructor(deps: Omit<StageDeps, 'notes'>, world: World) {
+    super({ ...deps, notes: {} });
+    this.#world = world;
+  }
+
+  /** Submits the main task of the scenario. */
+  async start(capability: string, options: SubmitOptions = {}): Promise<void> {
+    this.notes.id = (await this.client.submit(capability, { scenario: this.scenario }, options)).id;
+  }
+
+  async startUntilSuspended(capability: string, options: SubmitOptions = {}): Promise<void> {
+    await this.start(capability, options);
+    await this.untilStatus('suspended');
+  }
+
+  /** Waits until the main task is suspended for an approval. */
+  async untilAsking(): Promise<void> {
+    await eventually(
+      () => this.client.approvals(),
+      (approvals) => approvals.some(({ task }) => task === this.id),
+    );
+  }
+
+  /** Waits until the main task is dead, and its dead letter can be replayed. */
+  async untilDead(): Promise<void> {
+    await this.#world.until('letter.kept', { letter: `${this.id}:1` });
+  }
+
+  /** Waits until the timeline has `count` entries of this name. */
+  async untilStep(name: string, count = 1): Promise<void> {
+    await eventually(
+      () => this.timeline(),
+      (timeline) => timeline.filter((step) => step.name === name).length >= count,
+    );
+  }
+
+  /** Waits until the task of a job exists and has this status. Resolves to its id. */
+  async untilJob(name: string, status: string): Promise<string> {
+    const job = JSON.stringify(this.job(name)).slice(0, -1);
+    const find = async () =>
+      (await this.client.tasks({ limit: 1000 })).find((task) => JSON.stringify(task.parameters)?.startsWith(job));
+    return (await eventually(find, (task) => task?.status === status))!.id;
+  }
+}

@@ -1,0 +1,74 @@
+// What a scenario can use both before and after the upgrade.
+import type { Client, Task, WorkflowStep } from 'muster';
+import { eventually } from '../../support/eventually.js';
+import type { Job } from './scenario.js';
+
+/** On a busy machine a workflow may wait in memory for a minute before it is suspended. */
+const STATUS_MS = 90_000;
+
+export interface StageDeps {
+  readonly scenario: string;
+  readonly client: Client;
+  /** A client with this identity. */
+  readonly connectAs: (actor: string) => Promise<Client>;
+  /** The address of the service that triggers watch. */
+  readonly service: string;
+  /** The effects of the scenario in this version; the agent appends to it. */
+  readonly effects: readonly string[];
+  readonly notes: Record<string, string>;
+}
+
+export class Stage {
+  readonly scenario: string;
+  readonly client: Client;
+  readonly connectAs: StageDeps['connectAs'];
+  readonly service: string;
+  readonly effects: readonly string[];
+  /** Stored in the recording. */
+  readonly notes: Record<string, string>;
+
+  constructor(deps: StageDeps) {
+    this.scenario = deps.scenario;
+    this.client = deps.client;
+    this.connectAs = deps.connectAs;
+    this.service = deps.service;
+    this.effects = deps.effects;
+    this.notes = deps.notes;
+  }
+
+  /** The main task or workflow of the scenario. */
+  get id(): string {
+    return this.notes.id!;
+  }
+
+  job(name: string) {
+    return { scenario: this.scenario, name } satisfies Job;
+  }
+
+  timeline(): Promise<readonly WorkflowStep[]> {
+    return this.client.workflows.steps(this.id);
+  }
+
+  async untilStatus(status: Task['status'], id = this.id): Promise<void> {
+    await eventually(
+      () => this.client.task(id),
+      (task) => task?.status === status,
+      { withinMs: STATUS_MS },
+    );
+  }
+
+  async untilEffect(name: string): Promise<void> {
+    await eventually(
+      () => this.effects,
+      (effects) => effects.includes(name),
+    );
+  }
+
+  /** Waits until the timeline reports exactly these steps as undone. */
+  async untilUndone(names: readonly string[]): Promise<void> {
+    await eventually(
+      async () => (await this.timeline()).flatMap((step) => (step.kind === 'undo' ? (step.names ?? []) : [])),
+      (undone) => undone.toSorted().join() === names.toSorted().join(),
+    );
+  }
+}

@@ -1,0 +1,162 @@
+// Reads the contents of Redis, RabbitMQ and PostgreSQL. It runs in a checkout of the release that is recorded.
+import { execFileSync } from 'node:child_process';
+import type { Channel, Message } from 'amqplib';
+import type { Topology } from '../../src/base/bus/port.js';
+import {
+  baseTopology,
+  capabilityReturns,
+  capabilityTopology,
+  feedQueue,
+  feedTopology,
+  inboxReturns,
+  inboxTopology,
+  ladderTopology,
+} from '../../src/base/bus/topology.js';
+import { eventually } from '../support/eventually.js';
+import type { World } from '../support/world.js';
+import type { RecordedMessage, RedisValue, Snapshot } from './recording.js';
+
+/** The exchanges and queues that the installation has. `agents`: the capabilities of each agent, by id. */
+export async function topologyOf(w: World, agents: Readonly<Record<string, readonly string[]>>): Promise<Topology[]> {
+  const { prefix } = w;
+  const groups = [
+    [baseTopology(prefix), ladderTopology(prefix)],
+    [feedTopology(prefix)],
+    ...Object.values(agents)
+      .flat()
+      .map((name) => [capabilityTopology(prefix, name), capabilityReturns(prefix, name)]),
+    ...Object.keys(agents).map((id) => [inboxTopology(prefix, id), inboxReturns(prefix, id)]),
+  ];
+  // Only an API declares the feed, and the inbox of an agent that has stopped is removed.
+  const declared: Topology[] = [];
+  for (const group of groups) if (await hasQueue(w, group[0]!.queues[0]!.name)) declared.push(...group);
+  return declared;
+}
+
+async function hasQueue(w: World, queue: string): Promise<boolean> {
+  const channel = await (await w.amqp()).createChannel();
+  // RabbitMQ closes the channel if the queue does not exist.
+  channel.on('error', () => undefined);
+  try {
+    await channel.checkQueue(queue);
+  } catch (error) {
+    if ((error as { code?: unknown }).code === 404) return false;
+    throw error;
+  }
+  await channel.close();
+  return true;
+}
+
+/** No agent or manager may be running. */
+export async function takeSnapshot(w: World, topology: readonly Topology[]): Promise<Snapshot> {
+  await untilNoConsumers(w, topology);
+  const { MUSTER_POSTGRES_URL: url } = w.settings;
+  return {
+    prefix: w.prefix,
+    user: new URL(w.amqpUrl).username,
+    topology,
+    messages: await messagesIn(w, topology),
+    redis: await readRedis(w),
+    ...(url !== undefined && { postgres: readPostgres(String(url), w.prefix) }),
+    at: Date.now(),
+  };
+}
+
+/** RabbitMQ requeues the messages of a killed process when it removes its consumers. */
+async function untilNoConsumers(w: World, topology: readonly Topology[]): Promise<void> {
+  const channel = await (await w.amqp()).createChannel();
+  for (const { name } of topology.flatMap(({ queues }) => queues))
+    await eventually(
+      () => channel.checkQueue(name),
+      ({ consumerCount }) => consumerCount === 0,
+    );
+  await channel.close();
+}
+
+function readPostgres(url: string, schema: string): string[] {
+  const options = ['--inserts', '--no-owner', '--no-privileges', '--quote-all-identifiers', `--schema="${schema}"`];
+  return execFileSync('pg_dump', [...options, url], { encoding: 'utf8', maxBuffer: 2 ** 26 })
+    .replace(/^(--|\\|SET |SELECT pg_catalog\.set_config).*$/gm, '')
+    .split(';\n')
+    .map((statement) => statement.trim())
+    .filter((statement) => statement !== '');
+}
+
+async function readRedis(w: World): Promise<Snapshot['redis']> {
+  const all: Record<string, RedisValue> = {};
+  for (const key of (await w.redis.keys(`${w.prefix}:*`)).sort()) {
+    const [type, ttlMs] = [await w.redis.type(key), await w.redis.pttl(key)];
+    all[key] = { type, value: await readKey(w, key, type), ...(ttlMs > 0 && { ttlMs }) } as RedisValue;
+  }
+  return all;
+}
+
+async function readKey({ redis }: World, key: string, type: string): Promise<unknown> {
+  switch (type) {
+    case 'string':
+      return redis.get(key);
+    case 'hash':
+      return redis.hgetall(key);
+    case 'set':
+      return (await redis.smembers(key)).sort();
+    case 'list':
+      return redis.lrange(key, 0, -1);
+    case 'zset': {
+      const flat = await redis.zrange(key, '0', '-1', 'WITHSCORES');
+      return flat.flatMap((member, i) => (i % 2 === 0 ? [[member, flat[i + 1]]] : []));
+    }
+    default:
+      return redis.xrange(key, '-', '+');
+  }
+}
+
+/** The messages stay in their queues. */
+export async function messagesIn(w: World, topology: readonly Topology[]): Promise<RecordedMessage[]> {
+  const connection = await w.amqp();
+  const found = [];
+  for (const { name: queue } of topology.flatMap(({ queues }) => queues)) {
+    // Closing the channel requeues the messages.
+    const channel = await connection.createChannel();
+    const read = queue === feedQueue(w.prefix) ? consumed : gotten;
+    for (const { fields, properties, content } of await read(channel, queue))
+      found.push({ queue, routingKey: fields.routingKey, properties: plain(properties), body: content.toString() });
+    await channel.close();
+  }
+  return found;
+}
+
+async function gotten(channel: Channel, queue: string): Promise<Message[]> {
+  const messages: Message[] = [];
+  for (;;) {
+    const message = await channel.get(queue);
+    if (message === false) return messages;
+    messages.push(message);
+  }
+}
+
+/** A queue with a single active consumer gives messages to that one only. */
+async function consumed(channel: Channel, queue: string): Promise<Message[]> {
+  const { messageCount } = await channel.checkQueue(queue);
+  const messages: Message[] = [];
+  await new Promise<void>((resolve, reject) => {
+    const hear = (message: Message | null): void => {
+      if (message !== null) messages.push(message);
+      if (messages.length === messageCount) resolve();
+    };
+    if (messageCount === 0) resolve();
+    else channel.consume(queue, hear).catch(reject);
+  });
+  return messages;
+}
+
+/** The properties that are set, as options for publishing the message again. */
+function plain(properties: Message['properties']): object {
+  const { headers = {}, deliveryMode, clusterId: _, ...rest } = properties;
+  // The broker's own count of deliveries.
+  const { 'x-delivery-count': __, ...own } = headers;
+  return {
+    ...Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined)),
+    headers: own,
+    persistent: deliveryMode === 2,
+  };
+}
