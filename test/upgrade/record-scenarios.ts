@@ -76,10 +76,8 @@ async function record(w: World, all: readonly Scenario[], service: string): Prom
   await runPhase('whileDown', all);
   await meanwhile.stop();
 
-  const agents = Object.entries(offers).map(([id, some]) => [id, some.map(({ name }) => name)]);
-  const topology = await topologyOf(w, Object.fromEntries(agents));
   const scenarios = await Promise.all(stages.map(async (stage) => [stage.scenario, await observe(stage)]));
-  const snapshot = await takeSnapshot(w, topology);
+  const snapshot = await takeSnapshot(w, await topologyOf(w));
   if (snapshot.at - lastPhaseAt > LAST_PHASE_MS)
     throw new Error('The machine is too busy: waits that must end after the upgrade would end before it.');
   return { service, scenarios: Object.fromEntries(scenarios), ...snapshot };

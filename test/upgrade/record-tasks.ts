@@ -19,8 +19,8 @@ import { messagesIn, takeSnapshot, topologyOf } from './snapshot.js';
 
 /** Longer than the recording takes. */
 const FOR_EVER_MS = 600_000;
-/** `eve` has HTTP only; `fay` runs in this process. */
-const CAN = { ann: ['work', 'held'], bob: ['queued'], dan: ['mended'], eve: ['polled'], fay: ['mail'] };
+/** `eve` has HTTP only. */
+const CAN = { ann: ['work', 'held'], bob: ['queued'], dan: ['mended'], eve: ['polled'] };
 const ONCE = { max_attempts: 1 };
 const TRACEPARENT = `00-${'a1'.repeat(16)}-${'b2'.repeat(8)}-01`;
 
@@ -368,7 +368,7 @@ class Recorder {
 
   async #written(): Promise<object> {
     const w = this.#w;
-    const topology = [...(await topologyOf(w, CAN)), ...this.#subscribed];
+    const topology = [...(await topologyOf(w)), ...this.#subscribed];
     // RabbitMQ moves it from the inbox of the killed agent to the rescue queue.
     const { id } = this.#tasks.find(({ name }) => name === 'sent to an agent that died')!;
     await eventually(

@@ -16,21 +16,25 @@ import { eventually } from '../support/eventually.js';
 import type { World } from '../support/world.js';
 import type { RecordedMessage, RedisValue, Snapshot } from './recording.js';
 
-/** The exchanges and queues that the installation has. `agents`: the capabilities of each agent, by id. */
-export async function topologyOf(w: World, agents: Readonly<Record<string, readonly string[]>>): Promise<Topology[]> {
+const INBOX = 'inbox:';
+
+/** The exchanges, queues and bindings that the installation has, except those of subscriptions. */
+export async function topologyOf(w: World): Promise<Topology[]> {
   const { prefix } = w;
-  const groups = [
-    [baseTopology(prefix), ladderTopology(prefix)],
-    [feedTopology(prefix)],
-    ...Object.values(agents)
-      .flat()
-      .map((name) => [capabilityTopology(prefix, name), capabilityReturns(prefix, name)]),
-    ...Object.keys(agents).map((id) => [inboxTopology(prefix, id), inboxReturns(prefix, id)]),
-  ];
-  // Only an API declares the feed, and the inbox of an agent that has stopped is removed.
-  const declared: Topology[] = [];
-  for (const group of groups) if (await hasQueue(w, group[0]!.queues[0]!.name)) declared.push(...group);
-  return declared;
+  const ofName = (name: string): Topology[] =>
+    name.startsWith(INBOX)
+      ? [inboxTopology, inboxReturns].map((part) => part(prefix, name.slice(INBOX.length)))
+      : [capabilityTopology, capabilityReturns].map((part) => part(prefix, name));
+  const names = await w.redis.zrange(`${prefix}:queues`, '0', '-1');
+  const parts = [baseTopology(prefix), ladderTopology(prefix), feedTopology(prefix), ...names.flatMap(ofName)];
+  // Muster declares some queues only when it needs them.
+  const declared = new Set<string>();
+  for (const { name } of parts.flatMap(({ queues }) => queues)) if (await hasQueue(w, name)) declared.add(name);
+  return parts.map(({ queues, bindings, ...rest }) => ({
+    ...rest,
+    queues: queues.filter(({ name }) => declared.has(name)),
+    bindings: bindings.filter(({ queue }) => declared.has(queue)),
+  }));
 }
 
 async function hasQueue(w: World, queue: string): Promise<boolean> {

@@ -202,17 +202,22 @@ const events: Scenario[] = [
   {
     name: 'a workflow whose race was decided before the upgrade',
     workflow: around(async (flow) => {
-      const winner = await Promise.race([flow.event('loser'), flow.event('winner')]);
+      // The loser starts first, and ends only after the race.
+      let release = (): void => undefined;
+      const released = new Promise<void>((resolve) => {
+        release = resolve;
+      });
+      const loser = flow.step('loser', () => released.then(() => 'loser'));
+      const winner = await Promise.race([loser, flow.step('winner', () => 'winner')]);
+      release();
+      await loser;
       await flow.event('wait');
       return winner;
     }),
     async arrange(s) {
-      await suspended(s);
-      for (const name of ['winner', 'loser']) {
-        await s.client.workflows.send(s.id, name, name);
-        await s.untilStep(name);
-        await s.untilStatus('suspended');
-      }
+      await s.start('flow');
+      await s.untilStep('loser');
+      await s.untilStatus('suspended');
     },
     async check(s) {
       await s.client.workflows.send(s.id, 'wait');
