@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { inTurns } from '../support/in-turns.js';
 import { postgresUrl } from '../support/postgres.js';
-import { type World, world } from '../support/world.js';
+import type { World } from '../support/world.js';
 import type { RecordedScenario, ScenarioRecording } from './recording.js';
 import { BeforeUpgrade } from './scenarios/before-upgrade.js';
 import { SCENARIOS, type Store } from './scenarios/index.js';
@@ -13,7 +13,7 @@ import { type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
 import { LAST_PHASE_MS, type Scenario } from './scenarios/scenario.js';
 import { startService } from './scenarios/service.js';
 import { HEALTHY_BEFORE_UPGRADE } from './scenarios/triggers.js';
-import { takeSnapshot, topologyOf } from './snapshot.js';
+import { emptyWorld, takeSnapshot, topologyOf } from './snapshot.js';
 
 /** The slower a workflow replays, the longer it waits in memory before it is suspended. */
 const CONCURRENCY = 8;
@@ -85,7 +85,7 @@ async function record(w: World, all: readonly Scenario[], service: string): Prom
 
 async function main(store: Store): Promise<void> {
   const settings = { ...SETTINGS, ...(store === 'postgres' && { MUSTER_POSTGRES_URL: await postgresUrl() }) };
-  const w = await world({ isAlone: true, settings });
+  const w = await emptyWorld(settings);
   const service = await startService(HEALTHY_BEFORE_UPGRADE);
   process.stdout.write(JSON.stringify(await record(w, SCENARIOS[store], service.url)));
   service.stop();

@@ -14,8 +14,8 @@ import { prepareTask } from '../../src/features/tasks/prepare.js';
 import { setPaused } from '../../src/features/tasks/queues.js';
 import { eventually } from '../support/eventually.js';
 import { HttpAgent } from '../support/http-agent.js';
-import { type Spawned, step, type World, world } from '../support/world.js';
-import { messagesIn, takeSnapshot, topologyOf } from './snapshot.js';
+import { type Spawned, step, type World } from '../support/world.js';
+import { emptyWorld, messagesIn, takeSnapshot, topologyOf } from './snapshot.js';
 
 /** Longer than the recording takes. */
 const FOR_EVER_MS = 600_000;
@@ -385,7 +385,7 @@ class Recorder {
 }
 
 async function main(): Promise<void> {
-  const w = await world({ isAlone: true });
+  const w = await emptyWorld();
   try {
     process.stdout.write(JSON.stringify(await new Recorder(w).record()));
   } finally {

@@ -47,7 +47,7 @@ function testRecording(release: string, store: Store): void {
 
   beforeAll(async () => {
     const settings = { ...SETTINGS, ...(store === 'postgres' && { MUSTER_POSTGRES_URL: await postgresUrl() }) };
-    w = await world({ isAlone: true, settings });
+    w = await world({ settings });
     service = await startService([]);
     recording = await restore(w, fixture, { downtimeMs: DOWNTIME_MS, replace: { [fixture.service]: service.url } });
     // Connects after the data is there, as a process of an upgraded installation does.

@@ -13,8 +13,12 @@ import {
   ladderTopology,
 } from '../../src/base/bus/topology.js';
 import { eventually } from '../support/eventually.js';
-import type { World } from '../support/world.js';
+import { type Settings, type World, world } from '../support/world.js';
 import type { RecordedMessage, RedisValue, Snapshot } from './recording.js';
+
+/** With an explicit Redis URL, the world of 1345a688 gets a new prefix instead of the queues of an earlier world. */
+export const emptyWorld = (settings: Settings = {}): Promise<World> =>
+  world({ redisUrl: process.env.MUSTER_TEST_REDIS_URL, settings });
 
 const INBOX = 'inbox:';
 

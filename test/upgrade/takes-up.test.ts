@@ -28,7 +28,7 @@ describe.each(RELEASES)('the data of release %s', (release) => {
   let http: Caller;
   let beating: NodeJS.Timeout;
   beforeAll(async () => {
-    w = await world({ isAlone: true });
+    w = await world();
     state = await restore(w, readFixture<TaskRecording>(release, 'tasks'));
   });
   afterAll(async () => {
