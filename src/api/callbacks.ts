@@ -4,7 +4,7 @@
 import { type ClientRequest, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { type AddressRules, addressRules, guardedLookup, urlProblem } from '../base/addresses.js';
-import { sleep } from '../base/clock.js';
+import type { Cancel } from '../base/clock.js';
 import { errorMessage } from '../base/error-record.js';
 import { InvalidInput, TimedOut } from '../base/errors.js';
 import { Overloaded } from '../base/http-errors.js';
@@ -37,6 +37,8 @@ export interface Callback {
 
 interface PendingCallback extends Callback {
   attempts: number;
+  /** Cancels the wait before the next attempt. */
+  cancelRetry?: Cancel;
 }
 
 export class Callbacks {
@@ -101,13 +103,16 @@ export class Callbacks {
       const isGivenUp = this.#client.instance.closed || !this.#pending.has(callback);
       if (isFinal || isGivenUp || callback.attempts === MAX_ATTEMPTS) return this.#end(callback, errorMessage(failure));
       const pauseMs = backoffMs(BACKOFF, callback.attempts, ports.random());
-      await sleep(ports.clock, pauseMs);
+      await new Promise<void>((resolve) => {
+        callback.cancelRetry = ports.clock.after(pauseMs, resolve);
+      });
     }
   }
 
   /** Emits the outcome, once: drain() may have given up a callback whose last attempt is still running. `error`: it was not delivered. */
   #end(callback: PendingCallback, error?: string): void {
     if (!this.#pending.delete(callback)) return;
+    callback.cancelRetry?.();
     const about = { request: callback.id, host: new URL(callback.url).host, attempts: callback.attempts };
     const { emitter } = this.#client.instance;
     if (error === undefined) emitter.emit('callback.delivered', about);

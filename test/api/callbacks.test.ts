@@ -1,10 +1,12 @@
 // Responses posted to whoever asked: tried again, signed, never redirected, and never to where only this machine or its network reaches.
+import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { Webhook } from 'standardwebhooks';
 import { z } from 'zod';
 import { capability } from '../../src/agent/capability.js';
+import { Callbacks } from '../../src/api/callbacks.js';
 import { webhookSignature } from '../../src/api/webhook-signature.js';
 import {
   type AddressRules,
@@ -14,6 +16,8 @@ import {
   urlProblem,
 } from '../../src/base/addresses.js';
 import { loadConfig } from '../../src/base/config.js';
+import type { ResponseEvent } from '../../src/features/requests/contract.js';
+import { ManualWorld } from '../../src/testing/index.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
@@ -152,6 +156,26 @@ it('what is not posted in time by a server that stops is given up, and said', as
   const { request_id: id } = (await other.ask('POST /api/v1/requests', { body })).body;
   await other.stop();
   expect(fleet.seen('callback.failed', { request: id })).toMatchObject([{ error: expect.stringMatching(/stopped/) }]);
+});
+
+it('is not tried again after a stopping server has given it up', async () => {
+  const manual = await ManualWorld.open();
+  const callbacks = new Callbacks(manual.client, true);
+  const otherTimers = manual.clock.waiting;
+  answers = [[503]];
+  const refused = once(hook, 'request').then(([request]) => once(request.socket, 'close'));
+  const callback = {
+    url: url('/refused'),
+    id: 'r1',
+    by: 'ann',
+    traceparent: `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`,
+  };
+  callbacks.start(callback, async () => ({ status: 'success' }) as ResponseEvent);
+  await refused;
+  await manual.until(callbacks.drain(0));
+  // The timer of a retry would also keep the process alive.
+  expect(manual.clock.waiting).toBe(otherTimers);
+  await manual.close();
 });
 
 describe('addresses', () => {
