@@ -1,11 +1,11 @@
-// Builds dist/: tsc emits CommonJS, the Lua scripts become a module, and esbuild bundles the web page. Arguments go to tsc: `--sourceMap`, say.
+// Builds dist/: tsc emits CommonJS, the Lua scripts become a module, and esbuild bundles the SDK and the dashboard. Arguments go to tsc: `--sourceMap`, say.
 // Built aside and swapped in whole: a program that is running from dist/ never meets half a build.
 // Types are not checked here but by `npm run typecheck` and `npm test`: that takes three times as long as everything else.
 const { execFileSync } = require('node:child_process');
 const { copyFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } = require('node:fs');
 const { join, sep } = require('node:path');
 const { buildPage } = require('./build-page.cjs');
-const { joinModules } = require('./join-modules.cjs');
+const { bundleSdk } = require('./bundle-sdk.cjs');
 
 const root = join(__dirname, '..');
 const src = join(root, 'src');
@@ -22,7 +22,7 @@ try {
   copyFileSync(join(src, 'local/install-packages.sh'), join(fresh, 'local/install-packages.sh'));
   buildPage(join(fresh, 'page'));
   // A source map is for a file as the compiler has written it.
-  if (!process.argv.includes('--sourceMap')) joinModules(fresh);
+  if (!process.argv.includes('--sourceMap')) bundleSdk(fresh);
   if (existsSync(dist)) renameSync(dist, stale);
   renameSync(fresh, dist);
 } finally {
