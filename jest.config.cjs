@@ -1,3 +1,30 @@
+// Two tiers, as Jest projects: `npm test` runs "fast", and `npm run test:slow` runs "slow". See docs/testing.md.
+
+/** Folders and files of the slow tier, below test/. All other test files are in the fast tier. */
+const SLOW = [
+  'chaos/',
+  'deploy/',
+  'e2e/',
+  'faults/',
+  'local/',
+  'page/',
+  'protocol/',
+  'reference/',
+  'sim/',
+  'upgrade/',
+  // Fault and end-to-end tests in other folders: they kill processes, or start servers of their own.
+  'access/permissions.test.ts',
+  'features/audit/audit.live.test.ts',
+  'features/locks/failover.live.test.ts',
+  'features/partitions/partitions.live.test.ts',
+  'langgraph/killed.live.test.ts',
+  'langgraph/store-away.live.test.ts',
+  'mcp/mcp.live.test.ts',
+  // Long runs with random input.
+  'api/fuzz.test.ts',
+  'features/tasks/scripts-and-model.live.test.ts',
+].map((path) => `<rootDir>/test/${path}`);
+
 const swc = [
   '@swc/jest',
   {
@@ -7,33 +34,44 @@ const swc = [
   },
 ];
 
-module.exports = {
-  testEnvironment: '<rootDir>/test/support/jest-environment.cjs',
-  runtime: '<rootDir>/test/support/jest-runtime.cjs',
-  testSequencer: '<rootDir>/test/support/jest-sequencer.cjs',
+const common = {
   setupFiles: ['<rootDir>/test/support/seed.cjs'],
-  testMatch: ['<rootDir>/test/**/*.test.ts'],
   transform: { '^.+\\.[tj]s$': swc },
-  // Sources import './x.js' as Node will see them after the build; jest reads the .ts beside it.
+  // OpenTelemetry's exporters call import(), which Jest does not support in CommonJS. swc replaces it with require().
+  transformIgnorePatterns: ['/node_modules/(?!@opentelemetry/otlp-exporter-base/)'],
+  // Sources import './x.js' as Node will see them after the build; Jest reads the .ts beside it.
   moduleNameMapper: {
     '^muster$': '<rootDir>/src/index.ts',
     '^muster/langgraph$': '<rootDir>/src/langgraph/index.ts',
     '^muster/testing$': '<rootDir>/src/testing/index.ts',
     '^(\\.{1,2}/.*)\\.js$': '$1',
   },
-  globalSetup: '<rootDir>/test/support/global-setup.cjs',
-  globalTeardown: '<rootDir>/test/support/global-teardown.cjs',
   // What `npm start` leaves there has packages of its own.
   modulePathIgnorePatterns: ['<rootDir>/.muster/'],
-  // Longer than eventually() waits, which says what it has seen.
-  testTimeout: 120_000,
-  // Three brokers are too much beside the rest: `npm run chaos:cluster`.
-  testPathIgnorePatterns: [
-    '/node_modules/',
-    ...(process.env.MUSTER_TEST_CLUSTER === '1' ? [] : ['/test/chaos/cluster\\.']),
+};
+
+module.exports = {
+  projects: [
+    {
+      ...common,
+      displayName: 'fast',
+      testMatch: ['<rootDir>/test/**/*.test.ts'],
+      testPathIgnorePatterns: SLOW,
+    },
+    {
+      ...common,
+      displayName: 'slow',
+      testMatch: SLOW.map((path) => (path.endsWith('/') ? `${path}**/*.test.ts` : path)),
+    },
   ],
-  // Tests wait for servers and timers much of their time, so there are more workers than the two cores they are made for.
-  maxWorkers: 6,
-  // A worker that holds more after a file is replaced by a new one, which loads everything anew.
+  globalSetup: '<rootDir>/test/support/global-setup.cjs',
+  globalTeardown: '<rootDir>/test/support/global-teardown.cjs',
+  // Longer than the deadline of eventually(), whose failure shows the last value that it saw.
+  testTimeout: 120_000,
+  // Tests often wait for servers, so three workers keep two cores busy. With more, leases and timeouts expire for lack of CPU time.
+  maxWorkers: 3,
+  // After a connection has closed, timers of the Redis client run for up to five more seconds. What outlives this time is a leak.
+  workerGracefulExitTimeout: 6000,
+  // Jest does not free all modules of a finished file. A worker that holds more than this is replaced.
   workerIdleMemoryLimit: '700MB',
 };

@@ -3,7 +3,6 @@
 const { spawn, spawnSync } = require('node:child_process');
 const { existsSync, lstatSync, readdirSync, statSync, writeFileSync } = require('node:fs');
 const { join, resolve } = require('node:path');
-const { npmCi } = require('./npm-ci.cjs');
 
 const root = resolve(__dirname, '..');
 const OLDEST = [20, 19];
@@ -29,9 +28,17 @@ function installDependencies() {
         'Next: run `npm ci` where it points to, or remove the link.',
     );
   say('Packages: installing what package-lock.json lists (npm ci)');
-  const code = saying('Packages: installing', () => npmCi(root));
+  const code = saying('Packages: installing', npmCi);
   if (code !== 0)
     fail(`npm ci failed (${code}), so Muster cannot run. Next: read its lines above, then \`npm ci\` again.`);
+}
+
+function npmCi() {
+  // npm names its own script when it runs us; a bare `npm` may be missing from PATH or be another version.
+  const script = process.env.npm_execpath;
+  const [command, ...first] = script && /\.c?js$/.test(script) ? [process.execPath, script] : ['npm'];
+  // NODE_ENV=production would omit TypeScript, and the log level of `npm test --silent` would hide why the installation failed.
+  return run(command, [...first, 'ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error']);
 }
 
 /** Builds dist/ if a source is newer than the last build that succeeded. Returns the exit code. */

@@ -1,135 +1,50 @@
-// `npm test`: type check, lint, build and every test, against private real brokers, from a fresh clone of a bare machine.
-// Goes on after a failure so that one run shows everything; the last line is `N passed, N failed`. Arguments go to jest.
-// `npm run test:quick`: types, lint, and the tests that need neither servers nor a build.
-const { spawn } = require('node:child_process');
-const { once } = require('node:events');
-const { existsSync } = require('node:fs');
-const { constants, setPriority } = require('node:os');
+// `npm test`: type check, lint, build and the fast tier of tests. `npm run test:slow` (--slow): build and the slow tier.
+// Both work in a fresh clone on a bare machine. They continue after a failure, so that one run shows everything, and end with the line
+// `N passed, N failed`. Arguments go to Jest; a path selects files of either tier.
 const { join } = require('node:path');
-const { installDependencies, requireNode, root, say } = require('./prepare.cjs');
-const { isWholeRun, runTests } = require('./run-tests.cjs');
+const { build, installDependencies, requireNode, root, run, say } = require('./prepare.cjs');
+const { runTests } = require('./run-tests.cjs');
 
-// AMQP clients in other languages, PostgreSQL, and a browser for the web page. Without them their tests are skipped, so a failure here is none.
-const TEST_PACKAGES = ['python3-pika', 'amqp-tools', 'chromium-headless-shell', 'postgresql'];
-/** By the variable that names such a server if there is one already. */
-const SERVER_PACKAGES = { MUSTER_TEST_AMQP_URL: 'rabbitmq-server', MUSTER_TEST_REDIS_URL: 'redis-server' };
+// Debian packages. Tests that need a missing one are skipped, so a failed installation does not fail the run.
+const FAST_PACKAGES = ['postgresql'];
+const ALL_PACKAGES = [...FAST_PACKAGES, 'python3-pika', 'amqp-tools', 'chromium-headless-shell'];
 
-/** Rules, and stores in memory: all tests of one part of src/ that need no servers. */
-const QUICK = ['test/(agent|base|client|features)/', '--testPathIgnorePatterns', '[.]live[.]'];
+const CHECKS = {
+  'Type check': ['typescript/bin/tsc', '--noEmit'],
+  'Type check of the dashboard': ['typescript/bin/tsc', '--noEmit', '-p', 'src/page'],
+  Lint: ['@biomejs/biome/bin/biome', 'check', '.'],
+};
 
 async function main() {
-  const [first, ...others] = process.argv.slice(2);
-  const isQuick = first === '--quick';
+  const isSlow = process.argv[2] === '--slow';
+  const args = process.argv.slice(isSlow ? 3 : 2);
+  const isWholeTier = args.every((arg) => arg.startsWith('-'));
+  const mayNeedSlowTools = isSlow || !isWholeTier;
   requireNode();
-  // tsc and promtool are Go programs. They collect garbage less often then, and take up to a fifth less time.
-  process.env.GOGC ??= '400';
-  const installing = isQuick ? [] : [installEarly(), fetchDeployTools()];
   installDependencies();
-  // A whole run leaves the cores idle now and then: the checks use that time, and report at the end.
-  const isBehind = !isQuick && isWholeRun(process.argv.slice(2));
-  const checks = Promise.all(Object.entries(CHECKS).map(([title, words]) => check(title, words, isBehind)));
+
   const failedSteps = [];
-  if (isQuick) process.env.MUSTER_TEST_NO_SERVICES = '1';
-  else {
-    const building = buildDist();
-    await Promise.all(installing);
-    failedSteps.push(await prepareServers(), await building);
-  }
-  if (!isBehind) await checks;
-
-  const { passed, failed, skipped } = runTests(isQuick ? [...QUICK, ...others] : process.argv.slice(2));
-  const failedOthers = [...failedSteps, ...(await checks)].filter((title) => title !== undefined);
-  const allFailed = failed + failedOthers.length;
-  if (failedOthers.length > 0) say(`Failed besides the tests: ${failedOthers.join(', ')}`);
-  process.stdout.write(`\n${passed} passed, ${allFailed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}\n`);
-  process.exitCode = allFailed === 0 ? 0 : 1;
-}
-
-// By default tsc has four checkers, which all look at the types that files share: on few cores they take half as long again.
-const TSC = ['typescript/bin/tsc', '--noEmit', '--singleThreaded'];
-const TYPES = [
-  ...TSC,
-  // What was checked is kept: the next check looks at what has changed since.
-  ...['--incremental', '--tsBuildInfoFile', 'node_modules/.cache/muster-types.tsbuildinfo'],
-];
-const PAGE_TYPES = [...TSC, '-p', 'src/page'];
-const LINT = ['@biomejs/biome/bin/biome', 'check', '.'];
-const CHECKS = { 'Type check': TYPES, 'Type check of the page': PAGE_TYPES, Lint: LINT };
-
-/**
- * Runs a package's program beside the other steps, and shows its output at its end. Resolves to the title if it failed.
- * `isBehind`: with the lowest priority.
- */
-async function check(title, [program, ...args], isBehind) {
-  const child = spawn(process.execPath, [join(root, 'node_modules', program), ...args], { cwd: root });
-  if (isBehind) setPriority(child.pid, constants.priority.PRIORITY_LOW);
-  let output = '';
-  for (const stream of [child.stdout, child.stderr])
-    stream.setEncoding('utf8').on('data', (text) => {
-      output += text;
-    });
-  const [code] = await once(child, 'close');
-  say(`${title}: ${code === 0 ? 'ok' : 'FAILED'}\n${output}`.trimEnd());
-  return code === 0 ? undefined : title;
-}
-
-/** Runs a script of this folder, or code, beside the other steps. */
-const beside = (...words) => once(spawn(process.execPath, words, { cwd: root, stdio: 'inherit' }), 'close');
-
-async function buildDist() {
-  const [code] = await beside('-e', `process.exitCode = require('./scripts/prepare.cjs').build({ always: true })`);
-  return code === 0 ? undefined : 'Build';
-}
-
-const fetchDeployTools = () => beside('scripts/deploy-tools.cjs');
-
-const packagesNeeded = () => [
-  ...Object.keys(SERVER_PACKAGES).flatMap((name) => (process.env[name] ? [] : [SERVER_PACKAGES[name]])),
-  ...TEST_PACKAGES,
-];
-
-/** On a bare machine: installs Debian's packages while npm installs its own. If that fails, prepareServers() tries again and says why. */
-async function installEarly() {
-  const isRoot = process.getuid?.() === 0;
-  if (!isRoot || !existsSync('/etc/debian_version') || process.env.MUSTER_INSTALL === 'never') return;
-  // A server that may be there in another form is left to prepareServers().
-  const installMissing = `
-    script=$1; shift
-    isElsewhere() {
-      command -v "$1" || { [ "$1" = rabbitmq-server ] && [ -n "$MUSTER_RABBITMQ_HOME" ]; } || timeout 5 docker info || timeout 5 podman info
-    }
-    for name; do
-      dpkg -s "$name" || case $name in *-server) isElsewhere "$name" ;; *) false ;; esac || missing="$missing $name"
-    done >/dev/null 2>&1
-    [ -n "$missing" ] || exit
-    echo "System: installing$missing with apt-get (as files only: no service is started)" >&2
-    # npm takes longer, and can use only one core.
-    exec nice sh "$script" $missing >/dev/null 2>&1`;
-  const words = ['-c', installMissing, 'install', join(root, 'src/local/install-packages.sh'), ...packagesNeeded()];
-  const child = spawn('sh', words, { stdio: ['ignore', 'ignore', 'inherit'] });
-  const since = performance.now();
-  const report = () => {
-    if (child.exitCode === null) say(`System: installing, ${Math.round((performance.now() - since) / 1000)} s so far`);
-  };
-  // After the events that are due: the child may have ended while npm kept this process busy.
-  const progress = setInterval(() => setImmediate(report), 5000);
-  await once(child, 'close').finally(() => clearInterval(progress));
-}
-
-// Found or installed before jest starts: apt-get can take longer than any test may. By the sources, since dist/ is built meanwhile.
-async function prepareServers() {
-  const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_REDIS_URL: redis } = process.env;
-  const services = [...(amqp ? [] : ['rabbitmq']), ...(redis ? [] : ['redis'])];
+  if (!isSlow)
+    for (const [title, command] of Object.entries(CHECKS)) if (!check(title, command)) failedSteps.push(title);
+  if (build({ always: true }) !== 0) failedSteps.push('Build');
+  // Before Jest starts, because apt-get can take longer than any test may. From the sources, because the build may have failed.
   require('../test/support/register.cjs');
-  const { findServices } = require('../src/local/find-servers.ts');
-  await installPackages(TEST_PACKAGES);
-  try {
-    await findServices({ services, log: say });
-    return undefined;
-  } catch (error) {
-    say(error.message);
-    return 'Servers';
-  }
+  await installPackages(mayNeedSlowTools ? ALL_PACKAGES : FAST_PACKAGES);
+  if (!(await findServers())) failedSteps.push('Servers');
+  if (mayNeedSlowTools) run(process.execPath, ['scripts/deploy-tools.cjs']);
+
+  const tier = isWholeTier ? [`--selectProjects=${isSlow ? 'slow' : 'fast'}`] : [];
+  const { passed, failed, skipped } = runTests([...tier, ...args], { mayRerun: isSlow && isWholeTier });
+  if (skipped > 0) say(`Skipped tests: ${skipped}`);
+  if (failedSteps.length > 0) say(`Failed steps: ${failedSteps.join(', ')}`);
+  finish(passed, failed + failedSteps.length);
+}
+
+/** Runs a package's program, and returns whether it succeeded. */
+function check(title, [program, ...args]) {
+  const isOk = run(process.execPath, [join(root, 'node_modules', program), ...args]) === 0;
+  say(`${title}: ${isOk ? 'ok' : 'FAILED'}`);
+  return isOk;
 }
 
 async function installPackages(names) {
@@ -140,8 +55,26 @@ async function installPackages(names) {
   await install(missing, { log: say }).catch((error) => say(error.message));
 }
 
+/** Finds or installs RabbitMQ and Redis, unless the environment names running ones. Resolves to whether that succeeded. */
+async function findServers() {
+  const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_REDIS_URL: redis } = process.env;
+  const services = [...(amqp ? [] : ['rabbitmq']), ...(redis ? [] : ['redis'])];
+  const { findServices } = require('../src/local/find-servers.ts');
+  try {
+    await findServices({ services, log: say });
+    return true;
+  } catch (error) {
+    say(error.message);
+    return false;
+  }
+}
+
+function finish(passed, failed) {
+  process.stdout.write(`\n${passed} passed, ${failed} failed\n`);
+  process.exitCode = failed === 0 ? 0 : 1;
+}
+
 main().catch((error) => {
-  process.stderr.write(`${error.stack}\n`);
-  process.stdout.write('\n0 passed, 1 failed\n');
-  process.exitCode = 1;
+  say(error.stack);
+  finish(0, 1);
 });

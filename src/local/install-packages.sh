@@ -1,5 +1,4 @@
-# sh install-packages.sh [--policy FILE] PACKAGE...: installs packages with apt-get, without starting their services. For install.ts, and for
-# scripts/test.cjs, which cannot load TypeScript before npm has installed its packages.
+# sh install-packages.sh [--policy FILE] PACKAGE...: installs packages with apt-get, without starting their services. Used by install.ts.
 #
 # Debian runs policy-rc.d before it starts a service; exit code 101 forbids it. Only the files are needed: RabbitMQ's service would occupy
 # port 5672, and its epmd would keep running. The script restores the machine's own policy at the end, also if its caller is killed. A lock

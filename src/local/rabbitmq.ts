@@ -9,7 +9,6 @@ import { containerLaunch } from './containers.js';
 import type { Found } from './find-servers.js';
 import { type Guard, type Launch, type Running, searchPath } from './guard.js';
 import { LOOPBACK, respondsWith } from './ports.js';
-import { linkModules } from './rabbitmq-modules.js';
 import { createServer, type PrivateServer, readLog } from './server.js';
 
 // `localhost` and not the host's name: if that does not resolve, the node fails to start after 55 s.
@@ -123,9 +122,8 @@ async function startEpmd(path: string | undefined, { guard, ports }: RabbitSetti
 function binaryLaunch(path: string, home: string, settings: RabbitSettings): Launch {
   const { ports, saveCpu, flags = [] } = settings;
   const file = (name: string) => join(home, name);
-  const own = linkModules({ program: path, searchPath: searchPath() }, file('enabled_plugins'), file('server'));
-  // Also so that the machine's own rabbitmq-env.conf is not read: it would override the variables below.
-  writeFileSync(file('env.conf'), own === undefined ? '' : `RABBITMQ_HOME='${own.replaceAll("'", `'\\''`)}'\n`);
+  // An empty file, so that the machine's own rabbitmq-env.conf is not read: it would override the variables below.
+  writeFileSync(file('env.conf'), '');
   writeFileSync(file('rabbitmq.conf'), configuration(settings), { mode: 0o600 });
   // Not based on process.env, so that RABBITMQ_* and ERL_* variables of the user's shell do not reach the node.
   const env = {

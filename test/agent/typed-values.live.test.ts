@@ -1,4 +1,3 @@
-/** @jest-environment-options {"ownSources": true} */
 // Values that JSON changes: they arrive as the capability's schema says, or are refused with the field's name and what to write instead.
 import { z } from 'zod';
 import * as z3 from 'zod/v3';

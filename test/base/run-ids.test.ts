@@ -1,4 +1,3 @@
-/** @jest-environment-options {"ownSources": true} */
 import { newRunId } from '../../src/base/clock.js';
 
 it('run ids stay distinct and in order after the wall clock was set back', () => {

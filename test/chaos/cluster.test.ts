@@ -1,5 +1,5 @@
-// RabbitMQ of three nodes (`npm run chaos:cluster`; not part of `npm test`: three brokers take a small machine for a minute): the node
-// that leads the queue of the work is killed, hangs, or is cut off from the others, under load.
+// A RabbitMQ cluster of three nodes: the node that
+// leads the queue of the work is killed, hangs, or is cut off from the others, under load.
 import { setTimeout as delay } from 'node:timers/promises';
 import { eventually } from '../support/eventually.js';
 import { countingWork, expectAllCompletedOnce, figure, type Load, submitLoad } from '../support/load.js';

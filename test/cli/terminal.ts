@@ -1,6 +1,7 @@
 // A terminal: runs the program in a world of a test's own, and says what it printed where. start() gives each command a process of its
 // own; muster() and json() give it one that has the program loaded, which takes a tenth of the time.
 import { type ChildProcess, fork, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -8,9 +9,6 @@ import type { World } from '../support/world.js';
 import type { Answer, Order } from './warm-program.js';
 
 const ROOT = resolve(__dirname, '../..');
-/** So many processes of a kind are kept at the end of a test file. */
-const MOST_IDLE = 2;
-declare const keptByWorker: { terminals?: Record<'sources' | 'built', ChildProcess[]> };
 
 /** A folder without .muster above it: settings come from the environment alone. */
 export const FOLDER = mkdtempSync(join(tmpdir(), 'muster-cli-'));
@@ -73,15 +71,17 @@ export function start(
   return { child, out: () => out, err: () => err, ended };
 }
 
-/** Processes that have the program loaded and run no command now. The next test file of this worker uses them too. */
-keptByWorker.terminals ??= { sources: [], built: [] };
-const idle = keptByWorker.terminals;
-/** Those whose command has not answered. */
-const busy = new Set<ChildProcess>();
-afterAll(() => {
-  for (const program of [...busy, ...idle.sources.splice(MOST_IDLE), ...idle.built.splice(MOST_IDLE)])
-    if (program.connected) program.disconnect();
-});
+/** Processes that have the program loaded and are not running a command. */
+const idle: Record<'sources' | 'built', ChildProcess[]> = { sources: [], built: [] };
+const running = new Set<ChildProcess>();
+afterAll(() =>
+  Promise.all(
+    [...running].map((program) => {
+      program.kill('SIGKILL');
+      return once(program, 'exit');
+    }),
+  ),
+);
 
 function startWarm(program: keyof typeof idle): ChildProcess {
   const main = program === 'built' ? [join(ROOT, 'dist/cli/main.js')] : [];
@@ -90,12 +90,10 @@ function startWarm(program: keyof typeof idle): ChildProcess {
     cwd: FOLDER,
     env: around({}),
   });
+  running.add(started);
+  started.once('exit', () => running.delete(started));
   started.on('message', (message) => {
-    if (message !== 'free') return;
-    idle[program].push(started);
-    // The worker may end before it.
-    started.unref();
-    started.channel!.unref();
+    if (message === 'free') idle[program].push(started);
   });
   return started;
 }
@@ -114,16 +112,11 @@ export async function muster(
   const order: Order = {
     ...{ words, environment: Object.fromEntries(given) as Record<string, string>, input, folder: FOLDER },
   };
-  program.ref();
-  program.channel!.ref();
-  busy.add(program);
   return new Promise((resolve, reject) => {
     const ended = (code: number | null): void => {
-      busy.delete(program);
       reject(new Error(`'muster ${words.join(' ')}' ended its process (${code}) without an answer.`));
     };
     program.once('exit', ended).once('message', (answer) => {
-      busy.delete(program);
       program.off('exit', ended);
       resolve(answer as Answer);
     });

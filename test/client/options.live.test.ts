@@ -1,4 +1,3 @@
-/** @jest-environment-options {"ownSources": true} */
 // Programs in JavaScript mistype options and write values their own way: what is unambiguous works, and all else is refused by name.
 import { agent, type Client, capability, connect, serve } from '../../src/index.js';
 

@@ -1,4 +1,3 @@
-/** @jest-environment-options {"ownSources": true} */
 // The docs say what the source says, in both directions. `npm run generate` writes the tables between markers.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
@@ -239,7 +238,7 @@ function pages(): string[] {
   const docs = (readdirSync(path.join(root, 'docs'), { recursive: true }) as string[])
     .filter((file) => file.endsWith('.md'))
     .map((file) => `docs/${file}`);
-  return ['README.md', 'CHANGELOG.md', 'SECURITY.md', ...docs];
+  return ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', ...docs];
 }
 
 const anchors = (page: string): string[] =>

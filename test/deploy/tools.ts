@@ -1,4 +1,4 @@
-// Programs that judge deploy/: fetched by `npm test`, or by `node scripts/deploy-tools.cjs`. Tests that need one that is not here are
+// Programs that judge deploy/: fetched by `npm run test:slow`, or by `node scripts/deploy-tools.cjs`. Tests that need one that is not here are
 // skipped, and counted as skipped.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

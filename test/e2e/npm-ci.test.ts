@@ -32,7 +32,7 @@ function aClone(): string {
   };
   writeFileSync(join(clone, 'package.json'), JSON.stringify({ dependencies, scripts }));
   writeFileSync(join(clone, 'package-lock.json'), JSON.stringify({ lockfileVersion: 3, packages }));
-  for (const file of ['prepare.cjs', 'npm-ci.cjs']) cpSync(join(root, 'scripts', file), join(clone, 'scripts', file));
+  cpSync(join(root, 'scripts/prepare.cjs'), join(clone, 'scripts/prepare.cjs'));
   return clone;
 }
 
@@ -70,17 +70,15 @@ function expectInstalled(clone: string): void {
   expect(readFileSync(join(clone, 'package-lock.json'), 'utf8')).not.toContain('resolved');
 }
 
-it('downloads nothing but the packages, and needs no network to install them again', async () => {
+it('installs packages only if they are missing or older than the lock file', async () => {
   const clone = aClone();
-  // As an interruption leaves it.
-  mkdirSync(join(clone, 'node_modules/.install/node_modules/half'), { recursive: true });
-  expect(await install(clone, USUAL)).toMatchObject({ code: 0, asked: [USUAL] });
+  expect(await install(clone, USUAL)).toMatchObject({ code: 0, asked: expect.arrayContaining([USUAL]) });
   expectInstalled(clone);
   expect(await install(clone, USUAL)).toEqual({ code: 0, said: '', asked: [] });
 
   mkdirSync(join(clone, 'node_modules/unused'));
   utimesSync(join(clone, 'node_modules/.package-lock.json'), 1, 1);
-  expect(await install(clone, USUAL, true)).toMatchObject({ code: 0 });
+  expect(await install(clone, USUAL)).toMatchObject({ code: 0 });
   expectInstalled(clone);
 });
 

@@ -26,7 +26,6 @@ function install(): string | undefined {
   const words = ['install', '--omit=optional', '--engine-strict', '--prefer-offline', '--no-audit', '--no-fund'];
   const { status, stderr } = spawnSync('npm', [...words, tarball, `${BUNDLER}@0.25.9`], {
     cwd: project,
-    env: { ...process.env, NODE_EXTRA_CA_CERTS: process.env.MUSTER_TEST_EXTRA_CA_CERTS },
     encoding: 'utf8',
   });
   if (status === 0) return undefined;

@@ -14,8 +14,8 @@ import { environmentOf, json } from '../cli/terminal.js';
 import { drawn, play, report } from '../support/both-stores.js';
 import { eventually } from '../support/eventually.js';
 import { countingWork, expectAllCompletedOnce, figure, underLoad } from '../support/load.js';
+import { newPrefix } from '../support/prefixes.js';
 import { RedisCluster } from '../support/redis-cluster.js';
-import { newPrefix } from '../support/spare-prefixes.js';
 import type { Step } from '../support/task-commands.js';
 import { step, type World, world } from '../support/world.js';
 

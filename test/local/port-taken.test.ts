@@ -1,4 +1,3 @@
-/** @jest-environment-options {"ownSources": true} */
 /**
  * A port chosen as free and taken by another program before the server binds it: one more try, with other ports.
  */

@@ -86,11 +86,6 @@ describe('private servers', () => {
     ]);
   });
 
-  it('RabbitMQ looks for its modules only in folders of what it needs', () => {
-    const environment = readFileSync(`/proc/${services.pids.rabbitmq}/environ`, 'utf8').split('\0');
-    expect(environment).toContain(`ERL_LIBS=${directory}/rabbitmq/server/plugins`);
-  });
-
   it('refuse whoever lacks the password', async () => {
     await expect(connect(`amqp://guest:guest@127.0.0.1:${portOf(services.amqpUrl!)}`)).rejects.toThrow(
       /ACCESS_REFUSED/,

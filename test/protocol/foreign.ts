@@ -12,7 +12,7 @@ import { agent, type Client, connect, type Offer, serve } from '../../src/index.
 import { strangerAt } from '../support/amqp.js';
 import { deleteKeys } from '../support/delete-keys.js';
 import { eventually } from '../support/eventually.js';
-import { leavePrefix, namesWithQueues, newPrefix, openSharedRedis, queuesOf } from '../support/spare-prefixes.js';
+import { deleteQueuesLater, namesWithQueues, newPrefix, openSharedRedis, queuesOf } from '../support/prefixes.js';
 
 const EXAMPLES = path.resolve(__dirname, '../../examples/protocol');
 const PYTHON = '/usr/bin/python3';
@@ -156,7 +156,7 @@ export class Foreign {
     const redis = await openSharedRedis();
     const queues = queuesOf(prefix, [...this.#names, ...(await namesWithQueues(redis, prefix))]);
     await deleteKeys(redis, `${prefix}:`);
-    await leavePrefix({ prefix, queues, isReusable: true }, redis);
+    await deleteQueuesLater(queues);
     redis.disconnect();
   }
 

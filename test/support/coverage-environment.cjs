@@ -1,9 +1,5 @@
-// The environment of tests while coverage is measured (scripts/coverage.cjs): processes that a test starts report what they ran. Set here,
-// after this process has started: it reports through jest itself.
-process.env.NODE_V8_COVERAGE = process.env.MUSTER_COVERAGE;
-const WorkerEnvironment = require('./jest-environment.cjs');
+// Jest's usual environment for scripts/coverage.cjs, in which the processes that tests start record their coverage.
+// The variable is set after this process has started, because Jest records the coverage of its own processes.
+process.env.NODE_V8_COVERAGE = process.env.MUSTER_TEST_COVERAGE;
 
-module.exports = class CoverageEnvironment extends WorkerEnvironment {
-  // jest reports only on modules that it has loaded itself.
-  hasOwnSources = true;
-};
+module.exports = require('jest-environment-node').TestEnvironment;

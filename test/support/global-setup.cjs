@@ -12,9 +12,6 @@ const useMemory = require('./temporary-folder.cjs');
 const WITHOUT_SERVICES = /(^|\/)test\/(decide|contracts|local|deploy)(\/|$)/;
 
 module.exports = async function globalSetup(globalConfig) {
-  leaveOutCertificates();
-  const preload = `--require ${JSON.stringify(join(__dirname, 'pack-built.cjs'))}`;
-  process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} ${preload}`.trim();
   const { MUSTER_TEST_NO_SERVICES: none, MUSTER_TEST_PARTITIONS: partitions } = process.env;
   const asked = globalConfig.nonFlagArgs ?? [];
   const needsNone = asked.length > 0 && asked.every((path) => WITHOUT_SERVICES.test(path));
@@ -35,8 +32,8 @@ module.exports = async function globalSetup(globalConfig) {
   }
   const isBrokerPrivate = !process.env.MUSTER_TEST_AMQP_URL;
   await startMissingServers();
-  const { startPrefixCleaner } = require('./prefix-cleaner.ts');
-  globalThis.musterTestCleaner = await startPrefixCleaner(process.env.MUSTER_TEST_AMQP_URL, isBrokerPrivate);
+  const { startQueueCleaner } = require('./queue-cleaner.ts');
+  globalThis.musterTestCleaner = await startQueueCleaner(process.env.MUSTER_TEST_AMQP_URL, isBrokerPrivate);
 };
 
 async function startMissingServers() {
@@ -59,15 +56,4 @@ async function startMissingServers() {
   if (services.redisUrl) process.env.MUSTER_TEST_REDIS_URL = services.redisUrl;
   globalThis.musterTestServices = services;
   if (!amqp) globalThis.musterTestBrokerWatch = watchBroker(services, join(directory, 'log/rabbitmq.log'));
-}
-
-/**
- * With NODE_EXTRA_CA_CERTS, each Node process reads that file and all of Node's own certificates when it starts, which takes three times as long
- * as the start itself. Tests start a thousand, and only test/e2e/package.test.ts reaches another machine.
- */
-function leaveOutCertificates() {
-  const { NODE_EXTRA_CA_CERTS: file } = process.env;
-  if (file === undefined) return;
-  process.env.MUSTER_TEST_EXTRA_CA_CERTS = file;
-  delete process.env.NODE_EXTRA_CA_CERTS;
 }

@@ -2,8 +2,8 @@
 import { slotOf } from '../../src/base/redis/slot.js';
 import { LOOPBACK } from '../../src/local/ports.js';
 import { eventually } from './eventually.js';
+import { LAST_SLOT } from './prefixes.js';
 import { RedisServers } from './redis-servers.js';
-import { LAST_SLOT } from './spare-prefixes.js';
 
 /** The first and last slot of each primary. The others need some, to have a say in a failover. */
 const SLOTS = [

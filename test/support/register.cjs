@@ -1,13 +1,12 @@
 // Lets plain node run the TypeScript sources: `node -r ./test/support/register.cjs file.ts`, or require() it first.
-// For jest's workers and its global setup, and for the programs that tests start.
+// For Jest's global setup, and for the programs that tests start.
 const { createHash } = require('node:crypto');
-const { existsSync, readFileSync } = require('node:fs');
+const { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } = require('node:fs');
 const Module = require('node:module');
 const { dirname, join, resolve } = require('node:path');
-const { CACHE, keep } = require('./cache-file.cjs');
-const { packModules } = require('./packed-modules.cjs');
 
 const root = resolve(__dirname, '../..');
+const CACHE = join(root, 'node_modules/.cache/muster-sources');
 const entries = {
   muster: 'src/index.ts',
   'muster/langgraph': 'src/langgraph/index.ts',
@@ -25,37 +24,30 @@ Module._resolveFilename = function resolveSource(request, parent, ...rest) {
   return resolveFilename.call(this, request, parent, ...rest);
 };
 
-const swcOptions = (filename) => ({
-  filename,
-  jsc: { parser: { syntax: 'typescript' }, target: 'es2023' },
-  module: { type: 'commonjs' },
-  swcrc: false,
-});
-
-/** The file with the source map of each source that this process has loaded. */
-const sourceMaps = new Map();
-
-// Compiled once for all processes: hundreds of them are started in a test run, and each would compile every source.
+/** Compiled sources are cached on disk, by content: a test run starts hundreds of processes. */
 function compiled(filename) {
   const source = readFileSync(filename, 'utf8');
-  const options = { ...swcOptions(filename), sourceMaps: true };
-  const key = createHash('sha1').update(JSON.stringify(options)).update(source).digest('hex');
-  const kept = join(CACHE, `${key}.js`);
-  sourceMaps.set(filename, `${kept}.map`);
-  if (existsSync(kept)) return readFileSync(kept, 'utf8');
-  const { code, map } = require('@swc/core').transformSync(source, options);
-  keep(`${kept}.map`, map);
-  keep(kept, code);
+  const options = {
+    filename,
+    jsc: { parser: { syntax: 'typescript' }, target: 'es2023' },
+    module: { type: 'commonjs' },
+    swcrc: false,
+    // c8 needs them.
+    sourceMaps: process.env.NODE_V8_COVERAGE ? 'inline' : false,
+  };
+  const file = join(CACHE, `${createHash('sha1').update(JSON.stringify(options)).update(source).digest('hex')}.js`);
+  if (existsSync(file)) return readFileSync(file, 'utf8');
+  const { code } = require('@swc/core').transformSync(source, options);
+  try {
+    mkdirSync(CACHE, { recursive: true });
+    // Other processes see the whole file or none.
+    writeFileSync(`${file}.${process.pid}`, code);
+    renameSync(`${file}.${process.pid}`, file);
+  } catch (error) {
+    // Some tests run programs as a user who cannot write there.
+    if (!['EACCES', 'EPERM', 'EROFS'].includes(error.code)) throw error;
+  }
   return code;
 }
 
 require.extensions['.ts'] = (module, filename) => module._compile(compiled(filename), filename);
-
-// Only in a process that runs a program of this folder, not in jest. Coverage needs each module as it is.
-const isProgram = module.parent?.id === 'internal/preload' && process.argv[1]?.startsWith(root);
-if (isProgram && !process.env.NODE_V8_COVERAGE) packModules(compiled);
-
-// What a killed process ran would not be told: now and then it is, where coverage is measured (scripts/coverage.cjs).
-if (process.env.NODE_V8_COVERAGE) setInterval(() => require('node:v8').takeCoverage(), 2000).unref();
-
-module.exports = { sourceMaps, swcOptions };

@@ -10,7 +10,7 @@ import type { RunningAgent } from '../../src/agent/agent.js';
 import type { AgentOptions } from '../../src/agent/agent-options.js';
 import type { Offer } from '../../src/agent/capability.js';
 import { agent } from '../../src/agent/define.js';
-import { baseTopology, delayQueues, taskQueue } from '../../src/base/bus/topology.js';
+import { taskQueue } from '../../src/base/bus/topology.js';
 import type { Config } from '../../src/base/config.js';
 import { keyPrefix, openRedis } from '../../src/base/redis/client.js';
 import { Client } from '../../src/client/client.js';
@@ -26,7 +26,7 @@ import type { CrashPoint } from './crash-point.js';
 import { deleteKeys } from './delete-keys.js';
 import { eventually, WITHIN_MS } from './eventually.js';
 import type { Member, TaskStep } from './fleet-process.js';
-import { leavePrefix, namesWithQueues, newPrefix, queuesOf, takePrefix } from './spare-prefixes.js';
+import { deleteQueuesLater, namesWithQueues, newPrefix, queuesOf } from './prefixes.js';
 
 type Manager = Awaited<ReturnType<typeof serve>>;
 export type Settings = Partial<Record<keyof Config, string | number>>;
@@ -35,8 +35,6 @@ export interface WorldOptions {
   /** Brokers of the test's own. Default: those of the test run. */
   readonly amqpUrl?: string | undefined;
   readonly redisUrl?: string | undefined;
-  /** With a prefix that no other world has, before or after it: for tests that declare the queues of another version. */
-  readonly isAlone?: boolean;
   /** What agents and clients draw, instead of chance: waits of a known length. */
   readonly random?: () => number;
 }
@@ -66,21 +64,11 @@ export interface SpawnOptions {
 
 type Match<N extends EventName> = Partial<EventRecord<N>> | ((record: EventRecord<N>) => boolean);
 
-/** Settings with which a world may have other servers, names or queues than most. */
-const UNUSUAL = [
-  'AMQP_URL',
-  'REDIS_URL',
-  'MUSTER_POSTGRES_URL',
-  'MUSTER_PREFIX',
-  'MUSTER_TOPOLOGY',
-  'MUSTER_PARTITIONS',
-] as const;
 /** MUSTER_TEST_PARTITIONS=3: every world has three partitions, and spreads all it can. */
 const PARTITIONS: Settings =
   process.env.MUSTER_TEST_PARTITIONS === undefined
     ? {}
     : { MUSTER_PARTITIONS: process.env.MUSTER_TEST_PARTITIONS, MUSTER_SPREAD: '*' };
-const areUnusual = (settings: Settings): boolean => UNUSUAL.some((name) => name in settings);
 const HERE = joinPath(__dirname, '../..');
 
 export class World {
@@ -99,16 +87,13 @@ export class World {
   /** Of APIs, by process. */
   readonly #urls = new Map<number, string>();
   readonly #random: WorldOptions['random'];
-  /** Whether another world may have its prefix later. */
-  #isOrdinary: boolean;
   #amqp: ChannelModel | undefined;
   #client: Client | undefined;
   #redis: Redis | undefined;
 
-  private constructor(options: WorldOptions, prefix: string, isOrdinary: boolean) {
+  private constructor(options: WorldOptions, prefix: string) {
     this.#random = options.random;
     this.prefix = prefix;
-    this.#isOrdinary = isOrdinary;
     this.amqpUrl = options.amqpUrl ?? process.env.MUSTER_TEST_AMQP_URL ?? '';
     this.settings = {
       AMQP_URL: this.amqpUrl,
@@ -121,12 +106,11 @@ export class World {
   }
 
   static async open(options: WorldOptions = {}): Promise<World> {
-    const { amqpUrl, redisUrl } = options;
+    const { redisUrl } = options;
     const settings = { ...PARTITIONS, ...options.settings };
-    const isOrdinary = !options.isAlone && amqpUrl === undefined && redisUrl === undefined && !areUnusual(settings);
-    const prefix = isOrdinary ? undefined : newPrefix();
+    const prefix = newPrefix();
     const redis = await openRedis({ url: redisUrl ?? process.env.MUSTER_TEST_REDIS_URL ?? '', prefix, name: 'test' });
-    const made = new World({ ...options, settings }, prefix ?? (await takePrefix(redis)), isOrdinary);
+    const made = new World({ ...options, settings }, prefix);
     made.#redis = redis;
     const { MUSTER_PARTITIONS: partitions } = settings;
     // As if all agents knew them: a manager notes that ten seconds after its start.
@@ -150,7 +134,6 @@ export class World {
 
   /** Another client, on connections of its own, as in another process. */
   async connect(name = 'client', settings: Settings = {}): Promise<Client> {
-    if (areUnusual(settings)) this.#isOrdinary = false;
     const config = configOf({ settings: { ...this.settings, ...settings } });
     const ports = await openPorts(config, name);
     const observe = (emitter: Instance['emitter']): void => {
@@ -316,18 +299,14 @@ export class World {
     const { bus } = this.client.instance.ports;
     await Promise.all([...this.#clients].map((client) => (client === this.#client ? undefined : client.close())));
     const { prefix, redis } = this;
-    const isReusable = this.#isOrdinary;
-    const names = [...this.#names, ...(isReusable ? await namesWithQueues(redis, prefix) : [])];
-    const queues = [...queuesOf(prefix, names), ...this.#durable];
     const isBrokerShared = this.amqpUrl === process.env.MUSTER_TEST_AMQP_URL;
-    if (!isBrokerShared) {
-      const lasting = [...baseTopology(prefix).queues.map(({ name }) => name), ...delayQueues(prefix)];
-      await Promise.all([...queues, ...lasting].map((queue) => bus.removeQueue(queue)));
-    }
+    const names = [...this.#names, ...(await namesWithQueues(redis, prefix))];
+    const queues = [...queuesOf(prefix, names), ...this.#durable];
+    if (!isBrokerShared) await Promise.all(queues.map((queue) => bus.removeQueue(queue)));
     await this.client.close();
     await this.#amqp?.close();
     await deleteKeys(redis, `${this.keyPrefix}:`);
-    if (isBrokerShared) await leavePrefix({ prefix, queues, isReusable }, isReusable ? redis : undefined);
+    if (isBrokerShared) await deleteQueuesLater(queues);
     redis.disconnect();
   }
 
@@ -343,13 +322,13 @@ export class World {
 
   #spawn({ from = HERE, ...member }: Omit<Member, 'settings'> & Pick<SpawnOptions, 'from'>): Promise<Spawned> {
     const support = joinPath(from, 'test/support');
-    // Another version may have other queues.
-    if (from !== HERE) this.#isOrdinary = false;
     const child = fork(
       joinPath(support, 'fleet-process.ts'),
       [JSON.stringify({ ...member, settings: this.settings })],
       {
         execArgv: ['-r', joinPath(support, 'register.cjs')],
+        // A test changes Jest's copy of the environment, which child processes do not inherit by default.
+        env: process.env,
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       },
     );

@@ -489,7 +489,7 @@ function plain(properties: Message['properties']): object {
 }
 
 async function main(): Promise<void> {
-  const w = await world({ isAlone: true });
+  const w = await world();
   try {
     process.stdout.write(JSON.stringify(await new Recorder(w).record()));
   } finally {

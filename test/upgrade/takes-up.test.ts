@@ -27,7 +27,7 @@ let state: RecordedState;
 let http: Caller;
 let beating: NodeJS.Timeout;
 beforeAll(async () => {
-  w = await world({ isAlone: true });
+  w = await world();
   state = stateFor(w, Date.now());
   await restore(w, state);
 });

@@ -29,7 +29,12 @@ async function inSequence<T>(times: number, act: () => Promise<T>): Promise<T[]>
   return results;
 }
 
-const never = () => new Promise<never>(() => {});
+/** For a handler that ignores its signal. It ends with the file, because its agent keeps a timer until then. */
+const never = () => new Promise<never>((_, reject) => stalled.push(reject));
+const stalled: ((error: Error) => void)[] = [];
+afterAll(() => {
+  for (const reject of stalled) reject(new Error('The tests have ended.'));
+});
 
 describe('a request', () => {
   it('counts towards the steps from the root of its task, so that no circle goes on for ever', async () => {

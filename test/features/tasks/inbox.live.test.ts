@@ -3,12 +3,16 @@
 import { MemoryBroker } from '../../../src/base/bus/memory/broker.js';
 import type { Bus } from '../../../src/base/bus/port.js';
 import { baseTopology, exchangeName, inboxQueue, inboxTopology, rescueQueue } from '../../../src/base/bus/topology.js';
+import { ManualClock } from '../../../src/base/manual-clock.js';
 import { emptyInbox } from '../../../src/features/tasks/left-inboxes.js';
 import { eventually } from '../../support/eventually.js';
 import { world } from '../../support/world.js';
 
 const opened = {
-  'in memory': async () => ({ bus: new MemoryBroker().connect(), prefix: 'test', close: async () => {} }),
+  'in memory': async () => {
+    const broker = new MemoryBroker();
+    return { bus: broker.connect(), prefix: 'test', close: async () => broker.close() };
+  },
   'on RabbitMQ': async () => {
     const w = await world();
     w.note('gone', []);
@@ -57,7 +61,7 @@ describe.each(Object.entries(opened))('an inbox %s whose agent left', (_, open) 
 
 it('a message that cannot be moved is given back: the next look finds it', async () => {
   const prefix = 'test';
-  const bus = new MemoryBroker().connect();
+  const bus = new MemoryBroker({ clock: new ManualClock() }).connect();
   await bus.declare(baseTopology(prefix));
   const inbox = inboxTopology(prefix, 'gone');
   // Unbound, so that nothing can be put into it again.

@@ -1,4 +1,3 @@
-/** @jest-environment-options {"ownSources": true} */
 // The retry policy on the real thing: by error code, per task and per capability, for full agents, bus-only agents and the rescuer.
 import { capability } from '../../../src/agent/capability.js';
 import { exchangeName, taskQueue } from '../../../src/base/bus/topology.js';
