@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { capability } from '../../src/agent/capability.js';
 import { type Services, startServices } from '../../src/local/services.js';
 import { eventually } from '../support/eventually.js';
+import { watchRefusal } from '../support/redis-refusal.js';
 import { type World, world } from '../support/world.js';
 
 jest.setTimeout(240_000);
@@ -32,13 +33,20 @@ beforeEach(async () => {
 afterEach(() => w.close(), 60_000);
 
 /** Keeps the present data of Redis. Resolves to what kills Redis, and starts it again with them. */
-function remember(): () => Promise<void> {
+async function remember(): Promise<() => Promise<void>> {
+  // While an fsync is running, Redis defers its writes to the file for up to two seconds.
+  await eventually(
+    () => w.redis.info('persistence'),
+    (info) => /^aof_buffer_length:0\r?$/m.test(info),
+  );
   const data = join(directory, 'redis/appendonlydir');
   const copy = join(directory, 'copy');
   rmSync(copy, { recursive: true, force: true });
   cpSync(data, copy, { recursive: true });
   return async () => {
+    const { refused } = await watchRefusal(w.client);
     await services.killRedis();
+    await refused;
     rmSync(data, { recursive: true });
     cpSync(copy, data, { recursive: true });
     await services.restartRedis();
@@ -48,7 +56,7 @@ function remember(): () => Promise<void> {
 it('a holder keeps a lock that Redis has forgotten, under its token', async () => {
   const other = await w.connect('other');
   const freed = await other.locks.acquire('env:staging');
-  const loseChanges = remember();
+  const loseChanges = await remember();
   const held = await w.client.locks.acquire(LOCK);
   await freed.release();
   await loseChanges();
@@ -84,7 +92,7 @@ it('a task that Redis has forgotten stops before another has its lock, and runs 
     return 'moved';
   });
   await w.join('ann', move);
-  const loseChanges = remember();
+  const loseChanges = await remember();
   const task = await w.client.submit('move', {}, { locks: [LOCK] });
   await w.until('task.started', { task: task.id });
   await loseChanges();
@@ -107,7 +115,7 @@ it('the same while it waits for another task, when it has no message in a queue 
   });
   w.note('client', ['nobody']);
   const ann = await w.join('ann', move);
-  const loseChanges = remember();
+  const loseChanges = await remember();
   const task = await w.client.submit('move', {}, { locks: [LOCK] });
   await eventually(
     () => ann.instance.ports.agents.find('ann'),

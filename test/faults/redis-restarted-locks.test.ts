@@ -2,9 +2,9 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Client } from '../../src/client/client.js';
 import { type Services, startServices } from '../../src/local/services.js';
 import { eventually } from '../support/eventually.js';
+import { watchRefusal } from '../support/redis-refusal.js';
 import { type World, world } from '../support/world.js';
 
 jest.setTimeout(180_000);
@@ -21,19 +21,6 @@ afterAll(async () => {
   await services.stop();
 });
 
-/** `refused`: resolves once Redis refuses connections of this client. */
-async function refusal({ instance }: Client): Promise<{ refused: Promise<void> }> {
-  let tell = (): void => undefined;
-  const refused = new Promise<void>((resolve) => {
-    tell = resolve;
-  });
-  const listen = (state: string): void => {
-    if (state === 'down') tell();
-  };
-  await instance.ports.locks.onNotice('nobody', () => undefined, listen);
-  return { refused };
-}
-
 it('a lock outlives a restart of Redis, and so do the places of those who wait', async () => {
   await w.manager();
   const other = await w.connect('other');
@@ -43,9 +30,8 @@ it('a lock outlives a restart of Redis, and so do the places of those who wait',
     () => w.client.locks.get('env:production'),
     (seen) => seen?.waiting === 1,
   );
-  const areRefused = await Promise.all([w.client, other].map(refusal));
+  const areRefused = await Promise.all([w.client, other].map(watchRefusal));
   await services.killRedis();
-  // Whoever is back before that cannot tell a restart from a cut connection, and gives its locks up after a second.
   await Promise.all(areRefused.map(({ refused }) => refused));
   await services.restartRedis();
   await eventually(

@@ -10,7 +10,6 @@ jest.setTimeout(180_000);
 
 let collector: JaegerCollector;
 let w: World;
-const delay = process.env.OTEL_BSP_SCHEDULE_DELAY;
 beforeAll(async () => {
   collector = await JaegerCollector.start();
   // Exporters of the spawned processes send at once: nothing waits for a batch to fill.
@@ -22,8 +21,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await w.close();
   collector.stop();
-  if (delay === undefined) delete process.env.OTEL_BSP_SCHEDULE_DELAY;
-  else process.env.OTEL_BSP_SCHEDULE_DELAY = delay;
 });
 
 /** Each span below the one it descends from: service, name, which task and attempt, how it ended, what happened in it. */
@@ -85,16 +82,17 @@ it('is one trace: retry, death and replay hang under the submit that began it', 
     '  anyone: send muster.task test#3',
     '  client: approve deploy#0 [task.approved]',
   ];
-  // What was not confirmed in time, a manager publishes once more.
-  const once = (lines: readonly string[]) =>
-    lines.filter((line, i) => !line.startsWith('  anyone: send') || lines.indexOf(line) === i);
-  // The processes export their spans each for itself: the last to come need not be that of the last step.
-  const spans = await eventually(
-    () => collector.jaegerSpans(),
-    (seen) => once(tree(seen)).length >= expected.length,
-    { withinMs: 60_000 },
+  // On a slow broker a manager sends more: a message again if it is not confirmed within 2 s, and a retry directly if it is 2 s late.
+  const lateRetry = '  anyone: send muster.task test#2';
+  const withoutCopies = (lines: readonly string[]) =>
+    lines.filter((line, i) => line !== lateRetry && (!line.startsWith('  anyone: send') || lines.indexOf(line) === i));
+  // Each process exports its own spans, so they arrive in any order.
+  await eventually(
+    () => tree(collector.jaegerSpans()),
+    (lines) => expected.every((line) => lines.includes(line)),
   );
-  expect(once(tree(spans))).toEqual(expected);
+  const spans = collector.jaegerSpans();
+  expect(withoutCopies(tree(spans))).toEqual(expected);
   // No span is lost to another trace, and the trace is the one that the stored tasks name.
   const stored = traceIdOf((await w.client.task(`${run.id}.test`))?.traceparent);
   expect([...new Set(spans.map((span) => span.trace))]).toEqual([stored]);

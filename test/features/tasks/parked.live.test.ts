@@ -106,10 +106,10 @@ it('a task whose queue was emptied by an operator is published again when it is 
     0,
   );
   await w.manager();
-  // The broker's counts lag: the first look may still find messages there.
+  // There may be more than three: if the broker takes over 2 s to store the messages, the next check finds the queue empty again.
   await eventually(
     () => bus.inspect(w.queueOf('fragile')),
-    (seen) => seen?.messages === 3,
+    (seen) => seen !== undefined && seen.messages >= 3,
     { withinMs: 40_000 },
   );
   await w.join('keeper-2', holder);
