@@ -156,7 +156,9 @@ export function registerTasks(program: Command): void {
       .argument('<id>', 'a task')
       .description('approve a task that waits for approval')
       .option('--key <text>', 'only the approval that its handler named so')
-      .option('--note <text>', 'a remark for the journal'),
+      .option('--note <text>', 'a remark for the journal, and the comment of the decision')
+      .option('--data <json>', 'data for a handler that asks for some: JSON, @file, or - for stdin')
+      .option('--question <text>', 'only if its handler still asks this question'),
     async () => (await module()).taskApprove,
   );
   withAction(
@@ -165,7 +167,8 @@ export function registerTasks(program: Command): void {
       .argument('<id>', 'a task')
       .description('refuse the approval that a task waits for; it is cancelled, or its handler goes on without it')
       .requiredOption('--reason <text>', 'the reason, for the task and the journal')
-      .option('--key <text>', 'only the approval that its handler named so'),
+      .option('--key <text>', 'only the approval that its handler named so')
+      .option('--question <text>', 'only if its handler still asks this question'),
     async () => (await module()).taskRefuse,
   );
   withAction(

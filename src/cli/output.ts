@@ -91,7 +91,7 @@ export const paintErr = colors.createColors(allowed && process.stderr.isTTY === 
 export function painted(state: string): string {
   if (/^(completed|active|healthy|ok)$/.test(state)) return paint.green(state);
   if (/^(dead|failed|offline|unhealthy|error)$/.test(state)) return paint.red(state);
-  if (/^(blocked|suspended|limited|retrying|busy|paused|draining|degraded|warning|cancelled)$/.test(state))
+  if (/^(blocked|suspended|limited|retrying|busy|paused|waiting|draining|degraded|warning|cancelled)$/.test(state))
     return paint.yellow(state);
   return /^(running|dispatched)$/.test(state) ? paint.cyan(state) : state;
 }

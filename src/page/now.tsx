@@ -133,12 +133,13 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     case 'approval': {
       const path = `/api/v1/tasks/${encodeURIComponent(task)}/approve`;
       // Several questions at once are answered one by one on the screen of the task.
+      const { question } = need;
       const isSeveral = key === undefined && need.detail !== undefined;
       return (
         <>
           <Look to={at(['runs', task])} />
-          {!isSeveral && <Action label="Approve" shortcut="a" run={doing(path, { key: key ?? '#approval' })} />}
-          {key !== undefined && <Answer path={path} approval={key} question={need.detail} reload={reload} />}
+          {!isSeveral && <Action label="Approve" shortcut="a" run={doing(path, { key: key ?? '#approval', question })} />}
+          {key !== undefined && <Answer path={path} approval={key} question={question} reload={reload} />}
         </>
       );
     }

@@ -230,7 +230,8 @@ export const Answer = (given: {
     label="Answer…"
     run={async () => {
       const note = await ask(given.question ?? given.approval, { ok: 'Approve with this answer' });
-      if (note !== undefined) await post(given.path, { key: given.approval, note }).then(given.reload);
+      const answer = { key: given.approval, question: given.question, note };
+      if (note !== undefined) await post(given.path, answer).then(given.reload);
     }}
   />
 );

@@ -126,7 +126,7 @@ function Help({ action, reload }: { readonly action: WhyAction; readonly reload:
     case 'approve': {
       const path = `/api/v1/tasks/${encodeURIComponent(action.task)}`;
       // '#approval': the one before the task runs, and not what its handler asks by now.
-      const key = { key: action.key ?? '#approval' };
+      const key = { key: action.key ?? '#approval', question: action.question };
       return (
         <>
           <Action label="Approve" main shortcut="a" run={doing(`${path}/approve`, key)} />

@@ -13,7 +13,7 @@ export interface Entry {
   readonly fate?: Fate;
 }
 
-const OTHERS: readonly string[] = ['checkpoint', 'change', 'restore'];
+const OTHERS: readonly string[] = ['checkpoint', 'change', 'restore', 'undo'];
 export const isStep = ({ kind }: WorkflowStep): boolean => !OTHERS.includes(kind);
 
 /** `steps`: a timeline, or its end. */
@@ -25,7 +25,8 @@ export function timelineOf(steps: readonly WorkflowStep[]): readonly Entry[] {
       const entry = last.get(name);
       if (entry !== undefined) entry.fate = step.kind === 'undo' ? 'undone' : 'failed';
     }
-    if (step.names !== undefined) continue;
+    // An attempt to undo steps is shown only if it failed.
+    if (step.names !== undefined && step.error === undefined) continue;
     if (step.kind === 'restore')
       for (const entry of last.values()) if (entry.step.number > (step.to ?? 0)) entry.fate ??= 'restored';
     const entry = { step };

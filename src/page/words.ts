@@ -90,6 +90,7 @@ export function markOf(status: string, waitingFor: readonly string[] = []): read
   if (waitingFor.some((each) => each.startsWith('#approval'))) return ['ask', 'waits for approval'];
   if (waitingFor.some((each) => each.startsWith(`#event:${RESUMED}`))) return ['hold', 'paused'];
   if (waitingFor.some((each) => each.startsWith('#event:'))) return ['hold', 'waits for an event'];
+  if (waitingFor.some((each) => each.startsWith('#inbox:'))) return ['hold', 'waits for a message'];
   return MARKS[status as TaskState] ?? ['wait', status];
 }
 

@@ -1,6 +1,7 @@
 // The timeline of a workflow: what each step did, what is under way, and the way back to an earlier step.
 import { useRef, useState } from 'preact/hooks';
 import type { WorkflowState, WorkflowStep } from '../features/workflows/contract.js';
+import { decisionText } from '../features/workflows/decision-text.js';
 import { get } from './api.js';
 import { type Loaded, useLoad } from './load.js';
 import { Action, Ago, ask, Code, Lasting, Mark, post, Shown } from './parts.js';
@@ -20,12 +21,15 @@ export const pathOf = (id: string): string => `/api/v1/workflows/${encodeURIComp
 export const nameOf = ({ type, pattern }: WorkflowState): string => pattern ?? type;
 
 /** How the page shows what a workflow does: a mark with a colour, and words. */
-export function stateOf({ status, paused, doing }: WorkflowState): readonly [MarkKind, string] {
+export function stateOf({ status, phase, paused, doing }: WorkflowState): readonly [MarkKind, string] {
   if (status === 'completed') return ['done', 'completed'];
+  if (phase === 'cancelled') return ['off', 'cancelled'];
   if (status === 'failed') return ['dead', 'failed'];
   if (doing.some((step) => step.waits_for === 'approval')) return ['ask', 'waits for approval'];
   if (paused) return ['hold', 'paused'];
-  return doing.some((step) => step.waits_for === 'event') ? ['hold', 'waits for an event'] : ['run', 'running'];
+  if (doing.some((step) => step.inbox !== undefined)) return ['hold', 'waits for a message'];
+  if (doing.some((step) => step.waits_for === 'event')) return ['hold', 'waits for an event'];
+  return phase === 'waiting' && !doing.some((step) => step.waits_for === 'task') ? ['hold', 'waiting'] : ['run', 'running'];
 }
 
 /** So many entries are read at first, and more on demand: a timeline can have 100,000. */
@@ -148,10 +152,14 @@ function Restore({ id, to: { name, number }, again: names, reload }: RestoreProp
 const FATES = { failed: '', repeated: 'failed, ran again', undone: 'undone', restored: 'runs again' } as const;
 
 function Step({ entry: { step, fate }, restore }: { readonly entry: Entry; readonly restore: preact.ComponentChild }) {
-  const { kind, agent, attempts, duration_ms: ms, error, task, output, state, at: endedAt } = step;
+  const { kind, agent, attempts, duration_ms: ms, error, task, output, state, question, decision, at: endedAt } = step;
   const mark = error !== undefined ? 'dead' : fate !== undefined || !isStep(step) || output === false ? 'off' : 'done';
   const shown =
-    kind === 'restore' ? `${agent} went back to after '${step.name}'` : (step.name ?? `${agent} changed it`);
+    kind === 'restore'
+      ? `${agent} went back to after '${step.name}'`
+      : kind === 'undo'
+        ? 'Undoing steps'
+        : (step.name ?? `${agent} changed it`);
   return (
     <li class={fate === undefined || fate === 'failed' ? '' : 'past'}>
       <details>
@@ -177,6 +185,9 @@ function Step({ entry: { step, fate }, restore }: { readonly entry: Entry; reado
             {task !== undefined && <a href={at(['runs', task])}>Its task</a>}
           </p>
           {error !== undefined && <Code label={error.code}>{error.message}</Code>}
+          {question !== undefined && <Code label="Question">{question}</Code>}
+          {decision?.comment !== undefined && <Code label="Comment">{decision.comment}</Code>}
+          {decision?.data !== undefined && <Code label="Data">{JSON.stringify(decision.data, null, 2)}</Code>}
           {output != null && typeof output !== 'boolean' && (
             <Code label="Result">{typeof output === 'string' ? output : JSON.stringify(output, null, 2)}</Code>
           )}
@@ -200,12 +211,13 @@ const KINDS: Readonly<Record<WorkflowStep['kind'], string>> = {
   change: 'A change of the state',
   restore: 'Done',
   repeat: '',
-  undo: '',
+  undo: 'Compensation',
 };
 
 /** One line about how a step ended; the page cuts what is too long for it. */
-function whatCame({ kind, output, error, state }: WorkflowStep): string {
+function whatCame({ kind, output, error, state, decision }: WorkflowStep): string {
   if (error !== undefined) return `${error.code}: ${error.message}`.slice(0, 200);
+  if (decision !== undefined) return decisionText(decision).slice(0, 200);
   if (kind === 'approval') return output === true ? 'approved' : 'not approved';
   if (kind === 'event' && output === undefined) return 'did not come in time';
   if (kind === 'vote') return String((output as { decision?: unknown } | undefined)?.decision ?? '');
@@ -213,8 +225,18 @@ function whatCame({ kind, output, error, state }: WorkflowStep): string {
   return value == null ? '' : (typeof value === 'string' ? value : JSON.stringify(value)).slice(0, 200);
 }
 
+const WAITS = {
+  step: 'under way',
+  update: 'under way',
+  task: 'waits for its task',
+  approval: 'waits for approval',
+  event: 'waits for this event',
+  sleep: 'sleeps',
+  vote: 'waits for the vote',
+} as const;
+
 function UnderWay({
-  step: { name, since, waits_for: waits, task },
+  step: { name, since, waits_for: waits, task, kind, inbox },
 }: {
   readonly step: WorkflowState['doing'][number];
 }) {
@@ -227,10 +249,10 @@ function UnderWay({
           <a href={at(['runs', task])} data-row>
             waits for its task
           </a>
-        ) : waits === undefined ? (
-          'under way'
+        ) : inbox !== undefined ? (
+          'waits for a message'
         ) : (
-          `waits for ${waits === 'approval' ? 'approval' : 'this event'}`
+          WAITS[kind ?? waits ?? 'step']
         )}
       </span>
       <span class="took">

@@ -507,6 +507,21 @@ describe('every operation', () => {
     await counter.stop();
   });
 
+  it('conversations', async () => {
+    const chat = workflow('chat', async (_, flow) => {
+      const inbox = flow.inbox('said');
+      return [await inbox.receive(), await inbox.receive()];
+    });
+    const chatter = await fleet.join('chatter', [chat]);
+    const first = { type: 'chat', key: 'ann', inbox: 'said', data: 'hello' };
+    const { body: path } = await call('postOrStartWorkflow', { body: first });
+    expect((await call('postWorkflowMessage', { path, body: { inbox: 'said', data: 'bye' } })).body).toEqual({
+      posted: true,
+    });
+    expect(await fleet.client.result(path.workflow_id)).toEqual(['hello', 'bye']);
+    await chatter.stop();
+  });
+
   it('autonomy and triggers', async () => {
     const rule = { path: { capability: 'mill' } };
     expect((await call('allowRisk', { ...rule, body: { risk: 0.5 } })).body.threshold).toBe(0.5);
@@ -823,6 +838,8 @@ describe('every error', () => {
     checkpointWorkflow: { name: 'a' },
     restoreWorkflow: { step: 'a' },
     sendWorkflowEvent: { event: 'a' },
+    postWorkflowMessage: { inbox: 'a' },
+    postOrStartWorkflow: { type: 'mill', key: 'a', inbox: 'a' },
     replayDeadLetters: { select: { all: true } },
     editDeadLetter: { input: 1 },
     discardDeadLetters: { select: { all: true }, reason: 'a test' },

@@ -2,7 +2,7 @@
 import type { Cancel } from '../../base/clock.js';
 import type { Instance } from '../../features/instance.js';
 import { isInternal, type StepEntry, type WaitEntry } from '../../features/workflows/history.js';
-import type { Change, Details } from '../../features/workflows/store.js';
+import type { Change, ShownWait } from '../../features/workflows/store.js';
 import type { History } from './history.js';
 
 /** A step that runs for this long is shown without waiting for the next write. */
@@ -59,11 +59,11 @@ export class Activity {
     this.stop();
     const { workflow } = this.#history;
     const doing: (readonly [string, number])[] = [];
-    const waits: [string, NonNullable<Details['waits']>[string]][] = [];
+    const waits: [string, ShownWait][] = [];
     for (const [name, what] of this.#steps) {
       if (typeof what !== 'number' && what.for !== 'step') {
-        const task = what.for === 'task' ? { task: what.target! } : {};
-        waits.push([name, { kind: what.for, ...task, ...(what.until !== undefined && { until: what.until }) }]);
+        const { for: kind, target, inbox, until } = what;
+        waits.push([name, { kind, task: kind === 'task' ? target : undefined, inbox, until }]);
       }
       if (doing.push([name, typeof what === 'number' ? what : what.at]) === MAX_NAMED) break;
     }

@@ -468,7 +468,9 @@ export class Execution implements Engine {
 
   #noteReplayed(): void {
     if (this.#beganAt === undefined) return;
-    this.#suspender.replayMs = this.#host.client.instance.ports.clock.monotonic() - this.#beganAt;
+    // At most 1 ms for each entry, so that a slow store or a busy machine does not pass for a long history.
+    const ms = this.#host.client.instance.ports.clock.monotonic() - this.#beganAt;
+    this.#suspender.replayMs = Math.min(ms, this.#history.progress.length);
     this.#beganAt = undefined;
   }
 

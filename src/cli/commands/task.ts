@@ -25,7 +25,7 @@ import { type Options, text } from '../command.js';
 import { withClient, withStores } from '../connections.js';
 import { errorPairs } from '../error-lines.js';
 import { EXITS } from '../exits.js';
-import { quote, readCount, readName, readPast, readTaskId } from '../option-values.js';
+import { readInputOnce, quote, readCount, readName, readPast, readTaskId } from '../option-values.js';
 import { columns, type Output, paint, painted, pairs, table } from '../output.js';
 import { runText, short } from './run.js';
 
@@ -223,7 +223,12 @@ export async function taskCancel(output: Output, [word]: Words, options: Options
 }
 
 export async function taskApprove(output: Output, [word]: Words, options: Options): Promise<number> {
-  const given = { task_id: readTaskId(word ?? ''), key: text(options, 'key'), note: text(options, 'note') };
+  const data = text(options, 'data');
+  const given = {
+    ...approvalOf(word, options),
+    note: text(options, 'note'),
+    data: data === undefined ? undefined : readInputOnce(undefined, data, '--data'),
+  };
   return withClient(async (client) => {
     const answer = await perform(approveTask, cliCaller(client), checked(approveTask, given, 'The approval'));
     output.answer(answer, () => (answer.approved ? `${answer.id} approved` : notAsked(answer)));
@@ -232,13 +237,19 @@ export async function taskApprove(output: Output, [word]: Words, options: Option
 }
 
 export async function taskRefuse(output: Output, [word]: Words, options: Options): Promise<number> {
-  const given = { task_id: readTaskId(word ?? ''), key: text(options, 'key'), reason: text(options, 'reason') };
+  const given = { ...approvalOf(word, options), reason: text(options, 'reason') };
   return withClient(async (client) => {
     const answer = await perform(refuseTask, cliCaller(client), checked(refuseTask, given, 'The refusal'));
     output.answer(answer, () => (answer.refused ? `${answer.id} refused; it is ${answer.status}` : notAsked(answer)));
     return answer.refused ? EXITS.ok.code : EXITS.conflict.code;
   });
 }
+
+const approvalOf = (word: string | undefined, options: Options) => ({
+  task_id: readTaskId(word ?? ''),
+  key: text(options, 'key'),
+  question: text(options, 'question'),
+});
 
 const notAsked = ({ id, status }: Pick<Task, 'id' | 'status'>): string =>
   `${id} does not wait for approval; it is ${status}`;

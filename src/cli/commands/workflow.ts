@@ -12,7 +12,7 @@ import {
   startWorkflow,
 } from '../../features/workflows/operations.js';
 import { startable } from '../../features/workflows/rules.js';
-import { viewStep } from '../../features/workflows/view.js';
+import { decisionText } from '../../features/workflows/decision-text.js';
 import { cliCaller } from '../caller.js';
 import { type Options, text } from '../command.js';
 import { withClient, withStores } from '../connections.js';
@@ -53,7 +53,7 @@ export async function follow(output: Output, client: Client, id: string, timeout
   output.note(`workflow ${id}`);
   const stop = repeatEvery(client, PROGRESS_MS, async () => {
     const state = await client.workflows.getState(id);
-    const waits = state?.status === 'paused' ? ` (paused: 'muster task why ${id}' says for what it waits)` : '';
+    const waits = state?.status === 'paused' ? ` (${state.phase}: 'muster task why ${id}' says for what)` : '';
     output.progress(
       state === undefined ? 'it has not started yet' : `now: ${state.current_step ?? 'it begins'}${waits}`,
     );
@@ -92,8 +92,8 @@ export async function workflowList(output: Output, _: Words, options: Options): 
         ? [...none]
         : table(
             ['workflow', 'type', 'status', 'started', 'now, or last'],
-            page.items.map(({ workflow_id: id, type, status, started_at, current_step: step = '' }) => [
-              ...[id, type, painted(status), `${durationSince(started_at, nowMs)} ago`, step],
+            page.items.map(({ workflow_id: id, type, status, phase = status, started_at, current_step: step = '' }) => [
+              ...[id, type, painted(phase), `${durationSince(started_at, nowMs)} ago`, step],
             ]),
           ),
     );
@@ -106,12 +106,14 @@ export async function workflowShow(output: Output, [word]: Words): Promise<numbe
   const { workflow_id: id } = checked(showWorkflow, { workflow_id: word }, 'The workflow');
   return withStores(async (stores) => {
     const state = await showWorkflow.run(stores, { workflow_id: id });
-    const entries = await stores.workflows.log(id, Math.max(0, state.steps - SHOWN), SHOWN);
+    // A step takes up to three entries of the history.
+    const query = { workflow_id: id, after: Math.max(0, state.steps - 3 * SHOWN), limit: 3 * SHOWN };
+    const { items } = await listWorkflowSteps.run(stores, query);
     const nowMs = await stores.now();
     output.answer(state, () => [
       ...factsOf(state, nowMs),
       '',
-      ...stepLines(entries.flatMap((entry) => viewStep(entry) ?? [])),
+      ...stepLines(items.slice(-SHOWN)),
     ]);
     return EXITS.ok.code;
   });
@@ -174,7 +176,8 @@ function factsOf(found: WorkflowState, nowMs: number): string[] {
   const isOver = status === 'completed' || status === 'failed';
   return pairs([
     ['workflow', `${paint.bold(id)} (${type})`],
-    ['status', painted(status)],
+    ['status', painted(found.phase ?? status)],
+    ['version', found.code_version],
     [isOver ? 'last step' : 'now', current_step],
     ['started', `${durationSince(started_at, nowMs)} ago`],
     ['ended', completed_at && `${durationSince(completed_at, nowMs)} ago`],
@@ -189,15 +192,25 @@ function stepLines(steps: readonly WorkflowStep[]): string[] {
   if (steps.length === 0) return ['No step has ended yet.'];
   return table(
     ['', 'step', 'kind', 'took', 'agent', 'result'],
-    steps.map(({ number, name, names = [], kind, duration_ms: ms, agent = '', attempts = 1, output, error, state }) => [
-      String(number),
-      name ?? names.join(', '),
-      kind,
-      ms === undefined ? '' : durationSince(new Date(0).toISOString(), ms),
-      `${agent}${attempts > 1 ? `, attempt ${attempts}` : ''}`,
-      shorten(error === undefined ? JSON.stringify(output ?? state) : `failed: ${error.message}`),
-    ]),
+    steps.map((step) => {
+      const { number, name, names = [], kind, duration_ms: ms, agent = '', attempts = 1 } = step;
+      return [
+        String(number),
+        name ?? names.join(', '),
+        kind,
+        ms === undefined ? '' : durationSince(new Date(0).toISOString(), ms),
+        `${agent}${attempts > 1 ? `, attempt ${attempts}` : ''}`,
+        shorten(resultOf(step)),
+      ];
+    }),
   );
+}
+
+function resultOf({ kind, output, error, state, decision }: WorkflowStep): string | undefined {
+  if (error !== undefined) return `failed: ${error.message}`;
+  if (decision !== undefined) return decisionText(decision);
+  if (kind === 'repeat') return 'runs again in the next attempt';
+  return kind === 'undo' ? 'undone' : JSON.stringify(output ?? state);
 }
 
 const shorten = (result = ''): string =>

@@ -34,6 +34,7 @@ export const need = z.strictObject({
   agent: z.string().optional(),
   task: z.string().optional(),
   key: z.string().optional().meta({ description: 'The approval that the handler of the task named so.' }),
+  question: z.string().optional().meta({ description: 'What that approval asks.' }),
   fingerprint: z.string().optional().meta({ description: 'Selects the dead letters of these failures.' }),
   breaker: z.string().optional(),
   vote: z.string().optional(),

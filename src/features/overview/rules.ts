@@ -308,6 +308,7 @@ function approvalNeed({ id: task, capability, approvals, questions, since }: Wai
     title: `${name === undefined ? capability : `${name} of ${run}`} waits for approval`,
     ...(approvals.length === 0 ? {} : { detail: list(asked) }),
     ...(key === undefined ? {} : { key }),
+    ...(key !== undefined && questions?.[key] !== undefined && { question: questions[key] }),
     since: iso(since),
     count: 1,
     capability,

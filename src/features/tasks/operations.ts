@@ -1,5 +1,6 @@
 // Operations on tasks: submit, list, show, explain, cancel and approve them.
 import { z } from 'zod';
+import { json } from '../../base/json.js';
 import { InvalidInput } from '../../base/errors.js';
 import { gives, page, takes } from '../../base/named-schemas.js';
 import { name, runId, taskId } from '../../base/names.js';
@@ -70,6 +71,9 @@ const approvalKey = z
   .max(100)
   .optional()
   .meta({ description: 'Only the approval that its handler named so.' });
+const shownQuestion = z.string().max(1000).optional().meta({
+  description: 'The question that the approver saw. If the handler asks another by now, nothing is changed.',
+});
 const remark = z.string().min(1).max(1000);
 const readyTasks = gives(
   'ReadyTasks',
@@ -254,6 +258,8 @@ export const approveTask = operation({
     note: remark.optional().meta({
       description: 'A remark for the journal and the event. A graph that asks a question gets it as the answer.',
     }),
+    data: json.optional().meta({ description: 'Data for a handler that waits with `decision()` and a schema.' }),
+    question: shownQuestion,
   }),
   output: approved,
   answer: 'Whether it was approved, and its state.',
@@ -276,6 +282,7 @@ export const refuseTask = operation({
   input: z.strictObject({
     reason: remark.meta({ description: 'The reason, for the task, the journal and the event.' }),
     key: approvalKey,
+    question: shownQuestion,
   }),
   output: refused,
   answer: 'Whether it was refused, and its state.',

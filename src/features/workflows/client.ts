@@ -8,7 +8,7 @@ import { validate } from '../../base/validate.js';
 import type { Instance } from '../instance.js';
 import type { SubmitOptions, TaskHandle } from '../tasks/client.js';
 import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.js';
-import { messageKey, STATUSES, stepName } from './contract.js';
+import { conversationKey, messageKey, STATUSES, stepName } from './contract.js';
 import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
 import type { Entry } from './history.js';
 import { sendMessage } from './outside.js';
@@ -240,7 +240,7 @@ export class Workflows {
   async postOrStart(conversation: Conversation, inbox: string, data?: unknown, options?: PostOptions): Promise<string> {
     const { workflow, key, input, ...submitOptions } = conversation;
     checkedTopic(inbox, 'The inbox');
-    const unique = { key: `conversation ${validate(messageKey, key, 'The key of the conversation')}` };
+    const unique = { key: `conversation ${validate(conversationKey, key, 'The key of the conversation')}` };
     for (let tries = 1; ; tries++) {
       const task = await this.#submit(workflow as string, input, { ...submitOptions, unique });
       try {

@@ -18,8 +18,8 @@ const OTHER_KINDS = ['checkpoint', 'change', 'restore', 'repeat', 'undo'] as con
 export type StepKind = (typeof STEP_KINDS)[number];
 
 export const stepName = z.string().min(1).max(100);
-/** The idempotency key of a message, or the key of a conversation. */
-export const messageKey = z.string().min(1).max(240);
+export const messageKey = z.string().min(1).max(256);
+export const conversationKey = z.string().min(1).max(240);
 export const stateData = z.record(z.string(), json);
 export type StateData = Record<string, unknown>;
 
@@ -31,6 +31,7 @@ const underWay = z.strictObject({
   }),
   task: taskId.optional().meta({ description: 'The task that it waits for.' }),
   kind: z.enum(STEP_KINDS).optional().meta({ description: 'The kind of the step, if it is a wait.' }),
+  inbox: z.string().optional().meta({ description: 'The inbox whose next message it waits for.' }),
   until: z.string().optional().meta({ description: 'When the wait ends at the latest.' }),
 });
 

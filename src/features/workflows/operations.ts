@@ -6,15 +6,22 @@ import { gives, page, takes } from '../../base/named-schemas.js';
 import { name, runId, taskId } from '../../base/names.js';
 import { fromCursor, pageQuery, timePlace, toCursor } from '../../base/paging.js';
 import { priorityInput } from '../../base/priority.js';
+import type { Client } from '../../client/client.js';
 import { schemaChecks } from '../dead-letters/schema.js';
 import { operation, storeQuery } from '../operation.js';
-import { stateData, stepName, workflow, workflowStep } from './contract.js';
+import { conversationKey, stateData, stepName, workflow, workflowStep } from './contract.js';
 import { WorkflowNotFound } from './errors.js';
 import { findWorkflow, readTimeline, viewWorkflow } from './view.js';
 
 const stored = gives('Workflow', workflow);
 const params = z.strictObject({ workflow_id: taskId });
 const ended = ['WORKFLOW_NOT_FOUND', 'WORKFLOW_ENDED'] as const;
+
+/** Otherwise the workflow would fail only once an agent has it. */
+async function checkInput(client: Client, type: string, input: unknown): Promise<void> {
+  const problems = schemaChecks(await client.instance.ports.agents.all())(type, input ?? {});
+  if (problems.length > 0) throw InvalidInput(`The input of workflow '${type}'`, problems.join('; '));
+}
 
 export const startWorkflow = operation({
   id: 'startWorkflow',
@@ -40,9 +47,7 @@ export const startWorkflow = operation({
   capabilities: ({ type }) => [type],
   changes: ({ type }) => ({ action: 'workflow.start', object: type }),
   async run({ client, idempotencyKey, origin }, { type, input, priority }) {
-    // Otherwise the workflow would fail only once an agent has it.
-    const problems = schemaChecks(await client.instance.ports.agents.all())(type, input ?? {});
-    if (problems.length > 0) throw InvalidInput(`The input of workflow '${type}'`, problems.join('; '));
+    await checkInput(client, type, input);
     const options = { ...(priority && { priority }), ...(idempotencyKey && { idempotencyKey }) };
     const from = origin === undefined ? client : client.onBehalfOf(origin);
     return { workflow_id: String(await from.submit(type, input, options)) };
@@ -181,6 +186,61 @@ export const sendWorkflowEvent = operation({
   run: async ({ client }, { workflow_id: id, event, data }) => ({ sent: await client.workflows.send(id, event, data) }),
 });
 
+const message = {
+  inbox: stepName.meta({ description: 'The name that the workflow gives to `flow.inbox()`.' }),
+  data: json.optional(),
+};
+const REPEATED_MESSAGE = 'A message with a key that the inbox has received before is ignored.';
+
+const postWorkflowMessage = operation({
+  id: 'postWorkflowMessage',
+  path: 'POST /api/v1/workflows/{workflow_id}/messages',
+  command: 'workflow post',
+  role: 'agent',
+  summary: 'Append a message to an inbox of a workflow',
+  params,
+  input: takes('WorkflowMessage', z.strictObject(message)),
+  output: gives(
+    'PostedMessage',
+    z.strictObject({ posted: z.boolean().meta({ description: 'false: a message with this key was posted before.' }) }),
+  ),
+  answer: 'Whether it was posted.',
+  idempotency: REPEATED_MESSAGE,
+  errors: ended,
+  changes: ({ workflow_id: object, inbox }) => ({ action: 'workflow.post', object, details: { inbox } }),
+  run: async ({ client, idempotencyKey }, { workflow_id: id, inbox, data }) => ({
+    posted: await client.workflows.post(id, inbox, data, { idempotencyKey }),
+  }),
+});
+
+const postOrStartWorkflow = operation({
+  id: 'postOrStartWorkflow',
+  path: 'POST /api/v1/conversations',
+  command: 'workflow post-or-start',
+  role: 'operator',
+  summary: 'Post a message to the workflow of a conversation, and start that workflow unless it is running',
+  input: takes(
+    'ConversationMessage',
+    z.strictObject({
+      type: name.meta({ description: 'The name of the workflow.' }),
+      key: conversationKey.meta({ description: 'Identifies the conversation among those of this workflow.' }),
+      ...message,
+      input: json.optional().meta({ description: 'The input of the workflow, if the call starts it.' }),
+    }),
+  ),
+  output: gives('Conversation', z.strictObject({ workflow_id: taskId })),
+  answer: 'The id of the workflow that has the message.',
+  idempotency: REPEATED_MESSAGE,
+  errors: [],
+  capabilities: ({ type }) => [type],
+  changes: ({ type, key, inbox }) => ({ action: 'workflow.post', object: type, details: { key, inbox } }),
+  async run({ client, idempotencyKey, origin }, { type, key, input, inbox, data }) {
+    await checkInput(client, type, input);
+    const { workflows } = origin === undefined ? client : client.onBehalfOf(origin);
+    return { workflow_id: await workflows.postOrStart({ workflow: type, key, input }, inbox, data, { idempotencyKey }) };
+  },
+});
+
 export const restoreWorkflow = operation({
   id: 'restoreWorkflow',
   path: 'POST /api/v1/workflows/{workflow_id}/restore',
@@ -260,6 +320,17 @@ const checkpointWorkflow = operation({
 });
 
 export const operations = [
-  ...[startWorkflow, listWorkflows, showWorkflow, listWorkflowSteps, pauseWorkflow, resumeWorkflow],
-  ...[sendWorkflowEvent, restoreWorkflow, createWorkflow, updateWorkflow, checkpointWorkflow],
+  startWorkflow,
+  listWorkflows,
+  showWorkflow,
+  listWorkflowSteps,
+  pauseWorkflow,
+  resumeWorkflow,
+  sendWorkflowEvent,
+  postWorkflowMessage,
+  postOrStartWorkflow,
+  restoreWorkflow,
+  createWorkflow,
+  updateWorkflow,
+  checkpointWorkflow,
 ];

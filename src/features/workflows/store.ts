@@ -1,6 +1,13 @@
 // The interface of the store of workflows. The tasks that run them are stored with all others, in Redis.
 import type { StateData, Status, StepKind } from './contract.js';
 
+export interface ShownWait {
+  readonly kind: StepKind;
+  readonly task?: string | undefined;
+  readonly inbox?: string | undefined;
+  readonly until?: number | undefined;
+}
+
 /** Fields of a workflow that the store keeps without interpreting them. Format 1 has none of them. */
 export interface Details {
   /** When the task that this history belongs to was submitted. A later task with the same id has another value. */
@@ -12,9 +19,7 @@ export interface Details {
   /** How and when its task ended. Unset again if the task is replayed. */
   readonly ended?: { readonly as: 'completed' | 'failed' | 'cancelled'; readonly at: number };
   /** What the steps in `doing` wait for. */
-  readonly waits?: Readonly<
-    Record<string, { readonly kind: StepKind; readonly task?: string; readonly until?: number }>
-  >;
+  readonly waits?: Readonly<Record<string, ShownWait>>;
   /** A caller has added an entry that no attempt may have read yet. */
   readonly isUnread?: true;
 }

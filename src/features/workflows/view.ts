@@ -55,12 +55,13 @@ function viewDoing({ id, doing, waits }: StoredWorkflow, step: string, task: Tas
   const about = { name: step, since: isoTime(doing[step]!) };
   if (waits === undefined) return { ...about, ...waitOfFormat1(id, step, task) };
   if (!Object.hasOwn(waits, step)) return about;
-  const { kind, task: own, until } = waits[step]!;
+  const { kind, task: own, inbox, until } = waits[step]!;
   return {
     ...about,
     kind,
     ...((kind === 'approval' || kind === 'event' || kind === 'task') && { waits_for: kind }),
     ...(own !== undefined && { task: own }),
+    ...(inbox !== undefined && { inbox }),
     ...(until !== undefined && { until: isoTime(until) }),
   };
 }

@@ -33,10 +33,8 @@ it('says what a workflow does now, since when, and what it waits for', async () 
     eventually(
       async () => (await http.ask(`GET /api/v1/workflows/${id}`)).body.doing?.[0],
       (step) => step?.waits_for === waits,
-      // The longer its code needs to get there again, the longer it waits in memory first.
-      { withinMs: 80_000 },
     );
-  expect(await doing('event')).toEqual({ name: 'paid', since: expect.any(String), waits_for: 'event' });
+  expect(await doing('event')).toEqual({ name: 'paid', since: expect.any(String), kind: 'event', waits_for: 'event' });
   await http.ask(`POST /api/v1/workflows/${id}/events`, { body: { event: 'paid' } });
   const { name, task } = await doing('task');
   expect(name).toBe('build it');

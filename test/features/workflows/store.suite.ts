@@ -79,13 +79,13 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
   });
 
   it('refuses more than a log may hold', async () => {
-    const large = 'x'.repeat(MAX_BYTES / 16);
+    const large = 'x'.repeat(MAX_BYTES / 128);
     await store.write('large', writing({}));
-    for (let i = 0; i < 16; i++) await store.write('large', { entries: [large] });
+    for (let i = 0; i < 128; i++) await store.write('large', { entries: [large] });
     expect(await store.write('large', { entries: ['y'] })).toEqual({ outcome: 'full' });
     let read = 0;
     for (let some = 1; some > 0; read += some) some = (await store.log('large', read, 100)).length;
-    expect(read).toBe(16);
+    expect(read).toBe(128);
     await store.delete('large');
   });
 

@@ -1,7 +1,7 @@
 // What helps a task that waits or has failed: a command, and the same as data for programs with buttons. Part of why.ts.
 import { BUS_ONLY } from '../../../base/instances.js';
 import { fleetBreaker } from '../../breakers/rules.js';
-import { APPROVAL, EVENT } from '../model/model.js';
+import { APPROVAL, EVENT, INBOX } from '../model/model.js';
 import type { WhyAction, WhyReason } from '../views/contract.js';
 import { RESUMED } from './of-workflow.js';
 import type { StoredTaskSnapshot, WhySnapshot } from './why-snapshot.js';
@@ -79,6 +79,8 @@ function helpSuspended({ task, question }: StoredTaskSnapshot): Help {
   }
   const event = task.waiting_for.find((target) => target.startsWith(`${EVENT}:`));
   if (event !== undefined) return { hint: eventCommand(task.id, event.slice(EVENT.length + 1)) };
+  const inbox = task.waiting_for.find((target) => target.startsWith(`${INBOX}:`));
+  if (inbox !== undefined) return { hint: inboxCommand(task.id, inbox.slice(INBOX.length + 1)) };
   const handoff = task.waiting_for.find((target) => target.startsWith('#handoff:'));
   if (handoff === undefined) return {};
   const id = `${task.id}:${handoff.slice('#handoff:'.length)}`;
@@ -88,8 +90,13 @@ function helpSuspended({ task, question }: StoredTaskSnapshot): Help {
 /** The command that ends the wait of a workflow for an event, or of one that is paused. */
 export function eventCommand(task: string, event: string): string {
   if (event.startsWith(RESUMED)) return `muster workflow resume ${task}`;
-  return `muster workflow send ${task} ${/^[\w.-]+$/.test(event) ? event : JSON.stringify(event)}`;
+  return `muster workflow send ${task} ${quoted(event)}`;
 }
+
+export const inboxCommand = (task: string, inbox: string): string =>
+  `muster workflow post ${task} --inbox ${quoted(inbox)} --data JSON`;
+
+const quoted = (name: string): string => (/^[\w.-]+$/.test(name) ? name : JSON.stringify(name));
 
 function helpLimited({ task, limited, locks = [], managers }: StoredTaskSnapshot): Help {
   if (task.locks !== undefined) {

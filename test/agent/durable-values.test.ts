@@ -1,0 +1,93 @@
+// The results and errors of steps: what comes out of the history equals what went in.
+import fc from 'fast-check';
+import { decodeValue, ErrorClasses, encodeError, encodeValue } from '../../src/agent/durable/values.js';
+
+const stored = <T>(value: T): T => JSON.parse(JSON.stringify(value));
+
+const { value: anyValue } = fc.letrec((tie) => ({
+  value: fc.oneof(
+    { maxDepth: 4 },
+    fc.constantFrom(null, true, Number.NaN, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY),
+    fc.integer(),
+    fc.string(),
+    fc.bigInt(),
+    fc.array(tie('value'), { maxLength: 3 }),
+    fc.array(tie('value'), { maxLength: 3 }).map((items) => new Set(items)),
+    fc.array(fc.tuple(tie('value'), tie('value')), { maxLength: 3 }).map((pairs) => new Map(pairs)),
+    fc
+      .array(fc.tuple(fc.constantFrom('a', 'output', '__proto__', ''), tie('value')), { maxLength: 3 })
+      .map((pairs) => Object.fromEntries(pairs)),
+  ),
+}));
+
+it('preserves any result, and returns a new copy each time', () => {
+  fc.assert(
+    fc.property(anyValue, (value) => {
+      const encoded = stored(encodeValue(value, 'The result'));
+      const [first, second] = [decodeValue(encoded), decodeValue(encoded)];
+      expect(first).toEqual(value);
+      if (typeof value === 'object' && value !== null) expect(second).not.toBe(first);
+    }),
+    { numRuns: 500 },
+  );
+  expect(decodeValue(stored(encodeValue(undefined, 'The result')))).toBeUndefined();
+});
+
+it('converts dates to strings, and refuses a result that contains itself', () => {
+  const at = new Date(0);
+  expect(decodeValue(encodeValue({ at, all: new Set([at]) }, 'The result'))).toEqual({
+    at: at.toISOString(),
+    all: new Set([at.toISOString()]),
+  });
+  const cycle: Record<string, unknown> = {};
+  cycle.self = cycle;
+  expect(() => encodeValue(cycle, 'The result')).toThrow(/The result .*holds itself/);
+});
+
+describe('an error', () => {
+  class Declined extends Error {
+    readonly status = 402;
+    get code(): string {
+      return 'DECLINED';
+    }
+  }
+  class Expired extends Declined {}
+  /** As another process decodes it. */
+  const elsewhere = (thrown: unknown, declared: (typeof Declined)[] = []) =>
+    decodeValue(stored(encodeError(thrown, new ErrorClasses())), new ErrorClasses(declared)) as Declined;
+
+  it('keeps any field, and its cause', () => {
+    fc.assert(
+      fc.property(anyValue, fc.date({ noInvalidDate: true }), (field, at) => {
+        const error = Object.assign(new Expired('no', { cause: new TypeError('why') }), { field, at, name: 'Card' });
+        const copy = elsewhere(error);
+        expect({ ...copy }).toEqual({ ...error });
+        expect([copy.message, copy.code, copy.stack]).toEqual(['no', 'DECLINED', error.stack]);
+        expect(copy.cause).toBeInstanceOf(TypeError);
+      }),
+      { numRuns: 100 },
+    );
+  });
+
+  it('is an instance of its nearest declared class', () => {
+    expect(elsewhere(new Expired('no'), [Declined])).toBeInstanceOf(Declined);
+    expect(elsewhere(new Expired('no'), [Declined, Expired])).toBeInstanceOf(Expired);
+    expect(elsewhere(new Expired('no'))).not.toBeInstanceOf(Declined);
+  });
+
+  it('is stored even if it refers to itself, or reading it throws', () => {
+    const error = Object.assign(new Error('no'), { response: { status: 503, request: {} } });
+    error.response.request = error.response;
+    Object.defineProperty(error, 'broken', {
+      enumerable: true,
+      get() {
+        throw new Error('unreadable');
+      },
+    });
+    expect({ ...elsewhere(error) }).toEqual({ response: { status: 503 } });
+  });
+
+  it.each(['a string', 7, null, undefined, { code: 5 }])('may be %p', (thrown) => {
+    expect(elsewhere(thrown)).toEqual(thrown);
+  });
+});
