@@ -43,7 +43,7 @@ export function renew({ beat, leaseMs, clock, onLost, onFailed, takenOver, hasFa
   };
   const wait = (ms: number): void => {
     cancel();
-    if (!over) cancel = clock.after(ms, () => void turn());
+    if (!over) cancel = clock.after(ms, () => void turn(), 'poll');
   };
   wait(takenOver === true ? 0 : leaseMs / 3);
   return () => {

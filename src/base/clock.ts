@@ -5,8 +5,13 @@ import { randomFillSync } from 'node:crypto';
 export interface Clock {
   now(): number;
   monotonic(): number;
-  after(ms: number, callback: () => void): Cancel;
+  after(ms: number, callback: () => void, kind?: TimerKind): Cancel;
 }
+/**
+ * `poll` marks a timer that only starts the next round of a periodic check or renewal, so that one late round can
+ * replace many. A manual clock may skip ahead of such timers; the system clock treats all timers alike.
+ */
+export type TimerKind = 'poll';
 export type Cancel = () => void;
 /** Resolves after `ms` by that clock. */
 export function sleep(clock: Pick<Clock, 'after'>, ms: number): Promise<void> {

@@ -57,7 +57,7 @@ export function repeat(name: string, turn: Turn, options: RepeatOptions): Loop {
   let hasFailed = false;
 
   const wait = (ms: number, signal: AbortSignal): void => {
-    cancel = clock.after(ms, () => begin(signal));
+    cancel = clock.after(ms, () => begin(signal), 'poll');
   };
   const begin = (signal: AbortSignal): void => {
     cancel = undefined;

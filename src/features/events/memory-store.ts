@@ -73,7 +73,7 @@ export class MemoryFeed implements FeedStore {
     const found = await this.read(after, 1);
     if (found === 'lost' || found.length > 0 || signal.aborted) return;
     await new Promise<void>((resolve) => {
-      const cancel = this.#clock.after(WAIT_MS, () => wake());
+      const cancel = this.#clock.after(WAIT_MS, () => wake(), 'poll');
       const wake = (): void => {
         cancel();
         this.#waiting.delete(wake);

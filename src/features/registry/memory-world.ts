@@ -109,6 +109,16 @@ export class MemoryRegistryWorld {
     this.cutOff.delete(instance);
   }
 
+  /** Renews every live lease as its holder would during `ms`. Call it before a manual clock skips that time. */
+  extendLeases(ms: number): void {
+    for (const [instance, lease] of this.leases) {
+      if (!this.alive(instance)) continue;
+      lease.endsAt += ms;
+      const agent = this.owners.get(instance);
+      if (agent !== undefined && this.beats.has(agent)) this.beats.set(agent, this.beats.get(agent)! + ms);
+    }
+  }
+
   /** Returns a function that restores the present state, to simulate a Redis that lost its last moments. */
   remember(): () => void {
     const past = this.#contents().map((contents) => structuredClone(contents));

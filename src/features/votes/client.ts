@@ -174,7 +174,7 @@ export class Votes {
         this.#instance.ending.throwIfAborted();
         const vote = await this.#readAgain(id);
         if (vote?.result !== undefined) return vote;
-        const cancel = clock.after(POLL_MS, wake);
+        const cancel = clock.after(POLL_MS, wake, 'poll');
         await woken;
         cancel();
       }

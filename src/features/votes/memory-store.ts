@@ -71,6 +71,11 @@ export class MemoryVoteStore implements VoteStore {
       .slice(0, limit);
   }
 
+  /** When each open vote expires. */
+  *deadlines(): Iterable<number> {
+    for (const { vote } of this.#votes.values()) if (vote.result === undefined) yield vote.closesAt;
+  }
+
   async sweep(limit: number): ReturnType<VoteStore['sweep']> {
     const now = this.#clock.now();
     const turnOf = ({ vote: { result, closesAt } }: Kept): number =>

@@ -1,4 +1,4 @@
-// Muster in memory, with a clock that the test controls: an hour of retries, schedules and leases takes milliseconds.
+// Muster in memory, with a clock that the test controls: a month of waiting takes milliseconds.
 
 import { loadConfig } from '../../base/config.js';
 import { TimedOut } from '../../base/errors.js';
@@ -7,20 +7,25 @@ import { Client } from '../../client/client.js';
 import { Instance } from '../../features/instance.js';
 import { MemoryWorld, portsOf } from '../../features/memory.js';
 import { startManager } from '../../manager/manager.js';
+import { FastForward } from './fast-forward.js';
 
-/** Time passes in steps, so that a timer can start others that are due before the end. */
-const STEP_MS = 10;
-const MOST_MS = 3_600_000;
+const HOUR_MS = 3_600_000;
+/** The default limit of until(). */
+const MAX_WAIT_MS = 10 * 365 * 24 * HOUR_MS;
+/** A world with a frequent schedule never becomes idle, so the default limit alone would take hours of real time. */
+const MAX_STEPS = 100_000;
 
 export class ManualWorld {
   readonly clock: ManualClock;
   /** Submits tasks, and starts agents: `agent('ann', offers).start(world.client)`. */
   readonly client: Client;
+  readonly #time: FastForward;
   readonly #close: () => Promise<void>;
 
-  private constructor(clock: ManualClock, client: Client, close: () => Promise<void>) {
+  private constructor(clock: ManualClock, world: MemoryWorld, client: Client, close: () => Promise<void>) {
     this.clock = clock;
     this.client = client;
+    this.#time = new FastForward(clock, world);
     this.#close = close;
   }
 
@@ -36,41 +41,60 @@ export class ManualWorld {
       await instance.close();
       await ports.close();
     });
-    return new ManualWorld(clock, client, async () => {
+    return new ManualWorld(clock, world, client, async () => {
       await client.close();
       await manager.stop();
       world.broker.close();
     });
   }
 
-  /** Lets time pass until the promise settles, and returns its result. Rejects with TIMED_OUT after an hour of virtual time. */
-  async until<T>(promise: Promise<T>, mostMs = MOST_MS): Promise<T> {
+  /**
+   * Advances the clock until the promise settles, and returns its result. Rejects with TIMED_OUT after `limitMs` of
+   * virtual time. The default is ten years, or less (but at least an hour) in a world that is continuously busy.
+   */
+  async until<T>(promise: Promise<T>, limitMs?: number): Promise<T> {
     let isSettled = false;
     const settled = (): void => {
       isSettled = true;
     };
     promise.then(settled, settled);
-    for (let ms = 0; ms <= mostMs; ms += STEP_MS) {
+    const start = this.clock.now();
+    const end = start + (limitMs ?? MAX_WAIT_MS);
+    this.#time.wake();
+    for (let steps = 0; ; steps++) {
       await calm();
       if (isSettled) return promise;
-      this.clock.advance(STEP_MS);
+      const elapsedMs = this.clock.now() - start;
+      const isEndless = limitMs === undefined && steps >= MAX_STEPS && elapsedMs >= HOUR_MS;
+      if (isEndless || this.clock.now() >= end) throw neverSettled(elapsedMs, this.#time.hasDeadline());
+      this.#time.step(end, { awaitsPromise: true });
     }
-    throw TimedOut('What the test waits for', mostMs);
   }
 
-  /** Lets time pass. */
+  /** Advances the clock by `ms`, and runs everything that becomes due. */
   async advance(ms: number): Promise<void> {
-    for (let left = ms; left > 0; left -= STEP_MS) {
-      await calm();
-      this.clock.advance(Math.min(STEP_MS, left));
-    }
+    const end = this.clock.now() + ms;
+    this.#time.wake();
     await calm();
+    while (this.clock.now() < end) {
+      this.#time.step(end, { awaitsPromise: false });
+      await calm();
+    }
   }
 
   /** Closes everything. Stop agents before. */
   close(): Promise<void> {
     return this.until(this.#close());
   }
+}
+
+function neverSettled(elapsedMs: number, hasDeadline: boolean): Error {
+  const error = TimedOut('The promise passed to ManualWorld.until()', elapsedMs);
+  error.message += hasDeadline
+    ? ' Timers are still pending. To wait longer, pass a limit in ms as the second argument.'
+    : ' No timer is pending. Check that an agent offers the capability, and that the test sends the event or approval' +
+      ' that the task waits for.';
+  return error;
 }
 
 /** Resolves when all promises that can continue have done so. */
