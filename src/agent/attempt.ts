@@ -1,6 +1,7 @@
 // Runs the handler for one attempt at a task, and settles the attempt in Redis. If Redis is unavailable, it tries again until the result is
 // stored, or another agent has the task. Only then does attempts.ts acknowledge the message.
 
+import type { Calls } from '../base/calls.js';
 import type { Cancel, Clock, Random } from '../base/clock.js';
 import { encodeResult } from '../base/encode-json.js';
 import { errorRecord } from '../base/error-record.js';
@@ -29,6 +30,7 @@ import type { Offer } from './capability.js';
 import { type Context, type Log, Workspace } from './context.js';
 import { Effects } from './effects.js';
 import { LongWaits } from './long-waits.js';
+import { RecordedCalls } from './recorded-calls.js';
 import type { Slot } from './slots.js';
 import { awaitedLater, Steps } from './steps.js';
 import { TimeLimit } from './time-limit.js';
@@ -62,6 +64,7 @@ export interface AttemptParts {
     origin: { traceparent: string; root: string; hops: number },
     during: Await,
     holder: LockHolder,
+    calls: Calls,
   ) => Client;
 }
 
@@ -88,6 +91,7 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
   #client: Client | undefined;
   readonly #holder: AttemptHolder;
   #effects: Effects | undefined;
+  #calls: RecordedCalls | undefined;
   readonly #limit: TimeLimit;
   readonly #slot: Slot;
   readonly #onLent: () => void;
@@ -146,8 +150,23 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
   get client(): Client {
     const { traceparent, root, hops } = this.#task;
     const origin = { traceparent, root, hops: hops + 1 };
-    this.#client ??= this.#parts.clientFor(origin, this.#startWaits().during, this.#holder);
+    this.#client ??= this.#parts.clientFor(origin, this.#startWaits().during, this.#holder, this.calls);
     return this.#client;
+  }
+
+  /** Makes the writes of `client` take effect once. */
+  get calls(): RecordedCalls {
+    const { tasks, clock, emitter } = this.#parts;
+    this.#calls ??= new RecordedCalls({
+      id: this.id,
+      token: this.token,
+      tasks,
+      clock,
+      emitter,
+      isOver: () => this.#aborted !== undefined,
+      suspension: () => (this.#suspended === undefined ? undefined : this.#aborted),
+    });
+    return this.#calls;
   }
 
   #startWaits(): Waits {
@@ -210,7 +229,11 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
     this.#limit.extend(ms);
   };
 
-  readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<T> => {
+  readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<T> =>
+    this.#once(key, (idempotencyKey) => this.calls.within(`once ${key}`, () => act(idempotencyKey)));
+
+  /** Without a scope for calls: the built-in steps need none, and tracking one slows every promise of the process. */
+  readonly #once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<T> => {
     // The handler caught SUSPENDED, or a part of it goes on. What it does now would be meant for a failure that there is not.
     if (this.#suspended !== undefined) return awaitedLater(Promise.reject(this.#aborted));
     return this.#startEffects().once(key, act);
@@ -244,7 +267,7 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
 
   #startSteps(): Steps {
     const effects = this.#startEffects();
-    this.#steps ??= this.#newSteps(effects, { once: this.once, recall: (key) => effects.recall(key) });
+    this.#steps ??= this.#newSteps(effects, { once: this.#once, recall: (key) => effects.recall(key) });
     return this.#steps;
   }
 

@@ -2,6 +2,7 @@
 // get one as `context.client`, which continues the trace and root of their task.
 
 import { exchangeName } from '../base/bus/topology.js';
+import { type Calls, directCalls } from '../base/calls.js';
 import { checkJson } from '../base/encode-json.js';
 import { Closed, InvalidInput } from '../base/errors.js';
 import { splitTaskId } from '../base/names.js';
@@ -61,6 +62,7 @@ export class Client {
   readonly #origin: Origin | undefined;
   readonly #close: () => Promise<void>;
   readonly #await: Await;
+  readonly #calls: Calls;
   #schedules: Schedules | undefined;
   #limits: Limits | undefined;
   #handoffs: Handoffs | undefined;
@@ -81,7 +83,9 @@ export class Client {
     origin?: Origin,
     during: Await = merelyWait,
     holder?: LockHolder,
+    calls: Calls = directCalls,
   ) {
+    this.#calls = calls;
     this.#holder = holder;
     this.#await = during;
     this.#instance = instance;
@@ -120,7 +124,11 @@ export class Client {
   get threads(): Threads {
     if (this.#threads === undefined) {
       const { Threads } = require('../features/threads/client.js') as typeof import('../features/threads/client.js');
-      this.#threads = new Threads(this.#instance, { identity: this.identity, caller: this.#origin?.caller });
+      this.#threads = new Threads(this.#instance, {
+        identity: this.identity,
+        caller: this.#origin?.caller,
+        calls: this.#calls,
+      });
     }
     return this.#threads;
   }
@@ -159,7 +167,12 @@ export class Client {
       const { Coordination } =
         require('../features/coordination/client.js') as typeof import('../features/coordination/client.js');
       const { identity, votes } = this;
-      this.#coordination = new Coordination(this.#instance, { identity, votes, run: (spec) => this.run(spec) });
+      this.#coordination = new Coordination(this.#instance, {
+        identity,
+        votes,
+        calls: this.#calls,
+        run: (spec) => this.run(spec),
+      });
     }
     return this.#coordination;
   }
@@ -168,7 +181,7 @@ export class Client {
   get handoffs(): Handoffs {
     if (this.#handoffs === undefined) {
       const { Handoffs } = require('../features/handoffs/client.js') as typeof import('../features/handoffs/client.js');
-      this.#handoffs = new Handoffs(this.#instance, this.identity);
+      this.#handoffs = new Handoffs(this.#instance, this.identity, this.#calls);
     }
     return this.#handoffs;
   }
@@ -180,6 +193,7 @@ export class Client {
       this.#votes = new Votes(this.#instance, {
         identity: this.identity,
         caller: this.#origin?.caller,
+        calls: this.#calls,
         wait: (id, options, wait, stateOf) =>
           waitWith(this.#instance, id, options, (signal) => this.#await(id, wait, signal), stateOf),
       });
@@ -201,7 +215,7 @@ export class Client {
       // Loaded at first use: most processes have no sessions.
       const { Sessions } = require('../features/sessions/client.js') as typeof import('../features/sessions/client.js');
       const { task, began } = this.#holder ?? {};
-      this.#sessions = new Sessions(this.#instance, this.identity, task && `${task}/${began}/`);
+      this.#sessions = new Sessions(this.#instance, this.identity, task && `${task}/${began}/`, this.#calls);
     }
     return this.#sessions;
   }
@@ -212,8 +226,13 @@ export class Client {
   }
 
   /** A client that acts on behalf of a task. `during`: wraps the waits of its handler for other tasks. `holder`: has its locks. */
-  onBehalfOf(origin: Origin, during: Await = this.#await, holder: LockHolder | undefined = this.#holder): Client {
-    return new Client(this.#instance, async () => undefined, origin, during, holder);
+  onBehalfOf(
+    origin: Origin,
+    during: Await = this.#await,
+    holder: LockHolder | undefined = this.#holder,
+    calls: Calls = this.#calls,
+  ): Client {
+    return new Client(this.#instance, async () => undefined, origin, during, holder, calls);
   }
 
   /**

@@ -97,7 +97,7 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.765) {
     const id = anyTask(chance, model, 'running');
     const token = chance.hit(0.9) ? (model.tasks.get(id)?.token ?? 1) : 1;
-    const key = chance.one(['pay', '__proto__', 'm\u0000il "ü"']);
+    const key = chance.one(['pay', '#call:a', '__proto__', 'm\u0000il "ü"']);
     return commands(() => ({ do: 'once', id, token, key, ...maybe(chance, 'result', '{"n":1}', 0.6) }), 2);
   }
   if (draw < 0.77) {

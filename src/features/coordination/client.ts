@@ -1,7 +1,9 @@
 // client.coordination: agents that wait for each other, and work that is split, joined and merged. Patterns do the same from a YAML file.
+import type { Calls } from '../../base/calls.js';
 import { digestOf } from '../../base/digest.js';
+import { checkJson } from '../../base/encode-json.js';
 import { InvalidInput } from '../../base/errors.js';
-import { identity } from '../../base/names.js';
+import { identity, joinTaskId } from '../../base/names.js';
 import { checkOptions } from '../../base/options.js';
 import { validate } from '../../base/validate.js';
 import type { Instance } from '../instance.js';
@@ -45,6 +47,7 @@ interface CoordinationParts {
   /** Who arrives at sync points. */
   readonly identity: string;
   readonly votes: Votes;
+  readonly calls: Calls;
   readonly run: (spec: RunSpec) => Promise<RunHandle>;
 }
 
@@ -81,21 +84,25 @@ export class Coordination {
       { question: `sync point ${name}`, voters: [...parties], timeout_ms: timeoutMs },
       'The sync point',
     );
-    const opened = await ports.votes.open({
-      ...{ id, question: `sync point ${name}`, voters, quorum: 'threshold', thousandths, timeoutMs },
-      ...{ openedBy: this.#parts.identity, digest: digestOf([name, voters, atLeast]) },
+    const arrival = { name: 'coordination.sync', content: [name, voters, atLeast], by: this.#parts.identity };
+    await this.#parts.calls.once(arrival, async ({ by }) => {
+      const opened = await ports.votes.open({
+        ...{ id, question: `sync point ${name}`, voters, quorum: 'threshold', thousandths, timeoutMs },
+        openedBy: by,
+        digest: digestOf([name, voters, atLeast]),
+      });
+      if (opened === 'conflict') throw IdempotencyConflict(name);
+      if (opened === 'opened')
+        emitter.emit('coordination.sync.created', { sync: name, parties: voters, at_least: atLeast });
+      const cast = await ports.votes.cast(id, validate(identity, by, 'The party'), { choice: 'yes' });
+      if (cast.outcome === 'stranger')
+        throw InvalidInput('The sync point', `'${by}' is none of its parties: ${voters.join(', ')}`);
+      if (cast.outcome === 'counted' && cast.ended !== undefined) {
+        announceEnded(this.#instance, cast.ended);
+        const arrived = (await ports.votes.ballots(cast.ended)).map(({ voter }) => voter);
+        emitter.emit('coordination.sync.ready', { sync: name, arrived });
+      }
     });
-    if (opened === 'conflict') throw IdempotencyConflict(name);
-    if (opened === 'opened')
-      emitter.emit('coordination.sync.created', { sync: name, parties: voters, at_least: atLeast });
-    const cast = await ports.votes.cast(id, validate(identity, this.#parts.identity, 'The party'), { choice: 'yes' });
-    if (cast.outcome === 'stranger')
-      throw InvalidInput('The sync point', `'${this.#parts.identity}' is none of its parties: ${voters.join(', ')}`);
-    if (cast.outcome === 'counted' && cast.ended !== undefined) {
-      announceEnded(this.#instance, cast.ended);
-      const arrived = (await ports.votes.ballots(cast.ended)).map(({ voter }) => voter);
-      emitter.emit('coordination.sync.ready', { sync: name, arrived });
-    }
     const { decision, ballots = [] } = await this.#parts.votes.result(id);
     return decision === 'approved' ? ballots.map(({ voter }) => voter) : undefined;
   }
@@ -109,13 +116,18 @@ export class Coordination {
     const parts = inputs.map((parameters, i) => ({ key: `part-${i + 1}`, capability, parameters }));
     const joining = { key: 'join', capability: join, parameters: input, after: parts.map(({ key }) => key) };
     const tasks = [...parts, ...(join === undefined ? [] : [{ ...joining, on_failure: onFailure }])];
-    const { id: run, tasks: ids } = await this.#parts.run({ tasks } as RunSpec);
-    const { emitter } = this.#instance;
-    emitter.emit('coordination.split.created', { run, capability, parts: parts.length });
-    if (join === undefined) return { run, parts: ids };
-    const task = ids.at(-1)!;
-    emitter.emit('coordination.join.created', { run, task, capability: join });
-    return { run, parts: ids.slice(0, -1), join: task };
+    checkJson({ tasks }, 'The run');
+    const call = { name: 'coordination.split', content: tasks, by: this.#parts.identity, isAwaited: true };
+    const run = await this.#parts.calls.once(call, async ({ key }) => {
+      const { id } = await this.#parts.run({ tasks, ...(key !== undefined && { idempotency_key: key }) } as RunSpec);
+      const { emitter } = this.#instance;
+      emitter.emit('coordination.split.created', { run: id, capability, parts: parts.length });
+      if (join !== undefined)
+        emitter.emit('coordination.join.created', { run: id, task: joinTaskId(id, joining.key), capability: join });
+      return id;
+    });
+    const ids = parts.map(({ key }) => joinTaskId(run, key));
+    return join === undefined ? { run, parts: ids } : { run, parts: ids, join: joinTaskId(run, joining.key) };
   }
 
   /** Makes one result of several, as merge() does, and says so in an event. */

@@ -1,5 +1,6 @@
 // client.handoffs: which tasks were handed over, and answers to those who ask. The task store keeps the handoffs of each task.
 
+import { type Calls, directCalls } from '../../base/calls.js';
 import { isoTime } from '../../base/clock.js';
 import { checkJson } from '../../base/encode-json.js';
 import { checkOptions } from '../../base/options.js';
@@ -38,9 +39,11 @@ export interface HandoffAsked {
 export class Handoffs {
   readonly #instance: Instance;
   readonly #identity: string;
+  readonly #calls: Calls;
 
   /** Use client.handoffs. `identity`: in whose name requests are answered. */
-  constructor(instance: Instance, identity: string) {
+  constructor(instance: Instance, identity: string, calls: Calls = directCalls) {
+    this.#calls = calls;
     this.#instance = instance;
     this.#identity = identity;
   }
@@ -53,24 +56,31 @@ export class Handoffs {
 
   /** Takes the task: it is queued for whoever calls. Rejects with NOT_ASKED, HANDOFF_OVER or HANDOFF_NOT_FOUND. */
   async accept(id: string): Promise<void> {
-    const asked = await this.#find(id);
-    const by = this.#identity;
-    const offers = (await this.#instance.agents()).get(by)?.capabilities.some(({ name }) => name === asked.capability);
-    if (offers !== true) throw NotAsked(by, id, `agents that offer '${asked.capability}'`);
-    await this.#answer(asked, { accepted: true, by }, await this.#transfer(asked.task, asked.capability, by));
+    await this.#calls.once({ name: 'handoffs.accept', content: id, by: this.#identity }, async ({ by, key }) => {
+      const asked = await this.#find(id, by);
+      if (key !== undefined && asked.status === 'accepted' && asked.answered_by === by) return;
+      const agent = (await this.#instance.agents()).get(by);
+      if (agent?.capabilities.some(({ name }) => name === asked.capability) !== true)
+        throw NotAsked(by, id, `agents that offer '${asked.capability}'`);
+      await this.#answer(asked, { accepted: true, by }, await this.#transfer(asked.task, asked.capability, by));
+    });
   }
 
   /** Leaves the task to the agent that asked. Rejects like accept(). */
   async decline(id: string, reason = ''): Promise<void> {
-    await this.#answer(await this.#find(id), { accepted: false, by: this.#identity, reason });
+    const spec = { name: 'handoffs.decline', content: [id, reason], by: this.#identity };
+    await this.#calls.once(spec, async ({ by, key }) => {
+      const asked = await this.#find(id, by);
+      if (key !== undefined && asked.status === 'declined' && asked.answered_by === by) return;
+      await this.#answer(asked, { accepted: false, by, reason });
+    });
   }
 
-  async #find(id: string): Promise<Handoff> {
+  async #find(id: string, by: string): Promise<Handoff> {
     const place = readHandoffId(id);
     const found = place && (await this.list(place.task))[place.number - 1];
     if (found === undefined) throw HandoffNotFound(id);
-    if (found.agent !== undefined && found.agent !== this.#identity)
-      throw NotAsked(this.#identity, id, `agent '${found.agent}'`);
+    if (found.agent !== undefined && found.agent !== by) throw NotAsked(by, id, `agent '${found.agent}'`);
     return found;
   }
 
@@ -115,7 +125,7 @@ export class Handoffs {
     const { id: task, agent: from } = attempt;
     const { capability, agent, reason, context } = terms;
     const id = toHandoffId(task, number);
-    const threads = new Threads(this.#instance, { identity: from, caller: undefined });
+    const threads = new Threads(this.#instance, { identity: from, caller: undefined, calls: directCalls });
     const idempotencyKey = `handoff ${id}`;
     const thread = await threads.open(`Handoff of task ${task}`, {
       ...{ task, idempotencyKey, with: agent === undefined ? [] : [agent] },

@@ -1,5 +1,6 @@
 // client.sessions: agents that investigate something together share what they found, what they ask, and what they want to do.
 
+import { type Call, type Calls, directCalls } from '../../base/calls.js';
 import { isoTime, sleep } from '../../base/clock.js';
 import { digestOf } from '../../base/digest.js';
 import { asJson } from '../../base/encode-json.js';
@@ -49,12 +50,14 @@ export class Sessions {
   readonly #instance: Instance;
   readonly #author: string;
   readonly #attempt: string;
+  readonly #calls: Calls;
 
   /** Use client.sessions. `author`: the authenticated caller. `attempt`: '<task>/<attempt>/' in a handler. */
-  constructor(instance: Instance, author: string, attempt = '') {
+  constructor(instance: Instance, author: string, attempt = '', calls: Calls = directCalls) {
     this.#instance = instance;
     this.#author = author;
     this.#attempt = attempt;
+    this.#calls = calls;
   }
 
   /**
@@ -67,13 +70,16 @@ export class Sessions {
     const focus = options.focus === undefined ? undefined : validate(contract.question, options.focus, 'The focus');
     const context = checkedContext(options.context ?? {});
     const { ports, emitter } = this.#instance;
-    const digest = digestOf([this.#author, topic, context]);
-    const answer = await ports.sessions.start(id, this.#author, { topic, context, digest, focus });
-    if (answer === 'exists') throw SessionExists(id);
-    if (answer === 'started') {
-      emitter.emit('session.started', { session: id, agent: this.#author, topic });
-      emitter.emit('agent.collab.started', { agent: this.#author, session: id, focus });
-    }
+    const spec = { name: 'sessions.start', content: [id, topic, context, focus], by: this.#author };
+    await this.#calls.once(spec, async ({ by }) => {
+      const digest = digestOf([by, topic, context]);
+      const answer = await ports.sessions.start(id, by, { topic, context, digest, focus });
+      if (answer === 'exists') throw SessionExists(id);
+      if (answer === 'started') {
+        emitter.emit('session.started', { session: id, agent: by, topic });
+        emitter.emit('agent.collab.started', { agent: by, session: id, focus });
+      }
+    });
     return this.#session(id);
   }
 
@@ -82,8 +88,10 @@ export class Sessions {
     checkOptions('sessions.join', options, { focus: true });
     validate(contract.sessionId, id, 'The session');
     const focus = options.focus === undefined ? undefined : validate(contract.question, options.focus, 'The focus');
-    const caller = { instance: this.#instance, author: this.#author, id };
-    taken(caller, await this.#instance.ports.sessions.join(id, this.#author, focus), focus);
+    await this.#calls.once({ name: 'sessions.join', content: [id, focus], by: this.#author }, async ({ by }) => {
+      const caller = { instance: this.#instance, author: by, id };
+      taken(caller, await this.#instance.ports.sessions.join(id, by, focus), focus);
+    });
     return this.#session(id);
   }
 
@@ -106,7 +114,7 @@ export class Sessions {
   }
 
   #session(id: string): Session {
-    return new Session(this.#instance, this.#author, id, this.#attempt);
+    return new Session(this.#instance, this.#author, id, this.#attempt, this.#calls);
   }
 }
 
@@ -117,12 +125,14 @@ export class Session {
   readonly #instance: Instance;
   readonly #author: string;
   readonly #attempt: string;
+  readonly #calls: Calls;
 
   /** Use client.sessions. */
-  constructor(instance: Instance, author: string, id: string, attempt = '') {
+  constructor(instance: Instance, author: string, id: string, attempt = '', calls: Calls = directCalls) {
     this.#instance = instance;
     this.#author = author;
     this.#attempt = attempt;
+    this.#calls = calls;
     this.id = id;
   }
 
@@ -139,21 +149,37 @@ export class Session {
     change: (context: C) => SessionContext | Promise<SessionContext>,
   ): Promise<SessionContext> {
     const { clock, random } = this.#instance.ports;
-    for (let tries = 1; ; tries++) {
+    const read = async (): Promise<Pick<StoredSession, 'context' | 'version'>> => {
       const { context, version } = await this.#stored();
-      const changed = await change(context as C);
-      const answer = await this.#replace(version, changed);
-      if (answer.outcome === 'done') return answer.context;
-      if (tries === TRIES) throw SessionChanged(this.id, answer.version);
-      await sleep(clock, random() * Math.min(MOST_WAIT_MS, 2 * tries));
-    }
+      return { context, version };
+    };
+    // A function has no content to compare, so the call is identified by what it makes of the context that it saw first.
+    const first = await this.#once('read', undefined, read);
+    const intended = checkedContext(await change(first.context as C));
+    const merged = await this.#once('update', [first.version, intended], async (call) => {
+      let { version } = first;
+      let context = intended;
+      for (let tries = 1; ; tries++) {
+        const answer = await this.#replace(call, version, context);
+        if (answer.outcome === 'done') return context === intended ? undefined : context;
+        if (tries === TRIES) throw SessionChanged(this.id, answer.version);
+        await sleep(clock, random() * Math.min(MOST_WAIT_MS, 2 * tries));
+        const current = await read();
+        version = current.version;
+        context = checkedContext(await change(current.context as C));
+      }
+    });
+    return merged ?? intended;
   }
 
   /** Replaces the context if it still has this version, and resolves to the new version. Rejects with SESSION_CHANGED. */
   async replace(version: number, context: Readonly<SessionContext>): Promise<number> {
-    const answer = await this.#replace(version, context);
-    if (answer.outcome === 'changed') throw SessionChanged(this.id, answer.version, { details: { ...answer } });
-    return answer.version;
+    const checked = checkedContext(context);
+    return this.#once('replace', [version, checked], async (call) => {
+      const answer = await this.#replace(call, version, checked);
+      if (answer.outcome === 'changed') throw SessionChanged(this.id, answer.version, { details: { ...answer } });
+      return answer.version;
+    });
   }
 
   /**
@@ -191,14 +217,14 @@ export class Session {
   async post(finding: NewFinding): Promise<string> {
     const checked = validate(contract.newFinding, finding, 'The finding');
     const { answers } = checked;
-    return this.#post({ ...checked, by: this.#author }, answers === undefined ? undefined : questionDigest(answers));
+    return this.#post(checked, answers === undefined ? undefined : questionDigest(answers));
   }
 
   /** Says whether a hypothesis is true, with evidence. This is stored as a conclusion; resolves to its id. Rejects with FINDING_NOT_FOUND. */
   async validate(hypothesis: string, test: NewTest): Promise<string> {
     const tests = validate(contract.entryId, hypothesis, 'The hypothesis');
     const checked = validate(contract.newTest, test, 'The test');
-    return this.#post({ ...checked, category: 'conclusion', by: this.#author, tests });
+    return this.#post({ ...checked, category: 'conclusion', tests });
   }
 
   /** Findings in the order in which they came. Give `next` as `after` to read what is new since. */
@@ -219,14 +245,22 @@ export class Session {
   async propose(action: NewAction): Promise<Action> {
     const checked = validate(contract.newAction, action, 'The action');
     const requires = checked.requires_approval ?? checked.type === 'modify';
-    const proposed = storable({ ...checked, by: this.#author, requires_approval: requires }, 'The action');
-    const { sessions } = this.#instance.ports;
-    const { id, isNew } = this.#taken(await sessions.propose(this.id, this.#author, proposed, digestOf(proposed)));
-    if (isNew)
-      this.#instance.emitter.emit('agent.action.proposed', {
-        ...{ session: this.id, action: id, type: checked.type, target: checked.target },
-        ...{ agent: this.#author, requires_approval: requires },
-      });
+    const content = storable({ ...checked, requires_approval: requires }, 'The action');
+    const { ports, emitter } = this.#instance;
+    const id = await this.#once('propose', content, async ({ by }) => {
+      const proposed = storable({ ...content, by }, 'The action');
+      const answer = this.#taken(await ports.sessions.propose(this.id, by, proposed, digestOf(proposed)), by);
+      if (answer.isNew)
+        emitter.emit('agent.action.proposed', {
+          session: this.id,
+          action: answer.id,
+          type: checked.type,
+          target: checked.target,
+          agent: by,
+          requires_approval: requires,
+        });
+      return answer.id;
+    });
     return this.#action(id);
   }
 
@@ -241,22 +275,22 @@ export class Session {
 
   /** Approves a proposed action. Rejects with ACTION_NOT_FOUND or ACTION_DECIDED. */
   approve(action: string): Promise<Action> {
-    return this.#move(action, { from: 'proposed', to: 'approved', details: { decided_by: this.#author } });
+    return this.#move(action, { from: 'proposed', to: 'approved', details: {} }, 'decided_by');
   }
 
   /** Rejects a proposed action: nobody may carry it out. */
   reject(action: string, reason: string): Promise<Action> {
     const checked = validate(contract.reason, reason, 'The reason');
-    const details = { decided_by: this.#author, reason: checked };
-    return this.#move(action, { from: 'proposed', to: 'rejected', details });
+    return this.#move(action, { from: 'proposed', to: 'rejected', details: { reason: checked } }, 'decided_by');
   }
 
   /** Reports that an approved action was carried out, with its result; or with `error`, that it failed. */
   async finish(action: string, end: { readonly result?: unknown; readonly error?: string } = {}): Promise<Action> {
     checkOptions('session.finish', end, { result: true, error: true });
     const { result, error } = validate(contract.actionEnd, end, 'The end of the action');
-    const details = storable({ ended_by: this.#author, result, error }, 'The result of the action');
-    return this.#move(action, { from: 'approved', to: error === undefined ? 'completed' : 'failed', details });
+    const details = storable({ result, error }, 'The result of the action');
+    const to = error === undefined ? 'completed' : 'failed';
+    return this.#move(action, { from: 'approved', to, details }, 'ended_by');
   }
 
   /**
@@ -267,55 +301,68 @@ export class Session {
     const { outcome, right } = validate(contract.completion, end, 'The end of the session');
     const once = right && [...new Set(right)];
     const { ports, emitter } = this.#instance;
-    const digest = digestOf([this.#author, outcome, once]);
-    const answer = await ports.sessions.complete(this.id, this.#author, { outcome, right: once, digest });
-    if (answer.outcome === 'missing') throw FindingNotFound(this.id, answer.finding);
-    const { isNew, findings, startedAt, participants } = acceptedBy(this.id, answer);
-    if (!isNew) return;
-    const duration_ms = Math.max(0, ports.clock.now() - startedAt);
-    emitter.emit('session.completed', { session: this.id, agent: this.#author, findings, duration_ms });
-    for (const agent of participants) emitter.emit('agent.collab.ended', { agent, session: this.id });
+    await this.#once('complete', [outcome, once], async ({ by }) => {
+      const digest = digestOf([by, outcome, once]);
+      const answer = await ports.sessions.complete(this.id, by, { outcome, right: once, digest });
+      if (answer.outcome === 'missing') throw FindingNotFound(this.id, answer.finding);
+      const { isNew, findings, startedAt, participants } = acceptedBy(this.id, answer);
+      if (!isNew) return;
+      const duration_ms = Math.max(0, ports.clock.now() - startedAt);
+      emitter.emit('session.completed', { session: this.id, agent: by, findings, duration_ms });
+      for (const agent of participants) emitter.emit('agent.collab.ended', { agent, session: this.id });
+    });
   }
 
-  async #replace(version: number, context: Readonly<SessionContext>) {
+  /** Claims are not recorded: they end with their agent, so each attempt has to make them again. */
+  #once<T>(name: string, content: unknown, write: (call: Call) => Promise<T>): Promise<T> {
+    return this.#calls.once({ name: `session.${name}`, content: [this.id, content], by: this.#author }, write);
+  }
+
+  async #replace({ by, key }: Call, version: number, context: Readonly<SessionContext>) {
     const { sessions, names } = this.#instance.ports;
-    const checked = checkedContext(context);
-    const answer = await sessions.update(this.id, this.#author, version, checked, names.name(10));
-    return answer.outcome === 'changed' ? answer : { ...this.#taken(answer), context: checked };
+    const answer = await sessions.update(this.id, by, version, context, key ?? names.name(10), key !== undefined);
+    return answer.outcome === 'changed' ? answer : this.#taken(answer, by);
   }
 
-  async #post(reported: PostedFinding['finding'], question?: string): Promise<string> {
-    const finding = storable(reported, 'The finding');
+  async #post(reported: Omit<PostedFinding['finding'], 'by'>, question?: string): Promise<string> {
+    const content = storable(reported, 'The finding');
     const { ports, emitter } = this.#instance;
-    const posted = { finding, digest: digestOf(finding), question };
-    const answer = await ports.sessions.post(this.id, this.#author, posted);
-    const { category, confidence, tests, holds = false } = finding;
-    if (answer.outcome === 'missing') throw FindingNotFound(this.id, tests!);
-    const { id, isNew } = this.#taken(answer);
-    if (!isNew) return id;
-    const about = { session: this.id, agent: this.#author };
-    emitter.emit('finding.reported', { ...about, finding: id, category, confidence });
-    if (category === 'hypothesis') emitter.emit('hypothesis.proposed', { ...about, finding: id });
-    if (tests !== undefined) emitter.emit('hypothesis.validated', { ...about, finding: tests, holds });
-    return id;
+    return this.#once('post', content, async ({ by }) => {
+      const finding = storable({ ...content, by }, 'The finding');
+      const answer = await ports.sessions.post(this.id, by, { finding, digest: digestOf(finding), question });
+      const { category, confidence, tests, holds = false } = finding;
+      if (answer.outcome === 'missing') throw FindingNotFound(this.id, tests!);
+      const { id, isNew } = this.#taken(answer, by);
+      if (!isNew) return id;
+      const about = { session: this.id, agent: by };
+      emitter.emit('finding.reported', { ...about, finding: id, category, confidence });
+      if (category === 'hypothesis') emitter.emit('hypothesis.proposed', { ...about, finding: id });
+      if (tests !== undefined) emitter.emit('hypothesis.validated', { ...about, finding: tests, holds });
+      return id;
+    });
   }
 
-  async #move(action: string, step: ActionStep): Promise<Action> {
+  /** `authorField`: the detail that names who took the step. */
+  async #move(action: string, step: ActionStep, authorField: 'decided_by' | 'ended_by'): Promise<Action> {
     const id = validate(contract.entryId, action, 'The action');
-    const answer = await this.#instance.ports.sessions.move(this.id, id, step);
-    if (answer.outcome === 'unknown') throw SessionNotFound(this.id);
-    if (answer.outcome === 'missing') throw ActionNotFound(this.id, id);
-    if (answer.outcome === 'conflict') {
-      const { status } = answer;
-      throw ActionDecided(id, status, status === step.to ? `${status} again, with other details` : step.to);
-    }
-    const now = await this.#action(id);
-    const { to: status } = step;
-    if (answer.moved && (status === 'completed' || status === 'failed'))
-      this.#instance.emitter.emit('agent.action.completed', {
-        ...{ session: this.id, action: id, type: now.type, agent: this.#author, status },
+    const { ports, emitter } = this.#instance;
+    const { to } = step;
+    await this.#once('move', [id, step], async ({ by }) => {
+      const answer = await ports.sessions.move(this.id, id, {
+        ...step,
+        details: { [authorField]: by, ...step.details },
       });
-    return now;
+      if (answer.outcome === 'unknown') throw SessionNotFound(this.id);
+      if (answer.outcome === 'missing') throw ActionNotFound(this.id, id);
+      if (answer.outcome === 'conflict') {
+        const { status } = answer;
+        throw ActionDecided(id, status, status === to ? `${status} again, with other details` : to);
+      }
+      if (!answer.moved || (to !== 'completed' && to !== 'failed')) return;
+      const { type } = await this.#action(id);
+      emitter.emit('agent.action.completed', { session: this.id, action: id, type, agent: by, status: to });
+    });
+    return this.#action(id);
   }
 
   async #action(id: string): Promise<Action> {
@@ -330,8 +377,8 @@ export class Session {
     return stored;
   }
 
-  #taken<A extends { readonly joined: boolean }>(answer: A | Refusal): A {
-    return taken({ instance: this.#instance, author: this.#author, id: this.id }, answer);
+  #taken<A extends { readonly joined: boolean }>(answer: A | Refusal, author = this.#author): A {
+    return taken({ instance: this.#instance, author, id: this.id }, answer);
   }
 }
 

@@ -22,7 +22,7 @@ export const sessionKeys = {
   ),
   sessionActions: key(
     (session: string) => `session-actions:${session}`,
-    'hash per session; number -> JSON of an action; s<number> -> JSON of its status; d<digest> -> number',
+    'hash per session; number -> JSON of an action; s<number> -> JSON of its status; d<digest> -> number; u<call> -> the version that an update by a handler made',
   ),
   sessionQuestions: key(
     (session: string) => `session-questions:${session}`,

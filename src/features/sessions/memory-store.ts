@@ -33,7 +33,7 @@ interface Session {
   readonly participants: Map<string, Participant>;
   readonly findings: Finding[];
   readonly actions: Action[];
-  /** By digest: the number of a finding or an action. */
+  /** By digest: the number of a finding or an action. By call: the version of a durable update. */
   readonly known: Map<string, string>;
   readonly questions: Map<string, Claim & { readonly call?: string }>;
   end?: { readonly outcome: string; readonly by: string; readonly at: number; readonly digest: string };
@@ -73,15 +73,18 @@ export class MemorySessionStore implements SessionStore {
     return this.#change(session, by, focus);
   }
 
-  async update(...[id, by, version, context, call]: Parameters<SessionStore['update']>) {
+  async update(...[id, by, version, context, call, isDurable]: Parameters<SessionStore['update']>) {
     const session = this.#open(id);
     if ('outcome' in session) return session;
     if (session.update === call) return { outcome: 'done' as const, joined: false, version: session.version };
+    const known = isDurable ? session.known.get(`update ${call}`) : undefined;
+    if (known !== undefined) return { outcome: 'done' as const, joined: false, version: Number(known) };
     if (session.version !== version) return { outcome: 'changed' as const, version: session.version };
     if (this.#isCrowded(session, by)) return CROWDED;
     session.context = structuredClone(context);
     session.update = call;
     session.version += 1;
+    if (isDurable) session.known.set(`update ${call}`, String(session.version));
     return { ...this.#change(session, by), version: session.version };
   }
 

@@ -86,8 +86,8 @@ export class RedisSessionStore implements SessionStore {
     return this.#ask('join', id, by, [textOf(focus)], done);
   }
 
-  update(...[id, by, version, context, call]: Parameters<SessionStore['update']>) {
-    return this.#ask('update', id, by, [version, JSON.stringify(context), call], (reply) => {
+  update(...[id, by, version, context, call, isDurable]: Parameters<SessionStore['update']>) {
+    return this.#ask('update', id, by, [version, JSON.stringify(context), call, isDurable ? 1 : 0], (reply) => {
       const now = { version: Number(reply[2]) };
       return reply[0] === 'changed' ? { outcome: 'changed' as const, ...now } : { ...done(reply), ...now };
     });

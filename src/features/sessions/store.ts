@@ -114,13 +114,17 @@ export interface SessionStore {
   start(id: string, by: string, session: NewSession): Promise<'started' | 'repeated' | 'exists'>;
   /** Without `focus`, an earlier one stays. */
   join(id: string, by: string, focus?: string): Promise<Done | Refusal>;
-  /** 'changed': the context has another version, and was left as it is. `call`: a unique name for this call. */
+  /**
+   * 'changed': the context has another version, and was left as it is. `call`: a unique name for this call, by which a
+   * repetition is recognized until the next update, or with `isDurable` for as long as the session is kept.
+   */
   update(
     id: string,
     by: string,
     version: number,
     context: Readonly<Record<string, unknown>>,
     call: string,
+    isDurable?: boolean,
   ): Promise<
     (Done & { readonly version: number }) | { readonly outcome: 'changed'; readonly version: number } | Refusal
   >;

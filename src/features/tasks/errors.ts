@@ -77,6 +77,12 @@ export const Suspended = defineError(
   (id: string, what: string) =>
     `The handler of task '${id}' waits for ${what}, so this attempt has ended. The handler runs again from its start when that is there. Let this error out of the handler.`,
 );
+export const CallNotRepeatable = defineError(
+  'CALL_NOT_REPEATABLE',
+  { status: 409, retryable: false },
+  (id: string, call: string, attempts: number) =>
+    `The handler of task '${id}' called ${call}() with different arguments in each of ${attempts} attempts, so it starts new work whenever it resumes. Make the call inside context.once(), or pass arguments that do not depend on the time or on random values.`,
+);
 export const WaitCircle = defineError(
   'WAIT_CIRCLE',
   { status: 409, retryable: false },

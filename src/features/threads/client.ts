@@ -1,5 +1,7 @@
 // client.threads: conversations between agents and people.
 
+import type { z } from 'zod';
+import type { Call, Calls } from '../../base/calls.js';
 import { digestOf } from '../../base/digest.js';
 import { asJson } from '../../base/encode-json.js';
 import { MOST_TOGETHER, readMessageId, toMessageId } from '../../base/names.js';
@@ -77,6 +79,7 @@ interface ThreadsParts {
   readonly identity: string;
   /** Idempotency keys are separate for each caller. */
   readonly caller: string | undefined;
+  readonly calls: Calls;
 }
 
 export class Threads {
@@ -95,9 +98,18 @@ export class Threads {
     const { idempotencyKey: key, task, ...rest } = options;
     const about = typeof task === 'object' ? task.id : task;
     const spec = validate(threadSpec, { ...rest, subject, task: about }, 'The thread');
+    const { calls, identity: by } = this.#parts;
+    const id =
+      key === undefined
+        ? await calls.once({ name: 'threads.open', content: spec, by }, (call) => this.#open(spec, call))
+        : await this.#open(spec, { by, key });
+    return this.#thread(await this.#found(id));
+  }
+
+  async #open(spec: z.output<typeof threadSpec>, { by, key }: Call): Promise<string> {
     const { ports, emitter } = this.#instance;
     const id = key === undefined ? ports.names.runId() : idOfKey(key, this.#parts.caller);
-    const participants = [...new Set([this.#parts.identity, ...spec.with])];
+    const participants = [...new Set([by, ...spec.with])];
     const { ticket } = spec;
     const digest = key === undefined ? undefined : digestOf(spec);
     const outcome = await ports.threads.open({
@@ -107,7 +119,7 @@ export class Threads {
     });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
     if (outcome === 'opened') emitter.emit('thread.opened', { thread: id, participants });
-    return this.#thread(await this.#found(id));
+    return id;
   }
 
   /** undefined: there is no such thread, or its retention is over. */
@@ -160,14 +172,18 @@ export class Threads {
     const given = metadata === undefined ? rest : { ...rest, metadata: asJson(metadata, 'The metadata') };
     const { thread: id, ...content } = validate(messageSpec, { ...given, thread, text }, 'The message');
     const { ports, emitter } = this.#instance;
-    const from = this.#parts.identity;
-    const answer = await ports.threads.send(id, { ...content, from }, idempotencyKey);
-    if (!('number' in answer)) throw notSent(answer.outcome, { id, to: content.to, idempotencyKey });
-    const message = toMessageId(id, answer.number);
+    const { calls, identity: by } = this.#parts;
     const { to, type } = content;
-    if (answer.outcome === 'sent') emitter.emit('agent.message.sent', { thread: id, message, from, to, type });
-    const [stored] = await ports.threads.messages(id, answer.number - 1, 1);
-    if (stored === undefined) throw MessageNotFound(message);
+    const spec = { name: 'threads.send', content: [id, content, idempotencyKey], by };
+    const number = await calls.once(spec, async ({ by: from, key }) => {
+      const answer = await ports.threads.send(id, { ...content, from }, idempotencyKey ?? key);
+      if (!('number' in answer)) throw notSent(answer.outcome, { id, to, idempotencyKey });
+      const message = toMessageId(id, answer.number);
+      if (answer.outcome === 'sent') emitter.emit('agent.message.sent', { thread: id, message, from, to, type });
+      return answer.number;
+    });
+    const [stored] = await ports.threads.messages(id, number - 1, 1);
+    if (stored === undefined) throw MessageNotFound(toMessageId(id, number));
     return this.#message(toMessage(stored));
   }
 
@@ -175,23 +191,28 @@ export class Threads {
   async read(message: string): Promise<void> {
     const place = readMessageId(message);
     if (place === undefined) throw MessageNotFound(message);
-    const { identity } = this.#parts;
-    const outcome = await this.#instance.ports.threads.read(place.thread, place.number, identity);
-    if (outcome === 'unknown') throw MessageNotFound(message);
-    if (outcome === 'stranger') throw NotARecipient(identity, message);
+    const { calls, identity } = this.#parts;
+    await calls.once({ name: 'threads.read', content: message, by: identity }, async ({ by }) => {
+      const outcome = await this.#instance.ports.threads.read(place.thread, place.number, by);
+      if (outcome === 'unknown') throw MessageNotFound(message);
+      if (outcome === 'stranger') throw NotARecipient(by, message);
+    });
   }
 
   /** Closes a thread by its id; see Thread.close. Closing it again has no effect. Rejects with THREAD_NOT_FOUND. */
   async close(id: string): Promise<void> {
     const { ports, emitter } = this.#instance;
-    const isClosed = await ports.threads.close(id, this.#parts.identity);
-    if (isClosed === undefined) throw ThreadNotFound(id);
-    if (isClosed)
-      emitter.emit('thread.ended', {
-        thread: id,
-        status: 'closed',
-        messages: (await this.#found(id)).messages,
-      });
+    const { calls, identity } = this.#parts;
+    await calls.once({ name: 'threads.close', content: id, by: identity }, async ({ by }) => {
+      const isClosed = await ports.threads.close(id, by);
+      if (isClosed === undefined) throw ThreadNotFound(id);
+      if (isClosed)
+        emitter.emit('thread.ended', {
+          thread: id,
+          status: 'closed',
+          messages: (await this.#found(id)).messages,
+        });
+    });
   }
 
   async #found(id: string): Promise<StoredThread> {

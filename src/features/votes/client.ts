@@ -1,5 +1,7 @@
 // client.votes: a question that several agents or people decide.
 
+import type { z } from 'zod';
+import type { Call, Calls } from '../../base/calls.js';
 import { digestOf } from '../../base/digest.js';
 import { onAbort } from '../../base/on-abort.js';
 import { checkOptions, type NamesOf } from '../../base/options.js';
@@ -49,6 +51,7 @@ interface VotesParts {
   readonly identity: string;
   /** Idempotency keys are separate for each caller. */
   readonly caller: string | undefined;
+  readonly calls: Calls;
   readonly wait: LimitedAwait;
 }
 
@@ -67,20 +70,28 @@ export class Votes {
     checkOptions('votes.open', options, VOTE_OPTIONS);
     const { timeoutMs: timeout_ms, idempotencyKey: key, ...rest } = options;
     const spec = validate(voteSpec, { ...rest, question, timeout_ms }, 'The vote');
+    const { calls, identity: by } = this.#parts;
+    const call = { name: 'votes.open', content: spec, by, isAwaited: true };
+    const id =
+      key === undefined ? await calls.once(call, (own) => this.#open(spec, own)) : await this.#open(spec, { by, key });
+    return toVote(await this.#found(id));
+  }
+
+  async #open(spec: z.output<typeof voteSpec>, { by, key }: Call): Promise<string> {
     const { ports, emitter } = this.#instance;
     const id = key === undefined ? ports.names.runId() : idOfKey(key, this.#parts.caller);
     const { quorum, voters } = spec;
     const terms = quorum === 'threshold' ? { thousandths: toThousandths(spec.threshold ?? DEFAULT_THRESHOLD) } : {};
     const outcome = await ports.votes.open({
       ...{ id, question: spec.question, voters, quorum, ...terms },
-      openedBy: this.#parts.identity,
+      openedBy: by,
       timeoutMs: spec.timeout_ms,
       ...(key === undefined ? {} : { digest: digestOf(spec) }),
     });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
-    const vote = toVote(await this.#found(id));
-    if (outcome === 'opened') emitter.emit('vote.opened', { vote: id, voters, quorum, closes_at: vote.closes_at });
-    return vote;
+    if (outcome === 'opened')
+      emitter.emit('vote.opened', { vote: id, voters, quorum, closes_at: iso((await this.#found(id)).closesAt) });
+    return id;
   }
 
   /**
@@ -89,9 +100,14 @@ export class Votes {
    */
   async cast(vote: VoteRef, ballot: BallotSpec): Promise<void> {
     const id = idOf(vote);
-    const { identity } = this.#parts;
+    const { calls, identity } = this.#parts;
     const checked = validate(ballotSpec, ballot, 'The ballot');
-    const answer = await this.#instance.ports.votes.cast(id, identity, checked);
+    const spec = { name: 'votes.cast', content: [id, checked], by: identity };
+    await calls.once(spec, ({ by }) => this.#cast(id, by, checked));
+  }
+
+  async #cast(id: string, identity: string, ballot: BallotSpec): Promise<void> {
+    const answer = await this.#instance.ports.votes.cast(id, identity, ballot);
     switch (answer.outcome) {
       case 'unknown':
         throw VoteNotFound(id);

@@ -80,6 +80,15 @@ export function testSessionStore(make: () => Promise<SessionStoreWorld>): void {
       expect((await store.find('s'))!.context).toEqual({ a: 1 });
     });
 
+    it('recognizes a durable update after later ones', async () => {
+      await start();
+      const name = call();
+      await store.update('s', 'bob', 1, { a: 1 }, name, true);
+      await store.update('s', 'cy', 2, { a: 2 }, call());
+      expect(await store.update('s', 'bob', 3, { a: 3 }, name, true)).toMatchObject({ outcome: 'done', version: 2 });
+      expect(await store.find('s')).toMatchObject({ context: { a: 2 }, version: 3 });
+    });
+
     it('lists the latest changed first, page by page', async () => {
       for (const id of ['a', 'b', 'c']) {
         await start(id);

@@ -543,6 +543,17 @@ function testSettling(stage: () => Stage): void {
       expect((await world.stored()).filter((name) => name.includes('once'))).toEqual([]);
     });
 
+    it('counts records of calls apart from the other effects', async () => {
+      const { store } = stage();
+      const { token } = await stage().claim('s');
+      expect(await store.once('s', token, '#call:a', '1')).toEqual({ outcome: 'recorded' });
+      await Promise.all(Array.from({ length: 999 }, (_, i) => store.once('s', token, `k${i}`, '1')));
+      expect(await store.once('s', token, 'k999', '1')).toEqual({ outcome: 'recorded' });
+      expect(await store.once('s', token, 'k1000')).toEqual({ outcome: 'full' });
+      expect(await store.once('s', token, '#call:b', '2')).toEqual({ outcome: 'recorded' });
+      expect(await store.once('s', token, '#call:a')).toEqual({ outcome: 'kept', result: '1' });
+    });
+
     it('notes progress of the current attempt', async () => {
       const { store } = stage();
       const { token } = await stage().claim('s');

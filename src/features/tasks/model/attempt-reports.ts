@@ -1,7 +1,7 @@
 // Reports of a running attempt: its progress, an extended timeout, and results of effects. They are refused if the attempt is not the
 // newest. The model of progress.lua, extend.lua and once.lua.
 import type { OnceAnswer } from '../store-types.js';
-import { MOST_EFFECTS, type TaskModel, type TaskRecord } from './model.js';
+import { CALL, MAX_CALL_RECORDS, MOST_EFFECTS, type TaskModel, type TaskRecord } from './model.js';
 
 function running(model: TaskModel, id: string, token: number): TaskRecord | undefined {
   const record = model.tasks.get(id);
@@ -41,8 +41,12 @@ export function once(model: TaskModel, id: string, token: number, key: string, r
   const kept = effects.get(key);
   if (kept !== undefined) return { outcome: 'kept', result: kept };
   // Also before the effect: if its result could not be recorded, the next attempt would repeat it.
-  if (effects.size >= MOST_EFFECTS) return { outcome: 'full' };
+  const isCall = key.startsWith(CALL);
+  const calls = Number(effects.get(CALL) ?? 0);
+  const others = effects.size - calls - (calls > 0 ? 1 : 0);
+  if (isCall ? calls >= MAX_CALL_RECORDS : others >= MOST_EFFECTS) return { outcome: 'full' };
   if (result === undefined) return { outcome: 'none' };
+  if (isCall) effects.set(CALL, String(calls + 1));
   record.effects = effects.set(key, result);
   return { outcome: 'recorded' };
 }

@@ -7,7 +7,7 @@ import { Channels } from '../../../base/redis/channels.js';
 import type { Argument, Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../list.js';
-import { EVENT, MOST_EFFECTS } from '../model/model.js';
+import { EVENT, MAX_CALL_RECORDS, MOST_EFFECTS } from '../model/model.js';
 import { validateAddition } from '../rules/graph.js';
 import { cancelError } from '../rules/states.js';
 import type { TaskStore } from '../store.js';
@@ -179,7 +179,7 @@ export class RedisTaskStore extends TaskRepairs implements TaskStore {
   }
 
   async once(...[id, token, key, result]: Parameters<TaskStore['once']>): Promise<OnceAnswer> {
-    const args = [id, token, key, result ?? '', MOST_EFFECTS];
+    const args = [id, token, key, result ?? '', MOST_EFFECTS, MAX_CALL_RECORDS];
     const [outcome, kept] = (await this.#run('once', args)) as [string, string];
     if (outcome === 'kept') return { outcome, result: kept };
     return { outcome: outcome as 'none' | 'recorded' | 'full' | 'stale' };
