@@ -12,7 +12,9 @@ import type { Instance } from '../features/instance.js';
 import { CapabilityPaused } from '../features/registry/errors.js';
 import type { RegistryChange } from '../features/registry/store.js';
 import { breakerResult } from '../features/tasks/rules/attempt-result.js';
+import { undoneBy } from '../features/tasks/rules/of-workflow.js';
 import type { AttemptEnd } from '../features/tasks/rules/verdict.js';
+import type { EndedAttempt } from '../features/tasks/settle.js';
 import type { Offer } from './capability.js';
 import type { Intake } from './intake.js';
 
@@ -194,11 +196,17 @@ export class OpenCapabilities {
   }
 
   /** Called when an attempt has ended: counts its result, or decides the probe. */
-  ended({ id, capability }: { readonly id: string; readonly capability: string }, end: AttemptEnd | 'abandoned'): void {
+  ended(
+    { id, capability, message }: Pick<EndedAttempt, 'id' | 'capability' | 'message'>,
+    end: AttemptEnd | 'abandoned',
+  ): void {
     const gate = this.#gates.get(capability);
     if (gate === undefined) return;
     const { breaker = {} } = gate.offer;
-    const [result, error] = breakerResult(end, breaker === false ? [] : breaker.ignore);
+    // A successful compensation does not show that the workflow itself works.
+    const isUndone = end !== 'abandoned' && end.kind === 'returned' && undoneBy(message.parameters) !== undefined;
+    const ignore = breaker === false ? [] : breaker.ignore;
+    const [result, error]: CountedResult = isUndone ? ['released'] : breakerResult(end, ignore);
     if (gate.probe?.task === id) {
       void this.#finish(gate, gate.probe.delivery, result, error);
       return;

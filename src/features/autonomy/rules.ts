@@ -25,7 +25,7 @@ export type News =
 
 /** By event. undefined: it counts for nothing. */
 export const NEWS: Readonly<Record<string, (said: Said) => News | undefined>> = {
-  'task.completed': (said) => endOf(said, true),
+  'task.completed': (said) => (said.undoes === undefined ? endOf(said, true) : undefined),
   // What failed because of another task did nothing itself, and goes on when that one is replayed.
   'task.dead': (said) => (said.reason === 'dependency_failed' ? undefined : endOf(said, false)),
   'task.cancelled': (said) => {

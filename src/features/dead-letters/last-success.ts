@@ -1,16 +1,17 @@
-// Records on which agent, version and schema the tasks of a capability last completed, so that dead letters can be compared with it. At
-// most once in ten seconds per capability: for other completed tasks it only compares the time.
+// Records on which agent, version and schema the tasks of a capability last completed, so that dead letters can be compared with it. The
+// first success of a capability is written immediately; of those that follow within a second, the last one is written when it ends.
 
 import type { Cancel, Clock } from '../../base/clock.js';
 import { digestOf } from '../../base/digest.js';
 import { inBackground, listener, type Service } from '../../base/service.js';
 import type { Emitter } from '../../telemetry/emitter.js';
 import type { Instance } from '../instance.js';
-import type { MusterEvents } from '../list.js';
 import { parametersSchema } from '../registry/short-schema.js';
-import type { DeadLetterStore } from './store.js';
+import type { DeadLetterStore, Success } from './store.js';
 
-const EVERY_MS = 10_000;
+const EVERY_MS = 1000;
+
+type Completion = Pick<Success, 'capability' | 'agent' | 'at'>;
 
 export interface SuccessParts {
   readonly emitter: Emitter;
@@ -29,33 +30,36 @@ export function noteSuccesses(
   { emitter, ports: { letters, clock } }: SuccessParts,
   runsOn: (capability: string, agent: string) => { readonly version: string | undefined; readonly schema: unknown },
 ): Cancel {
-  const noted = new Set<string>();
-  let until = clock.monotonic() + EVERY_MS;
-  return emitter.on(
+  /** By capability that was written in this interval: its latest success since then. */
+  const recent = new Map<string, Completion | undefined>();
+  let cancelTimer: Cancel | undefined;
+  const write = ({ capability, agent, at }: Completion): void => {
+    const { version, schema } = runsOn(capability, agent);
+    const success = { capability, at, agent, schema: schemaDigest(schema), version };
+    // If this one is lost, the next one replaces it.
+    inBackground(emitter, 'successes', letters.recordSuccess(success));
+  };
+  const flush = (): void => {
+    cancelTimer?.();
+    cancelTimer = undefined;
+    const latest = [...recent.values()];
+    recent.clear();
+    for (const completion of latest) if (completion !== undefined) write(completion);
+  };
+  const off = emitter.on(
     function successes(record) {
-      if (record.event !== 'task.completed') return;
-      noted.add(record.capability);
-      const { capability, agent, at } = record;
-      const { version, schema } = runsOn(capability, agent);
-      const success = {
-        capability,
-        at,
-        agent,
-        schema: schemaDigest(schema),
-        version,
-      };
-      // If this one is lost, the next one replaces it.
-      inBackground(emitter, 'successes', letters.recordSuccess(success));
+      if (record.event !== 'task.completed' || record.undoes !== undefined) return;
+      const isFirst = !recent.has(record.capability);
+      recent.set(record.capability, isFirst ? undefined : record);
+      cancelTimer ??= clock.after(EVERY_MS, flush);
+      if (isFirst) write(record);
     },
-    (event, data) => {
-      if (event !== 'task.completed') return false;
-      if (clock.monotonic() >= until) {
-        noted.clear();
-        until = clock.monotonic() + EVERY_MS;
-      }
-      return !noted.has((data as MusterEvents['task.completed']).capability);
-    },
+    (event) => event === 'task.completed',
   );
+  return () => {
+    off();
+    flush();
+  };
 }
 
 /** Records the successes of agents that are connected only to RabbitMQ or only over HTTP. Managers run it, since they see those results. */

@@ -160,7 +160,8 @@ export class MemoryDeadLetterStore implements DeadLetterStore {
 
   async recordSuccess(success: Success): Promise<void> {
     this.#world.tasks.checkAvailable();
-    this.#world.successes.set(success.capability, success);
+    const { successes } = this.#world;
+    if ((successes.get(success.capability)?.at ?? '') <= success.at) successes.set(success.capability, success);
   }
 
   async successes(): Promise<ReadonlyMap<string, Success>> {

@@ -18,7 +18,13 @@ import {
 const SHARED = ['../tasks/redis/common', 'common'];
 const script = (name: string) => loadScript('features/dead-letters', name, SHARED);
 const load = loadReader('features/dead-letters', 'load', SHARED);
-const scripts = { keep: script('keep'), settle: script('settle'), load, edit: script('edit') };
+const scripts = {
+  keep: script('keep'),
+  settle: script('settle'),
+  load,
+  edit: script('edit'),
+  success: script('success'),
+};
 
 /** Letters in one call. Redis needs some 5 ms for them. */
 const BATCH = 250;
@@ -114,7 +120,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
   }
 
   async recordSuccess(success: Success): Promise<void> {
-    await asked('succeeded', () => this.#redis.hset(this.#keys.successes, success.capability, JSON.stringify(success)));
+    await this.#run('success', [success.capability, success.at, JSON.stringify(success)]);
   }
 
   async successes(): Promise<ReadonlyMap<string, Success>> {

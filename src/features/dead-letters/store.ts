@@ -71,7 +71,7 @@ export interface DeadLetterStore {
   edit(key: LetterKey, edited: EditedBody, read: number): Promise<'edited' | 'changed' | 'gone'>;
   /** Edited bodies by letter id. */
   edited(ids: readonly string[]): Promise<ReadonlyMap<string, EditedBody>>;
-  /** Records the last success of a capability, in place of the one before. */
+  /** Records the last success of a capability, unless a later one is stored. */
   recordSuccess(success: Success): Promise<void>;
   successes(): Promise<ReadonlyMap<string, Success>>;
   /** Called when no agent offers the capability any more and it has no dead letters. */

@@ -55,6 +55,8 @@ export const taskEvents = {
       readonly duration_ms: number;
       /** The label `workflow_type` of its run. */
       readonly workflow_type?: string;
+      /** The workflow whose compensation this task is. Such a task is not a success of its capability. */
+      readonly undoes?: string;
     }
   >({
     level: 'debug',

@@ -41,7 +41,11 @@ export const tasksDispatched = counter('muster_tasks_dispatched_total', 'Tasks w
   capability,
 });
 export const tasksStarted = counter('muster_tasks_started_total', 'Attempts started.', { capability, priority });
-export const tasksCompleted = counter('muster_tasks_completed_total', 'Tasks completed.', { capability });
+export const tasksCompleted = counter(
+  'muster_tasks_completed_total',
+  'Tasks completed, except those that undo the steps of a workflow.',
+  { capability },
+);
 export const tasksRetried = counter(
   'muster_tasks_retried_total',
   'Attempts that failed and will be followed by another.',
@@ -179,6 +183,7 @@ export const counts: Counts<typeof taskEvents> = {
     m.observeMs(taskWaitSeconds, labels, e.waited_ms);
   },
   'task.completed': (e, m) => {
+    if (e.undoes !== undefined) return;
     m.add(tasksCompleted, { capability: e.capability });
     m.observeMs(taskDurationSeconds, { capability: e.capability }, e.duration_ms);
     if (splitTaskId(e.task).key !== '') m.add(workflowSteps, ofWorkflow(e));

@@ -8,8 +8,10 @@ import type { RetryPolicy } from '../../base/retry.js';
 import { reportFailure } from '../../base/service.js';
 import type { Emitter } from '../../telemetry/emitter.js';
 import { redactError } from '../../telemetry/redact.js';
+import type { MusterEvents } from '../list.js';
 import type { TaskCommands } from './commands.js';
 import type { TaskMessage } from './contract.js';
+import { undoneBy } from './rules/of-workflow.js';
 import { type AttemptEnd, PUTS_OFF, verdictOf } from './rules/verdict.js';
 import type { TaskStore } from './store.js';
 import type { SettleAnswer, Settlement, Verdict, WaitingWanted } from './store-types.js';
@@ -36,7 +38,7 @@ export interface EndedAttempt {
   /** The instance that ran it, and its agent. */
   readonly holder: string;
   readonly agent: string;
-  readonly message: Pick<TaskMessage, 'retry' | 'workflow_type'>;
+  readonly message: Pick<TaskMessage, 'retry' | 'workflow_type' | 'parameters'>;
   /** The retry policy that the agent declares for the capability. The task's own policy comes first. */
   readonly offered: RetryPolicy | undefined;
   /** Attempts that failed before this one, and how many there may be in all. */
@@ -157,12 +159,10 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
     case 'complete': {
       const { durationMs: duration_ms, message } = ended;
       const { workflow_type } = message;
-      emitter.emit(
-        'task.completed',
-        workflow_type === undefined
-          ? { task, capability, attempt, agent, duration_ms }
-          : { task, capability, attempt, agent, duration_ms, workflow_type },
-      );
+      const undoes = undoneBy(message.parameters);
+      let completed: MusterEvents['task.completed'] = { task, capability, attempt, agent, duration_ms };
+      if (workflow_type !== undefined) completed = { ...completed, workflow_type };
+      emitter.emit('task.completed', undoes === undefined ? completed : { ...completed, undoes });
       break;
     }
     case 'retry':

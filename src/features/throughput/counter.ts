@@ -41,7 +41,8 @@ export class ThroughputCounter extends EventCounter {
       const read = redelivered ? undefined : READ[event];
       if (read === undefined) continue;
       const said = saidBy(counted);
-      const { capability, at } = said;
+      const { capability, at, undoes } = said;
+      if (undoes !== undefined) continue;
       if (typeof capability === 'string') this.#add(Date.parse(String(at)), capability, read(said));
     }
   }

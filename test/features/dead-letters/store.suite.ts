@@ -204,6 +204,7 @@ export function testDeadLetterStore(make: () => Promise<LetterStoreWorld>): void
     const success = { capability: 'build', at: '2026-01-02T03:04:05.678Z', agent: 'ann', version: '1', schema: 's' };
     await letters.recordSuccess(success);
     await letters.recordSuccess({ ...success, version: '2' });
+    await letters.recordSuccess({ ...success, version: 'late', at: '2000-01-01T00:00:00.000Z' });
     await letters.recordSuccess({ ...success, capability: '__proto__' });
     expect(await letters.successes()).toEqual(
       new Map([

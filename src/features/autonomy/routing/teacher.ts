@@ -2,6 +2,7 @@
 import { agentOf } from '../../../base/instances.js';
 import { repeat, type Service } from '../../../base/service.js';
 import type { Instance } from '../../instance.js';
+import { undoneBy } from '../../tasks/rules/of-workflow.js';
 import { costsOf, decide, fasterOf, type Lessons, learnOutcome, NO_LESSONS, SHARE } from './rules.js';
 import type { Choice } from './store.js';
 
@@ -57,7 +58,7 @@ async function endOf(
   { task: id, attempt, agent }: Choice,
 ): Promise<'open' | 'void' | { readonly ms?: number }> {
   const [task, history] = await Promise.all([tasks.find(id), tasks.history(id)]);
-  if (task === undefined) return 'void';
+  if (task === undefined || undoneBy(task.parameters) !== undefined) return 'void';
   const failed = history.find((one) => one.attempt === attempt);
   if (failed !== undefined) return agentOf(failed.agent) === agent ? {} : 'void';
   if (task.attempt > attempt || task.status === 'cancelled' || task.status === 'suspended') return 'void';
