@@ -99,7 +99,10 @@ function RowContent({ row, scale, freeAt }: RowContentProps) {
           const from = kind === 'blocked' ? Math.max(fromMs, freeAt) : fromMs;
           // What a task waits for is shown by the line down from there.
           if (from >= toMs || (kind === 'blocked' && mark !== 'ask')) return null;
-          return <i key={fromMs} class={`${kind} ${mark}`} style={between(scale.at(from), scale.at(toMs))} />;
+          const title = kind === 'suspended' ? `Waited ${duration(toMs - fromMs)} (suspended)` : undefined;
+          return (
+            <i key={fromMs} class={`${kind} ${mark}`} title={title} style={between(scale.at(from), scale.at(toMs))} />
+          );
         })}
       </span>
       <span class="took">

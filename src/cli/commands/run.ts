@@ -1,6 +1,8 @@
 // `muster run`: submits a run from a file. With --wait it shows the progress, and at the end the outcome of each task.
+
 import type { Client } from '../../client/client.js';
 import type { Run, Task } from '../../features/tasks/contract.js';
+import { attemptsBegun } from '../../features/tasks/rules/attempt-count.js';
 import { type Options, text } from '../command.js';
 import { withClient } from '../connections.js';
 import { EXITS } from '../exits.js';
@@ -72,7 +74,7 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
       task.key === '' ? task.id : task.key,
       task.capability,
       painted(task.status),
-      String(task.attempt),
+      String(attemptsBegun(task)),
       task.error === undefined
         ? (task.reason ?? '')
         : `${task.error.code}: ${task.error.message.split('\n')[0]!.slice(0, 100)}`,

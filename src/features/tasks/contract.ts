@@ -210,6 +210,9 @@ export const task = z.strictObject({
   lost_attempts: z
     .int()
     .meta({ description: 'Attempts that ended because their agent was lost. They do not count towards max_attempts.' }),
+  suspensions: z.int().optional().meta({
+    description: 'Attempts that ended because the handler waited. They are included in `attempt`, and did not fail.',
+  }),
   deaths: z.int().optional().meta({
     description: 'How often the task was dead and left a dead letter, including deaths after which it was redriven.',
   }),
@@ -235,6 +238,7 @@ export const task = z.strictObject({
   submitted_at: z.string(),
   ready_at: z.string().optional(),
   started_at: z.string().optional(),
+  suspended_at: z.string().optional().meta({ description: 'When the task was last suspended.' }),
   finished_at: z.string().optional(),
   due_at: z.string().optional().meta({ description: 'When a scheduled, retrying or suspended task becomes ready.' }),
   deadline_at: z.string().optional(),

@@ -145,6 +145,8 @@ export const TASK = defineHash('TASK', {
   began_with: text('mb', 'for a bus-only agent: token of the attempt, and the copy of the message it began with'),
   failed_attempts: number('f', 'attempts that failed'),
   lost_attempts: number('l', 'attempts whose agent was lost'),
+  suspensions: number('sn', 'attempts that ended because their handler waited'),
+  suspended_at: time('st', 'ms when the last of these ended'),
   reserved_agent: text('rv', 'agent at which a slot is reserved for it'),
   awaited: flag('aw', '1: suspended tasks wait for its end, or did'),
   resumes_on: text('ro', 'all or any: how many of its targets a suspended task waits for'),

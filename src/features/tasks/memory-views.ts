@@ -50,6 +50,8 @@ function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'
     attempt: record.attempt,
     failed_attempts: record.failed,
     lost_attempts: record.lost,
+    suspensions: record.suspensions,
+    suspended_at: record.suspendedAt,
     submitted_at: record.submittedAt,
     traceparent: context.traceparent,
     limit: task.limit,

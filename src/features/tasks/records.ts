@@ -40,6 +40,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
   const { state, progress, progress_note, limit, locks } = fields;
   const optional = {
     reason: fields.reason === '' ? undefined : fields.reason,
+    suspensions: fields.suspensions,
     deaths: fields.deaths,
     limits: limit === undefined ? undefined : [limit],
     locks: locks?.split('\n'),
@@ -57,6 +58,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     error: ended === undefined ? fields.error : ended.error,
     ready_at: iso(fields.ready_at),
     started_at: iso(fields.started_at),
+    suspended_at: iso(fields.suspended_at),
     finished_at: iso(fields.finished_at),
     // A retry waits in RabbitMQ until due_at. Its timer is 2 s later, in case the message does not come back.
     due_at: iso(state === 'suspended' ? fields.resumes_at : state === 'retrying' ? (fields.due_at ?? dueAt) : dueAt),

@@ -173,6 +173,8 @@ function carryOut(
       record.error = verdict.error;
       return delay(model, record, Math.round(ladderMs(verdict.afterMs)));
     case 'suspend':
+      record.suspensions = (record.suspensions ?? 0) + 1;
+      record.suspendedAt = model.now;
       endAttempt(model, record);
       leaveLocks(model, record);
       if (!suspend(model, record, verdict)) makeReady(model, record, changes);

@@ -59,6 +59,9 @@ export interface TaskRecord {
   failed: number;
   /** The number of attempts that were lost with their agent. */
   lost: number;
+  /** The number of attempts that ended because their handler waited, and when the last of them did. */
+  suspensions?: number;
+  suspendedAt?: number;
   token: number;
   /** The instance that runs it, or ran it last. */
   holder?: string;

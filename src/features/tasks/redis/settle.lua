@@ -161,6 +161,8 @@ local function settle(i)
         if described then delayed = { described, ms } end
       elseif verdict == 'suspend' then
         local waits_for = cjson.decode(output)
+        redis.call('HINCRBY', key, TASK.suspensions, 1)
+        redis.call('HSET', key, TASK.suspended_at, NOW)
         if not suspended().suspend(id, waits_for['for'], waits_for.any, after) then
           make_ready(id, ready)
         else

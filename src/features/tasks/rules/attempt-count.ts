@@ -10,6 +10,19 @@ export function countedAttempt({ status, failed_attempts, max_attempts }: Counte
   return Math.min(failed_attempts + (isOneMore ? 1 : 0), max_attempts);
 }
 
+type Suspendable = Pick<Task, 'status' | 'attempt' | 'suspensions' | 'started_at' | 'suspended_at'>;
+
+/** Whether the latest attempt ended because its handler waits. */
+export function endedByWaiting({ status, started_at = '', suspended_at = '' }: Suspendable): boolean {
+  return status === 'suspended' || suspended_at > started_at;
+}
+
+/** How many attempts have begun, counting a handler that resumes after a wait as the same attempt. */
+export function attemptsBegun(task: Suspendable): number {
+  const resumptions = (task.suspensions ?? 0) - (endedByWaiting(task) ? 1 : 0);
+  return task.attempt - Math.max(0, resumptions);
+}
+
 /** Short text for a table: '2/3', or '1/3 +5 lost'. */
 export function attemptColumn(task: Counted): string {
   const lost = task.lost_attempts === 0 ? '' : ` +${task.lost_attempts} lost`;

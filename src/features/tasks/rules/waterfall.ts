@@ -2,6 +2,7 @@
 // `waterfall` computes the times, `renderWaterfall` draws them.
 import { isFinal, type Task, type TaskState } from '../contract.js';
 import type { Segment, SegmentKind, Waterfall, WaterfallRow } from '../views/contract.js';
+import { attemptsBegun, endedByWaiting } from './attempt-count.js';
 
 /** A task may depend on 1,000 others, and a waterfall has thousands of rows. */
 const MOST_AFTER = 100;
@@ -36,6 +37,7 @@ function toRow(task: Task, ended: ReadonlySet<string>, startMs: number, nowMs: n
     status: task.status,
     reason: task.reason,
     attempt: task.attempt,
+    resumptions: task.suspensions === undefined ? undefined : task.attempt - attemptsBegun(task),
     agent: task.agent,
     after: task.after.slice(0, MOST_AFTER).map((edge) => edge.task),
     waiting_for: task.waiting_for.filter((target) => !ended.has(target)),
@@ -62,9 +64,15 @@ function segmentsOf(task: Task, startMs: number, nowMs: number): Segment[] {
   const ready = at(task.ready_at, startMs);
   const started = at(task.started_at, startMs);
   const again = started !== undefined && ready !== undefined && started < ready;
-  const marks: [SegmentKind, until: number][] = [[task.attempt > 1 || again ? 'retried' : 'blocked', ready ?? end]];
+  const isSuspended = !again && endedByWaiting(task);
+  // Only the times of the latest attempt are stored, so everything before it is one segment.
+  const hasWaitedBefore = (task.suspensions ?? 0) > (isSuspended ? 1 : 0);
+  const before = hasWaitedBefore ? 'suspended' : task.attempt > 1 || again ? 'retried' : 'blocked';
+  const marks: [SegmentKind, until: number][] = [[before, ready ?? end]];
   if (ready !== undefined) marks.push(['waiting', started === undefined || again ? end : started]);
-  if (started !== undefined && !again) marks.push([task.status === 'retrying' ? 'retried' : 'running', end]);
+  if (started !== undefined && isSuspended)
+    marks.push(['running', at(task.suspended_at, startMs) ?? started], ['suspended', end]);
+  else if (started !== undefined && !again) marks.push([task.status === 'retrying' ? 'retried' : 'running', end]);
   const segments: Segment[] = [];
   let fromMs = submitted;
   for (const [kind, until] of marks) {
@@ -84,8 +92,13 @@ function workStart(row: WaterfallRow): number {
   return row.segments.find(({ kind }) => kind === 'waiting' || kind === 'running')?.fromMs ?? Number.MAX_SAFE_INTEGER;
 }
 
-const CELLS: Readonly<Record<SegmentKind, string>> = { blocked: '·', retried: '×', waiting: '░', running: '█' };
-const LEGEND = '· blocked  × earlier attempts  ░ waiting  █ running';
+const CELLS: Readonly<Record<SegmentKind, string>> = {
+  blocked: '·',
+  retried: '×',
+  suspended: '~',
+  waiting: '░',
+  running: '█',
+};
 const MARKS: Readonly<Partial<Record<TaskState, string>>> = { completed: '✓', dead: '✗', cancelled: '-', running: '▸' };
 const NARROWEST_BAR = 10;
 
@@ -112,7 +125,14 @@ export function renderWaterfall(view: Waterfall, options: RenderOptions): string
   });
   const left = view.rows.length - shown.length;
   if (left > 0) lines.push(`  and ${left} more`);
-  return [...header(view, options.width), scale(view.totalMs, labelWidth, barWidth), ...lines, '', LEGEND];
+  return [...header(view, options.width), scale(view.totalMs, labelWidth, barWidth), ...lines, '', legend(shown)];
+}
+
+function legend(rows: readonly WaterfallRow[]): string {
+  const kinds = new Set(rows.flatMap(({ segments }) => segments.map(({ kind }) => kind)));
+  const retried = kinds.has('retried') || !kinds.has('suspended') ? ['× earlier attempts'] : [];
+  const suspended = kinds.has('suspended') ? ['~ suspended'] : [];
+  return ['· blocked', ...retried, ...suspended, '░ waiting', '█ running'].join('  ');
 }
 
 function header(view: Waterfall, width: number): string[] {
@@ -144,6 +164,7 @@ function bar(segments: readonly Segment[], totalMs: number, width: number): stri
 const WORDS: Readonly<Record<SegmentKind, string>> = {
   blocked: 'blocked',
   retried: 'retried',
+  suspended: 'waited (suspended)',
   waiting: 'waited',
   running: 'ran',
 };
@@ -152,7 +173,8 @@ function describe(row: WaterfallRow): string {
   const parts = row.segments
     .filter(({ kind }) => kind !== 'blocked')
     .map(({ kind, fromMs, toMs }) => `${WORDS[kind]} ${formatDuration(toMs - fromMs)}`);
-  const attempt = row.attempt > 1 ? [`attempt ${row.attempt}`] : [];
+  const number = row.attempt - (row.resumptions ?? 0);
+  const attempt = number > 1 ? [`attempt ${number}`] : [];
   if (parts.length === 0) return row.status;
   return [...parts, ...attempt, ...(row.agent === undefined ? [] : [cut(row.agent, 20)])].join(', ');
 }

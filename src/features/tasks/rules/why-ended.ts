@@ -1,6 +1,6 @@
 // Why a task ended as it did, and where a chain of failures began. Part of why.ts.
 import { TASK_REASONS, type TaskReason } from '../contract.js';
-import { countedAttempt } from './attempt-count.js';
+import { attemptsBegun, countedAttempt, endedByWaiting } from './attempt-count.js';
 import { formatDuration } from './waterfall.js';
 import {
   count,
@@ -46,7 +46,8 @@ function completed({ task, nowMs }: StoredTaskSnapshot): string {
     task.lost_attempts === 0
       ? ''
       : `, after ${count(task.lost_attempts, 'attempt')} lost with ${task.lost_attempts === 1 ? 'its agent' : 'their agents'}`;
-  return `Completed ${durationSince(task.finished_at, nowMs)} ago${by} in ${durationOf(ranMs)}, after a wait of ${durationOf(waitedMs)}, on ${attempt}${lost}`;
+  const waited = task.suspensions === undefined ? '' : `; its handler waited ${count(task.suspensions, 'time')}`;
+  return `Completed ${durationSince(task.finished_at, nowMs)} ago${by} in ${durationOf(ranMs)}, after a wait of ${durationOf(waitedMs)}, on ${attempt}${lost}${waited}`;
 }
 
 const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => string>> = {
@@ -55,7 +56,7 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
     `attempt ${countedAttempt(snapshot.task)} of ${snapshot.task.max_attempts} failed for good${lastError(snapshot)}`,
   invalid_input: (snapshot) => `its input does not fit what '${snapshot.task.capability}' takes${lastError(snapshot)}`,
   deadline: (snapshot) =>
-    `it was not done by its deadline, ${snapshot.task.deadline_at ?? 'unknown'}, after ${count(snapshot.task.attempt, 'attempt')}${tooLate(snapshot)}`,
+    `it was not done by its deadline, ${snapshot.task.deadline_at ?? 'unknown'}, after ${count(attemptsBegun(snapshot.task), 'attempt')}${whileWaiting(snapshot)}${tooLate(snapshot)}`,
   timeout: (snapshot) =>
     `attempt ${countedAttempt(snapshot.task)} of ${snapshot.task.max_attempts} took longer than its timeout${lastError(snapshot)}`,
   agents_lost: ({ task }) =>
@@ -66,9 +67,12 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
   dependency_cancelled: (snapshot) => failedWith(snapshot, 'it needs'),
   dependency_skipped: (snapshot) => failedWith(snapshot, 'it was to be skipped without'),
   refused: ({ task }) => (task.error === undefined ? 'its approval was refused' : shorten(task.error.message)),
-  cancelled_by_request: ({ task }) =>
-    `someone asked for it ${task.attempt === 0 ? 'before its first attempt' : `during or after attempt ${task.attempt}`}`,
+  cancelled_by_request: (snapshot) =>
+    `someone asked for it ${snapshot.task.attempt === 0 ? 'before its first attempt' : `during or after attempt ${attemptsBegun(snapshot.task)}`}${whileWaiting(snapshot)}`,
 };
+
+const whileWaiting = ({ task }: StoredTaskSnapshot): string =>
+  endedByWaiting(task) ? ', while its handler waited' : '';
 
 function failed({ task }: StoredTaskSnapshot): string {
   return `${count(task.failed_attempts, 'attempt')} of ${task.max_attempts} failed`;

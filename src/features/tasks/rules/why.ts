@@ -3,7 +3,7 @@
 
 import { BUS_ONLY } from '../../../base/instances.js';
 import { APPROVAL } from '../model/model.js';
-import { countedAttempt } from './attempt-count.js';
+import { attemptsBegun, countedAttempt } from './attempt-count.js';
 import { RESUMED, undoneBy } from './of-workflow.js';
 import { formatDuration } from './waterfall.js';
 import { explainEnded } from './why-ended.js';
@@ -184,7 +184,7 @@ function explainTimed(snapshot: StoredTaskSnapshot): Explained {
   if (task.status === 'retrying' && task.error?.code === 'CIRCUIT_OPEN') {
     return {
       reason: 'breaker_open',
-      sentence: `Put off: attempt ${task.attempt} met an open breaker and was not burned; ${tries}. ${shorten(task.error.message)}`,
+      sentence: `Put off: attempt ${attemptsBegun(task)} met an open breaker and was not burned; ${tries}. ${shorten(task.error.message)}`,
       facts,
     };
   }

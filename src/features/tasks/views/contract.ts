@@ -20,11 +20,11 @@ export const shownTask = gives(
 export type ShownTask = z.infer<typeof shownTask>;
 
 /**
- * blocked: waits for other tasks, an approval or its time. retried: earlier attempts and the waits between them. waiting: ready, its
- * message is in a queue. running: an agent runs it.
+ * blocked: waits for other tasks, an approval or its time. retried: earlier attempts and the waits between them. suspended: its handler
+ * waits; before the latest attempt, this includes all earlier runs of the handler. waiting: ready, its message is in a queue. running: an agent runs it.
  */
 const segment = z.strictObject({
-  kind: z.enum(['blocked', 'retried', 'waiting', 'running']),
+  kind: z.enum(['blocked', 'retried', 'suspended', 'waiting', 'running']),
   fromMs: z.number(),
   toMs: z.number(),
 });
@@ -38,6 +38,10 @@ const waterfallRow = z.strictObject({
   status: taskState,
   reason: z.string().optional().meta({ description: 'Why it is dead or cancelled.' }),
   attempt: z.int(),
+  resumptions: z
+    .int()
+    .optional()
+    .meta({ description: 'How many of its attempts only resumed the handler after a wait.' }),
   agent: z.string().optional(),
   after: z.array(z.string()).meta({ description: 'Keys of the tasks that it depends on, at most 100.' }),
   waiting_for: z.array(z.string()).meta({
