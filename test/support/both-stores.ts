@@ -138,6 +138,8 @@ async function carryOut(
       return store.endings(command.limit);
     case 'redrive':
       return store.redrive(command);
+    case 'retire':
+      return store.retire(command.id, command.workflow);
     case 'reserveDeadLetters':
       return store.reserveDeadLetters(command.limit, command.inHand);
     case 'markDeadLettersPublished':
@@ -411,7 +413,11 @@ async function compareEnd(live: LiveTasks, model: TaskModel): Promise<string | u
     const about = await both({ do: 'cancel', id, how });
     if (about !== undefined) return about;
   }
-  const deaths = [...model.burying.keys()].map((id) => ({ id, death: model.tasks.get(id)!.deaths }));
+  const deaths = [...model.burying.keys()].map((id) => ({
+    id,
+    death: model.tasks.get(id)!.deaths,
+    isRetired: true as const,
+  }));
   const taken =
     (await both({ do: 'markDeadLettersPublished', deaths })) ?? (await both({ do: 'endings', limit: 10_000 }));
   if (taken !== undefined) return taken;

@@ -385,6 +385,7 @@ function randomDeaths(chance: Chance, model: TaskModel): TaskDeath[] {
 
 function randomRedrive(chance: Chance, model: TaskModel): Command {
   const id = anyTask(chance, model, 'dead', ...(chance.hit(0.2) ? (['cancelled'] as const) : []));
+  if (chance.hit(0.15)) return { do: 'retire', id, workflow: chance.one(['w1', 'w2']) };
   return {
     do: 'redrive',
     id,

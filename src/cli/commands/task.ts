@@ -173,6 +173,7 @@ function taskText(task: ShownTask): string[] {
     ['priority', task.priority],
     ['state', painted(task.status)],
     ['reason', task.reason],
+    ['retired by', task.retired_by],
     [
       'attempt',
       `${countedAttempt(task)} of ${task.max_attempts}, ${task.failed_attempts} failed${task.lost_attempts === 0 ? '' : `; ${task.lost_attempts} more lost with their agent, which do not count`}`,

@@ -8,14 +8,14 @@ local REDRIVEN, DISCARDED = PREFIX .. ':redriven', PREFIX .. ':discarded'
 local REMEMBER_MS = 30 * 86400000
 
 -- Whether a dead letter can still be replayed: it was not replayed or discarded, and its task is dead of this same
--- death, or has no record any more. `task_id`: '' for a message without a task.
+-- death and not retired, or has no record any more. `task_id`: '' for a message without a task.
 local function is_valid(id, died_at, task_id, death)
   local name = id .. '@' .. died_at
   if redis.call('ZSCORE', REDRIVEN, name) or redis.call('ZSCORE', DISCARDED, name) then return false end
   if task_id == '' then return true end
-  local task = HMGET(key_of('task', task_id), TASK.state, TASK.deaths, TASK.finished_at)
+  local task = HMGET(key_of('task', task_id), TASK.state, TASK.deaths, TASK.finished_at, TASK.retired_by)
   if not task.state then return true end
-  return task.state == 'dead' and tonumber(task.deaths) == tonumber(death)
+  return task.state == 'dead' and not task.retired_by and tonumber(task.deaths) == tonumber(death)
     and tonumber(task.finished_at) == tonumber(died_at)
 end
 

@@ -37,6 +37,7 @@ export class MemoryLetterWorld {
     if (this.settled.redriven.has(name) || this.settled.discarded.has(name)) return false;
     const record = task === undefined ? undefined : this.tasks.model.tasks.get(task);
     if (record === undefined) return true;
+    if (record.retiredBy !== undefined) return false;
     return record.state === 'dead' && record.deaths === death && record.finishedAt === diedAt;
   }
 

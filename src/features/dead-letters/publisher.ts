@@ -2,6 +2,8 @@
 // to be published. A manager reserves some hundred of them at a time and renews the reservation while it works. It takes a task off the
 // list only after the broker has confirmed its letter and the index has it. So a dead task is always on the list or in the index. If a
 // manager is killed in between, a second copy of the letter stays in the queue until the next scan removes it.
+//
+// A retired task returns to the list. Its dead letter is then settled, so that it stays invalid after the task has expired.
 
 import type { Bus, OutgoingMessage } from '../../base/bus/port.js';
 import { deadLetterQueue, deadLetterTopology } from '../../base/bus/topology.js';
@@ -12,7 +14,7 @@ import { repeat, reportFailure, type Service } from '../../base/service.js';
 import type { Emitter } from '../../telemetry/emitter.js';
 import type { Instance } from '../instance.js';
 import type { Task } from '../tasks/contract.js';
-import { type DeadTask, deadLetterMessage } from '../tasks/dead-letter.js';
+import { type DeadTask, deadLetterMessage, letterIdOf } from '../tasks/dead-letter.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { TaskDeath } from '../tasks/store-types.js';
 import type { DeadLetter } from './contract.js';
@@ -83,7 +85,8 @@ export class DeadLetterPublisher {
     const now = clock.monotonic();
     for (const [name, until] of this.#refused) if (until <= now) this.#refused.delete(name);
     for (const [capability, { at }] of this.#declared) if (now - at >= DECLARED_MS) this.#declared.delete(capability);
-    const due = deaths.filter((death) => !this.#refused.has(nameOf(death)));
+    await this.#settleRetired(deaths.filter(({ isRetired }) => isRetired));
+    const due = deaths.filter((death) => !death.isRetired && !this.#refused.has(nameOf(death)));
     const results = await this.#whileReserved(due, () => this.#publishAll(due));
     // The store offers letters that failed again after two seconds.
     const failed = results.find((result) => result.status === 'rejected' && !isFinal(result.reason));
@@ -98,6 +101,21 @@ export class DeadLetterPublisher {
     });
     await this.#note(results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : [])));
     return failed === undefined && deaths.length === BATCH;
+  }
+
+  /** Their messages stay in the queue until sync-index.ts removes them. */
+  async #settleRetired(deaths: readonly TaskDeath[]): Promise<void> {
+    const { letters, tasks } = this.#parts;
+    for (const retired of deaths) {
+      const { id, death } = retired;
+      const finishedAt = (await tasks.find(id))?.finished_at;
+      if (finishedAt !== undefined)
+        await letters.settle(
+          [{ id: letterIdOf(id, death), task: id, death, diedAt: Date.parse(finishedAt) }],
+          'redriven',
+        );
+      await tasks.markDeadLettersPublished([retired]);
+    }
   }
 
   /** Adds the letters to the index, then takes their tasks off the list of those to be published. */

@@ -11,6 +11,7 @@ import { newTraceparent } from '../../telemetry/tracing.js';
 import type { TaskMessage } from '../tasks/contract.js';
 import { prepareForeign, validateRunSpec } from '../tasks/prepare.js';
 import { decodeTask, eventHeaders, parseBody } from '../tasks/read-message.js';
+import { retiredText } from '../tasks/rules/of-workflow.js';
 import type { RedriveAnswer } from '../tasks/store-types.js';
 import type { DeadLetter } from './contract.js';
 import type { LetterParts } from './find.js';
@@ -77,6 +78,7 @@ export function resultOfRedrive(
   task: string,
 ): ReplayResult {
   if (answer.outcome === 'redriven') return { outcome: 'done', task };
+  if (answer.outcome === 'retired') return refused('RETIRED', retiredText(answer.workflow), true);
   if (answer.outcome === 'fell')
     return refused('FELL', 'it failed because of a task it waited for; replay that one, and this one follows');
   // Not over: the letter must stay, because its message has the only copy of the body once the record of the task is removed.

@@ -3,6 +3,8 @@
 
 import { errorMessage } from '../../base/error-record.js';
 import { InvalidInput } from '../../base/errors.js';
+import { letterIdOf } from '../tasks/dead-letter.js';
+import { retiredText } from '../tasks/rules/of-workflow.js';
 import { judgeCanary, type ReplayedLetter, waitForEnd } from './canary.js';
 import type { DeadLetter } from './contract.js';
 import {
@@ -113,8 +115,9 @@ export class Replay {
     if (force?.trim() === '') throw InvalidInput('--force', 'it is empty; say why payloads that do not fit are sent');
     const began = this.#parts.clock.monotonic();
     const chosen = await selectLetters(this.#parts, this.#options.filter, limit);
-    this.#of = chosen.length;
-    if (chosen.length === 0) return this.#report(0, began);
+    this.#refused.push(...(await retiredAmong(this.#parts, this.#options.filter, chosen)));
+    this.#of = chosen.length + this.#refused.length;
+    if (chosen.length === 0) return this.#report(this.#of, began);
     const about = {
       object: journalObject(chosen.map(({ id }) => id)),
       reason: force,
@@ -123,7 +126,7 @@ export class Replay {
     // Written before the replay, so that the journal names who started it even if this process is killed.
     await addToJournal(this.#parts, { action: 'letter.replay', ...about, outcome: 'begun' });
     const outcome = await this.#replay(chosen, Math.min(canary, chosen.length));
-    const report = { ...this.#report(chosen.length, began), ...outcome };
+    const report = { ...this.#report(this.#of, began), ...outcome };
     const { redriven, refused, left, stopped } = report;
     const words = `${redriven} redriven, ${refused.length} refused, ${left} left${stopped === undefined ? '' : `, stopped: ${stopped}`}`;
     await addToJournal(this.#parts, { action: 'letter.replay', ...about, outcome: words });
@@ -286,4 +289,21 @@ export class Replay {
 
 function planning({ to, force }: ReplayOptions) {
   return { to, force: force !== undefined };
+}
+
+/** A refusal for each retired task that the filter names. Such a task has no dead letter, but the caller should learn why. */
+async function retiredAmong(
+  { tasks }: LetterParts,
+  { ids = [], task }: LetterFilter,
+  chosen: readonly DeadLetter[],
+): Promise<ReplayReport['refused']> {
+  const named = new Set([...ids.map((id) => id.split(':', 1)[0]!), ...(task === undefined ? [] : [task])]);
+  for (const letter of chosen) named.delete(letter.task ?? letter.id);
+  const refused = [];
+  for (const id of named) {
+    const { retired_by: workflow, deaths = 1 } = (await tasks.find(id)) ?? {};
+    if (workflow !== undefined)
+      refused.push({ letter: letterIdOf(id, deaths), code: 'RETIRED', why: retiredText(workflow) });
+  }
+  return refused;
 }

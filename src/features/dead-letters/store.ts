@@ -43,7 +43,7 @@ export interface LetterRange {
 }
 
 /**
- * Each method is atomic per letter. The letter of a task is valid only while the task is dead of that same death, or has no record any
+ * Each method is atomic per letter. The letter of a task is valid only while the task is dead of that same death and not retired, or has no record any
  * more: other letters are never returned. Methods reject with STORE_UNAVAILABLE and can safely be repeated.
  */
 export interface DeadLetterStore {

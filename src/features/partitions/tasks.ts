@@ -37,6 +37,7 @@ const BY_ID = [
   'once',
   'progress',
   'question',
+  'retire',
   'runTasks',
   'sendEvent',
   'token',

@@ -424,6 +424,15 @@ export class TaskCommands {
     }
   }
 
+  /**
+   * Call this before `workflow` submits a new task for a step whose task `id` failed. 'replayed': an operator replayed the
+   * task first, so wait for it instead. 'retired': the task will not run again, and has no dead letter any more. Idempotent.
+   */
+  async retire(id: string, workflow: string): Promise<'retired' | 'replayed'> {
+    const answer = await this.#parts.tasks.retire(id, workflow);
+    return answer.outcome === 'not_dead' && answer.state !== 'cancelled' ? 'replayed' : 'retired';
+  }
+
   async #waiting(id: string): Promise<{ capability: string; attempt: number }> {
     const task = await this.#parts.tasks.find(id);
     return { capability: task?.capability ?? '', attempt: (task?.attempt ?? 0) + 1 };

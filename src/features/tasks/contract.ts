@@ -216,6 +216,9 @@ export const task = z.strictObject({
   deaths: z.int().optional().meta({
     description: 'How often the task was dead and left a dead letter, including deaths after which it was redriven.',
   }),
+  retired_by: taskId.optional().meta({
+    description: 'Of a dead task: the workflow that repeated its step with another task. It cannot be replayed.',
+  }),
   limits: z.array(z.string()).optional(),
   locks: z.array(z.string()).optional(),
   tenant: z.string().optional(),

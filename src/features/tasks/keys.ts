@@ -163,6 +163,7 @@ export const TASK = defineHash('TASK', {
   error: json('er', 'JSON of the error of its last failed attempt'),
   reason: text('r', 'why it is dead or cancelled'),
   deaths: number('x', 'how often it was dead and left a dead letter'),
+  retired_by: text('rb', 'of a dead task: the workflow that repeated its step, so that it cannot be redriven'),
   failed_dependencies: number('fp', 'dependencies that did not complete, so that it cannot run; each may be redriven'),
 });
 

@@ -297,6 +297,10 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.redrive(redrive);
   }
 
+  async retire(id: string, workflow: string): ReturnType<TaskStore['retire']> {
+    return this.#world.carryOut({ do: 'retire', id, workflow });
+  }
+
   async reserveDeadLetters(limit: number, inHand: readonly string[] = []): ReturnType<TaskStore['reserveDeadLetters']> {
     return this.#world.carryOut({ do: 'reserveDeadLetters', limit, inHand });
   }

@@ -63,6 +63,7 @@ function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'
     deadline_at: task.deadlineAt,
     reason: record.reason,
     deaths: deaths === 0 ? undefined : deaths,
+    retired_by: record.retiredBy,
     holder: record.holder,
     progress: progress?.fraction,
     progress_note: progress?.note,

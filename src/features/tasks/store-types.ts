@@ -361,15 +361,23 @@ export type RedriveAnswer =
   | { readonly outcome: 'more' }
   /** The task was redriven after this death. `state`: its state now. */
   | { readonly outcome: 'superseded'; readonly state: string; readonly deaths: number }
+  /** This workflow has repeated the step of the task; see TaskStore.retire(). */
+  | { readonly outcome: 'retired'; readonly workflow: string }
   /** It ended because of a dependency. Redrive that one instead: this task then waits for it again. */
   | { readonly outcome: 'fell' }
   | { readonly outcome: 'not_dead'; readonly state: string }
   | { readonly outcome: 'unknown' };
 
+export type RetireAnswer =
+  | { readonly outcome: 'retired' | 'unknown' }
+  | { readonly outcome: 'not_dead'; readonly state: string };
+
 /** One death of a task, 1 for the first. Each has a dead letter. */
 export interface TaskDeath {
   readonly id: string;
   readonly death: number;
+  /** The task is retired: its dead letter is to be settled instead of published. */
+  readonly isRetired?: true;
 }
 
 /** A notice to an instance about its tasks. Notices may be lost, so their receivers also poll. */

@@ -28,6 +28,7 @@ import type {
   Redrive,
   RedriveAnswer,
   ReleaseAnswer,
+  RetireAnswer,
   RunFilter,
   RunOutcome,
   RunPage,
@@ -128,6 +129,11 @@ export interface TaskStore extends TaskRepair {
    * Dependents that ended because of it wait for it again. Each death can be redriven only once, by whatever process.
    */
   redrive(redrive: Redrive): Promise<RedriveAnswer>;
+  /**
+   * Makes a dead task impossible to redrive and its dead letter invalid, because `workflow` repeats its step. Of this and
+   * a concurrent redrive, exactly one succeeds. Idempotent. reserveDeadLetters() then returns the task once more.
+   */
+  retire(id: string, workflow: string): Promise<RetireAnswer>;
   /**
    * Dead tasks whose dead letter is not published yet, the oldest first, each reserved for the caller for 2 s. `inHand`: tasks from earlier
    * calls that the caller is still publishing; they stay reserved for another 2 s.

@@ -38,6 +38,39 @@ export function testDeadLetterStore(make: () => Promise<LetterStoreWorld>): void
     return found;
   }
 
+  describe('retiring a dead task', () => {
+    it('invalidates its dead letter, indexed or not, and refuses a redrive', async () => {
+      const [indexed, late] = [await dead('a'), await dead('b')];
+      await letters.keep([indexed]);
+      for (const id of ['a', 'b', 'a']) expect(await world.store.retire(id, 'w')).toEqual({ outcome: 'retired' });
+      expect(await letters.keep([late])).toEqual(['gone']);
+      expect(await all()).toEqual([]);
+      expect(await world.store.redrive({ id: 'a', death: 1 })).toEqual({ outcome: 'retired', workflow: 'w' });
+      expect(await world.store.find('a')).toMatchObject({ status: 'dead', retired_by: 'w' });
+    });
+
+    it('changes nothing after a redrive', async () => {
+      await dead('a');
+      await world.store.redrive({ id: 'a' });
+      expect(await world.store.retire('a', 'w')).toEqual({ outcome: 'not_dead', state: 'ready' });
+      expect(await world.store.find('a')).not.toHaveProperty('retired_by');
+      expect(await world.store.retire('never', 'w')).toEqual({ outcome: 'unknown' });
+    });
+
+    it('is handed to a manager, even if one was publishing the dead letter at that moment', async () => {
+      const { store } = world;
+      await dead('a');
+      const publishing = await store.reserveDeadLetters(10);
+      await store.retire('a', 'w');
+      await store.markDeadLettersPublished(publishing);
+      const retired = await store.reserveDeadLetters(10);
+      expect(retired).toEqual([{ id: 'a', death: 1, isRetired: true }]);
+      await store.markDeadLettersPublished(retired);
+      await store.retire('a', 'w');
+      expect(await store.unpublishedDeadLetters()).toEqual([]);
+    });
+  });
+
   describe('the index of dead letters', () => {
     it('gives letters back as they were taken in, the newest death first', async () => {
       const first = await dead('a', { excerpt: 'ü\u0000"\\', error: { code: 'X', message: 'y', stack: 'at z' } });

@@ -1,6 +1,8 @@
 // The TaskStore on a real Redis keeps the promises of the port, and those only a real one can break: runs of thousands without a
 // call that holds Redis for 50 ms, several processes at once, and runs caught between two calls of their submission.
+
 import { type RedisUser, redisUsers } from '../../../src/features/access/redis-users.js';
+import { RedisDeadLetterStore } from '../../../src/features/dead-letters/redis-store.js';
 import { TASK } from '../../../src/features/tasks/keys.js';
 import type { RedisTaskStore } from '../../../src/features/tasks/redis/store.js';
 import type { ReadyTask } from '../../../src/features/tasks/store-types.js';
@@ -137,6 +139,27 @@ describe('the task store on a real Redis', () => {
       }
       expect(await live.store.findRun('r')).toMatchObject({ status: 'completed', done: 2 });
       expect(await live.store.endings(9)).toEqual([]);
+    } finally {
+      own.disconnect();
+      await redis.call('ACL', 'DELUSER', name);
+    }
+  });
+
+  it('lets the Redis user of an agent retire a dead task and record a success', async () => {
+    const { redis, keys } = live;
+    const [{ name, rules }] = redisUsers(keys.prefix, {
+      agents: [{ id: 'ann', pool: false, kind: 'full', capabilities: [] }],
+      users: [],
+    }) as [RedisUser];
+    await stage.submit('s');
+    await stage.run('s', DIE);
+    await redis.call('ACL', 'SETUSER', name, 'reset', 'on', '>secret', ...rules);
+    const own = redis.duplicate({ username: name, password: 'secret' });
+    try {
+      expect(await (await live.over(own)).retire('s', 'w')).toEqual({ outcome: 'retired' });
+      const success = { capability: 'c', at: '2026-01-01T00:00:00.000Z', agent: 'ann', schema: 's' };
+      await new RedisDeadLetterStore(own, keys).recordSuccess(success);
+      expect(await redis.hkeys(keys.successes)).toEqual(['c']);
     } finally {
       own.disconnect();
       await redis.call('ACL', 'DELUSER', name);

@@ -41,7 +41,7 @@ import {
   type TaskRecord,
 } from './model.js';
 import { describe, endTask, newChanges, notify, runOf, unblock } from './moves.js';
-import { markDeadLettersPublished, redrive, reserveDeadLetters } from './redrive.js';
+import { markDeadLettersPublished, redrive, reserveDeadLetters, retire } from './redrive.js';
 import { pulse, reconcile } from './rewind.js';
 import { type RunPart, submitRun } from './submit-run.js';
 import { submit } from './submit-task.js';
@@ -80,6 +80,7 @@ const commands = {
   rescue: (model: TaskModel, c: { holder: string; maxLost: number; limit: number }) =>
     rescue(model, c.holder, c.maxLost, c.limit),
   redrive: (model: TaskModel, c: Redrive) => redrive(model, c),
+  retire: (model: TaskModel, c: { id: string; workflow: string }) => retire(model, c.id, c.workflow),
   reserveDeadLetters: (model: TaskModel, c: { limit: number; inHand?: readonly string[] }) =>
     reserveDeadLetters(model, c.limit, c.inHand),
   markDeadLettersPublished: (model: TaskModel, c: { deaths: readonly TaskDeath[] }) =>

@@ -83,6 +83,8 @@ export interface TaskRecord {
   readonly history: PastAttempt[];
   /** How often it was dead and left a dead letter. */
   deaths: number;
+  /** The workflow that repeated the step of this dead task. */
+  retiredBy?: string;
   /** How many of its dependencies ended in such a way that it cannot run. Each of them may be redriven. */
   failedDependencies: number;
   /**

@@ -1,8 +1,8 @@
 // Makes dead tasks ready again, and keeps track of the dead letters to publish. Dependents that ended because of a task wait for it again.
-// The model of redrive.lua, reserve-dead-letters.lua and dead-letters-published.lua.
+// The model of redrive.lua, retire.lua, reserve-dead-letters.lua and dead-letters-published.lua.
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import { takeSlotOrWait } from '../limits/model-slots.js';
-import type { Redrive, RedriveAnswer, TaskDeath } from '../store-types.js';
+import type { Redrive, RedriveAnswer, RetireAnswer, TaskDeath } from '../store-types.js';
 import { CIRCLES } from './circles.js';
 import { appendTo, DEPENDENTS_AT_ONCE, DISPATCH_MS, earliest, type TaskModel, type TaskRecord } from './model.js';
 import {
@@ -25,6 +25,7 @@ export function redrive(model: TaskModel, { id, death, body, capability, assigne
   const { state, deaths } = record;
   if (death !== undefined && (death !== deaths || state !== 'dead')) return { outcome: 'superseded', state, deaths };
   if (state !== 'dead') return { outcome: 'not_dead', state };
+  if (record.retiredBy !== undefined) return { outcome: 'retired', workflow: record.retiredBy };
   if (isEndedByDependency(record) || record.failedDependencies > 0) return { outcome: 'fell' };
   if (isBeingDeleted(model, record)) return { outcome: 'not_dead', state: 'expired' };
   // The task becomes ready only when all dependents wait for it again, since it might end before. If there is no next call (the command was
@@ -103,17 +104,33 @@ function reviveDependents(model: TaskModel, parent: string, budget: number): num
   return budget - entries.length;
 }
 
+/** See TaskStore.retire. */
+export function retire(model: TaskModel, id: string, workflow: string): RetireAnswer {
+  const record = model.tasks.get(id);
+  if (record === undefined) return { outcome: 'unknown' };
+  if (record.state !== 'dead') return { outcome: 'not_dead', state: record.state };
+  // A task that ended because of a dependency has no dead letter.
+  if (record.retiredBy === undefined && !isEndedByDependency(record)) {
+    record.retiredBy = workflow;
+    model.burying.set(id, model.now);
+  }
+  return { outcome: 'retired' };
+}
+
 /** See TaskStore.reserveDeadLetters. */
 export function reserveDeadLetters(model: TaskModel, limit: number, inHand: readonly string[] = []): TaskDeath[] {
   for (const id of inHand) if (model.burying.has(id)) model.burying.set(id, model.now + DISPATCH_MS);
   return earliest(model.burying, model.now, limit).map((id) => {
     model.burying.set(id, model.now + DISPATCH_MS);
-    return { id, death: model.tasks.get(id)!.deaths };
+    const { deaths: death, retiredBy } = model.tasks.get(id)!;
+    return retiredBy === undefined ? { id, death } : { id, death, isRetired: true };
   });
 }
 
 export function markDeadLettersPublished(model: TaskModel, deaths: readonly TaskDeath[]): void {
-  for (const { id, death } of deaths) {
+  for (const { id, death, isRetired } of deaths) {
+    // If it was retired since, a manager still has to record that.
+    if (model.tasks.get(id)?.retiredBy !== undefined && isRetired !== true) continue;
     // If the task has died again since, its new dead letter is still to be published.
     if ((model.tasks.get(id)?.deaths ?? death) === death) model.burying.delete(id);
   }

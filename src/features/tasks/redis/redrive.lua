@@ -11,19 +11,21 @@
 --   {"redriven", {the task, if it is ready now}}
 --   {"more"}: call it again, since some dependents do not wait for the task again yet
 --   {"superseded", state, deaths}: another death is meant, or it is not dead any more
+--   {"retired", workflow}: that workflow has repeated its step
 --   {"fell"}: it ended because of a dependency, which must be redriven instead
 --   {"not_dead", state}
 --   {"unknown"}
 local id, death, body, capability, agent = unpack(ARGV, 4, 8)
 local key = key_of('task', id)
 local task = HMGET(key, TASK.state, TASK.deaths, TASK.reason, TASK.deadline_at, TASK.in_run, TASK.unique,
-  TASK.failed_dependencies, TASK.finished_at, TASK.approval)
+  TASK.failed_dependencies, TASK.finished_at, TASK.approval, TASK.retired_by)
 if not task.state then return { 'unknown' } end
 local deaths = tonumber(task.deaths) or 0
 if death ~= '' and (deaths ~= tonumber(death) or task.state ~= 'dead') then
   return { 'superseded', task.state, deaths }
 end
 if task.state ~= 'dead' then return { 'not_dead', task.state } end
+if task.retired_by then return { 'retired', task.retired_by } end
 if ended_by_dependency(task.state, task.reason) or (tonumber(task.failed_dependencies) or 0) > 0 then
   return { 'fell' }
 end

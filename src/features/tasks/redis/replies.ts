@@ -144,6 +144,8 @@ export function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {
       const [state, deaths] = rest as [string, number];
       return { outcome, state, deaths };
     }
+    case 'retired':
+      return { outcome, workflow: rest[0] as string };
     case 'not_dead': {
       const [state] = rest as [string];
       return { outcome, state };

@@ -41,6 +41,7 @@ export const scripts = {
   expire: taskScript('expire'),
   watch: taskReader('watch'),
   redrive: taskScript('redrive'),
+  retire: taskScript('retire'),
   reserveDeadLetters: taskScript('reserve-dead-letters'),
   markDeadLettersPublished: taskScript('dead-letters-published'),
   endings: taskScript('endings'),

@@ -281,16 +281,24 @@ export class RedisTaskStore extends TaskRepairs implements TaskStore {
     );
   }
 
+  async retire(id: string, workflow: string): ReturnType<TaskStore['retire']> {
+    const [outcome, state] = (await this.#run('retire', [id, workflow])) as [
+      'retired' | 'unknown' | 'not_dead',
+      string,
+    ];
+    return outcome === 'not_dead' ? { outcome, state } : { outcome };
+  }
+
   async reserveDeadLetters(limit: number, inHand: readonly string[] = []): Promise<readonly TaskDeath[]> {
-    const found = (await this.#run('reserveDeadLetters', [limit, ...inHand])) as [string, number][];
-    return found.map(([id, death]) => ({ id, death }));
+    const found = (await this.#run('reserveDeadLetters', [limit, ...inHand])) as [string, number, 0 | 1][];
+    return found.map(([id, death, isRetired]) => (isRetired === 1 ? { id, death, isRetired: true } : { id, death }));
   }
 
   async markDeadLettersPublished(deaths: readonly TaskDeath[]): Promise<void> {
     if (deaths.length > 0)
       await this.#run(
         'markDeadLettersPublished',
-        deaths.flatMap(({ id, death }) => [id, death]),
+        deaths.flatMap(({ id, death, isRetired }) => [id, death, isRetired ? 1 : 0]),
       );
   }
 

@@ -8,3 +8,8 @@ export function undoneBy(input: unknown): string | undefined {
   const id = (input as { $undo?: unknown } | null | undefined)?.$undo;
   return typeof id === 'string' ? id : undefined;
 }
+
+/** Why a retired task cannot be replayed. */
+export function retiredText(workflow: string): string {
+  return `workflow '${workflow}' repeats this step with a new task, so a replay would do the work twice`;
+}

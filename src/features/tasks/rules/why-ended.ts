@@ -1,6 +1,7 @@
 // Why a task ended as it did, and where a chain of failures began. Part of why.ts.
 import { TASK_REASONS, type TaskReason } from '../contract.js';
 import { attemptsBegun, countedAttempt, endedByWaiting } from './attempt-count.js';
+import { retiredText } from './of-workflow.js';
 import { formatDuration } from './waterfall.js';
 import {
   count,
@@ -30,9 +31,10 @@ export function explainEnded(snapshot: StoredTaskSnapshot): Explained {
   const state = task.status === 'dead' ? 'dead' : 'cancelled';
   const word = state === 'dead' ? 'Dead' : 'Cancelled';
   const text = known === undefined ? 'no reason was recorded' : REASONS[known](snapshot);
+  const retired = task.retired_by === undefined ? '' : `. It cannot be replayed: ${retiredText(task.retired_by)}`;
   return {
     reason: known ?? state,
-    sentence: `${word} since ${durationSince(task.finished_at, nowMs)}: ${text}`,
+    sentence: `${word} since ${durationSince(task.finished_at, nowMs)}: ${text}${retired}`,
     facts,
   };
 }

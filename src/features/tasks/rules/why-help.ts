@@ -13,6 +13,7 @@ interface Help {
 
 export function helpFor(reason: WhyReason, snapshot: WhySnapshot): Help {
   const { task } = snapshot;
+  if (task?.retired_by !== undefined) return { hint: `muster workflow show ${task.retired_by}` };
   return task === undefined ? {} : (HELP[reason]?.({ ...snapshot, task }) ?? {});
 }
 

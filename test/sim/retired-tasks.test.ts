@@ -1,0 +1,66 @@
+// Invariant: the work of a step is done once, in whichever order its dead letter and that of its workflow are replayed.
+import { deadLetterQueue } from '../../src/base/bus/topology.js';
+import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import { agent, capability } from '../../src/index.js';
+import { ManualWorld } from '../../src/testing/index.js';
+
+const DAY = 86_400_000;
+
+let world: ManualWorld;
+let worker: { stop(): Promise<unknown> };
+let letters: DeadLetters;
+let isBroken: boolean;
+let charges: number;
+
+beforeEach(async () => {
+  world = await ManualWorld.open();
+  letters = await DeadLetters.of(world.client.instance, 'ann');
+  isBroken = true;
+  charges = 0;
+  const charge = capability('charge').handle(() => {
+    if (isBroken) throw Object.assign(new Error('down'), { retryable: false });
+    return ++charges;
+  });
+  worker = await agent('shop', [charge]).start(world.client);
+});
+afterEach(async () => {
+  await world.until(worker.stop());
+  await world.close();
+});
+
+const replay = (id: string) => world.until(letters.replay({ filter: { ids: [id] } }));
+
+describe('TaskCommands.retire', () => {
+  it.each([
+    ['before', 0],
+    ['after', 5000],
+  ])('removes the dead letter permanently %s it is published', async (_, delayMs) => {
+    const { client } = world;
+    const { taskCommands, ports, config } = client.instance;
+    const { id } = await client.submit('charge');
+    await world.until(client.outcome(id));
+    await world.advance(delayMs);
+    expect(await ports.letters.count()).toBe(delayMs === 0 ? 0 : 1);
+    isBroken = false;
+    expect(await taskCommands.retire(id, 'order-1')).toBe('retired');
+    expect(await replay(id)).toMatchObject({
+      redriven: 0,
+      left: 0,
+      refused: [{ code: 'RETIRED', why: expect.stringContaining("'order-1'") }],
+    });
+    await world.advance(2 * DAY);
+    expect(await client.task(id)).toBeUndefined();
+    expect(await ports.letters.count()).toBe(0);
+    expect((await ports.bus.inspect(deadLetterQueue(config.MUSTER_PREFIX, 'charge')))?.messages ?? 0).toBe(0);
+    expect(charges).toBe(0);
+  });
+
+  it('reports a task that was replayed first', async () => {
+    const { id } = await world.client.submit('charge');
+    await world.advance(1000);
+    isBroken = false;
+    await replay(id);
+    expect(await world.client.instance.taskCommands.retire(id, 'order-1')).toBe('replayed');
+    expect(await world.until(world.client.result(id))).toBe(1);
+  });
+});
