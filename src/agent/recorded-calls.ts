@@ -37,6 +37,8 @@ export interface RecordedCallsDeps {
 interface Scope {
   readonly owner: RecordedCalls;
   readonly key: string;
+  /** Another task whose code runs here again, and whose records count too. */
+  readonly of?: string | undefined;
   /** By digest of a call: the next occurrence, and those that failed calls gave back. */
   occurrences?: Map<string, { next: number; readonly free: number[] }>;
 }
@@ -61,6 +63,11 @@ export class RecordedCalls implements Calls {
     return currentScope.run({ owner: this, key }, code);
   }
 
+  /** Runs code of another task again, without repeating the calls that it made there. `key`: its scope there, if any. */
+  replaying<T>(task: string, key: string | undefined, code: () => T): T {
+    return currentScope.run({ owner: this, key: key ?? this.#root.key, of: task }, code);
+  }
+
   async once<T>(spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T> {
     // The handler caught SUSPENDED. What it does now is meant for a failure that did not happen.
     const suspension = this.#deps.suspension();
@@ -76,7 +83,7 @@ export class RecordedCalls implements Calls {
     const isFirstAwaited = spec.isAwaited === true && scope === this.#root && !this.#awaited.has(spec.name);
     if (isFirstAwaited) this.#awaited.add(spec.name);
     try {
-      return await this.#perform(`${CALL}${digest}:${occurrence}`, spec, write, isFirstAwaited);
+      return await this.#perform(`${CALL}${digest}:${occurrence}`, spec, write, { isFirstAwaited, of: scope.of });
     } catch (error) {
       // If the handler tries again, that is the same call: the next attempt may succeed the first time.
       seen.free.push(occurrence);
@@ -89,13 +96,20 @@ export class RecordedCalls implements Calls {
     record: string,
     spec: CallSpec,
     write: (call: Call) => Promise<T>,
-    isFirstAwaited: boolean,
+    { isFirstAwaited, of }: { readonly isFirstAwaited: boolean; readonly of: string | undefined },
   ): Promise<T> {
-    const { id, token, clock, emitter, isOver } = this.#deps;
+    const { id, token, tasks, clock, emitter, isOver } = this.#deps;
+    const resultRecord = `${record}:result`;
+    const original = of === undefined ? undefined : await tasks.observe({ id: of, keys: [record, resultRecord] });
+    const [originalIntent, originalResult] = original?.outcome === 'seen' ? original.values : [];
+    if (originalResult !== undefined) return resultOf<T>(originalResult);
     if (isFirstAwaited && (await this.#record(record)).outcome === 'none') await this.#countFreshStart(spec.name);
     // The key begins with the id of the task, so that a run made from it is in the same partition. The token
     // keeps it apart from the keys of an expired task that had the same id.
-    const intent: Call = { by: spec.by, key: `${id}/${digestOf([record, token])}` };
+    const intent: Call =
+      originalIntent === undefined
+        ? { by: spec.by, key: `${id}/${digestOf([record, token])}` }
+        : JSON.parse(originalIntent);
     const begun = await this.#record(record, intent);
     if (begun.outcome === 'stale') return this.#afterAttempt(spec, write);
     if (begun.outcome === 'full')
@@ -103,10 +117,9 @@ export class RecordedCalls implements Calls {
         `Task '${id}' has reached its limit of ${MAX_CALL_RECORDS / 2} recorded calls, so ${spec.name}() was refused`,
         'Divide the work among several tasks',
       );
-    const resultRecord = `${record}:result`;
     if (begun.outcome === 'kept') {
       const done = await this.#record(resultRecord);
-      if (done.outcome === 'kept') return (JSON.parse(done.result) as { value: T }).value;
+      if (done.outcome === 'kept') return resultOf<T>(done.result);
       if (done.outcome === 'stale') throw LeaseLost(id);
     }
     const call = begun.outcome === 'kept' ? (JSON.parse(begun.result) as Call) : intent;
@@ -141,3 +154,5 @@ export class RecordedCalls implements Calls {
     return tasks.once(id, token, key, value === undefined ? undefined : JSON.stringify(value));
   }
 }
+
+const resultOf = <T>(result: string): T => (JSON.parse(result) as { value: T }).value;

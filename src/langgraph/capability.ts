@@ -54,9 +54,12 @@ export function graphCapability<
         'Call interrupt() in a node instead',
       );
   const run = { name, version, graph, config };
-  return capability(name, rest as object).handle((input, context) =>
-    context.kind === 'task' ? new GraphRun(run, context as Attempt).run(input) : answerRequest(run, input, context),
-  );
+  return capability(name, rest as object).handle((input, context) => {
+    if (context.kind !== 'task') return answerRequest(run, input, context);
+    const attempt = context as Attempt;
+    // A graph resumes after its finished nodes, so an equal call in a later attempt may be that of another node.
+    return attempt.calls.within(`graph ${attempt.token}`, () => new GraphRun(run, attempt).run(input));
+  });
 }
 
 const isSet = (value: unknown): boolean => value !== undefined && (value as unknown[]).length !== 0;

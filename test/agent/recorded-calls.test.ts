@@ -3,7 +3,7 @@
 import type { Calls } from '../../src/base/calls.js';
 import { sleep } from '../../src/base/clock.js';
 import type { Client } from '../../src/client/client.js';
-import { agent, type Context, capability } from '../../src/index.js';
+import { agent, type Context, capability, type Flow, workflow } from '../../src/index.js';
 import { ManualWorld } from '../../src/testing/index.js';
 
 const HOUR = 3_600_000;
@@ -211,4 +211,46 @@ it('allows a write after the task was cancelled', async () => {
   await world.client.cancel(task);
   await world.advance(1000);
   expect(await thread.messages()).toHaveLength(1);
+});
+
+describe('in a workflow', () => {
+  async function runFlow(code: (flow: Flow, send: () => Promise<void>) => Promise<unknown>): Promise<number> {
+    const thread = await world.client.threads.open('t');
+    const order = workflow('order', (_, flow) =>
+      code(flow, async () => void (await flow.context.client.threads.send(thread.id, 'tick'))),
+    );
+    running.push(await agent('ann', order).start(world.client));
+    await world.client.submit('order', {}, { retry: { max_attempts: 1 } });
+    await world.advance(3 * HOUR);
+    return (await thread.messages()).length;
+  }
+
+  it('performs the same call in each step that makes it', async () => {
+    const sent = await runFlow(async (flow, send) => {
+      await flow.step('a', send);
+      await flow.sleep('pause', HOUR);
+      await Promise.all([flow.step('b', send), flow.step('c', send)]);
+    });
+    expect(sent).toBe(3);
+  });
+
+  it('does not repeat a call when its step is retried', async () => {
+    let tries = 0;
+    const flaky = async (send: () => Promise<void>): Promise<void> => {
+      await send();
+      if (++tries < 3) throw new Error('again');
+    };
+    expect(await runFlow((flow, send) => flow.step('a', () => flaky(send), { retry: { max_attempts: 3 } }))).toBe(1);
+    expect(tries).toBe(3);
+  });
+
+  it('does not repeat a call outside steps when the code runs again for compensation', async () => {
+    let isUndone = false;
+    const sent = await runFlow(async (flow, send) => {
+      await send();
+      await flow.step('a', () => 1, { undo: () => (isUndone = true) });
+      throw new Error('failed');
+    });
+    expect({ sent, isUndone }).toEqual({ sent: 1, isUndone: true });
+  });
 });

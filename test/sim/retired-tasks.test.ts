@@ -1,7 +1,7 @@
 // Invariant: the work of a step is done once, in whichever order its dead letter and that of its workflow are replayed.
 import { deadLetterQueue } from '../../src/base/bus/topology.js';
 import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
-import { agent, capability } from '../../src/index.js';
+import { agent, capability, workflow } from '../../src/index.js';
 import { ManualWorld } from '../../src/testing/index.js';
 
 const DAY = 86_400_000;
@@ -21,7 +21,11 @@ beforeEach(async () => {
     if (isBroken) throw Object.assign(new Error('down'), { retryable: false });
     return ++charges;
   });
-  worker = await agent('shop', [charge]).start(world.client);
+  const order = workflow('order', async (_, flow) => {
+    await flow.step('reserve', () => 1);
+    return flow.task('charge', 'charge', {});
+  });
+  worker = await agent('shop', [charge, order]).start(world.client);
 });
 afterEach(async () => {
   await world.until(worker.stop());
@@ -62,5 +66,39 @@ describe('TaskCommands.retire', () => {
     await replay(id);
     expect(await world.client.instance.taskCommands.retire(id, 'order-1')).toBe('replayed');
     expect(await world.until(world.client.result(id))).toBe(1);
+  });
+});
+
+describe('a workflow whose step died', () => {
+  let order: string;
+  let step: string;
+  beforeEach(async () => {
+    order = (await world.client.submit('order', {})).id;
+    await world.until(world.client.outcome(order));
+    await world.advance(1000);
+    step = (await world.client.tasks({ capability: 'charge' }))[0]!.id;
+    isBroken = false;
+  });
+  afterEach(async () => {
+    await world.advance(5000);
+    expect(await world.client.result(order)).toBe(1);
+    expect(charges).toBe(1);
+    expect(await letters.select({})).toEqual([]);
+  });
+
+  it.each([0, 1, 2, 3, 1000])('runs the step once if the step is replayed %i ms after the workflow', async (ms) => {
+    await replay(order);
+    await world.advance(ms);
+    await replay(step);
+  });
+
+  it('takes the result of the step if that is replayed first', async () => {
+    await replay(step);
+    await replay(order);
+  });
+
+  it('retires the step when it is restored to an earlier one', async () => {
+    await world.until(world.client.workflows.restoreCheckpoint(order, 'reserve'));
+    expect(await replay(step)).toMatchObject({ refused: [{ code: 'RETIRED' }] });
   });
 });

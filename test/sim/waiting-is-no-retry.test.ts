@@ -2,7 +2,7 @@
 import { renderWaterfall, waterfall } from '../../src/features/tasks/rules/waterfall.js';
 import { explainEnded } from '../../src/features/tasks/rules/why-ended.js';
 import type { StoredTaskSnapshot } from '../../src/features/tasks/rules/why-snapshot.js';
-import { agent, capability } from '../../src/index.js';
+import { agent, capability, workflow } from '../../src/index.js';
 import { ManualWorld } from '../../src/testing/index.js';
 
 let world: ManualWorld;
@@ -13,7 +13,9 @@ beforeEach(async () => {
     if ((input as { fails?: boolean }).fails === true && context.attempt === 1) throw new Error('once');
     for (const key of ['a', 'b']) await context.sleep(key, 60_000);
   });
-  worker = await agent('ann', work).start(world.client);
+  worker = await agent('ann', [work, workflow('parent', (_, flow) => flow.task('child', 'work', {}))]).start(
+    world.client,
+  );
 });
 afterEach(async () => {
   await world.until(worker.stop());
@@ -57,4 +59,10 @@ it('says that a task was cancelled while it waited', async () => {
   await world.advance(90_000);
   await world.client.cancel(id);
   expect((await describeTask(id)).why()).toMatch(/attempt 1, while its handler waited$/);
+});
+
+it('does not count the waits of a step as attempts in the timeline of its workflow', async () => {
+  const task = await world.client.submit('parent', {});
+  await world.until(world.client.result(task));
+  expect(await world.client.workflows.steps(task.id)).toMatchObject([{ name: 'child', attempts: 1 }]);
 });

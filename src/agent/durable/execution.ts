@@ -311,7 +311,7 @@ export class Execution implements Engine {
   async #runCode(step: CodeStep<unknown>, beganAt: number): Promise<void> {
     const { name, undo, retry } = step;
     const key = keyOfStep(this.#host.id, name, this.#history.progress.effectNumber(name));
-    const ran = await runWithRetries(this.#host, retry, () => step.act(key));
+    const ran = await runWithRetries(this.#host, retry, () => this.#host.calls.within(key, () => step.act(key)));
     // After the attempt has ended, an error is most likely caused by its signal.
     if ('error' in ran && this.#host.signal.aborted) return undo === undefined ? undefined : this.#withdraw(name);
     const about = { agent: this.#host.agent, ...(retry !== undefined && { attempts: ran.attempts }) };

@@ -4,6 +4,7 @@ import type { Client } from '../../client/client.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { Log } from '../context.js';
 import type { Effects } from '../effects.js';
+import type { RecordedCalls } from '../recorded-calls.js';
 
 export type Suspension = Extract<AttemptEnd, { kind: 'suspended' }>;
 
@@ -21,6 +22,7 @@ export interface Host {
   readonly stopping: AbortSignal;
   readonly timeoutMs: number | undefined;
   readonly effects: Effects;
+  readonly calls: RecordedCalls;
   /** Lends the slot of the attempt during a wait. */
   readonly lend: Await;
   /** Whether the code waits for a task, run or vote through its client. Nothing would resume it for such a wait. */

@@ -178,8 +178,12 @@ export class Registrar {
   /** Whether a step that runs again waits for the task that failed before: an operator may have replayed that task. */
   async #continuesWith(failed: string, isFixed: boolean): Promise<boolean> {
     const { host, view } = this.#deps;
-    const status = (await view.call(() => host.client.task(failed)))?.status;
-    if (status === undefined || (!isFixed && (status === 'dead' || status === 'cancelled'))) return false;
+    const { taskCommands } = host.client.instance;
+    // Of a replay of the failed task and a new task for its step, only one may happen.
+    const continues = isFixed
+      ? (await view.call(() => host.client.task(failed))) !== undefined
+      : (await view.call(() => taskCommands.retire(failed, host.id))) === 'replayed';
+    if (!continues) return false;
     await view.reserve(failed);
     return true;
   }

@@ -126,8 +126,10 @@ const shownQuestion = (text: string): string =>
 
 /** The end of a step that waited for a task. `failure`: describes a task that did not complete. */
 export function taskEnd(outcome: TaskOutcome, named: Named | undefined, failure = stepFailure): StepEnd {
-  const { id, status, agent, attempt, output = null } = outcome;
-  const about = { task: id, attempts: attempt, ...(agent !== undefined && { agent: agentOf(agent) }) };
+  const { id, status, agent, attempt, suspensions = 0, output = null } = outcome;
+  // A handler that resumes after a wait has not been retried.
+  const attempts = Math.max(Math.min(1, attempt), attempt - suspensions);
+  const about = { task: id, attempts, ...(agent !== undefined && { agent: agentOf(agent) }) };
   if (status !== 'completed') return { ...about, ...failure(outcome) };
   try {
     if (named !== undefined) checkResult(id, output, named);

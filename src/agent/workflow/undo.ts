@@ -122,7 +122,10 @@ class Compensation {
     if (step === undefined) return void this.#missing.add(name);
     const key = keyOfStep(this.#task.id, name, this.#history.progress.effectNumber(name));
     const ran = await runWithRetries(this.#attempt, step.retry, async () =>
-      encodeValue(await step.act(key), `The result of step '${name}'`),
+      encodeValue(
+        await this.#attempt.calls.replaying(this.#task.id, key, () => step.act(key)),
+        `The result of step '${name}'`,
+      ),
     );
     this.#attempt.signal.throwIfAborted();
     const { agent } = this.#attempt;
@@ -177,8 +180,10 @@ class Compensation {
   async #find(names: readonly string[]): Promise<ReadonlyMap<string, Step>> {
     if (names.length === 0) return new Map();
     const { id, parameters: input = {} } = this.#task;
+    const code = this.#code();
+    const run: typeof code.run = (...args) => this.#attempt.calls.replaying(id, undefined, () => code.run(...args));
     return findSteps(
-      { id, input, code: this.#code(), progress: this.#history.progress, context: this.#attempt },
+      { id, input, code: { ...code, run }, progress: this.#history.progress, context: this.#attempt },
       names,
     );
   }

@@ -255,6 +255,7 @@ export const taskOutcome = z.looseObject({
   status: z.enum(['completed', 'dead', 'cancelled']),
   reason: z.string().optional(),
   attempt: z.int(),
+  suspensions: z.int().optional().meta({ description: 'How many of the attempts ended because the handler waited.' }),
   agent: z.string().optional(),
   output: json.optional(),
   error: errorRecord.optional(),

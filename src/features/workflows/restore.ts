@@ -35,6 +35,13 @@ export async function restore(instance: Instance, { workflow, step, by, write }:
   );
   const names = [...dropped, ...progress.waits.keys(), ...unrecorded];
   const events = names.filter((name) => progress.events.has(name));
+  const failed = [
+    ...progress.after(to).flatMap(({ name, task, error }) => (task && error ? [[name, task] as const] : [])),
+    ...progress.failedTasks,
+  ].flatMap(([name, task]) => (isInternal(name) ? [] : [task]));
+  const retire = (tasks: readonly string[]) => Promise.all(tasks.map((each) => taskCommands.retire(each, id)));
+  // First, so that a crash cannot leave a dead letter whose step runs again.
+  await retire(failed);
   const entry: Entry = { kind: 'restore', name: String(step), agent: by, renews: true, to, state, events };
   const restored = await write({
     isFence: true,
@@ -54,13 +61,15 @@ export async function restore(instance: Instance, { workflow, step, by, write }:
       wait.for === 'task' && !isInternal(wait.step) ? [wait.target!] : [],
     ),
     ...unrecorded.map((name) => runIdOfKey(keyOfStep(id, name, progress.taskNumber(name)))),
-    // An operator may have replayed the task that failed, and the step waits for it.
-    ...unrecorded.flatMap((name) => progress.failedTasks.get(name) ?? []),
+    // An operator may have replayed a task that failed.
+    ...failed,
   ];
   await runAgain(instance, id, by);
   for (const [i, times] of (await ports.tasks.taskTimes(abandoned)).entries())
     if (times !== undefined && times.finishedAt === undefined)
       await taskCommands.cancel(abandoned[i]!, 'cancelled_by_request', undefined, by);
+  // These may have died in the meantime.
+  await retire(abandoned);
   return restored;
 }
 

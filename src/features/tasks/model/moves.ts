@@ -230,6 +230,7 @@ export function endTask(model: TaskModel, record: TaskRecord, end: End, changes:
     id,
     status: end.state,
     attempt: record.attempt,
+    ...(record.suspensions !== undefined && { suspensions: record.suspensions }),
     agent: record.holder,
     reason: end.reason,
     ...(end.error === undefined ? {} : { error: { ...end.error } }),

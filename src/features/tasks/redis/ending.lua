@@ -80,6 +80,7 @@ local function end_task(id, state, reason, output, err, parents, task)
 
   local head = '"id":"' .. id .. '","status":"' .. state .. '","attempt":' .. (task.attempt or 0)
   -- The grammar of names leaves nothing in them that JSON would have to escape.
+  if task.suspensions then head = head .. ',"suspensions":' .. task.suspensions end
   if task.holder then head = head .. ',"agent":"' .. task.holder .. '"' end
   if reason and reason ~= '' then head = head .. ',"reason":"' .. reason .. '"' end
   if err then head = head .. ',"error":' .. err end
