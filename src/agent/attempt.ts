@@ -1,6 +1,7 @@
 // Runs the handler for one attempt at a task, and settles the attempt in Redis. If Redis is unavailable, it tries again until the result is
 // stored, or another agent has the task. Only then does attempts.ts acknowledge the message.
 
+import type { Calls } from '../base/calls.js';
 import type { Cancel, Clock, Random } from '../base/clock.js';
 import { encodeResult } from '../base/encode-json.js';
 import { errorRecord } from '../base/error-record.js';
@@ -32,6 +33,7 @@ import type { Host, Suspension } from './durable/host.js';
 import type { OpenSteps, TaskSteps } from './durable/task-steps.js';
 import type { Stored } from './durable/values.js';
 import { Effects } from './effects.js';
+import { RecordedCalls } from './recorded-calls.js';
 import type { Slot } from './slots.js';
 import { TimeLimit } from './time-limit.js';
 import { NOTE_AFTER_MS, Waits } from './waits.js';
@@ -63,6 +65,7 @@ export interface AttemptParts {
     origin: { traceparent: string; root: string; hops: number },
     during: Await,
     holder: LockHolder,
+    calls: Calls,
   ) => Client;
 }
 
@@ -89,6 +92,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   #client: Client | undefined;
   readonly #holder: AttemptHolder;
   #effects: Effects | undefined;
+  #calls: RecordedCalls | undefined;
   readonly #limit: TimeLimit;
   readonly #slot: Slot;
   readonly #onLent: () => void;
@@ -148,8 +152,28 @@ export class Attempt implements Context, EndedAttempt, Host {
   get client(): Client {
     const { traceparent, root, hops } = this.#task;
     const origin = { traceparent, root, hops: hops + 1 };
-    this.#client ??= this.#parts.clientFor(origin, (...wait) => this.#waitWithClient(...wait), this.#holder);
+    this.#client ??= this.#parts.clientFor(
+      origin,
+      (...wait) => this.#waitWithClient(...wait),
+      this.#holder,
+      this.calls,
+    );
     return this.#client;
+  }
+
+  /** Makes the writes of `client` take effect once. */
+  get calls(): RecordedCalls {
+    const { tasks, clock, emitter } = this.#parts;
+    this.#calls ??= new RecordedCalls({
+      id: this.id,
+      token: this.token,
+      tasks,
+      clock,
+      emitter,
+      isOver: () => this.#aborted !== undefined,
+      suspension: () => (this.#suspended === undefined ? undefined : this.#aborted),
+    });
+    return this.#calls;
   }
 
   async #waitWithClient<T>(id: string, wait: (signal?: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
@@ -232,12 +256,13 @@ export class Attempt implements Context, EndedAttempt, Host {
   };
 
   readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> => {
+    const scoped = (idempotencyKey: string) => this.calls.within(`once ${key}`, () => act(idempotencyKey));
     const workflow = this.#steps?.workflow;
     if (workflow !== undefined)
-      return workflow.steps.once(key, () => this.effects.once(key, act)) as Promise<Stored<T>>;
+      return workflow.steps.once(key, () => this.effects.once(key, scoped)) as Promise<Stored<T>>;
     // The handler caught SUSPENDED, or a part of it goes on. What it does now would be meant for a failure that there is not.
     if (this.#suspended !== undefined) return markHandled(Promise.reject(this.#aborted));
-    return this.effects.once(key, act);
+    return this.effects.once(key, scoped);
   };
 
   get effects(): Effects {

@@ -43,7 +43,7 @@ export interface LetterRange {
 }
 
 /**
- * Each method is atomic per letter. The letter of a task is valid only while the task is dead of that same death, or has no record any
+ * Each method is atomic per letter. The letter of a task is valid only while the task is dead of that same death and not retired, or has no record any
  * more: other letters are never returned. Methods reject with STORE_UNAVAILABLE and can safely be repeated.
  */
 export interface DeadLetterStore {
@@ -71,7 +71,7 @@ export interface DeadLetterStore {
   edit(key: LetterKey, edited: EditedBody, read: number): Promise<'edited' | 'changed' | 'gone'>;
   /** Edited bodies by letter id. */
   edited(ids: readonly string[]): Promise<ReadonlyMap<string, EditedBody>>;
-  /** Records the last success of a capability, in place of the one before. */
+  /** Records the last success of a capability, unless a later one is stored. */
   recordSuccess(success: Success): Promise<void>;
   successes(): Promise<ReadonlyMap<string, Success>>;
   /** Called when no agent offers the capability any more and it has no dead letters. */

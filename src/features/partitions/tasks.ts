@@ -38,6 +38,7 @@ const BY_ID = [
   'once',
   'progress',
   'question',
+  'retire',
   'runTasks',
   'token',
   'wake',
