@@ -3,11 +3,11 @@
 
 import type { Cancel, Clock, Random } from '../../base/clock.js';
 import type { BreakerRules } from '../../base/config.js';
-import { propertyOf } from '../../base/error-record.js';
 import { TimedOut } from '../../base/errors.js';
 import { reportFailure } from '../../base/service.js';
 import type { Emitter } from '../../telemetry/emitter.js';
 import { briefError, Circuit, type CircuitParts } from './circuit.js';
+import { concernsCaller } from './counted.js';
 import { KnownBreakers } from './known.js';
 import { type ProbeHow, Prober } from './prober.js';
 import { BreakerReporter, type Fleet } from './reporter.js';
@@ -173,8 +173,7 @@ export class Breakers {
         const value = await call();
         return { value: () => value, stopped: false };
       } catch (error) {
-        // If the call failed because another breaker is open, that says nothing about this one.
-        const stopped = how.stopped?.() === true || propertyOf(error, 'code') === 'CIRCUIT_OPEN';
+        const stopped = how.stopped?.() === true || concernsCaller(error);
         if (!stopped && how.ignores?.(error) !== true) throw error;
         const value = (): never => {
           throw error;

@@ -1,23 +1,43 @@
-// Which failures count for circuit breakers, and what is reported about a call.
-import { type ErrorRecord, isNamedIn } from '../../base/error-record.js';
+// Decides which failures count for circuit breakers. A breaker stops the work of all callers, so a failure that one task or run caused
+// must never open it.
+import { type ErrorRecord, isNamedIn, propertyOf } from '../../base/error-record.js';
+import * as httpErrors from '../../base/http-errors.js';
+import { errorTable } from '../list.js';
 import type { ProbeResult } from './store.js';
 
-/** Failures that say nothing about the capability: wrong input, another open breaker, a pause, a lock, an attempt that was ended, a process that died. */
-const NOT_COUNTED: ReadonlySet<string> = new Set([
-  'INVALID_INPUT',
-  'CIRCUIT_OPEN',
-  'CAPABILITY_PAUSED',
-  'DEADLOCK',
-  'LOCK_HELD',
-  'LOCK_LOST',
-  'LEASE_LOST',
-  'TASK_CANCELLED',
-  'AGENT_LOST',
+/** The errors of Muster that show a defect in the code or the setup of a capability. A new error code counts only if it is added here. */
+const CAPABILITY_FAULTS: ReadonlySet<string> = new Set([
+  'HANDLER_FAILED',
+  'TIMED_OUT',
+  'REQUEST_TIMEOUT',
+  'RESULT_NOT_JSON',
+  'INVALID_CONFIG',
+  'PACKAGE_MISSING',
+  'NOT_SUPPORTED',
+  // The SDK never throws the errors of the HTTP API, so a handler that fails with one of these codes got it from a service that it calls.
+  ...Object.values(httpErrors).map(({ code }) => code),
+  'UNAUTHENTICATED',
 ]);
+
+/** Recorded for an attempt whose process died. It is never thrown, so the error table does not have it. */
+const AGENT_LOST = 'AGENT_LOST';
 
 /** 'released': does not count either way. `error`: that of a failed call. */
 export type CountedResult = readonly [result: ProbeResult, error?: ErrorRecord];
 
+/** Whether a failure counts for the breakers of a capability. Handlers often wrap errors, so the causes are checked too. */
 export function isCounted(error: ErrorRecord, ignore: readonly string[] = []): boolean {
-  return !NOT_COUNTED.has(error.code) && !isNamedIn(ignore, error);
+  for (let at: ErrorRecord | undefined = error; at !== undefined; at = at.cause)
+    if (at.code === AGENT_LOST || (errorTable.has(at.code) && !CAPABILITY_FAULTS.has(at.code))) return false;
+  return !isNamedIn(ignore, error);
+}
+
+/**
+ * Whether an error that was thrown inside a call to an external service concerns only the caller: another breaker is open, or Muster
+ * reports a conflict with the state of the task, such as a spent budget or a lost lock.
+ */
+export function concernsCaller(thrown: unknown): boolean {
+  if (propertyOf(thrown, 'code') === 'CIRCUIT_OPEN') return true;
+  // Compares names, not classes, since a program may have loaded Muster twice.
+  return propertyOf(thrown, 'name') === 'MusterError' && propertyOf(thrown, 'status') === 409;
 }

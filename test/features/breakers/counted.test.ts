@@ -1,0 +1,55 @@
+// Only faults of a capability count for its breakers. Every code of the error catalogue is checked.
+import { errorRecord } from '../../../src/base/error-record.js';
+import { MusterError } from '../../../src/base/muster-error.js';
+import { isCounted } from '../../../src/features/breakers/counted.js';
+import { errorTable } from '../../../src/features/list.js';
+import { agent, type Client, capability, connect } from '../../../src/index.js';
+import { generated } from '../../support/generated.js';
+
+const codes = [...errorTable.keys()];
+const errorOf = (code: string): MusterError => new MusterError(code, errorTable.get(code)!, 'It failed.');
+const counted = codes.filter((code) => isCounted(errorRecord(errorOf(code))));
+
+it('counts exactly the codes that the documentation lists', () => {
+  const list = counted.toSorted().map((code) => `\`${code}\``);
+  const lines = list.join(', ').match(/\S.{0,118}(?= |$)/g)!;
+  generated('docs/breakers.md', 'counted errors', `${lines.join('\n')}.\n`);
+});
+
+it('never counts a conflict, invalid input, a failed subtask, or an object that a task names wrongly', () => {
+  const ofTask = codes.filter((code) => [404, 409, 413, 422, 424].includes(errorTable.get(code)!.status));
+  expect(ofTask).toContain('BUDGET_SPENT');
+  // A missing route is the response of an HTTP service that the handler called.
+  expect(ofTask.filter((code) => counted.includes(code))).toEqual(['ROUTE_NOT_FOUND']);
+});
+
+it('never counts an outage of the servers of Muster', () => {
+  expect(counted.filter((code) => /^(BROKER|STORE|POSTGRES|PUBLISH|CONFIRM|TOPOLOGY)_/.test(code))).toEqual([]);
+});
+
+it('treats a wrapped error like its cause', () => {
+  const wrapped = (code: string) => errorRecord(new Error('The step failed.', { cause: errorOf(code) }));
+  expect(codes.filter((code) => isCounted(wrapped(code)))).toEqual(counted);
+});
+
+describe('with an agent', () => {
+  const limits = { volume: 2, openMs: 100_000 };
+  let client: Client;
+  beforeEach(async () => {
+    client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+  });
+  afterEach(() => client.close());
+
+  it('runs that exceed their budgets do not stop other runs', async () => {
+    const research = capability('research', { breaker: limits }).handle((_, context) =>
+      context.breaker('model', () => context.spend({ tokens: 1000 }).then(() => 'done'), limits),
+    );
+    const worker = await agent('worker', research).start(client);
+    for (let run = 0; run < 5; run++) {
+      const task = await client.submit(research, {}, { budget: { tokens: 10 } });
+      expect((await client.outcome(task, { timeoutMs: 20_000 })).error?.code).toBe('BUDGET_SPENT');
+    }
+    expect(await client.result(await client.submit(research, {}), { timeoutMs: 20_000 })).toBe('done');
+    await worker.stop();
+  });
+});
