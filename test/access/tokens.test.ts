@@ -40,6 +40,8 @@ function open(issuer = server.url): Access {
 const show = (token: string, address = '10.0.0.1') =>
   access.authenticate({ headers: { authorization: `Bearer ${token}` }, address });
 const token = (recipe?: Recipe, signer: Signer = KNOWN) => tokenOf(server.url, signer, recipe);
+const prefixed = (prefix: string, claims: object) =>
+  Object.fromEntries(Object.entries(claims).map(([name, value]) => [prefix + name, value]));
 
 describe('a good token', () => {
   it('says who sends it, with roles and agent', async () => {
@@ -64,6 +66,31 @@ describe('a good token', () => {
     expect(await of('realm_access.roles', { realm_access: { roles: ['muster:admin'] } })).toEqual(['admin']);
     expect(await of('nowhere.to.be.found', {})).toEqual([]);
     expect(await of('__proto__.roles', {})).toEqual([]);
+  });
+
+  it.each([
+    ['https://example.com/', (claims: object) => prefixed('https://example.com/', claims)],
+    [
+      'resource_access.muster.example.com.',
+      (claims: object) => ({ resource_access: { 'muster.example.com': claims } }),
+    ],
+    ['https://example.com/app.', (claims: object) => ({ 'https://example.com/app': claims })],
+    ['app.', (claims: object) => ({ ...prefixed('app.', claims), app: { roles: ['admin'], capabilities: ['*'] } })],
+  ])('may have claims whose names contain dots: %s', async (prefix, place) => {
+    const rules = {
+      issuer: server.url,
+      audience: 'muster',
+      rolesClaim: `${prefix}roles`,
+      agentClaim: `${prefix}agent`,
+      capabilitiesClaim: `${prefix}capabilities`,
+    };
+    const claims = place({ roles: ['agent'], agent: 'ann', capabilities: ['review'] });
+    const tokens = new Tokens(rules, new Issuer({ issuer: server.url, clock }));
+    expect(await tokens.principal(token({ claims }))).toMatchObject({
+      roles: ['agent'],
+      agent: 'ann',
+      capabilities: ['review'],
+    });
   });
 
   it.each([

@@ -137,14 +137,20 @@ export class Tokens {
   }
 }
 
-/** Own properties only, so that a path through '__proto__' finds nothing. */
+/**
+ * The value at a path of claim names. A name may itself contain dots, as in 'https://example.com/roles', so the longest name that leads to
+ * a value is used. Reads own properties only, so that a path through '__proto__' finds nothing.
+ */
 function at(claims: unknown, path: string): unknown {
-  let value = claims;
-  for (const step of path.split('.')) {
-    if (typeof value !== 'object' || value === null || !Object.hasOwn(value, step)) return undefined;
-    value = (value as Record<string, unknown>)[step];
+  if (typeof claims !== 'object' || claims === null) return undefined;
+  for (let end = path.length; end > 0; end = path.lastIndexOf('.', end - 1)) {
+    const name = path.slice(0, end);
+    if (!Object.hasOwn(claims, name)) continue;
+    const claim = (claims as Record<string, unknown>)[name];
+    const value = end === path.length ? claim : at(claim, path.slice(end + 1));
+    if (value !== undefined) return value;
   }
-  return value;
+  return undefined;
 }
 
 /**
