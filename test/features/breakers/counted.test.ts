@@ -46,10 +46,10 @@ describe('with an agent', () => {
     );
     const worker = await agent('worker', research).start(client);
     for (let run = 0; run < 5; run++) {
-      const task = await client.submit(research, {}, { budget: { tokens: 10 } });
+      const task = await client.submit('research', {}, { budget: { tokens: 10 } });
       expect((await client.outcome(task, { timeoutMs: 20_000 })).error?.code).toBe('BUDGET_SPENT');
     }
-    expect(await client.result(await client.submit(research, {}), { timeoutMs: 20_000 })).toBe('done');
+    expect(await client.result(await client.submit('research', {}), { timeoutMs: 20_000 })).toBe('done');
     await worker.stop();
   });
 });
