@@ -23,7 +23,7 @@ import { type EndedAttempt, failureOf, settleAttempt } from '../features/tasks/s
 import type { TaskStore } from '../features/tasks/store.js';
 import type { SettleAnswer, WaitingWanted } from '../features/tasks/store-types.js';
 import type { Emitter } from '../telemetry/emitter.js';
-import { toFields } from '../telemetry/handler-log.js';
+import type { HandlerLog } from '../telemetry/handler-log.js';
 import { AttemptHolder } from './attempt-holder.js';
 import type { Offer } from './capability.js';
 import { type Context, type Log, Workspace } from './context.js';
@@ -49,7 +49,7 @@ export interface AttemptParts {
   readonly emitter: Emitter;
   readonly workspaceRoot: string;
   readonly maxPayload: number;
-  readonly log: Log;
+  readonly log: HandlerLog;
   readonly onEnded: (attempt: Attempt, end: AttemptEnd | 'abandoned') => void;
   /** How many handlers of the agent may wait for other tasks at the same time, and how many do. */
   readonly mostWaiting: number;
@@ -174,13 +174,8 @@ export class Attempt implements Context, EndedAttempt, WorkflowHost {
   }
 
   get log(): Log {
-    const { log } = this.#parts;
-    const about = { task_id: this.id, run_id: this.run, attempt: this.attempt, traceparent: this.traceparent };
-    return {
-      info: (message, fields) => log.info(message, { ...about, ...toFields(fields) }),
-      warn: (message, fields) => log.warn(message, { ...about, ...toFields(fields) }),
-      error: (message, fields) => log.error(message, { ...about, ...toFields(fields) }),
-    };
+    const { id, run, attempt, traceparent } = this;
+    return this.#parts.log.about({ task_id: id, run_id: run, attempt, traceparent });
   }
 
   readonly dependencies = async (): Promise<Record<string, unknown>> => {

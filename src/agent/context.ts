@@ -14,6 +14,7 @@ import type { LockOptions } from '../features/locks/client.js';
 import type { HeldLock } from '../features/locks/keeper.js';
 import type { Vote } from '../features/votes/contract.js';
 import type { Emitter } from '../telemetry/emitter.js';
+import type { Log } from '../telemetry/handler-log.js';
 import type { ApprovalStepOptions, HandOffOptions, ResultOptions, SubtaskOptions } from './steps.js';
 
 export interface Context {
@@ -136,11 +137,7 @@ export interface Context {
   readonly client: Client;
 }
 
-export interface Log {
-  info(this: void, message: string, fields?: object): void;
-  warn(this: void, message: string, fields?: object): void;
-  error(this: void, message: string, fields?: object): void;
-}
+export type { Log };
 
 /** A directory that is created at the first access. */
 export class Workspace {
