@@ -2,6 +2,7 @@
 // and errors go to stderr. Only terminals get colours.
 import { writeSync } from 'node:fs';
 import colors from 'picocolors';
+import { redactPayload } from '../telemetry/redact.js';
 
 export class Output {
   readonly json: boolean;
@@ -14,6 +15,15 @@ export class Output {
   answer(document: unknown, text: () => string | readonly string[]): void {
     if (this.json) write(1, `${JSON.stringify(document, undefined, 2)}\n`);
     else write(1, `${[text()].flat().map(printable).join('\n')}\n`);
+  }
+
+  /**
+   * The result of a command that shows stored data of users, without secrets. `text` gets the redacted copy, since a secret may no longer
+   * be recognizable after it was formatted or truncated.
+   */
+  inspect<T>(document: T, text: (shown: T) => string | readonly string[]): void {
+    const shown = redactPayload(document) as T;
+    this.answer(shown, () => text(shown));
   }
 
   /** One item of a stream. */

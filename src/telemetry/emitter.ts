@@ -2,6 +2,10 @@
 // Without listeners an emit costs one comparison. An exception in a listener affects neither the emitter nor other listeners.
 import { type Cancel, type Clock, isoTime } from '../base/clock.js';
 import type { EventName, EventRecord, MusterEvents } from '../features/list.js';
+import { redactText } from './redact.js';
+
+/** The fields of events that hold free text, which may contain secrets. The other fields are names, ids and numbers. */
+const TEXT_FIELDS = ['error', 'problem', 'note', 'why', 'reason'] as const;
 
 export type EventListener = (record: EventRecord) => void;
 
@@ -30,7 +34,12 @@ export function createEmitter(source: string, clock: Clock): Emitter {
   let subscriptions: readonly Subscription[] = [];
 
   function make<N extends EventName>(event: N, data: MusterEvents[N]): EventRecord {
-    return { event, at: isoTime(clock.now()), source, ...(data as object) } as unknown as EventRecord;
+    const record: Record<string, unknown> = { event, at: isoTime(clock.now()), source, ...(data as object) };
+    for (const field of TEXT_FIELDS) {
+      const text = record[field];
+      if (typeof text === 'string') record[field] = redactText(text);
+    }
+    return record as unknown as EventRecord;
   }
 
   function emit<N extends EventName>(event: N, data: MusterEvents[N]): void {

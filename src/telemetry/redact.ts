@@ -5,19 +5,54 @@ import { errorRecord } from '../base/error-record.js';
 
 export const REDACTED = '[redacted]';
 
-const SECRET_NAME = /passw(or)?d|passphrase|token|secret|authorization|api[-_]?key|cookie|credential/i;
+/** A name suggests a secret if it contains one of these. The same list applies to fields of objects and to `name=value` in text. */
+const SECRET_WORDS = [
+  'passw(?:or)?d',
+  'passphrase',
+  'token(?!iz)',
+  'secret(?!ar)',
+  'authorization',
+  'cookie',
+  'credential',
+  '(?:api|private|access|account|signing|encryption|master)[-_]?key',
+  '(?:_pass|_auth|pwd)(?![\\w-])',
+].join('|');
+const SECRET_NAME = new RegExp(SECRET_WORDS, 'i');
 // Matches user:password@ up to the last '@' (passwords may contain '/' and '@'), and user@.
 const URL_CREDENTIALS = /([a-z][a-z0-9+.-]{0,30}:\/\/)(?:[^\s/?#@:"']*:[^\s"']*@|[^\s/?#"']*@)/gi;
-const ASSIGNMENT =
-  /((?:passw(?:or)?d|passphrase|token|secret|authorization|api[-_]?key|cookie)["']?\s*[=:]\s*)(?:(?:bearer|basic)\s+)?(?:"[^"]*"|'[^']*'|[^\s"',;&)}\]]+)/gi;
+/** Names that are too common to be hidden anywhere but in the query of a URL. */
+const URL_PARAMETER = /([?&](?:key|sig|(?:x-[a-z]{1,10}-)?signature)=)[^\s"'&#]+/gi;
+const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----.*?(?:-----END [A-Z ]{0,20}PRIVATE KEY-----|$)/gs;
+/** The closing quote is optional, since messages are truncated. Quotes are escaped in JSON that is nested in a string. */
+const VALUE = [
+  /\[redacted\]/,
+  /\\".*?(?:\\"|$)/,
+  /"(?:[^"\\]|\\.)*"?/,
+  /'[^']*'?/,
+  /\[[^\]]*\]?/,
+  /[^\s"',;&)}\]]+/,
+].map(({ source }) => source);
+const ASSIGNMENT = new RegExp(
+  String.raw`((?:${SECRET_WORDS})[\w-]{0,40})(\\?["']?\s*(?:=>|[=:])\s*)((?:(?:bearer|basic)\s+)?(?:${VALUE.join('|')}))`,
+  'gis',
+);
 const BEARER = /\b(bearer|basic)\s+[a-z0-9._~+/=-]{8,}/gi;
 
-/** Hides credentials in URLs, `name=value` secrets and bearer tokens. */
+/** Hides credentials in URLs, `name=value` secrets, private keys and bearer tokens. Redacting a string twice changes nothing more. */
 export function redactText(text: string): string {
   let out = text;
   if (out.includes('://')) out = out.replace(URL_CREDENTIALS, `$1${REDACTED}@`);
-  if (SECRET_NAME.test(out)) out = out.replace(ASSIGNMENT, `$1${REDACTED}`);
+  if (out.includes('=')) out = out.replace(URL_PARAMETER, `$1${REDACTED}`);
+  if (out.includes('-----')) out = out.replace(PRIVATE_KEY, REDACTED);
+  if (SECRET_NAME.test(out)) out = out.replace(ASSIGNMENT, redactAssignment);
   return out.replace(BEARER, `$1 ${REDACTED}`);
+}
+
+/** `name` begins at the secret word. Keeps 'TokenExpiredError: jwt expired', and counts such as 'max_tokens: 500'. */
+function redactAssignment(_: string, name: string, separator: string, value: string): string {
+  const isErrorClass = /(Error|Exception)$/.test(name) && separator.startsWith(':');
+  const isCount = /^token./i.test(name) && /^\d{1,9}\.?$/.test(value);
+  return name + separator + (isErrorClass || isCount ? redactText(value) : REDACTED);
 }
 
 interface ErrorText {
@@ -47,12 +82,16 @@ export function redactPayload(value: unknown): unknown {
   if (typeof value === 'string') return redactText(value);
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map(redactPayload);
-  const hides = (name: string, inner: unknown): boolean =>
-    SECRET_NAME.test(name) && (typeof inner === 'string' || (typeof inner === 'object' && inner !== null));
   return Object.fromEntries(
-    Object.entries(value).map(([name, inner]) => [name, hides(name, inner) ? REDACTED : redactPayload(inner)]),
+    Object.entries(value).map(([name, inner]) => [
+      name,
+      SECRET_NAME.test(name) && hasString(inner) ? REDACTED : redactPayload(inner),
+    ]),
   );
 }
+
+const hasString = (value: unknown): boolean =>
+  typeof value === 'string' || (typeof value === 'object' && value !== null && Object.values(value).some(hasString));
 
 /** The same for a text that may be JSON. It is returned unchanged if there is nothing to hide. */
 export function redactBody(text: string): string {

@@ -38,3 +38,22 @@ it('says which workflows there are, refuses a wrong input, and shows the result'
     "No workflow of type 'other' here",
   );
 });
+
+it('hides secrets in the results and errors of steps, also where it truncates them', async () => {
+  const url = `postgres://app:hunter2${'x'.repeat(60)}@db/shop`;
+  const migrate = workflow('migrate', async (_, flow) => {
+    await flow.step('find', () => url);
+    await flow.step('connect', () => Promise.reject(new Error(`${url} refused`))).catch(() => undefined);
+    return flow.update('remember', () => ({ SecretAccessKey: 'hunter2' }));
+  });
+  await w.join('dba', migrate);
+  const task = await w.client.submit('migrate', {});
+  expect(await w.client.result(task)).toEqual({ SecretAccessKey: 'hunter2' });
+  const failed = (await w.client.workflows.steps(task)).find(({ name }) => name === 'connect');
+  expect(failed?.error?.message).toBe('postgres://[redacted]@db/shop refused');
+  for (const words of [['show'], ['steps'], ['show', '--json'], ['steps', '--json']]) {
+    const { out } = await muster(['workflow', ...words, task.id], environmentOf(w));
+    expect(out).toContain('[redacted]');
+    expect(out).not.toContain('hunter2');
+  }
+});

@@ -19,8 +19,7 @@ export async function dlqList(output: Output, _: Words, options: Options): Promi
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 100_000);
   return withLetters(output, options, async (deadLetters, filter, now) => {
     const found = (await deadLetters.select(filter)).reverse();
-    const shown = found.slice(0, limit);
-    output.answer(redactPayload(shown), () => {
+    output.inspect(found.slice(0, limit), (shown) => {
       if (found.length === 0) return 'No dead letters.';
       const rows = shown.map((letter) => [
         letter.id,

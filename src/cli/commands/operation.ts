@@ -34,7 +34,7 @@ function show(output: Output, operation: Operation | StoreQuery, given: Fields, 
     output.answer({ done: true }, () => operation.answer);
     return;
   }
-  output.answer(answer, () => linesOf(answer));
+  output.inspect(answer, linesOf);
   const { items, next } = answer as { items?: readonly unknown[]; next?: unknown };
   // Some lists always have `next`, to read on later.
   const isWhole = typeof given.limit === 'number' && (items?.length ?? 0) < given.limit;

@@ -87,7 +87,7 @@ function readCatchUp(given: string): Pick<ScheduleSpec, 'catch_up' | 'catch_up_l
 export async function scheduleList(output: Output): Promise<number> {
   return withStores(async ({ schedules }) => {
     const all = (await schedules.list()).map(toSchedule);
-    output.answer(all, () =>
+    output.inspect(all, () =>
       all.length === 0
         ? "No schedules; 'muster schedule add' makes one."
         : table(
@@ -121,7 +121,7 @@ export async function scheduleShow(output: Output, words: Words, options: Option
     if (stored === undefined) throw ScheduleNotFound(name);
     const schedule = toSchedule(stored);
     const next = nextMoments(stored, await now(), count);
-    output.answer({ ...schedule, next }, () => scheduleText(schedule, next));
+    output.inspect({ ...schedule, next }, (shown) => scheduleText(shown, next));
     return EXITS.ok.code;
   });
 }

@@ -19,7 +19,6 @@ import type { ShownTask } from '../../features/tasks/views/contract.js';
 import { summarize } from '../../features/tasks/views/runs.js';
 import { MOST_ROWS, readWaterfall } from '../../features/tasks/views/waterfall.js';
 import { explain } from '../../features/tasks/why.js';
-import { redactPayload } from '../../telemetry/redact.js';
 import { cliCaller } from '../caller.js';
 import { type Options, text } from '../command.js';
 import { withClient, withStores } from '../connections.js';
@@ -115,8 +114,10 @@ export async function taskShow(output: Output, [word]: Words, options: Options):
       stores.risks.given(id),
     ]);
     if (found !== undefined) {
-      const task = redactPayload({ ...found, attempts, ...(given && { approved_by_rules: given }) }) as ShownTask;
-      output.answer(task, () => taskText(task));
+      output.inspect<ShownTask>(
+        { ...found, attempts: [...attempts], ...(given && { approved_by_rules: given }) },
+        taskText,
+      );
       return EXITS.ok.code;
     }
     const run = await stores.tasks.findRun(id);

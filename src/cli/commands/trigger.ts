@@ -32,7 +32,7 @@ export async function triggerSet(output: Output, [name]: Words, options: Options
   return withClient(async (client) => {
     const trigger = await perform(setTrigger, cliCaller(client), given);
     await noteUnoffered(output, client, [trigger.task.capability]);
-    output.answer(trigger, () => `${trigger.name} submits a task of ${trigger.task.capability} when ${when(trigger)}`);
+    output.inspect(trigger, (shown) => `${shown.name} submits a task of ${shown.task.capability} when ${when(shown)}`);
     return EXITS.ok.code;
   });
 }
@@ -74,12 +74,12 @@ function count(options: Options, option: string): number | string | undefined {
 
 export async function triggerList(output: Output): Promise<number> {
   const all = (await withStores(({ triggers }) => triggers.list())).map(toTrigger);
-  output.answer(all, () =>
+  output.inspect(all, (shown) =>
     all.length === 0
       ? "No triggers; 'muster trigger set' makes one."
       : table(
           ['trigger', 'when', 'submits', 'state', 'tasks', 'last task'],
-          all.map((one) => [
+          shown.map((one) => [
             one.name,
             when(one),
             one.task.capability,

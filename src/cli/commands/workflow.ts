@@ -13,6 +13,7 @@ import {
 } from '../../features/workflows/operations.js';
 import { startable } from '../../features/workflows/rules.js';
 import { viewStep } from '../../features/workflows/view.js';
+import { redactPayload } from '../../telemetry/redact.js';
 import { cliCaller } from '../caller.js';
 import { type Options, text } from '../command.js';
 import { withClient, withStores } from '../connections.js';
@@ -87,12 +88,12 @@ export async function workflowList(output: Output, _: Words, options: Options): 
       type === undefined
         ? startable(agents)
         : [`No workflow of type '${type}' here. 'muster workflow list' shows all types.`];
-    output.answer(page, () =>
+    output.inspect(page, ({ items }) =>
       isEmpty
         ? [...none]
         : table(
             ['workflow', 'type', 'status', 'started', 'now, or last'],
-            page.items.map(({ workflow_id: id, type, status, started_at, current_step: step = '' }) => [
+            items.map(({ workflow_id: id, type, status, started_at, current_step: step = '' }) => [
               ...[id, type, painted(status), `${durationSince(started_at, nowMs)} ago`, step],
             ]),
           ),
@@ -108,11 +109,8 @@ export async function workflowShow(output: Output, [word]: Words): Promise<numbe
     const state = await showWorkflow.run(stores, { workflow_id: id });
     const entries = await stores.workflows.log(id, Math.max(0, state.steps - SHOWN), SHOWN);
     const nowMs = await stores.now();
-    output.answer(state, () => [
-      ...factsOf(state, nowMs),
-      '',
-      ...stepLines(entries.flatMap((entry) => viewStep(entry) ?? [])),
-    ]);
+    const steps = redactPayload(entries.flatMap((entry) => viewStep(entry) ?? [])) as WorkflowStep[];
+    output.inspect(state, (shown) => [...factsOf(shown, nowMs), '', ...stepLines(steps)]);
     return EXITS.ok.code;
   });
 }
@@ -121,7 +119,7 @@ export async function workflowSteps(output: Output, [word]: Words, options: Opti
   const given = checked(listWorkflowSteps, { workflow_id: word, ...pageOf(options, 1000) }, 'The query');
   return withStores(async (stores) => {
     const page = await listWorkflowSteps.run(stores, given);
-    output.answer(page, () => stepLines(page.items));
+    output.inspect(page, ({ items }) => stepLines(items));
     noteMore(output, page.next);
     return EXITS.ok.code;
   });
@@ -151,7 +149,7 @@ export async function workflowRestore(output: Output, [id, step = '']: Words): P
   );
   return withClient(async (client) => {
     const state = await perform(restoreWorkflow, cliCaller(client), given);
-    output.answer(state, () =>
+    output.inspect(state, () =>
       step === '0'
         ? `Workflow ${id} begins anew.`
         : `Workflow ${id} is as it was after '${step}'. Its later steps run again; what they did was not undone.`,

@@ -1,5 +1,6 @@
 // Workflows and their timelines as users see them.
 import { isoTime } from '../../base/clock.js';
+import { redactError } from '../../telemetry/redact.js';
 import { RUN_PATTERN } from '../patterns/run.js';
 import type { Task } from '../tasks/contract.js';
 import { APPROVAL, EVENT } from '../tasks/model/model.js';
@@ -85,5 +86,6 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
     ms?: number;
     undo?: true;
   };
+  if ('error' in rest && rest.error !== undefined) Object.assign(rest, { error: redactError(rest.error) });
   return { ...about, ...rest, ...(ms === undefined ? {} : { duration_ms: ms }) } as WorkflowStep;
 }

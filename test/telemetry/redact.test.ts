@@ -1,0 +1,91 @@
+// A secret is hidden in every output, whatever its name is spelled like and however it is written.
+import fc from 'fast-check';
+import { ManualClock } from '../../src/base/manual-clock.js';
+import { createEmitter } from '../../src/telemetry/emitter.js';
+import { redact, redactPayload, redactText } from '../../src/telemetry/redact.js';
+
+const NAMES = [
+  'aws secret access key',
+  'secret key base',
+  'client secret',
+  'credentials',
+  'private key',
+  'account key',
+  'db password prod',
+  'github token 2',
+  'x api key',
+  'passwd',
+];
+const capitalized = (word: string): string => word[0]!.toUpperCase() + word.slice(1);
+const SPELLINGS: readonly ((words: string[]) => string)[] = [
+  (words) => words.join('_'),
+  (words) => words.join('-'),
+  (words) => words.join(''),
+  (words) => words.join('_').toUpperCase(),
+  (words) => words.map(capitalized).join(''),
+];
+const FORMS: readonly ((name: string, secret: string) => string)[] = [
+  (name, secret) => `${name}=${secret}`,
+  (name, secret) => `${name}: ${secret}`,
+  (name, secret) => `--${name}='two ${secret}'`,
+  (name, secret) => `'${name}' => '${secret}'`,
+  (name, secret) => `https://example.test/a?b=1&${name}=${secret}&c=2`,
+  (name, secret) => JSON.stringify({ [name]: `a"${secret}` }),
+  (name, secret) => JSON.stringify({ [name]: ['first', secret] }),
+  (name, secret) => JSON.stringify({ body: JSON.stringify({ [name]: secret }) }),
+];
+const name = fc
+  .tuple(fc.constantFrom(...NAMES), fc.constantFrom(...SPELLINGS))
+  .map(([words, spell]) => spell(words.split(' ')));
+const secret = fc.stringMatching(/^Z9[A-Za-z0-9/+]{6,20}$/);
+
+it('hides a named secret in text and in objects, and keeps the text around it', () => {
+  fc.assert(
+    fc.property(name, secret, fc.constantFrom(...FORMS), (name, secret, form) => {
+      const shown = redactText(`login failed with ${form(name, secret)} after 3 attempts`);
+      expect(shown).not.toContain(secret);
+      expect(shown).toMatch(/^login failed with .* after 3 attempts$/);
+      expect(redactText(shown)).toBe(shown);
+      for (const hide of [redact, redactPayload])
+        expect(hide({ inner: [{ [name]: secret, user: 'ann' }] })).toEqual({
+          inner: [{ [name]: '[redacted]', user: 'ann' }],
+        });
+    }),
+    { numRuns: 1000 },
+  );
+});
+
+it.each([
+  'GET https://example.test/b?sv=1&sig=hunter2',
+  'https://example.test/b?X-Amz-Signature=hunter2',
+  'SMTP_PASS=hunter2',
+  'Server=db;Uid=app;Pwd=hunter2;',
+  'key: -----BEGIN RSA PRIVATE KEY-----\nabc\nhunter2\n-----END RSA PRIVATE KEY-----',
+  'a truncated message: {"password": "hunter2',
+  'TokenError: password=hunter2',
+])('hides the secret in %j', (text) => {
+  expect(redactText(text)).not.toContain('hunter2');
+});
+
+it.each([
+  'TokenExpiredError: jwt expired',
+  'max_tokens: 4096 is above the limit',
+  'at verify (/app/src/tokens.js:12:5)',
+  'tokenizer: unknown model',
+  'invalid signature: wrong length',
+])('keeps %j', (text) => {
+  expect(redactText(text)).toBe(text);
+});
+
+it('keeps counts in payloads', () => {
+  const usage = { max_tokens: 5, tokens: { spent: 1, limit: 10 } };
+  expect(redactPayload(usage)).toEqual(usage);
+});
+
+it('hides secrets in the text of events before any listener gets them', () => {
+  const emitter = createEmitter('ann', new ManualClock());
+  const seen: unknown[] = [];
+  emitter.on((record) => seen.push(record));
+  emitter.emit('loop.failed', { loop: 'token:refresh', error: 'SECRET_KEY=hunter2' });
+  expect(seen).toMatchObject([{ loop: 'token:refresh', error: 'SECRET_KEY=[redacted]' }]);
+});
