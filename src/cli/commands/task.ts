@@ -114,10 +114,7 @@ export async function taskShow(output: Output, [word]: Words, options: Options):
       stores.risks.given(id),
     ]);
     if (found !== undefined) {
-      output.inspect<ShownTask>(
-        { ...found, attempts: [...attempts], ...(given && { approved_by_rules: given }) },
-        taskText,
-      );
+      output.inspect({ ...found, attempts, ...(given && { approved_by_rules: given }) } as ShownTask, taskText);
       return EXITS.ok.code;
     }
     const run = await stores.tasks.findRun(id);
