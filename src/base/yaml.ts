@@ -24,6 +24,10 @@ const DECIMAL = /^[-+]?(\.\d+|\d+(\.\d*)?)(e[-+]?\d+)?$/i;
 const NO_NUMBER = /^([-+]?\.inf|\.nan)$/i;
 /** Booleans in YAML 1.1, as Ansible and PyYAML read them. Both read 'y' and 'n' as text. */
 const YAML_1_1_BOOLEAN = /^(yes|no|on|off)$/i;
+/** Characters that look like a space, but are ordinary text to YAML. They arrive with lines that were copied from web pages. */
+const FALSE_SPACE = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/;
+/** One of them where it was probably meant as syntax: as indentation, after a colon or dash, or at the end of a value. */
+const FALSE_SEPARATOR = new RegExp(`(?<=^-?|:)${FALSE_SPACE.source}|${FALSE_SPACE.source}(?=#|$)`);
 
 export interface Yaml {
   readonly value: unknown;
@@ -41,8 +45,25 @@ export function readYaml(text: string): ReadYaml {
   } catch (error) {
     if (!(error instanceof YAMLException)) throw error;
     const { reason, mark } = error;
-    return { problem: mark === undefined ? reason : `${lineAndColumn(text, mark.position)}: ${reason}` };
+    if (mark === undefined) return { problem: reason };
+    const hint = reason.includes('U+') ? '' : falseSpaceHint(text, mark.line);
+    return { problem: `${lineAndColumn(text, mark.position)}: ${reason}${hint}` };
   }
+}
+
+/** The parser often notices the effect of a false space only in the next line. `line`: from 0. */
+function falseSpaceHint(text: string, line: number): string {
+  const lines = text.split('\n', line + 1);
+  for (const at of [line, line - 1]) {
+    const [found] = FALSE_SPACE.exec(lines[at] ?? '') ?? [];
+    if (found !== undefined) return `; line ${at + 1} has ${falseSpace(found)}`;
+  }
+  return '';
+}
+
+function falseSpace(character: string): string {
+  const code = character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
+  return `a no-break or other special space (U+${code}), which YAML reads as text; replace it with an ordinary space`;
 }
 
 /** 'line 5, column 17' */
@@ -117,6 +138,14 @@ function check(text: string, events: readonly Event[]): string[] {
 function checkPlain(text: string, scalar: ScalarEvent, isName: boolean, notes: string[]): void {
   const written = getScalarValue(text, scalar);
   const refuse = (why: string): never => YAMLException.throwAt(text, scalar.valueStart, why);
+  const separator = FALSE_SEPARATOR.exec(text.slice(scalar.valueStart, scalar.valueEnd));
+  if (separator !== null) {
+    const at = scalar.valueStart + separator.index;
+    const why = `this is ${falseSpace(separator[0])}, or put the text in quotes`;
+    // In a value it may be intended, as in French prose.
+    if (isName) YAMLException.throwAt(text, at, why);
+    if (notes.length < MAX_NOTES) notes.push(`${lineAndColumn(text, at)}: ${why}`);
+  }
   if (isName) {
     // Names of fields are read as text, so that 1.10 does not become 1.1. The only exception is the merge key.
     if (written !== '<<' && !written.includes("'")) scalar.style = SCALAR_STYLE.SINGLE_QUOTED;
@@ -143,11 +172,13 @@ function startOf(event: Event | undefined): number | undefined {
   if (event === undefined || event.type === EVENT_ID.DOCUMENT || event.type === EVENT_ID.POP) return undefined;
   if (event.type === EVENT_ID.ALIAS) return event.anchorStart;
   if (event.type !== EVENT_ID.SCALAR) return event.start;
+  // An empty value has no position.
+  if (event.valueStart < 0) return undefined;
   const isQuoted = event.style === SCALAR_STYLE.SINGLE_QUOTED || event.style === SCALAR_STYLE.DOUBLE_QUOTED;
   return event.valueStart - (isQuoted ? 1 : 0);
 }
 
-/** The position of the value at `path`. If it is missing, that of the innermost existing value around it. */
+/** The position of the value at `path`. If it is empty, that of its name. If it is missing, that of the innermost value around it. */
 export function findPath(text: string, path: readonly string[]): number | undefined {
   const events = parseEvents(text, { maxDepth: MAX_LEVELS });
   const after = (at: number): number => {
@@ -160,21 +191,24 @@ export function findPath(text: string, path: readonly string[]): number | undefi
     return at;
   };
   let at = 1;
+  let position = startOf(events[at]);
   for (const part of path) {
     const event = events[at];
     if (event?.type !== EVENT_ID.SEQUENCE && event?.type !== EVENT_ID.MAPPING) break;
     let item = at + 1;
+    let name: Event | undefined;
     if (event.type === EVENT_ID.SEQUENCE) {
       for (let left = Number(part); left > 0 && events[item]?.type !== EVENT_ID.POP; left--) item = after(item);
     } else
       while (events[item]?.type !== EVENT_ID.POP) {
-        const name = events[item]!;
+        name = events[item]!;
         item = after(item);
         if (name.type === EVENT_ID.SCALAR && getScalarValue(text, name) === part) break;
         item = after(item);
       }
     if (events[item]?.type === EVENT_ID.POP) break;
     at = item;
+    position = startOf(events[at]) ?? startOf(name) ?? position;
   }
-  return startOf(events[at]);
+  return position;
 }
