@@ -3,33 +3,48 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Merge } from './contract.js';
 
 /**
- * 'combine': lists one after the other, objects with the fields of all; where two have a value for the same field, the later one counts.
+ * 'combine': of objects, one with the fields of all; otherwise a list of all results and their items. A single result stays as it is.
  * 'union': what any of the lists has, each item once. 'intersection': what all of them have; of objects, the fields with the same value in
  * all. 'majority': the value that more than half of them are; undefined: there is none.
  */
 export function merge(results: readonly unknown[], how: Merge): unknown {
   switch (how) {
     case 'combine':
-      return results.reduce((all, next) => combined(all, next), undefined) ?? null;
+      return combine(results, (values) => values.flatMap(itemsOf));
     case 'union':
       return distinct(results.flatMap(itemsOf));
     case 'intersection':
       return intersection(results);
     case 'majority':
-      return distinct(results).find(
-        (value) => results.filter((other) => isDeepStrictEqual(other, value)).length * 2 > results.length,
-      );
+      return majority(results);
   }
 }
 
-function combined(all: unknown, next: unknown): unknown {
-  if (all === undefined || all === null) return next;
-  if (next === undefined || next === null) return all;
-  if (Array.isArray(all)) return [...all, ...itemsOf(next)];
-  if (!isRecord(all) || !isRecord(next)) return next;
-  const fields = new Map(Object.entries(all));
-  for (const [name, value] of Object.entries(next)) fields.set(name, combined(fields.get(name), value));
-  return Object.fromEntries(fields);
+/** `otherwise`: combines several values that are not all objects. */
+function combine(given: readonly unknown[], otherwise: (values: readonly unknown[]) => unknown): unknown {
+  const values = given.filter((value) => value !== undefined && value !== null);
+  if (values.length <= 1) return values[0] ?? null;
+  if (!values.every(isRecord)) return otherwise(values);
+  const fields = new Map<string, unknown[]>();
+  for (const [name, value] of values.flatMap(Object.entries)) {
+    if (!fields.has(name)) fields.set(name, []);
+    fields.get(name)!.push(value);
+  }
+  return Object.fromEntries([...fields].map(([name, ofField]) => [name, combine(ofField, combineField)]));
+}
+
+/** If any value of a field is a list, all are concatenated. Otherwise a later value replaces an earlier one of another type, or a scalar. */
+function combineField(values: readonly unknown[]): unknown {
+  if (values.some(Array.isArray)) return values.flatMap(itemsOf);
+  const last = values.at(-1);
+  return isRecord(last) ? combine(values.slice(values.findLastIndex((one) => !isRecord(one)) + 1), combineField) : last;
+}
+
+function majority(results: readonly unknown[]): unknown {
+  const counts = new Map<string, number>();
+  const keys = results.map(keyOf);
+  for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
+  return results.find((_, at) => counts.get(keys[at]!)! * 2 > results.length);
 }
 
 function intersection(results: readonly unknown[]): unknown {
