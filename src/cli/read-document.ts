@@ -24,14 +24,14 @@ export interface ReadDocument<T> {
  */
 export function readDocument<T>(
   file: string,
-  check: (value: unknown) => T,
+  check: (value: unknown, text: string) => T,
   pathIn: (value: unknown, path: readonly string[]) => readonly string[] = (_, path) => path,
 ): ReadDocument<T> {
   const name = file === '-' ? 'stdin' : file;
   const text = readText(file === '-' ? 0 : file, name);
   const { value, notes } = parse(text, name);
   try {
-    return { text, content: check(value), notes };
+    return { text, content: check(value, text), notes };
   } catch (error) {
     const issues = error instanceof MusterError ? (error.details.issues as Issue[] | undefined) : undefined;
     if (issues === undefined) throw error;

@@ -3,12 +3,15 @@ import { z } from 'zod';
 import { InvalidInput } from '../../base/errors.js';
 import { json } from '../../base/json.js';
 import { compileSchema } from '../../base/json-schema.js';
-import { checkPattern, dependenciesOf, readPattern, type Steps } from '../../features/patterns/check.js';
+import { checkPattern, readPattern } from '../../features/patterns/check.js';
 import type { Pattern, PatternStep } from '../../features/patterns/contract.js';
+import { unreadDecisions } from '../../features/patterns/decisions.js';
 import { GateClosed } from '../../features/patterns/errors.js';
 import { merge } from '../../features/patterns/merge.js';
+import { ancestors, dependenciesOf, type Steps } from '../../features/patterns/order.js';
 import { RUN_PATTERN } from '../../features/patterns/run.js';
-import { fill, isTrue, type Scope } from '../../features/patterns/template.js';
+import { fill, holds, type Scope } from '../../features/patterns/template.js';
+import { TRUTH, type Truth, VERSION_1_TRUTH } from '../../features/patterns/truth.js';
 import { parametersSchema } from '../../features/registry/short-schema.js';
 import { capability } from '../capability.js';
 import { MOST_SUBTASKS } from '../steps.js';
@@ -22,9 +25,23 @@ const runPattern = capability(RUN_PATTERN, {
 });
 
 export const runPatterns = workflow(runPattern, async ({ pattern: given, input }, flow) => {
-  const pattern = flow.context.attempt === 1 ? checkPattern(given) : readPattern(given);
-  return new PatternRun(flow).run(pattern, checkedInput(pattern, input));
+  const isCurrent = (await flow.context.once('pattern rules', () => rulesVersion(flow))) === RULES_VERSION;
+  const pattern = isCurrent ? checkPattern(given, { input }) : readPattern(given);
+  const run = isCurrent
+    ? new PatternRun(flow, TRUTH, unreadDecisions(pattern))
+    : new PatternRun(flow, VERSION_1_TRUTH, new Set());
+  return run.run(pattern, checkedInput(pattern, input));
 });
+
+/** Increase it when a change refuses more patterns or alters a decision. A run keeps the rules under which it began. */
+const RULES_VERSION = 2;
+
+/** Version 1 did not record itself, so a run that has steps but no version began under it. */
+async function rulesVersion({ id, context }: Flow): Promise<number> {
+  if (context.attempt === 1) return RULES_VERSION;
+  const state = await context.client.workflows.getState(id);
+  return state !== undefined && state.steps + state.doing.length > 0 ? 1 : RULES_VERSION;
+}
 
 /** The input with the defaults of the schema. Throws INVALID_INPUT. */
 export function checkedInput({ pattern, input: parameters }: Pattern, given: unknown): unknown {
@@ -47,29 +64,35 @@ function listOf(step: string, field: string, value: unknown): readonly unknown[]
   throw InvalidInput(`Step '${step}'`, `'${field}' is no list, but ${shown(value)}`);
 }
 
-/** Whether a gate stays closed. */
-const isMissing = (value: unknown): boolean =>
-  value === null ||
-  value === '' ||
-  value === false ||
-  (typeof value === 'object' && Object.keys(value as object).length === 0);
+type Results = Readonly<Record<string, unknown>>;
 
 class PatternRun {
   readonly #flow: Flow;
+  readonly #truth: Truth;
+  /** The approvals and votes that stop the pattern unless they approve. */
+  readonly #required: ReadonlySet<PatternStep>;
 
-  constructor(flow: Flow) {
+  constructor(flow: Flow, truth: Truth, required: ReadonlySet<PatternStep>) {
     this.#flow = flow;
+    this.#truth = truth;
+    this.#required = required;
   }
 
   async run({ steps, output }: Pattern, input: unknown): Promise<unknown> {
-    const results: Record<string, unknown> = {};
-    const scope = { input, steps: results };
-    await this.#all(steps, scope, results, '');
-    return output === undefined ? (results[Object.keys(steps).at(-1)!] ?? null) : fill(output, scope);
+    const results = await this.#all(steps, { input, steps: {} }, '');
+    if (output === undefined) return results[Object.keys(steps).at(-1)!] ?? null;
+    return this.#fill(output, { input, steps: results });
   }
 
-  /** Does the steps, each as soon as those before it have ended. */
-  async #all(steps: Steps, scope: Scope, results: Record<string, unknown>, prefix: string): Promise<void> {
+  #fill(value: unknown, scope: Scope): unknown {
+    return fill(value, scope, this.#truth);
+  }
+
+  /** Runs each step as soon as its dependencies have ended. A step sees only their results, so timing cannot change what it reads. */
+  async #all(steps: Steps, outer: Scope, prefix: string): Promise<Results> {
+    const results = new Map<string, unknown>();
+    const resultsOf = (names: Iterable<string>): Results =>
+      Object.fromEntries([...names].map((name) => [name, results.get(name)]));
     const ended = new Map<string, Promise<void>>();
     const after = dependenciesOf(steps);
     const begin = (name: string): Promise<void> => {
@@ -77,32 +100,40 @@ class PatternRun {
       if (known !== undefined) return known;
       const one = Promise.all(after.get(name)!.map(begin)).then(async () => {
         const step = steps[name]!;
-        const isWanted = step.when === undefined || isTrue(step.when, scope);
-        results[name] = isWanted ? await this.#one(`${prefix}${name}`, step, scope) : null;
+        const scope = withResults(outer, resultsOf(ancestors(name, after)));
+        const isWanted = step.when === undefined || holds(step.when, scope, this.#truth);
+        results.set(name, isWanted ? await this.#one(`${prefix}${name}`, step, scope) : null);
       });
       ended.set(name, one);
       return one;
     };
     await Promise.all(Object.keys(steps).map(begin));
+    return resultsOf(Object.keys(steps));
   }
 
   async #one(name: string, step: PatternStep, scope: Scope): Promise<unknown> {
-    const text = (value: unknown): string => String(fill(value, scope));
+    const text = (value: unknown): string => String(this.#fill(value, scope));
     const { task, approval, vote, session, gate, repeat, timeout_ms: timeoutMs } = step;
     if (task !== undefined) return this.#tasks(name, step, scope);
     if (approval !== undefined) {
-      return this.#flow.approval(name, {
+      const isApproved = await this.#flow.approval(name, {
         question: text(approval),
         ...(timeoutMs === undefined ? {} : { expiresMs: timeoutMs }),
       });
+      if (!isApproved && this.#required.has(step)) throw GateClosed(name, ['approval']);
+      return isApproved;
     }
     if (vote !== undefined) {
-      const voters = fill(step.voters, scope) as string[];
+      const voters = this.#fill(step.voters, scope) as string[];
       const { quorum, threshold } = step;
-      return this.#flow.vote(name, text(vote), {
-        ...{ voters, ...(quorum && { quorum }), ...(threshold && { threshold }) },
+      const ended = await this.#flow.vote(name, text(vote), {
+        voters,
+        ...(quorum && { quorum }),
+        ...(threshold && { threshold }),
         ...(timeoutMs === undefined ? {} : { timeoutMs }),
       });
+      if (ended.decision !== 'approved' && this.#required.has(step)) throw GateClosed(name, ['approval by the vote']);
+      return ended;
     }
     if (session !== undefined)
       return this.#flow.step(name, async () => {
@@ -110,10 +141,10 @@ class PatternRun {
         await this.#flow.context.client.sessions.start(id, { topic: text(session) });
         return { session_id: id };
       });
-    if (step.merge !== undefined) return merge(listOf(name, 'of', fill(step.of, scope)), step.merge) ?? null;
+    if (step.merge !== undefined) return merge(listOf(name, 'of', this.#fill(step.of, scope)), step.merge) ?? null;
     if (gate !== undefined) {
-      const found = fill(gate, scope) as Record<string, unknown>;
-      const missing = Object.entries(found).filter(([, value]) => isMissing(value));
+      const found = this.#fill(gate, scope) as Record<string, unknown>;
+      const missing = Object.entries(found).filter(([, value]) => !this.#truth.opensGate(value));
       if (missing.length > 0)
         throw GateClosed(
           name,
@@ -122,25 +153,25 @@ class PatternRun {
       return found;
     }
     if (repeat !== undefined) return this.#repeat(name, repeat, scope);
-    return fill(step.value, scope);
+    return this.#fill(step.value, scope);
   }
 
   async #tasks(name: string, step: PatternStep, scope: Scope): Promise<unknown> {
     const { each, on_failure: rule, priority, timeout_ms: timeoutMs } = step;
     const one = (own: Scope): TaskOfAll => {
-      const agent = step.agent === undefined ? null : fill(step.agent, own);
+      const agent = step.agent === undefined ? null : this.#fill(step.agent, own);
       const options = {
         ...(priority === undefined ? {} : { priority }),
         ...(timeoutMs === undefined ? {} : { timeoutMs }),
         ...(agent === null || agent === '' ? {} : { assignedTo: String(agent) }),
       };
-      const capability = fill(step.task, own);
+      const capability = this.#fill(step.task, own);
       // Otherwise it would wait for an agent that offers 'null'.
       if (typeof capability !== 'string' || capability === '')
         throw InvalidInput(`Step '${name}'`, `'task' is no capability, but ${shown(capability)}`);
-      return [capability, fill(step.input ?? {}, own), options];
+      return [capability, this.#fill(step.input ?? {}, own), options];
     };
-    const items = each === undefined ? undefined : listOf(name, 'each', fill(each, scope));
+    const items = each === undefined ? undefined : listOf(name, 'each', this.#fill(each, scope));
     if (items !== undefined && items.length > MOST_SUBTASKS)
       throw InvalidInput(`Step '${name}'`, `'each' has ${items.length} items, and may have at most ${MOST_SUBTASKS}`);
     const tasks: Record<string, TaskOfAll> =
@@ -162,14 +193,17 @@ class PatternRun {
     { most, until, steps }: NonNullable<PatternStep['repeat']>,
     scope: Scope,
   ): Promise<unknown> {
-    const inner: Record<string, unknown> = {};
+    let last: Results = {};
     for (let round = 1; ; round++) {
-      const known = { ...(scope.steps as object), ...inner };
-      const own = { ...scope, steps: known, round };
-      await this.#all(steps, own, known, `${name} ${round} `);
-      for (const step of Object.keys(steps)) inner[step] = known[step as keyof typeof known];
-      const isMet = isTrue(until, own);
-      if (isMet || round === most) return { rounds: round, is_met: isMet, ...inner };
+      const own = { ...scope, round };
+      last = await this.#all(steps, withResults(own, last), `${name} ${round} `);
+      const isMet = holds(until, withResults(own, last), this.#truth);
+      if (isMet || round === most) return { rounds: round, is_met: isMet, ...last };
     }
   }
 }
+
+const withResults = (scope: Scope, results: Results): Scope => ({
+  ...scope,
+  steps: { ...(scope.steps as Results), ...results },
+});

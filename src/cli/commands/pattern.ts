@@ -2,6 +2,7 @@
 import { statSync } from 'node:fs';
 import { checkedInput } from '../../agent/workflow/run-patterns.js';
 import { NAME_PATTERN } from '../../base/names.js';
+import { findPath } from '../../base/yaml.js';
 import { checkPattern } from '../../features/patterns/check.js';
 import type { Pattern } from '../../features/patterns/contract.js';
 import { patternNames, patternOf, patternText } from '../../features/patterns/files.js';
@@ -19,14 +20,19 @@ import { follow } from './workflow.js';
 const isFile = (given: string): boolean =>
   given === '-' || statSync(given, { throwIfNoEntry: false })?.isFile() || !NAME_PATTERN.test(given);
 
-function readWithText(output: Output, given: string): { readonly pattern: Pattern; readonly written: string } {
+/** `input`: that of the run, if there is one. */
+function readWithText(
+  output: Output,
+  given: string,
+  input?: unknown,
+): { readonly pattern: Pattern; readonly written: string } {
   if (!isFile(given)) return { pattern: patternOf(given), written: patternText(given) };
-  const { content, notes, text: written } = readDocument(given, checkPattern);
+  const check = (value: unknown, source: string): Pattern =>
+    checkPattern(value, { input, offsetOf: (path) => findPath(source, path) });
+  const { content, notes, text: written } = readDocument(given, check);
   for (const note of notes) output.note(note);
   return { pattern: content, written };
 }
-
-const readPattern = (output: Output, given: string): Pattern => readWithText(output, given).pattern;
 
 export async function patternList(output: Output): Promise<number> {
   const all = patternNames().map(patternOf);
@@ -57,7 +63,7 @@ const capabilitiesOf = ({ steps }: Pattern): string[] =>
   ]);
 
 export async function patternCheck(output: Output, [given = '']: readonly (string | undefined)[]): Promise<number> {
-  const pattern = readPattern(output, given);
+  const { pattern } = readWithText(output, given);
   const steps = Object.keys(pattern.steps);
   output.answer({ ok: true, pattern: pattern.pattern, steps, capabilities: capabilitiesOf(pattern) }, () =>
     [`${pattern.pattern} is fine: ${steps.length} steps, no circle, and each result is there when it is read.`].join(
@@ -72,8 +78,9 @@ export async function patternRun(
   [given = '', word]: readonly (string | undefined)[],
   options: Options,
 ): Promise<number> {
-  const pattern = readPattern(output, given);
-  const input = checkedInput(pattern, readInputOnce(word, text(options, 'input')));
+  const passed = readInputOnce(word, text(options, 'input'));
+  const { pattern } = readWithText(output, given, passed);
+  const input = checkedInput(pattern, passed);
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
   return withClient(async (client) => {
     const { id } = await client.submit(RUN_PATTERN, { pattern, input });

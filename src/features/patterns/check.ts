@@ -1,10 +1,12 @@
-// Checks a pattern before it starts: no circles, no step that reads a result which cannot be there yet, nothing without an end.
+// Checks a pattern before it starts: no cycles, no template that can never have a value, and no loop without a limit.
 import { InvalidInput } from '../../base/errors.js';
 import { MusterError } from '../../base/muster-error.js';
 import { validate } from '../../base/validate.js';
 import { parametersSchema } from '../registry/short-schema.js';
 import { validateRun } from '../tasks/rules/graph.js';
 import { KINDS, type Pattern, type PatternStep, pattern as patternSchema } from './contract.js';
+import { ancestors, dependenciesOf, type Steps } from './order.js';
+import { inputShape, objectOf, resultShape, type Shape, shapeAt } from './shapes.js';
 import { expressionsIn, parseExpression } from './template.js';
 
 interface Issue {
@@ -16,50 +18,84 @@ interface Issue {
 const LONGEST_NAME = 40;
 const MOST_STEPS = 200;
 /** Any other text would always be true. Of several templates, one has to be true. */
-const CONDITION = /^((\$\{[^}]*\})+|true|false)$/;
+const CONDITION = /^((\$\{[^}'][^}]*\})+|true|false)$/;
 /** Of a gate: its value is a result too, and two templates make a text of it, such as 'falsefalse'. */
-const GATE = /^(\$\{[^}]*\}|true|false)$/;
+const GATE = /^(\$\{[^}'][^}]*\}|true|false)$/;
+/** JavaScript and many JSON libraries move such keys to the front of an object, in numeric order. */
+const INTEGER = /^(0|[1-9]\d{0,9})$/;
 /** What belongs to which kind of step. Fields that are not here belong to all. */
 const FIELDS: Readonly<Record<string, readonly string[]>> = {
   ...{ input: ['task'], each: ['task'], agent: ['task'], priority: ['task'], on_failure: ['task'], of: ['merge'] },
   ...{ voters: ['vote'], quorum: ['vote'], threshold: ['vote'], timeout_ms: ['task', 'approval', 'vote'] },
 };
 
-export type Steps = Readonly<Record<string, PatternStep>>;
+export interface CheckOptions {
+  /** The input of the run. Templates may read its fields even if the pattern does not declare them. */
+  readonly input?: unknown;
+  /** The offset of a value in the file that the pattern was read from. */
+  readonly offsetOf?: (path: readonly string[]) => number | undefined;
+}
 
 /** Without those checks, for a pattern that was checked before: an earlier version may have allowed more. */
 export const readPattern = (given: unknown): Pattern => validate(patternSchema, given, 'The pattern');
 
 /** Throws INVALID_INPUT, with `issues` that have their place in the document. */
-export function checkPattern(given: unknown): Pattern {
+export function checkPattern(given: unknown, { input, offsetOf }: CheckOptions = {}): Pattern {
   const pattern = readPattern(given);
   const issues: Issue[] = [];
   const inputs = parametersSchema(pattern.input, 'input');
   if (!inputs.ok) for (const message of inputs.problems) issues.push({ path: ['input'], message });
-  const before = new Set<string>();
-  checkSteps(pattern.steps, ['steps'], { issues, outer: before, scope: ['input', 'steps'] });
-  for (const name of Object.keys(pattern.steps)) before.add(name);
-  if (pattern.output !== undefined) checkReads(pattern.output, ['output'], before, ['input', 'steps'], issues);
+  const place: Place = {
+    issues,
+    offsetOf,
+    results: new Map(),
+    variables: new Map([['input', inputs.ok ? inputShape(inputs.schema, input) : 'unknown']]),
+  };
+  checkOrder(pattern.steps, ['steps'], place, pattern.output === undefined);
+  checkSteps(pattern.steps, ['steps'], place);
+  checkReads(pattern.output, ['output'], withResults(place, pattern.steps));
   if (issues.length === 0) return pattern;
   const [{ path, message }] = issues as [Issue, ...Issue[]];
   throw InvalidInput('The pattern', `${path.join('.')}: ${message}`, { details: { issues } });
 }
 
-/** The steps that must end before each step. */
-export function dependenciesOf(steps: Steps): ReadonlyMap<string, readonly string[]> {
-  const names = Object.keys(steps);
-  return new Map(names.map((name, i) => [name, steps[name]!.after ?? (i === 0 ? [] : [names[i - 1]!])]));
-}
-
-interface Place {
+/** A position in a pattern, with what templates can read there. */
+interface Place extends Pick<CheckOptions, 'offsetOf'> {
   readonly issues: Issue[];
-  /** Steps outside of a loop that have ended before it. */
-  readonly outer: ReadonlySet<string>;
-  /** The first words of paths. */
-  readonly scope: readonly string[];
+  /** The steps that have ended. */
+  readonly results: ReadonlyMap<string, Shape>;
+  /** The first words of paths, except 'steps'. */
+  readonly variables: ReadonlyMap<string, Shape>;
 }
 
-function checkSteps(steps: Steps, at: readonly string[], { issues, outer, scope }: Place, isLoop = false): void {
+function withResults(place: Place, steps: Steps, names: Iterable<string> = Object.keys(steps)): Place {
+  const results = new Map(place.results);
+  // A step of a loop may have the name of an outer step, and the first round can then read either.
+  for (const name of names) results.set(name, results.has(name) ? 'unknown' : resultShape(steps[name]!));
+  return { ...place, results };
+}
+
+const withVariables = (place: Place, variables: Readonly<Record<string, Shape>>): Place => ({
+  ...place,
+  variables: new Map([...place.variables, ...Object.entries(variables)]),
+});
+
+/** Refuses names that lose their position. `isLastResult`: the result of the last step is that of the pattern. */
+function checkOrder(steps: Steps, at: readonly string[], { issues, offsetOf }: Place, isLastResult: boolean): void {
+  const names = Object.keys(steps);
+  const numbers = names.filter((name) => INTEGER.test(name)).slice(0, MOST_STEPS);
+  if (!isLastResult && names.every((name) => steps[name]!.after !== undefined)) return;
+  const offsets = numbers.map((name) => offsetOf?.([...at, name]) ?? 0);
+  const moved = numbers.find((_, i) => numbers.length < names.length || offsets[i]! > (offsets[i + 1] ?? Infinity));
+  if (moved !== undefined)
+    issues.push({
+      path: [...at, moved],
+      message: `a step whose name is a number does not keep its position; name it 'step-${moved}', for example`,
+    });
+}
+
+function checkSteps(steps: Steps, at: readonly string[], outer: Place, isLoop = false): void {
+  const { issues } = outer;
   const names = Object.keys(steps);
   if (names.length === 0 || names.length > MOST_STEPS)
     issues.push({ path: at, message: `there must be 1 to ${MOST_STEPS} steps` });
@@ -89,14 +125,15 @@ function checkSteps(steps: Steps, at: readonly string[], { issues, outer, scope 
         message: `'${condition}' is always true; write one template, such as \${steps.review.approved}`,
       });
     // In a loop, a later step has the result of the round before.
-    const known = new Set([...outer, ...(isLoop ? names : ancestors(name, after))]);
-    const { repeat, after: _, ...own } = step;
-    checkReads(own, here, known, own.each === undefined ? scope : [...scope, 'item', 'index'], issues);
+    const place = withResults(outer, steps, isLoop ? names : ancestors(name, after));
+    const { repeat, after: _, when, each, ...own } = step;
+    checkReads([when, each], here, place);
+    checkReads(own, here, each === undefined ? place : withVariables(place, { item: 'unknown', index: 'scalar' }));
     if (repeat === undefined) continue;
-    const inner = { issues, outer: known, scope: [...scope, 'round'] };
-    checkSteps(repeat.steps, [...here, 'repeat', 'steps'], inner, true);
-    const inLoop = new Set([...known, ...Object.keys(repeat.steps)]);
-    checkReads(repeat.until, [...here, 'repeat', 'until'], inLoop, inner.scope, issues);
+    const inLoop = withVariables(place, { round: 'scalar' });
+    checkOrder(repeat.steps, [...here, 'repeat', 'steps'], inLoop, false);
+    checkSteps(repeat.steps, [...here, 'repeat', 'steps'], inLoop, true);
+    checkReads(repeat.until, [...here, 'repeat', 'until'], withResults(inLoop, repeat.steps));
   }
 }
 
@@ -114,36 +151,26 @@ function checkKind(step: PatternStep, path: readonly string[], issues: Issue[]):
   if (step.merge !== undefined && step.of === undefined) issues.push({ path, message: "a merge needs 'of'" });
 }
 
-function checkReads(
-  value: unknown,
-  path: readonly string[],
-  known: ReadonlySet<string>,
-  scope: readonly string[],
-  issues: Issue[],
-): void {
+function checkReads(value: unknown, path: readonly string[], place: Place): void {
   for (const text of expressionsIn(value)) {
-    const expression = parseExpression(text);
-    if (expression === undefined) {
-      issues.push({ path, message: `'\${${text}}' is no template; write a path such as \${steps.review.approved}` });
-      continue;
-    }
-    for (const [first, second] of expression.paths) {
-      if (!scope.includes(first!))
-        issues.push({ path, message: `'${first}' is not there; a template begins with ${scope.join(', ')}` });
-      else if (first === 'steps' && !known.has(second ?? ''))
-        issues.push({ path, message: `step '${second ?? ''}' has not ended by then; name it in 'after'` });
-    }
+    const problems = parseExpression(text)?.paths.flatMap((read) => readProblem(read, place) ?? []) ?? [
+      `'\${${text}}' is no template; write a path such as \${steps.review.approved}. ${ESCAPE_HINT}`,
+    ];
+    for (const message of problems) place.issues.push({ path, message });
   }
 }
 
-/** Every step that has ended before this one. */
-function ancestors(name: string, after: ReadonlyMap<string, readonly string[]>): ReadonlySet<string> {
-  const found = new Set<string>();
-  const left = [...after.get(name)!];
-  for (let next = left.pop(); next !== undefined; next = left.pop()) {
-    if (found.has(next)) continue;
-    found.add(next);
-    left.push(...after.get(next)!);
+const ESCAPE_HINT = "For a literal '${', write ${'$'}{";
+
+function readProblem(read: readonly string[], { results, variables }: Place): string | undefined {
+  const [first = '', second = ''] = read;
+  if (first === 'steps') {
+    if (!results.has(second)) return `step '${second}' has not ended by then; name it in 'after'`;
+  } else if (!variables.has(first)) {
+    return first === 'item' || first === 'index'
+      ? `'${first}' exists only in 'task', 'input' and 'agent' of a step with 'each'; 'when' decides about the whole step, so filter the list in an earlier task`
+      : `'${first}' is not there; a template begins with ${[...variables.keys(), 'steps'].join(', ')}. ${ESCAPE_HINT}`;
   }
-  return found;
+  const found = shapeAt(objectOf([...variables, ['steps', objectOf(results)]]), read);
+  return 'problem' in found ? `'${read.join('.')}' never has a value: ${found.problem}` : undefined;
 }

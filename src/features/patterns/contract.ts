@@ -89,7 +89,7 @@ export const patternContract = {
   examples: [
     {
       pattern: 'two_opinions',
-      input: { question: 'str' },
+      input: { question: 'str', agents: 'list' },
       steps: {
         ask: { task: 'answer', each: '${input.agents}', agent: '${item}', input: { question: '${input.question}' } },
         both: { merge: 'union', of: '${steps.ask}' },

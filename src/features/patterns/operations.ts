@@ -62,7 +62,7 @@ export const runPattern = operation({
     object: typeof given === 'string' ? given : given.pattern,
   }),
   async run({ client, idempotencyKey, origin }, { pattern: given, input }) {
-    const checked = typeof given === 'string' ? patternOf(given) : checkPattern(given);
+    const checked = typeof given === 'string' ? patternOf(given) : checkPattern(given, { input });
     const from = origin === undefined ? client : client.onBehalfOf(origin);
     const task = await from.submit(
       RUN_PATTERN,

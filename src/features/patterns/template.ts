@@ -1,5 +1,6 @@
 // Templates in patterns: ${steps.review.approved}, ${!steps.review.approved}, ${steps.revise ?? steps.draft}, ${steps.vote.decision == 'approved'}.
-// They only read values; nothing in them is run.
+// They only read values; nothing in them is run. ${'$'} is a dollar sign, so ${'$'}{HOME} is the string ${HOME}.
+import { TRUTH, type Truth } from './truth.js';
 
 /** What a template can read, by the first word of its path. */
 export type Scope = Readonly<Record<string, unknown>>;
@@ -11,6 +12,8 @@ export interface Expression {
   readonly compared?: { readonly isEqual: boolean; readonly with: unknown };
 }
 
+/** '$${' and '\${' cannot be the escape: they are a dollar sign or a backslash before a template, as in '$${input.price}'. */
+const DOLLAR = "'$'";
 const PART = /\$\{([^}]*)\}/g;
 const WHOLE = /^\$\{([^}]*)\}$/;
 const EXPRESSION =
@@ -32,33 +35,32 @@ export function parseExpression(text: string): Expression | undefined {
   };
 }
 
-/** The expressions in a value, at any depth. */
+/** The expressions in a value, at any depth, without escaped dollar signs. */
 export function* expressionsIn(value: unknown): Generator<string> {
-  if (typeof value === 'string') for (const [, text] of value.matchAll(PART)) yield text!;
-  else if (typeof value === 'object' && value !== null)
+  if (typeof value === 'string') {
+    for (const [, text] of value.matchAll(PART)) if (text !== DOLLAR) yield text!;
+  } else if (typeof value === 'object' && value !== null)
     for (const inner of Object.values(value)) yield* expressionsIn(inner);
 }
 
 /** Fills in the templates of a value. A text that is nothing but a template becomes the value that it reads. */
-export function fill(value: unknown, scope: Scope): unknown {
+export function fill(value: unknown, scope: Scope, truth = TRUTH): unknown {
   if (typeof value === 'string') {
     const whole = WHOLE.exec(value)?.[1];
-    if (whole !== undefined) return evaluate(whole, scope) ?? null;
-    return value.replace(PART, (_, text: string) => textOf(evaluate(text, scope)));
+    if (whole !== undefined) return evaluate(whole, scope, truth) ?? null;
+    return value.replace(PART, (_, text: string) => textOf(evaluate(text, scope, truth)));
   }
-  if (Array.isArray(value)) return value.map((item) => fill(item, scope));
+  if (Array.isArray(value)) return value.map((item) => fill(item, scope, truth));
   if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, fill(inner, scope)]));
+  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, fill(inner, scope, truth)]));
 }
 
 /** Of several templates, one has to be true: filled in together, they would be a text such as 'falsefalse'. */
-export const isTrue = (condition: string, scope: Scope): boolean =>
-  (condition.match(PART) ?? [condition]).some((part) => {
-    const value = fill(part, scope);
-    return value !== 'false' && value !== '' && Boolean(value);
-  });
+export const holds = (condition: string, scope: Scope, truth: Truth): boolean =>
+  (condition.match(PART) ?? [condition]).some((part) => truth.isTrue(fill(part, scope, truth)));
 
-function evaluate(text: string, scope: Scope): unknown {
+function evaluate(text: string, scope: Scope, truth: Truth): unknown {
+  if (text === DOLLAR) return '$';
   const { not, paths, compared } = parseExpression(text)!;
   let value: unknown;
   for (const path of paths) {
@@ -70,7 +72,7 @@ function evaluate(text: string, scope: Scope): unknown {
     if (value !== undefined && value !== null) break;
   }
   if (compared !== undefined) value = ((value ?? null) === compared.with) === compared.isEqual;
-  return not ? !value : value;
+  return not ? truth.not(value) : value;
 }
 
 const textOf = (value: unknown): string =>

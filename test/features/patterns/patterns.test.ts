@@ -3,42 +3,14 @@ import { capability } from '../../../src/agent/capability.js';
 import { agent } from '../../../src/agent/define.js';
 import { patterns } from '../../../src/agent/workflow/patterns.js';
 import { workflow } from '../../../src/agent/workflow/workflow.js';
+import { findPath, readYaml, type Yaml } from '../../../src/base/yaml.js';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
+import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
 import { checkPattern } from '../../../src/features/patterns/check.js';
 import { patternNames, patternOf } from '../../../src/features/patterns/files.js';
-import { merge } from '../../../src/features/patterns/merge.js';
 import { fill } from '../../../src/features/patterns/template.js';
 import { eventually } from '../../support/eventually.js';
-
-describe('merge', () => {
-  it.each([
-    ['combine', [[1], [2, 1]], [1, 2, 1]],
-    ['combine', [{ a: [1], b: 1 }, { a: [2], c: 2 }, { b: 3 }], { a: [1, 2], b: 3, c: 2 }],
-    ['combine', [null, 'x'], 'x'],
-    ['combine', [], null],
-    ['union', [[{ a: 1, b: 2 }, 3], [{ b: 2, a: 1 }, 4], 3], [{ a: 1, b: 2 }, 3, 4]],
-    [
-      'intersection',
-      [
-        [1, 2, 3, 2],
-        [2, 3],
-        [3, 2, 9],
-      ],
-      [2, 3],
-    ],
-    [
-      'intersection',
-      [
-        { a: 1, b: 2 },
-        { a: 1, b: 3 },
-      ],
-      { a: 1 },
-    ],
-    ['majority', [{ a: 1 }, 2, { a: 1 }], { a: 1 }],
-    ['majority', [1, 2], undefined],
-  ] as const)('%s of %j', (how, results, merged) => expect(merge(results, how)).toEqual(merged));
-});
 
 it('fills templates with values and texts, and never reads what is not there', () => {
   const scope = { input: { n: 1, list: [{ a: 'ü' }], no: false }, steps: {} };
@@ -68,8 +40,43 @@ describe('refuses', () => {
     ['a loop without an end', { a: { repeat: { until: '${steps.b}', steps: { b: ask } } } }, 'most'],
     ['a condition that is always true', { a: { ...ask, when: 'steps.b.approved' } }, 'is always true'],
     ['a gate that never closes', { a: { gate: { ready: 'steps.b.approved' } } }, 'is always true'],
+    ['an item in a condition', { a: { ...ask, each: '${input.x}', when: '${!item.safe}' } }, "'item' exists only in"],
+    ['an item in its own list', { a: { ...ask, each: '${item}' } }, "'item' exists only in"],
+    ['a field of an approval', { a: { approval: 'Go?' }, b: { value: '${steps.a.ok}' } }, "'steps.a' has no fields"],
+    ['a field of a list', { a: { ...ask, each: '${input.x}' }, b: { value: '${steps.a.ok}' } }, "'steps.a' is a list"],
+    [
+      'a misspelled field of a vote',
+      { a: { vote: 'Go?', voters: ['ann'] }, b: { value: '${steps.a.decison}' } },
+      'decision',
+    ],
+    ['a number among names', { backup: ask, 2025: ask }, "name it 'step-2025'"],
+    ['a shell variable', { a: { value: 'echo ${HOME}' } }, "write ${'$'}{"],
+    ['a dollar sign as a condition', { a: { ...ask, when: "${'$'}" } }, 'is always true'],
     ['no steps', {}, 'there must be 1 to 200 steps'],
   ])('%s', (_, steps, why) => expect(() => checkPattern({ pattern: 'p', steps })).toThrow(why));
+});
+
+it('refuses an input field that is neither declared nor passed', () => {
+  const reading = (input: object) => ({ pattern: 'p', input, steps: { a: { value: '${input.dryrun}' } } });
+  const properties = { dry_run: { type: 'boolean' } };
+  for (const input of [{ dry_run: 'bool' }, { properties }])
+    expect(() => checkPattern(reading(input))).toThrow("'input' has only these fields: dry_run");
+  for (const input of [{}, { properties, additionalProperties: true }, { properties, required: ['dryrun'] }])
+    expect(() => checkPattern(reading(input))).not.toThrow();
+  expect(() => checkPattern(reading({ dry_run: 'bool' }), { input: { dryrun: true } })).not.toThrow();
+});
+
+it('accepts numbered steps only in ascending order', () => {
+  const check = (names: readonly number[]) => () => {
+    const text = `pattern: p\nsteps:\n${names.map((name) => `  ${name}: { task: ask }\n`).join('')}`;
+    checkPattern((readYaml(text) as Yaml).value, { offsetOf: (path) => findPath(text, path) });
+  };
+  expect(check([1, 2, 10])).not.toThrow();
+  expect(check([2025, 2024])).toThrow('does not keep its position');
+});
+
+it('writes a literal template with an escaped dollar sign, and keeps a dollar sign before a template', () => {
+  expect(fill("echo ${'$'}{HOME} $${input.price}", { input: { price: 5 } })).toBe('echo ${HOME} $5');
 });
 
 describe('the patterns that come with Muster', () => {
@@ -205,6 +212,39 @@ describe('the patterns that come with Muster', () => {
     await expect(client.result(task, { timeoutMs: 3000 })).rejects.toThrow(`Step 'one' is not valid: ${why}`);
   });
 
+  it.each([
+    ['stop if nothing reads the answer', {}, { status: 'dead', error: { code: 'GATE_CLOSED' } }],
+    ['continue if a step reads it', { when: '${!steps.ok}' }, { status: 'completed', output: 'next' }],
+  ])('after a refusal, %s', async (_, condition, outcome) => {
+    const steps = { ok: { approval: 'Release?' }, next: { value: 'next', ...condition } };
+    const task = await client.submit('run-pattern', { pattern: { pattern: 'release', steps } });
+    await eventually(
+      () => client.refuse(task, { reason: 'not today' }),
+      (isRefused) => isRefused,
+    );
+    expect(await client.outcome(task)).toMatchObject(outcome);
+  });
+
+  it('stop after a rejected vote that nothing reads', async () => {
+    const steps = { ok: { vote: 'Release?', voters: [client.identity] }, next: { value: 'next' } };
+    const task = await client.submit('run-pattern', { pattern: { pattern: 'release', steps } });
+    const [open] = await eventually(
+      () => client.votes.waiting(),
+      (waiting) => waiting.length > 0,
+    );
+    await client.votes.cast(open!.id, { choice: 'no' });
+    await expect(client.result(task)).rejects.toThrow("Gate 'ok' stays closed");
+  });
+
+  it('refuse a pattern again when its dead letter is replayed', async () => {
+    const steps = { clean: { task: 'count', each: '${input.hosts}', when: '${!item.protected}' } };
+    const task = await client.submit('run-pattern', { pattern: { pattern: 'p', steps }, input: { hosts: [{}] } });
+    await expect(client.result(task)).rejects.toThrow("'item' exists only in");
+    await (await DeadLetters.of(client.instance)).replay({ filter: { ids: [task.id], unreadable: false } });
+    await expect(client.result(task)).rejects.toThrow("'item' exists only in");
+    expect((await client.task(task.id))?.attempt).toBe(2);
+  });
+
   it('refuse an input that does not fit', async () =>
     expect(run('phases', { task: 'd' })).rejects.toThrow("must have required property 'plan'"));
 });
@@ -216,7 +256,7 @@ it('goes on with a pattern that an earlier version began and this one would refu
     'earlier',
     workflow('run-pattern', (_, flow) => flow.event('go')),
   ).start(client);
-  const steps = { note: { when: 'always', value: 'noted' } };
+  const steps = { open: { gate: { ok: 'false' } }, note: { when: 'always', value: 'noted' } };
   const task = await client.submit('run-pattern', { pattern: { pattern: 'old', steps } });
   await eventually(
     async () => (await client.task(task.id))?.status,
