@@ -1,6 +1,7 @@
 // The TaskStore in memory, made from the model in model/machine.ts. Several stores of one MemoryTaskWorld behave like several processes
 // with one Redis. test/features/tasks/store.suite.ts runs the same tests on it as on RedisTaskStore.
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Cancel, Clock } from '../../base/clock.js';
 import { StoreUnavailable } from '../../base/errors.js';
 import type { BudgetStore } from '../budgets/store.js';
@@ -173,6 +174,8 @@ export class MemoryTaskWorld {
 }
 
 class MemoryTaskStore implements TaskStore {
+  /** Notices run in the async context in which the store was opened, as those from Redis do, and never in that of their cause. */
+  readonly #inOwnContext = AsyncLocalStorage.snapshot();
   readonly #world: MemoryTaskWorld;
 
   constructor(world: MemoryTaskWorld) {
@@ -401,6 +404,6 @@ class MemoryTaskStore implements TaskStore {
 
   async onNotice(instance: string, listener: (notice: StoreNotice) => void): Promise<Cancel> {
     this.#world.checkAvailable();
-    return this.#world.listen(instance, listener);
+    return this.#world.listen(instance, (notice) => this.#inOwnContext(listener, notice));
   }
 }

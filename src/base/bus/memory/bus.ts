@@ -1,6 +1,7 @@
 // One process's connection to the broker in memory. Losing it has the same effects as with RabbitMQ.
 // ready <-> blocked; cut -> connecting -> ready; closed or killed -> closed.
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Cancel } from '../../clock.js';
 import { BrokerUnavailable, Closed, PublishNacked, Throttled, Unroutable } from '../../errors.js';
 import { checkMessage, ownHeaders } from '../codec.js';
@@ -28,6 +29,8 @@ export class MemoryBus implements Bus {
   /** True after disconnect(): the connection does not return by itself. */
   isAway = false;
   readonly #broker: MemoryBroker;
+  /** Deliveries run in the async context in which the connection was opened, as those of a socket do, and never in that of the sender. */
+  readonly #inOwnContext = AsyncLocalStorage.snapshot();
   readonly #listeners = new Set<(state: BusState, why?: string) => void>();
   readonly #returns = new Set<(message: ReturnedMessage) => void>();
   readonly #consumptions = new Set<Consumption>();
@@ -131,7 +134,7 @@ export class MemoryBus implements Bus {
       take: (stored) => {
         const delivery = this.#deliver(consumption.queue!, stored, { by: consumption, noAck: options.noAck === true });
         try {
-          const result: unknown = onDelivery(delivery);
+          const result: unknown = this.#inOwnContext(onDelivery, delivery);
           if (result instanceof Promise) result.catch(() => delivery.requeue());
         } catch {
           delivery.requeue();
