@@ -25,7 +25,7 @@ const whenFailing = z.strictObject({
     .default(20)
     .meta({ description: 'When a larger share of its attempts failed.' }),
   within_ms: z.int().min(60_000).max(3_600_000).default(300_000).meta({
-    description: 'Counted in the last so many ms, in whole minutes.',
+    description: 'Counted in the last so many ms. Attempts up to a minute older may count too.',
   }),
   at_least: z.int().min(1).max(1_000_000).default(10).meta({ description: 'Not if there were fewer attempts.' }),
 });

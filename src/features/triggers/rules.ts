@@ -45,19 +45,20 @@ export function unhealthy({ spec: { when }, failures }: StoredTrigger, error: st
 }
 
 /**
- * The minutes since 1970 in which attempts count, the first and the last. Only those after the end of the last task: what failed before
- * says nothing about whether it has helped. undefined: there is none yet.
+ * The ranges of minutes since 1970 in which attempts count. Attempts are counted by clock minute, so the window usually begins within a
+ * minute. It is evaluated without that minute, so that older successes hide no failures, and with it, so that no failure is missed.
+ * Only minutes after the end of the last task count: earlier failures say nothing about whether the task has helped.
  */
-export function minutesOf(
-  { spec: { when }, endedAt }: StoredTrigger,
-  now: number,
-): readonly [first: number, last: number] | undefined {
-  if (!('capability' in when)) return undefined;
+export function windowsOf({ spec: { when }, endedAt }: StoredTrigger, now: number): readonly MinuteRange[] {
+  if (!('capability' in when)) return [];
   const last = Math.floor(now / MINUTE_MS);
-  const first = last - Math.ceil(when.within_ms / MINUTE_MS) + 1;
+  const partial = Math.floor((now - when.within_ms) / MINUTE_MS);
   const after = endedAt === undefined ? 0 : Math.floor(endedAt / MINUTE_MS) + 1;
-  return after > last ? undefined : [Math.max(first, after), last];
+  const firsts = new Set([partial + 1, partial].map((first) => Math.max(first, after)));
+  return [...firsts].filter((first) => first <= last).map((first) => [first, last]);
 }
+
+type MinuteRange = readonly [first: number, last: number];
 
 /** Why the attempts of a capability let it fire. undefined: they do not. */
 export function failing(

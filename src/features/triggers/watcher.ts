@@ -7,15 +7,15 @@ import { submitTask } from '../tasks/client.js';
 import { isFinal } from '../tasks/contract.js';
 import { nothing } from '../throughput/rules.js';
 import { ask, rulesOf } from './ask.js';
-import { afterCheck, afterFiring, failing, minutesOf, stepOf, unhealthy } from './rules.js';
+import { afterCheck, afterFiring, failing, stepOf, unhealthy, windowsOf } from './rules.js';
 import type { StoredTrigger } from './store.js';
 
 const LOOP = 'triggers';
 const TURN_MS = 1000;
 /** How often to count the attempts of a capability. */
 const COUNT_MS = 5000;
-/** Looks at once, so that addresses without an answer do not hold up the others. */
-const AT_ONCE = 32;
+/** Timers are not exact. Without this tolerance, a check that is due with a turn could wait for the next turn. */
+const TOLERANCE_MS = 50;
 
 /** Another text each time the trigger is set, since it may have another address or interval then. */
 const asSet = ({ spec, setAt }: StoredTrigger): string => `${spec.name} ${setAt}`;
@@ -30,6 +30,8 @@ class Watcher {
   readonly #instance: Instance;
   /** By trigger, as it was last set: when to look next, on the monotonic clock. */
   readonly #due = new Map<string, number>();
+  /** The triggers that are being checked. A turn does not wait for them, so an address that does not respond delays only its own trigger. */
+  readonly #checking = new Set<string>();
 
   constructor(instance: Instance) {
     this.#instance = instance;
@@ -37,18 +39,25 @@ class Watcher {
 
   async turn(signal: AbortSignal): Promise<void> {
     const { announces, ports, emitter } = this.#instance;
+    // Read before the list: a check that ends in between changes its trigger, and the list may have the older version.
+    const busy = new Set(this.#checking);
     const all = announces ? await ports.triggers.list() : [];
     const watched = new Set(all.filter(({ stoppedAt }) => stoppedAt === undefined).map(asSet));
     for (const trigger of this.#due.keys()) if (!watched.has(trigger)) this.#due.delete(trigger);
     if (all.length === 0) return;
     // Each request listens to the signal. Above ten listeners, Node would warn of a memory leak.
     setMaxListeners(0, signal);
-    const waiting = [...all];
-    const lookNext = async (): Promise<void> => {
-      for (let next = waiting.shift(); next !== undefined && !signal.aborted; next = waiting.shift())
-        await this.#look(next, signal).catch((error) => reportFailure(emitter, LOOP, error));
-    };
-    await Promise.all(Array.from({ length: AT_ONCE }, lookNext));
+    for (const trigger of all) {
+      const key = asSet(trigger);
+      if (busy.has(key) || signal.aborted) continue;
+      this.#checking.add(key);
+      void this.#look(trigger, signal)
+        .catch((error) => {
+          // After stop() the connections may be closed.
+          if (!signal.aborted) reportFailure(emitter, LOOP, error);
+        })
+        .finally(() => this.#checking.delete(key));
+    }
   }
 
   async #look(trigger: StoredTrigger, signal: AbortSignal): Promise<void> {
@@ -60,7 +69,7 @@ class Watcher {
       if (endedAt !== undefined) await triggers.swap(name, trigger, { ...trigger, endedAt });
       return;
     }
-    this.#due.set(asSet(trigger), clock.monotonic() + ('url' in when ? when.every_ms : COUNT_MS));
+    this.#due.set(asSet(trigger), clock.monotonic() + ('url' in when ? when.every_ms : COUNT_MS) - TOLERANCE_MS);
     const [seen, reason] = 'url' in when ? await this.#ask(trigger, when.url, signal) : await this.#count(trigger);
     if (signal.aborted) return;
     // Somebody changed or removed it, or another manager looked too: the next turn reads it again.
@@ -96,16 +105,21 @@ class Watcher {
 
   async #count(trigger: StoredTrigger): Promise<readonly [seen: StoredTrigger, reason: string | undefined]> {
     const { throughput, schedules } = this.#instance.ports;
-    const minutes = minutesOf(trigger, await schedules.now());
+    const windows = windowsOf(trigger, await schedules.now());
     const { when } = trigger.spec;
-    if (minutes === undefined || !('capability' in when)) return [trigger, undefined];
-    const sums = { failed: 0, all: 0 };
-    for (const counts of await throughput.read(...minutes)) {
-      const { completed, dead, fallen, retried } = counts.get(when.capability) ?? nothing();
-      sums.failed += dead - fallen + retried;
-      sums.all += completed + dead - fallen + retried;
-    }
-    return [trigger, failing(trigger, sums)];
+    const widest = windows.at(-1);
+    if (widest === undefined || !('capability' in when)) return [trigger, undefined];
+    const minutes = await throughput.read(...widest);
+    const reasons = windows.map(([first]) => {
+      const sums = { failed: 0, all: 0 };
+      for (const counts of minutes.slice(first - widest[0])) {
+        const { completed, dead, fallen, retried } = counts.get(when.capability) ?? nothing();
+        sums.failed += dead - fallen + retried;
+        sums.all += completed + dead - fallen + retried;
+      }
+      return failing(trigger, sums);
+    });
+    return [trigger, reasons.find((reason) => reason !== undefined)];
   }
 
   async #act(trigger: StoredTrigger, reason: string): Promise<void> {

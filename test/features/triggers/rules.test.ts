@@ -1,13 +1,14 @@
 // When a trigger fires, holds and stops.
+import fc from 'fast-check';
 import { triggerSpec } from '../../../src/features/triggers/contract.js';
 import {
   afterCheck,
   afterFiring,
   failing,
-  minutesOf,
   stepOf,
   toTrigger,
   unhealthy,
+  windowsOf,
 } from '../../../src/features/triggers/rules.js';
 import type { StoredTrigger } from '../../../src/features/triggers/store.js';
 import { aTrigger } from './store.suite.js';
@@ -55,10 +56,28 @@ it('needs a larger share of failed attempts, and enough of them', () => {
 
 it('counts attempts of the last minutes, but none from before the end of its last task', () => {
   const trigger = aTrigger('builds', {}, { capability: 'build' });
-  expect(minutesOf(trigger, 100.5 * MINUTE)).toEqual([96, 100]);
-  expect(minutesOf(ended(trigger, 98.2 * MINUTE), 100.5 * MINUTE)).toEqual([99, 100]);
-  expect(minutesOf(ended(trigger, 100.1 * MINUTE), 100.5 * MINUTE)).toBeUndefined();
-  expect(minutesOf(aTrigger('shop'), 0)).toBeUndefined();
+  expect(windowsOf(trigger, 100.5 * MINUTE)).toEqual([
+    [96, 100],
+    [95, 100],
+  ]);
+  expect(windowsOf(ended(trigger, 98.2 * MINUTE), 100.5 * MINUTE)).toEqual([[99, 100]]);
+  expect(windowsOf(ended(trigger, 100.1 * MINUTE), 100.5 * MINUTE)).toEqual([]);
+  expect(windowsOf(aTrigger('shop'), 0)).toEqual([]);
+});
+
+it('counts every attempt within its window, and none that is over a minute older', () => {
+  fc.assert(
+    fc.property(
+      fc.integer({ min: MINUTE, max: HOUR }),
+      fc.integer({ min: 2 * HOUR, max: 3 * HOUR }),
+      (within_ms, now) => {
+        const [first, last] = windowsOf(aTrigger('builds', {}, { capability: 'build', within_ms }), now).at(-1)!;
+        expect(first * MINUTE).toBeLessThanOrEqual(now - within_ms);
+        expect(first * MINUTE).toBeGreaterThan(now - within_ms - MINUTE);
+        expect(last).toBe(Math.floor(now / MINUTE));
+      },
+    ),
+  );
 });
 
 it.each([
