@@ -7,6 +7,7 @@ import { isoTime } from '../base/clock.js';
 import { MusterError } from '../base/muster-error.js';
 import { inBackground, type Loop, repeat } from '../base/service.js';
 import type { Client } from '../client/client.js';
+import type { Handoff } from '../features/handoffs/contract.js';
 import { LeaseLost } from '../features/tasks/errors.js';
 import { newTraceparent } from '../telemetry/tracing.js';
 
@@ -22,6 +23,10 @@ interface Held {
 
 export interface Claimed {
   readonly task: HttpTask;
+  /** The results of the tasks that it waited for, by key. */
+  readonly dependencies: Readonly<Record<string, unknown>>;
+  /** What earlier agents passed on with the task. */
+  readonly handoffs: readonly Handoff[];
   /** When it fails if it is not completed by then. */
   readonly until: string;
 }
@@ -91,7 +96,21 @@ export class McpAgent {
     if (task === undefined) return undefined;
     const held = { task, instance: holder, until: 0, cancel: () => undefined };
     this.#held.set(task.id, held);
-    return { task, until: this.#keep(held) };
+    const until = this.#keep(held);
+    try {
+      const [dependencies, handoffs] = await Promise.all([
+        this.#agents.dependencies(this.#attempt(task.id, task.token)),
+        this.#client.handoffs.list(task.id),
+      ]);
+      // The call may have been cancelled or timed out meanwhile.
+      signal.throwIfAborted();
+      return { task, dependencies, handoffs, until };
+    } catch (error) {
+      // The model never learns of this task, so it would stay claimed for half an hour.
+      this.#forget(task.id);
+      await this.#agents.giveBack(holder, [task]);
+      throw error;
+    }
   }
 
   /** Notes that the model still works on the task. Resolves to the time until which it may go on. */

@@ -9,6 +9,7 @@ import { reportFailure } from '../base/service.js';
 import { validate } from '../base/validate.js';
 import type { Client } from '../client/client.js';
 import type { McpAgent } from './agent.js';
+import { ArgumentConverter, isUntyped, type JsonSchema } from './arguments.js';
 import { operationTools } from './operation-tools.js';
 import { SWARM_TOOLS, type Tool } from './tools.js';
 
@@ -30,13 +31,25 @@ const INSTRUCTIONS =
 /** The tools stay the same while this process runs. */
 const UNCHANGED = { ttlMs: 3_600_000, cacheScope: 'private' } as const;
 
-/** Claude Desktop and claude.ai refuse every tool of a server if one name has a dot. */
-const REFUSE_DOTS = /^(claude-ai|claude[- ]desktop|claude\.ai|anthropic\/claudeai)$/i;
+/** Clients that refuse a tool, or all tools, if a name has a dot. A proxy appends to the name, as in 'claude-ai (via mcp-remote 0.1)'. */
+const REFUSE_DOTS =
+  /^(claude-ai|claude[- ]desktop|claude\.ai|anthropic\/claudeai)\b|\b(cursor|copilot|vscode|visual studio code)\b/i;
+
+/** Some clients send an argument as a string if its schema names no type, so the schema of any JSON value lists all types. */
+const ANY_TYPE = [
+  { type: 'object' },
+  { type: 'array', items: {} },
+  { type: 'string' },
+  { type: 'number' },
+  { type: 'boolean' },
+  { type: 'null' },
+];
 
 /** Makes servers: one for each connection, and over HTTP one for each request. They share the agent. */
 export function mcpServers(options: McpOptions): () => Server {
   const tools = [...SWARM_TOOLS, ...operationTools(options.client, options.operations)];
   const byName = new Map(tools.flatMap((tool) => [tool.name, underscored(tool.name)].map((name) => [name, tool])));
+  const converters = new Map(tools.map((tool) => [tool, converterOf(tool)]));
   const dotted = tools.map((tool) => definitionOf(tool, tool.name));
   const plain = tools.map((tool) => definitionOf(tool, underscored(tool.name)));
   const { version } = require('../../package.json') as { version: string };
@@ -54,10 +67,11 @@ export function mcpServers(options: McpOptions): () => Server {
       return { tools: isPlain ? plain : dotted };
     });
     server.setRequestHandler('tools/call', async ({ params }, context) => {
-      const { name, arguments: given = {} } = params;
+      const { name, arguments: sent = {} } = params;
       const tool = byName.get(name);
       try {
         if (tool === undefined) throw unknownTool(name, tools);
+        const given = converters.get(tool)!.convert(sent);
         const input = tool.checksInput === true ? given : validate(tool.input, given, `The input of ${name}`);
         const answer = await inTime(options, name, context.mcpReq.signal, (signal) =>
           tool.run(options.agent, input as never, signal),
@@ -74,6 +88,9 @@ export function mcpServers(options: McpOptions): () => Server {
 }
 
 export const underscored = (name: string): string => name.replaceAll('.', '_');
+
+const converterOf = ({ input, checksInput }: Tool): ArgumentConverter =>
+  new ArgumentConverter(z.toJSONSchema(input, { io: 'input' }) as JsonSchema, checksInput === true);
 
 /** A tool as clients list it. */
 export function definitionOf({ description, input, output, readOnly }: Tool, name: string) {
@@ -101,6 +118,8 @@ function schemaOf(schema: z.ZodObject, io: 'input' | 'output'): { type: 'object'
     },
   });
   const { $schema: _, ...rest } = whole;
+  for (const argument of io === 'input' ? Object.values(rest.properties ?? {}) : [])
+    if (typeof argument === 'object' && isUntyped(argument as JsonSchema)) Object.assign(argument, { anyOf: ANY_TYPE });
   return rest as { type: 'object' };
 }
 

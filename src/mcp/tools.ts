@@ -133,13 +133,25 @@ export const SWARM_TOOLS: readonly Tool[] = [
       token: z.int().optional(),
       capability: text.optional(),
       parameters: z.unknown().optional(),
+      attempt: z.int().optional(),
+      dependencies: z.looseObject({}).optional(),
+      handoffs: z.array(z.looseObject({})).optional(),
       until: about('Complete it by then').optional(),
     }),
     async run(agent, { capabilities, wait_seconds }, signal) {
       const claimed = await agent.claim(capabilities, wait_seconds * 1000, signal);
       if (claimed === undefined) return {};
-      const { id, token, capability, parameters } = claimed.task;
-      return { task_id: id, token, capability, parameters, until: claimed.until };
+      const { task, dependencies, handoffs, until } = claimed;
+      return {
+        task_id: task.id,
+        token: task.token,
+        capability: task.capability,
+        parameters: task.parameters,
+        attempt: task.attempt,
+        dependencies: Object.keys(dependencies).length > 0 ? dependencies : undefined,
+        handoffs: handoffs.length > 0 ? [...handoffs] : undefined,
+        until,
+      };
     },
   }),
   tool({
@@ -153,7 +165,9 @@ export const SWARM_TOOLS: readonly Tool[] = [
       progress: text.max(500).optional(),
     }),
     output: z.object({ status: text, until: text.optional() }),
-    async run(agent, { task_id: id, token, output, error, progress }) {
+    async run(agent, { task_id: id, token, output: given, error, progress }) {
+      // null and '' are results, unless the call has an error or progress: then they fill an unused argument.
+      const output = (error ?? progress) !== undefined && (given === null || given === '') ? undefined : given;
       if ([output, error, progress].filter((one) => one !== undefined).length !== 1)
         throw InvalidInput(
           'The call',

@@ -1,11 +1,14 @@
 // The tools of the MCP server, called by the official client in this process, over both revisions of the protocol.
 import { InMemoryTransport } from '@modelcontextprotocol/client';
 import { serveStdio } from '@modelcontextprotocol/server/stdio';
+import { capability } from '../../src/agent/capability.js';
+import { agent } from '../../src/agent/define.js';
 import { loadConfig } from '../../src/base/config.js';
 import { ManualClock } from '../../src/base/manual-clock.js';
 import { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { Instance } from '../../src/features/instance.js';
+import { FEATURES, operationsOf } from '../../src/features/list.js';
 import { MemoryWorld, portsOf } from '../../src/features/memory.js';
 import { McpAgent } from '../../src/mcp/agent.js';
 import { definitionOf, type McpOptions, mcpServers } from '../../src/mcp/server.js';
@@ -108,6 +111,53 @@ describe.each(['2025', '2026'] as const)('a client of %s', (revision) => {
     expect((await Promise.all(calls)).map(({ parameters }) => parameters.n).sort()).toEqual([1, 2, 3]);
   });
 
+  it('may send null for unused arguments, and values as strings', async () => {
+    const ann = await model('ann', revision);
+    await ann.call('swarm.join_session', { session_id: 7, topic: 'Slow checkout', focus: null });
+    const evidence = '[{"source":"logs","query":null,"result":"[1]"}]';
+    const finding = { session_id: '7', category: 'observation', content: '[502]', confidence: '0.9', evidence };
+    await ann.call('swarm.post_finding', { ...finding, answers: '' });
+    const { findings } = await ann.call('swarm.get_findings', {
+      session_id: '7',
+      after: '',
+      category: '',
+      limit: null,
+    });
+    expect(findings).toMatchObject([{ content: '[502]', confidence: 0.9, evidence: [{ result: '[1]' }] }]);
+    expect(await ann.refused('swarm.post_finding', { ...finding, confidence: 'high' })).toMatch(/confidence/);
+    expect(await ann.refused('swarm.post_finding', { ...finding, content: null })).toMatch(/content/);
+  });
+
+  it('returns results of the type that it means', async () => {
+    const ann = await model('ann', revision);
+    const end = async (given: object) => {
+      await client.submit('review', {}, { retry: { max_attempts: 1 } });
+      const { task_id, token } = await ann.call('swarm.claim_task', { capabilities: '["review"]' });
+      await ann.call('swarm.complete_task', { task_id, token: String(token), error: null, progress: '', ...given });
+      const { output, error } = await client.outcome(task_id);
+      return error?.message ?? output;
+    };
+    expect(await end({ output: '{"approved":true}' })).toEqual({ approved: true });
+    for (const output of ['42', '[draft] ok', '', null, 42]) expect(await end({ output })).toBe(output);
+    expect(await end({ output: null, error: 'no such branch' })).toBe('no such branch');
+  });
+
+  it('gets the results of the dependencies and the handoffs of a task', async () => {
+    const ann = await model('ann', revision);
+    const worker = await agent('worker', [
+      capability('summarise').handle((n) => `chapter ${n}`),
+      capability('triage').handle((_, context) => context.handOff('edit', { reason: 'needs a model' })),
+    ]).start(client);
+    closing.push(() => worker.stop());
+    await client.coordination.split('summarise', [1, 2], { join: 'make-book' });
+    const join = await ann.call('swarm.claim_task', { capabilities: ['make-book'] });
+    expect([join.attempt, Object.values(join.dependencies).sort()]).toEqual([1, ['chapter 1', 'chapter 2']]);
+    await client.submit('triage', {});
+    expect(await ann.call('swarm.claim_task', { capabilities: ['edit'] })).toMatchObject({
+      handoffs: [{ from: 'worker', reason: 'needs a model' }],
+    });
+  });
+
   it('votes', async () => {
     const ann = await model('ann', revision);
     const { id } = await client.votes.open('Merge #42?', { voters: ['ann'] });
@@ -128,7 +178,9 @@ describe.each(['2025', '2026'] as const)('a client of %s', (revision) => {
   it('sees names that it accepts', async () => {
     const underscored = NAMES.map((name) => name.replace('.', '_'));
     expect(await listed(await model('a', revision))).toEqual(NAMES);
-    expect(await listed(await model('b', revision, { name: 'claude-ai' }))).toEqual(underscored);
+    for (const name of ['claude-ai', 'claude-ai (via mcp-remote 0.1.29)', 'cursor-vscode', 'github-copilot-developer'])
+      expect(await listed(await model('b', revision, { name }))).toEqual(underscored);
+    expect(await listed(await model('b', revision, { name: 'claude-code' }))).toEqual(NAMES);
     expect(await listed(await model('c', revision, { name: 'claude-ai', names: 'dots' }))).toEqual(NAMES);
     expect(await listed(await model('d', revision, { names: 'underscores' }))).toEqual(underscored);
   });
@@ -152,6 +204,22 @@ it('the definitions of all tools are below 1,500 tokens', () => {
   const text = JSON.stringify({ tools: SWARM_TOOLS.map((tool) => definitionOf(tool, tool.name)) });
   // Counted as four characters a token.
   expect(Math.ceil(text.length / 4)).toBeLessThan(1500);
+});
+
+it('every argument of every tool has a type, and the tools of operations convert arguments too', async () => {
+  const ann = await model('ann', '2026', { operations: FEATURES.flatMap(operationsOf).map(({ id }) => id) });
+  const { tools } = await ann.client.listTools();
+  const untyped = tools.flatMap(({ name, inputSchema: { properties = {} } }) =>
+    Object.entries(properties)
+      .filter(([, schema]) => !['type', 'anyOf', 'oneOf', 'allOf', '$ref'].some((key) => key in (schema as object)))
+      .map(([argument]) => `${name} ${argument}`),
+  );
+  expect(untyped).toEqual([]);
+  const { id } = await ann.call('muster.submitTask', { capability: 'paint', parameters: '{"wall":1}', priority: null });
+  expect((await client.task(id))?.parameters).toEqual({ wall: 1 });
+  expect(await ann.call('muster.listRuns', { alone: true, limit: '1', cursor: null })).toMatchObject({
+    items: [{ id }],
+  });
 });
 
 it('a question that a model looks into is free once the model has left', async () => {
