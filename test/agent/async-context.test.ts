@@ -13,6 +13,7 @@ beforeEach(async () => {
   client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
   const offers = [
     capability('look').handle(seen),
+    capability('delegate').handle((_, context) => asSender(async () => (await context.client.submit('look', {})).id)),
     capability('book').handle((_, context) => context.lock('account:7', () => 'booked')),
   ];
   const running = await agent('worker', offers, { concurrency: 2 }).start(client);
@@ -27,6 +28,13 @@ it('hides it from tasks that are assigned or queued', async () => {
   const run = () => asSender(async () => client.result(await client.submit('look', {})));
   const results = [await run(), await run(), ...(await Promise.all(Array.from({ length: 8 }, run))), await run()];
   expect(new Set(results)).toEqual(new Set(['nothing']));
+});
+
+it('hides it from a task that a handler submits to its own agent', async () => {
+  for (let round = 0; round < 3; round++) {
+    const id = await client.result(await client.submit('delegate', {}));
+    expect(await client.result(String(id))).toBe('nothing');
+  }
 });
 
 it('hides it from requests', async () => {

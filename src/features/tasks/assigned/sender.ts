@@ -5,6 +5,7 @@
 //                                                 (agent/lost-claims.ts); if the agent is gone, a manager does
 //   Redis loses the task with its latest changes  there is no message in a queue from which it could be stored again, so this process
 //                                                 keeps the task until it is safe, and stores it again if it is missing
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Bus } from '../../../base/bus/port.js';
 import { exchangeName, instanceKey } from '../../../base/bus/topology.js';
 import type { Cancel, Clock } from '../../../base/clock.js';
@@ -63,6 +64,8 @@ export class AssignedSender {
   #check: Cancel | undefined;
   /** The agent of this process, if it has one: its tasks need no message. */
   #take: Take | undefined;
+  /** Without a message in between, a handler would inherit the async context of the submitter, including the locks that it holds. */
+  readonly #inOwnContext = AsyncLocalStorage.snapshot();
   #count = 0;
   #isRefused = false;
   #isStopped = false;
@@ -102,7 +105,7 @@ export class AssignedSender {
     for (const [holder, tasks] of all) {
       if (holder === this.#parts.instance && this.#take !== undefined) {
         for (const task of tasks) this.#announce(task);
-        this.#take(tasks);
+        this.#inOwnContext(this.#take, tasks);
       } else this.#sendAll(holder, tasks);
     }
   }
