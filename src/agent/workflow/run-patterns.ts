@@ -14,7 +14,7 @@ import { fill, holds, type Scope } from '../../features/patterns/template.js';
 import { TRUTH, type Truth, VERSION_1_TRUTH } from '../../features/patterns/truth.js';
 import { parametersSchema } from '../../features/registry/short-schema.js';
 import { capability } from '../capability.js';
-import { MOST_SUBTASKS } from '../steps.js';
+import { MAX_SUBTASKS } from '../durable/waits.js';
 import type { Flow, TaskOfAll } from './flow.js';
 import { workflow } from './workflow.js';
 
@@ -24,24 +24,21 @@ const runPattern = capability(RUN_PATTERN, {
   description: 'Runs a pattern: several agents work together as a YAML file describes it',
 });
 
-export const runPatterns = workflow(runPattern, async ({ pattern: given, input }, flow) => {
-  const isCurrent = (await flow.context.once('pattern rules', () => rulesVersion(flow))) === RULES_VERSION;
-  const pattern = isCurrent ? checkPattern(given, { input }) : readPattern(given);
-  const run = isCurrent
-    ? new PatternRun(flow, TRUTH, unreadDecisions(pattern))
-    : new PatternRun(flow, VERSION_1_TRUTH, new Set());
-  return run.run(pattern, checkedInput(pattern, input));
+/** Finishes the runs that began under version 1, whose check accepted more patterns and whose decisions differ. */
+const version1 = workflow(runPattern, ({ pattern: given, input }, flow) => {
+  const pattern = readPattern(given);
+  return new PatternRun(flow, VERSION_1_TRUTH, new Set()).run(pattern, checkedInput(pattern, input));
 });
 
-/** Increase it when a change refuses more patterns or alters a decision. A run keeps the rules under which it began. */
-const RULES_VERSION = 2;
-
-/** Version 1 did not record itself, so a run that has steps but no version began under it. */
-async function rulesVersion({ id, context }: Flow): Promise<number> {
-  if (context.attempt === 1) return RULES_VERSION;
-  const state = await context.client.workflows.getState(id);
-  return state !== undefined && state.steps + state.doing.length > 0 ? 1 : RULES_VERSION;
-}
+/** A change that refuses more patterns or alters a decision needs a new version, since a run repeats both when it resumes. */
+export const runPatterns = workflow(
+  runPattern,
+  ({ pattern: given, input }, flow) => {
+    const pattern = checkPattern(given, { input });
+    return new PatternRun(flow, TRUTH, unreadDecisions(pattern)).run(pattern, checkedInput(pattern, input));
+  },
+  { version: '2', previous: [version1] },
+);
 
 /** The input with the defaults of the schema. Throws INVALID_INPUT. */
 export function checkedInput({ pattern, input: parameters }: Pattern, given: unknown): unknown {
@@ -172,8 +169,8 @@ class PatternRun {
       return [capability, this.#fill(step.input ?? {}, own), options];
     };
     const items = each === undefined ? undefined : listOf(name, 'each', this.#fill(each, scope));
-    if (items !== undefined && items.length > MOST_SUBTASKS)
-      throw InvalidInput(`Step '${name}'`, `'each' has ${items.length} items, and may have at most ${MOST_SUBTASKS}`);
+    if (items !== undefined && items.length > MAX_SUBTASKS)
+      throw InvalidInput(`Step '${name}'`, `'each' has ${items.length} items, and may have at most ${MAX_SUBTASKS}`);
     const tasks: Record<string, TaskOfAll> =
       items === undefined
         ? { [name]: one(scope) }
