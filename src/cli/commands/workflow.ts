@@ -13,6 +13,7 @@ import {
 } from '../../features/workflows/operations.js';
 import { startable } from '../../features/workflows/rules.js';
 import { decisionText } from '../../features/workflows/decision-text.js';
+import { redactPayload } from '../../telemetry/redact.js';
 import { cliCaller } from '../caller.js';
 import { type Options, text } from '../command.js';
 import { withClient, withStores } from '../connections.js';
@@ -87,12 +88,12 @@ export async function workflowList(output: Output, _: Words, options: Options): 
       type === undefined
         ? startable(agents)
         : [`No workflow of type '${type}' here. 'muster workflow list' shows all types.`];
-    output.answer(page, () =>
+    output.inspect(page, ({ items }) =>
       isEmpty
         ? [...none]
         : table(
             ['workflow', 'type', 'status', 'started', 'now, or last'],
-            page.items.map(({ workflow_id: id, type, status, phase = status, started_at, current_step: step = '' }) => [
+            items.map(({ workflow_id: id, type, status, phase = status, started_at, current_step: step = '' }) => [
               ...[id, type, painted(phase), `${durationSince(started_at, nowMs)} ago`, step],
             ]),
           ),
@@ -110,11 +111,8 @@ export async function workflowShow(output: Output, [word]: Words): Promise<numbe
     const query = { workflow_id: id, after: Math.max(0, state.steps - 3 * SHOWN), limit: 3 * SHOWN };
     const { items } = await listWorkflowSteps.run(stores, query);
     const nowMs = await stores.now();
-    output.answer(state, () => [
-      ...factsOf(state, nowMs),
-      '',
-      ...stepLines(items.slice(-SHOWN)),
-    ]);
+    const steps = redactPayload(items.slice(-SHOWN)) as WorkflowStep[];
+    output.inspect(state, (shown) => [...factsOf(shown, nowMs), '', ...stepLines(steps)]);
     return EXITS.ok.code;
   });
 }
@@ -123,7 +121,7 @@ export async function workflowSteps(output: Output, [word]: Words, options: Opti
   const given = checked(listWorkflowSteps, { workflow_id: word, ...pageOf(options, 1000) }, 'The query');
   return withStores(async (stores) => {
     const page = await listWorkflowSteps.run(stores, given);
-    output.answer(page, () => stepLines(page.items));
+    output.inspect(page, ({ items }) => stepLines(items));
     noteMore(output, page.next);
     return EXITS.ok.code;
   });
@@ -153,7 +151,7 @@ export async function workflowRestore(output: Output, [id, step = '']: Words): P
   );
   return withClient(async (client) => {
     const state = await perform(restoreWorkflow, cliCaller(client), given);
-    output.answer(state, () =>
+    output.inspect(state, () =>
       step === '0'
         ? `Workflow ${id} begins anew.`
         : `Workflow ${id} is as it was after '${step}'. Its later steps run again; what they did was not undone.`,

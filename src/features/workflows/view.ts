@@ -1,5 +1,6 @@
 // Workflows and their timelines as users see them.
 import { isoTime } from '../../base/clock.js';
+import { redactError } from '../../telemetry/redact.js';
 import { RUN_PATTERN } from '../patterns/run.js';
 import type { Task } from '../tasks/contract.js';
 import { APPROVAL, EVENT } from '../tasks/model/model.js';
@@ -150,7 +151,7 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
       const names = entry.names.filter((name) => !isInternal(name));
       const error = entry.kind === 'undo' ? entry.error : undefined;
       if (names.length === 0 && error === undefined) return undefined;
-      return { ...about, kind: entry.kind, names, ...(error && { error }) } as WorkflowStep;
+      return { ...about, kind: entry.kind, names, ...(error && { error: redactError(error) }) } as WorkflowStep;
     }
     case 'restore': {
       const { renews: _, events: __, ...shown } = entry;
@@ -161,7 +162,8 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
       return { ...about, ...entry } as WorkflowStep;
     default: {
       if (isInternal(entry.name)) return undefined;
-      const { kind, name, task, agent, attempts, error, state, decision, asked, ms } = entry;
+      const { kind, name, task, agent, attempts, state, decision, asked, ms } = entry;
+      const error = entry.error && redactError(entry.error);
       const output = kind === 'step' && error === undefined ? (entry.output ?? null) : entry.output;
       const fields = { task, agent, attempts, output, error, state, question: asked?.question, risk: asked?.risk };
       const given = Object.entries({ ...fields, decision, duration_ms: ms }).filter(([, value]) => value !== undefined);
