@@ -16,6 +16,7 @@ import { registryJournal } from '../features/registry/journal.js';
 import { reaper } from '../features/registry/reaper.js';
 import { agentQueues } from '../features/tasks/agent-queues.js';
 import { approvalFinder } from '../features/tasks/approval-finder.js';
+import { deadlockDetector } from '../features/tasks/deadlocks/detector.js';
 import { leftInboxes } from '../features/tasks/left-inboxes.js';
 import { rescueAll, rescuer } from '../features/tasks/rescuer.js';
 import { rewindWatch } from '../features/tasks/rewind.js';
@@ -47,6 +48,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     reaper(instance, (holder, cause) => rescueAll(settling, holder, cause)),
     lockSweeper(instance),
     leftLocks(instance),
+    deadlockDetector(instance),
     ...(MUSTER_HEALTH_POLL_MS > 0 ? [healthPoller(instance)] : []),
     approvalFinder(instance),
     riskApprover(instance),

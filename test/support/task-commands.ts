@@ -356,6 +356,7 @@ function randomVerdict(chance: Chance, model: TaskModel, id: string): Settlement
       do: 'suspend',
       for: waiting.length > 0 && chance.hit(0.8) ? [chance.one(waiting).task.id, ...targets.slice(1)] : targets,
       any: chance.hit(0.4),
+      ...maybe(chance, 'keepsLocks', true, 0.5),
       ...maybe(chance, 'afterMs', chance.one([0, 40.2, 5000]), 0.4),
       ...maybe(chance, 'reads', chance.some([...SINGLES, 'r0.a', 'r1.b'], 3), 0.5),
     };

@@ -33,7 +33,7 @@ for i = 4, #ARGV, 6 do
   local name, run = tag(id), split(id)
   local task = HMGET(PREFIX .. ':task:' .. name, TASK.state, TASK.priority, TASK.holder, TASK.timeout, TASK.deadline_at,
     TASK.not_before, TASK.reserved_agent, TASK.in_run, TASK.reason, TASK.unique, TASK.limit, TASK.tenant, TASK.deaths,
-    TASK.finished_at, TASK.started_at, TASK.token, TASK.locks)
+    TASK.finished_at, TASK.started_at, TASK.token, TASK.locks, TASK.owns_tickets)
   local record = 0
   if task.state then
     record = {
@@ -109,7 +109,7 @@ for i = 4, #ARGV, 6 do
     slots,
     lines,
     turns,
-    task.locks and task_locks().place_of(id, task.locks) or 'none',
+    (task.locks or task.owns_tickets) and task_locks().place_of(id, task.locks) or 'none',
   }
 end
 return { string.format('%.0f', now), answers }

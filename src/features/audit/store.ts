@@ -72,7 +72,7 @@ export interface TaskSnapshot {
   /** Lines in which it waits, as `p<class>:{<limit>}:<tenant>`, and whether that tenant has a turn there. */
   readonly lines: readonly { readonly line: string; readonly turn: boolean }[];
   /** Its place in the lines of its locks, see TaskLocks. */
-  readonly locks: 'waits' | 'none' | 'part';
+  readonly locks: 'waits' | 'none' | 'kept' | 'part';
   /** Its limit has room, but no manager is going to check it. */
   readonly unseen: boolean;
   /** Managers watch the lease of the instance that holds it. The lease may have lapsed, if its tasks are about to be rescued. */

@@ -46,14 +46,9 @@ local t = {
   within = within,
   ttl = ttl ~= '' and ttl,
 }
-for outer in string.gmatch(within, '%S+') do
-  if redis.call('ZSCORE', holders_key(lock), outer) then
-    return { at, 'deadlock', cjson.encode({ party_of(t) }) }
-  end
-end
+if is_reentrant(t) then return { at, 'deadlock', cjson.encode({ party_of(t) }) } end
 
-local _, is_next = admit_waiting(lock)
-local is_free = recovers_at == '' and has_room(lock, mode) and (is_next or not has_lock_line(lock))
+local is_free = is_free_for(t)
 if not is_free and waits == '0' then return { at, 'busy', recovers_at } end
 -- Circles cannot be found now. The caller finds no ticket when it looks, and asks again.
 if outermost and recovers_at ~= '' then return { at, 'waits', recovers_at } end
@@ -63,12 +58,7 @@ if is_free then
   return { at, 'held', token, store_ticket(ticket, t, token) }
 end
 
-store_ticket(ticket, t)
-redis.call('ZADD', line_key(lock), next_number(), ticket)
-if outermost then
-  for outer in string.gmatch(within, '%S+') do redis.call('SADD', inner_key(outer), ticket) end
-  local outcome, answer, ends_at = solve_circles(ticket, t)
-  if outcome == 'held' then return { at, 'held', answer, ends_at } end
-  if outcome == 'deadlock' then return { at, 'deadlock', cjson.encode(answer) } end
-end
+local outcome, answer, ends_at = enqueue(ticket, t)
+if outcome == 'held' then return { at, 'held', answer, ends_at } end
+if outcome == 'deadlock' then return { at, 'deadlock', cjson.encode(answer) } end
 return { at, 'waits', recovers_at }

@@ -1,4 +1,4 @@
--- Finds circles of callers that wait for each other, and solves them. Put after locks.lua.
+-- Finds circles of callers that wait for each other, and solves them. Put after locks.lua and lease.lua.
 --
 -- A ticket that waits stands behind everybody who holds its lock: it conflicts with them, or with somebody before it in
 -- the line who does. A ticket that is held ends only after those with which its holder waits for more locks
@@ -78,10 +78,37 @@ local function solve_circles(ticket, t)
       grant_waiting(passing.ticket, passing.t)
     else
       local victim, parties = choose_victim(circle), describe_circle(circle)
-      forget_ticket(victim.ticket, victim.t)
+      end_ticket(victim.ticket, victim.t, { cause = 'deadlock', circle = parties })
       admit_waiting(victim.t.lock)
       if victim.ticket == ticket then return 'deadlock', parties end
-      tell_holder(victim.t.instance, { kind = 'deadlock', ticket = victim.ticket, circle = parties })
+      if not victim.t.kept then
+        tell_holder(victim.t.instance, { kind = 'deadlock', ticket = victim.ticket, circle = parties })
+      end
     end
   end
+end
+
+-- Whether the caller of a new ticket holds its lock already.
+local function is_reentrant(t)
+  for outer in string.gmatch(t.within, '%S+') do
+    if redis.call('ZSCORE', holders_key(t.lock), outer) then return true end
+  end
+  return false
+end
+
+-- Whether a new ticket can have its lock immediately.
+local function is_free_for(t)
+  local _, is_next = admit_waiting(t.lock)
+  return not is_recovering() and has_room(t.lock, t.mode) and (is_next or not has_lock_line(t.lock))
+end
+
+-- Stores a new ticket at the end of the wait queue of its lock. -> like solve_circles
+local function enqueue(ticket, t)
+  store_ticket(ticket, t)
+  redis.call('ZADD', line_key(t.lock), next_number(), ticket)
+  if t.wait_ends_at then redis.call('ZADD', LOCK_ENDS, t.wait_ends_at, ticket) end
+  schedule_check(t.lock)
+  for outer in string.gmatch(t.within, '%S+') do redis.call('SADD', inner_key(outer), ticket) end
+  -- During a recovery the holders are not known. Managers find such a deadlock later.
+  if t.within ~= '' and not is_recovering() then return solve_circles(ticket, t) end
 end

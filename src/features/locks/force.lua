@@ -23,6 +23,7 @@ else
     for ticket in string.gmatch(redis.call('HGET', ticket_key(task .. '#1'), TICKET.together) or '', '%S+') do
       tickets[#tickets + 1] = ticket
     end
+    for _, ticket in ipairs(owned_by(task)) do tickets[#tickets + 1] = ticket end
   end
   for i = what == 'task' and 8 or 7, #ARGV do
     for _, ticket in ipairs(redis.call('SMEMBERS', PREFIX .. ':locks-of:' .. ARGV[i])) do
@@ -35,6 +36,10 @@ for _, ticket in ipairs(tickets) do
   local t = read_ticket(ticket)
   if t.token and (what ~= 'task' or t.task == ARGV[7]) then
     redis.call('HSET', ticket_key(ticket), TICKET.forced, 1)
+    if is_owned(t) then
+      local why = cjson.encode({ cause = 'forced', by = by, reason = reason })
+      redis.call('HSET', ticket_key(ticket), TICKET.ended, why)
+    end
     redis.call('ZADD', LOCK_ENDS, 'LT', whole(now + after_ms), ticket)
     tell_holder(t.instance, { kind = 'forced', ticket = ticket, lock = t.lock, by = by, reason = reason })
     for _, value in ipairs({ t.lock, t.mode, t.instance, t.task or '', t.token, t.held_at }) do

@@ -10,7 +10,7 @@ import { inBackground, type Loop, repeat } from '../../base/service.js';
 import type { Emitter } from '../../telemetry/emitter.js';
 import type { LockMode } from './contract.js';
 import { Deadlock, LockHeld, LockLost } from './errors.js';
-import { checkTime, circleText, partyText } from './rules.js';
+import { checkTime, circleText, cycleError, partyText } from './rules.js';
 import {
   type Circle,
   GONE_MS,
@@ -386,10 +386,16 @@ export class LockKeeper {
   }
 
   #refuseCircle(claim: Claim, circle: Circle): void {
+    const { lock } = claim.question;
+    const details = { lock, circle, retry_after_ms: AGAIN_MS };
+    this.#refuseDeadlocked(claim, Deadlock(lock, circleText(circle), { details }));
+  }
+
+  #refuseDeadlocked(claim: Claim, why: Error): void {
     if (claim.phase === 'held' || claim.phase === 'over') return;
     const { instance, emitter, clock } = this.#parts;
     const { lock, task } = claim.question;
-    this.#end(claim, Deadlock(lock, circleText(circle), { details: { lock, circle, retry_after_ms: AGAIN_MS } }));
+    this.#end(claim, why);
     const waited_ms = clock.monotonic() - claim.askedAt;
     emitter.emit('lock.refused', { lock, holder: instance, task, cause: 'deadlock', waited_ms });
   }
@@ -409,6 +415,9 @@ export class LockKeeper {
         break;
       case 'deadlock':
         this.#refuseCircle(claim, notice.circle);
+        break;
+      case 'cycle':
+        this.#refuseDeadlocked(claim, cycleError(claim.question.lock, notice.cycle));
         break;
       case 'forced':
         this.#lose(claim, forcedBy(notice));

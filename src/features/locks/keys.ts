@@ -1,5 +1,5 @@
 // Redis keys and hashes of locks.
-import { defineHash, flag, number, text, time } from '../../base/redis/fields.js';
+import { defineHash, flag, json, number, text, time } from '../../base/redis/fields.js';
 import { key } from '../../base/redis/keys.js';
 
 export const lockKeys = {
@@ -15,6 +15,11 @@ export const lockKeys = {
     'set per ticket; tickets with which its holder waits for more locks',
   ),
   locksOf: key((instance: string) => `locks-of:${instance}`, 'set per instance; its tickets'),
+  locksOfTask: key(
+    (task: string) => `locks-of:#${task}`,
+    'set per task; the tickets that the task owns; until they are released or the task ends',
+  ),
+  lockChecks: key('lock-checks', 'zset; lock -> ms when a manager checks it for deadlocks; locks with a wait queue'),
   lockInstances: key(
     'lock-instances',
     'zset; instance -> 0, or ms since when its process seems to be gone; instances that hold locks or wait for some',
@@ -52,6 +57,9 @@ export const TICKET = defineHash('TICKET', {
   ends_at: time('e', 'ms when it ends unless its holder extends it'),
   together: text('g', 'of a task: all its tickets, separated by spaces; it gets their locks together'),
   forced: flag('f', '1: somebody freed the lock by force, and others get it soon'),
+  kept: flag('kp', '1: the ticket outlasts the attempts of its task, and depends on no lease'),
+  wait_ends_at: time('we', 'of a ticket that a task owns: ms when it stops waiting'),
+  ended: json('x', 'of a ticket that a task owns: JSON of why it was refused or lost; until the task releases it'),
   recovery: number('r', 'number of the last recovery when its instance asked for the lock or said that it has it'),
 });
 

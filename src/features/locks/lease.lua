@@ -20,13 +20,18 @@ local function store_ticket(ticket, t, token)
   end
   if t.task then add(TICKET.task, t.task) end
   if t.ttl then add(TICKET.ttl, t.ttl) end
-  add(TICKET.recovery, recovery.number)
+  if t.wait_ends_at then add(TICKET.wait_ends_at, t.wait_ends_at) end
+  if t.kept then add(TICKET.kept, 1) else add(TICKET.recovery, recovery.number) end
   if token then
     add(TICKET.token, token)
     add(TICKET.held_at, at)
   end
   redis.call('HSET', ticket_key(ticket), unpack(fields))
-  redis.call('SADD', PREFIX .. ':locks-of:' .. t.instance, ticket)
-  redis.call('ZADD', LOCK_INSTANCES, 'NX', 0, t.instance)
+  if t.kept then
+    redis.call('SADD', owned_key(t.task), ticket)
+  else
+    redis.call('SADD', PREFIX .. ':locks-of:' .. t.instance, ticket)
+    redis.call('ZADD', LOCK_INSTANCES, 'NX', 0, t.instance)
+  end
   return token and add_holder(ticket, t, token)
 end

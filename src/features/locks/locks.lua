@@ -3,6 +3,9 @@
 --
 -- A ticket is one call that asks for a lock: its hash exists from the question until the lock is free again. A task that
 -- needs locks has a ticket for each; these have no instance until an agent runs the task (task-locks.lua).
+--
+-- A task can also own tickets that it asks for while it runs. These are `kept` but not `together`. They depend on no
+-- lease, and last until the task releases them or ends. Their instance is only the address for notices.
 local LOCKS, LOCK_ENDS, LOCK_INSTANCES = PREFIX .. ':locks', PREFIX .. ':lock-ends', PREFIX .. ':lock-instances'
 -- Others get a lock so much after its time is over: its holder stops first. EXPIRED_MS in store.ts is the same.
 local EXPIRED_MS = 250
@@ -14,6 +17,11 @@ local has_unlocked = false
 local MOST_GRANTS = 250
 -- So many tasks in a line hold up nobody behind them, while they wait for another lock too.
 local MOST_PASSED = 1000
+-- Locks with a wait queue, which managers check for deadlocks. Accessed with redis.pcall, since the Redis users that an
+-- earlier version created may not touch the key.
+local LOCK_CHECKS = PREFIX .. ':lock-checks'
+-- The interval of those checks. CHECK_MS in store.ts is the same.
+local CHECK_MS = 1000
 local LOCK_NUMBER, RECOVERY_KEY = PREFIX .. ':lock-number', PREFIX .. ':lock-recovery'
 -- What a crash or a failover may lose.
 local LOST_MS = 3000
@@ -26,11 +34,14 @@ local function ticket_key(ticket) return PREFIX .. ':lock-ticket:' .. ticket end
 local function holders_key(lock) return PREFIX .. ':lock:' .. lock end
 local function line_key(lock) return PREFIX .. ':lock-line:' .. lock end
 local function inner_key(ticket) return PREFIX .. ':lock-inner:' .. ticket end
+local function owned_key(task) return PREFIX .. ':locks-of:#' .. task end
+
+local function is_owned(t) return t.kept and not t.together end
 
 local function read_ticket(ticket)
   return HMGET(ticket_key(ticket), TICKET.lock, TICKET.mode, TICKET.instance, TICKET.task, TICKET.priority,
     TICKET.began, TICKET.within, TICKET.ttl, TICKET.token, TICKET.held_at, TICKET.ends_at,
-    TICKET.forced, TICKET.together, TICKET.recovery)
+    TICKET.forced, TICKET.together, TICKET.recovery, TICKET.kept, TICKET.wait_ends_at, TICKET.ended)
 end
 
 local function whole(number) return string.format('%.0f', number) end
@@ -103,7 +114,7 @@ local function is_recovering() return read_recovery().ends_at > now end
 
 -- Whether a ticket is older than the last recovery, and its instance has not spoken of it since. Tasks have their own
 -- repairs: rewind.ts and lost-claims.ts. Processes of an earlier version store no number and never speak of their tickets:
--- these count until their lease ends.
+-- these count until their lease ends. Tickets that a task owns store no number either, since the task may be suspended.
 local function is_unconfirmed(t)
   return not t.together and t.recovery and tonumber(t.recovery) < read_recovery().number
 end
@@ -117,8 +128,18 @@ local function tell_holder(instance, notice)
   redis.call('PUBLISH', PREFIX .. ':lock-notices:' .. instance, cjson.encode(notice))
 end
 
+-- Notifies the owner of a ticket. If that is a suspended task, a manager resumes it (suspended.lua).
+local function notify_owner(t, notice)
+  tell_holder(t.instance, notice)
+  if is_owned(t) then redis.call('ZADD', PREFIX .. ':suspended', 'XX', whole(now), t.task) end
+end
+
+local function schedule_check(lock) redis.pcall('ZADD', LOCK_CHECKS, 'NX', whole(now + CHECK_MS), lock) end
+
 local function leave_lock_line(ticket, t)
   redis.call('ZREM', line_key(t.lock), ticket)
+  if redis.call('EXISTS', line_key(t.lock)) == 0 then redis.pcall('ZREM', LOCK_CHECKS, t.lock) end
+  if t.wait_ends_at then redis.call('ZREM', LOCK_ENDS, ticket) end
   for outer in string.gmatch(t.within or '', '%S+') do redis.call('SREM', inner_key(outer), ticket) end
 end
 
@@ -144,7 +165,7 @@ end
 local function grant_waiting(ticket, t)
   leave_lock_line(ticket, t)
   local token, ends_at = give_lock(ticket, t)
-  tell_holder(t.instance, { kind = 'held', ticket = ticket, token = token, ends_at = ends_at })
+  notify_owner(t, { kind = 'held', ticket = ticket, token = token, ends_at = ends_at })
   return token, ends_at
 end
 
@@ -152,13 +173,27 @@ local function forget_ticket(ticket, t)
   if t.token then redis.call('ZREM', holders_key(t.lock), ticket) else leave_lock_line(ticket, t) end
   redis.call('DEL', ticket_key(ticket), inner_key(ticket))
   if t.ttl or t.forced then redis.call('ZREM', LOCK_ENDS, ticket) end
-  if not t.together then
+  if is_owned(t) then
+    redis.call('SREM', owned_key(t.task), ticket)
+  elseif not t.together then
     local of_instance = PREFIX .. ':locks-of:' .. t.instance
     redis.call('SREM', of_instance, ticket)
     if redis.call('EXISTS', of_instance) == 0 then redis.call('ZREM', LOCK_INSTANCES, t.instance) end
   end
   if redis.call('EXISTS', holders_key(t.lock)) == 0 then redis.call('ZREM', LOCKS, t.lock) end
 end
+
+-- Takes a lock or a position in its queue from a ticket. A task that owns the ticket may be suspended, so the reason
+-- stays stored until the task releases the ticket. `why`: a TicketEnd of store.ts.
+local function end_ticket(ticket, t, why)
+  forget_ticket(ticket, t)
+  if not is_owned(t) then return end
+  redis.call('HSET', ticket_key(ticket), TICKET.ended, t.ended or cjson.encode(why))
+  redis.call('SADD', owned_key(t.task), ticket)
+  notify_owner(t, { kind = 'ended', ticket = ticket })
+end
+
+local function has_waited_too_long(t) return not t.token and t.wait_ends_at and tonumber(t.wait_ends_at) <= now end
 
 -- Whether a lock can be held in this mode beside those who hold it now.
 local function has_room(lock, mode)
@@ -210,7 +245,9 @@ local function admit_waiting(lock)
       else
         return false
       end
-    elseif lease_end_of(t.instance) <= now or is_unconfirmed(t) then
+    elseif has_waited_too_long(t) then
+      end_ticket(ticket, t, { cause = 'timeout' })
+    elseif not t.kept and (lease_end_of(t.instance) <= now or is_unconfirmed(t)) then
       forget_ticket(ticket, t)
     elseif has_room(lock, t.mode) then
       grant_waiting(ticket, t)
@@ -229,6 +266,38 @@ local function has_lock_line(lock)
     if not together or not string.find(together, ' ', 1, true) then return true end
   end
   return false
+end
+
+-- Releases tickets that a task owns. If more callers can be admitted than one call may, check.lua continues.
+local function release_owned(task, tickets)
+  local freed = {}
+  for _, ticket in ipairs(tickets) do
+    if redis.call('SREM', owned_key(task), ticket) == 1 then
+      local t = read_ticket(ticket)
+      if t.lock then
+        forget_ticket(ticket, t)
+        freed[#freed + 1] = t.lock
+      else
+        redis.call('DEL', ticket_key(ticket))
+      end
+    end
+  end
+  for _, lock in ipairs(freed) do admit_waiting(lock) end
+end
+
+local function owned_by(task)
+  local tickets = redis.call('SMEMBERS', owned_key(task))
+  table.sort(tickets)
+  return tickets
+end
+
+-- Marks the locks that a task took before it was dispatched as kept across its attempts.
+local function keep_task_locks(task)
+  for ticket in string.gmatch(redis.call('HGET', ticket_key(task .. '#1'), TICKET.together) or '', '%S+') do
+    if redis.call('HEXISTS', ticket_key(ticket), TICKET.token) == 1 then
+      redis.call('HSET', ticket_key(ticket), TICKET.kept, 1)
+    end
+  end
 end
 
 -- Who holds a lock or waits for it, for people.

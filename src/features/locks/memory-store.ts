@@ -7,6 +7,7 @@ import { agentOf } from '../../base/instances.js';
 import type { MemoryRegistryWorld } from '../registry/memory-world.js';
 import { victimOf } from './rules.js';
 import {
+  CHECK_MS,
   type Circle,
   EXPIRED_MS,
   FORCED_MS,
@@ -14,6 +15,7 @@ import {
   GONE_MS,
   type Held,
   type HeldTicket,
+  type HoldingTicket,
   type LockAnswer,
   type LockLook,
   type LockNotice,
@@ -21,12 +23,18 @@ import {
   type LockQuestion,
   type LockState,
   type LockStore,
+  type OwnedAnswer,
+  type OwnedQuestion,
   type OwnTicket,
+  type TicketEnd,
   type TicketState,
+  type WaitingTicket,
 } from './store.js';
-import type { TaskLocks } from './task-locks.js';
+import type { LockOwners, LockPlace, TaskLocks } from './task-locks.js';
 
-interface Ticket extends Omit<LockQuestion, 'began'> {
+interface Ticket extends Omit<LockQuestion, 'began' | 'instance'> {
+  /** '': no instance runs the task of the ticket. */
+  instance: string;
   readonly began: number;
   readonly askedAt: number;
   /** In the line; grows. */
@@ -38,6 +46,9 @@ interface Ticket extends Omit<LockQuestion, 'began'> {
   readonly together?: readonly string[];
   /** The number of the last recovery when its instance asked for the lock, or said that it has it. */
   recovery: number;
+  /** It outlasts the attempts of its task. Without `together`, the task owns it. */
+  kept?: boolean;
+  waitEndsAt?: number;
 }
 
 /** What Redis keeps in lock-recovery, see locks.lua. */
@@ -73,6 +84,11 @@ export class MemoryLockWorld implements TaskLocks {
   readonly locks = new Map<string, Entry>();
   /** By ticket: when others get its lock. */
   readonly ends = new Map<string, number>();
+  /** By task: the tickets that it owns, each with the reason if it was refused or lost. */
+  readonly owned = new Map<string, Map<string, TicketEnd | undefined>>();
+  /** By lock with a wait queue: when a manager checks it. */
+  readonly checks = new Map<string, number>();
+  owners: LockOwners = { isStale: () => false, wake: () => undefined };
   /** Since when the process of an instance seems to be gone. */
   readonly goneSince = new Map<string, number>();
   readonly listeners = new Map<string, Set<(notice: LockNotice) => void>>();
@@ -104,10 +120,8 @@ export class MemoryLockWorld implements TaskLocks {
 
   /** Returns a function that restores the present state, to simulate a Redis that lost its last moments. */
   remember(): () => void {
-    const maps = [this.tickets, this.locks, this.ends, this.goneSince, this.#unlocked, this.#tasks] as Map<
-      unknown,
-      unknown
-    >[];
+    const { tickets, locks, ends, goneSince, owned, checks } = this;
+    const maps: Map<unknown, unknown>[] = [tickets, locks, ends, goneSince, owned, checks, this.#unlocked, this.#tasks];
     const past = structuredClone({ maps, number: this.lastNumber, recovery: this.#recovery });
     return () => {
       for (const [i, map] of maps.entries()) {
@@ -149,8 +163,8 @@ export class MemoryLockWorld implements TaskLocks {
   }
 
   /** Whether a ticket is older than the last recovery, and its instance has not spoken of it since. */
-  isUnconfirmed({ together, recovery }: Ticket): boolean {
-    return together === undefined && recovery < this.recovery().number;
+  isUnconfirmed(ticket: Ticket): boolean {
+    return isLeased(ticket) && ticket.recovery < this.recovery().number;
   }
 
   /** When a recovery is over: drops tickets of which nobody has spoken, and gives free locks to those who wait. */
@@ -164,15 +178,20 @@ export class MemoryLockWorld implements TaskLocks {
       }
       this.admit(lock);
     }
-    for (const id of this.waiting()) this.admit(this.tickets.get(`${id}#1`)?.lock ?? '');
+    for (const id of this.waiting()) {
+      const first = this.tickets.get(`${id}#1`);
+      if (first !== undefined && first.held === undefined) this.admit(first.lock);
+      // The task kept its locks and waited only for the recovery. If it lost one, its claim notices that.
+      else if (!this.#unlocked.has(id)) this.#unlocked.set(id, this.now);
+    }
     delete this.#recovery.endsAt;
   }
 
   /** The store had forgotten that this ticket holds its lock. */
   restore(ticket: Ticket): void {
     this.tickets.set(ticket.ticket, ticket);
-    const { holders, line } = this.entry(ticket.lock);
-    line.delete(ticket.ticket);
+    const { holders } = this.entry(ticket.lock);
+    this.#leaveLine(ticket);
     holders.add(ticket.ticket);
     const inOrder = [...holders].sort((a, b) => this.#tokenOf(a) - this.#tokenOf(b));
     holders.clear();
@@ -214,8 +233,8 @@ export class MemoryLockWorld implements TaskLocks {
   }
 
   give(ticket: Ticket): void {
-    const { holders, line } = this.entry(ticket.lock);
-    line.delete(ticket.ticket);
+    const { holders } = this.entry(ticket.lock);
+    this.#leaveLine(ticket);
     ticket.held = { token: this.#nextNumber(), since: this.now };
     holders.add(ticket.ticket);
     if (ticket.ttlMs !== undefined) this.endAt(ticket, this.now + ticket.ttlMs);
@@ -229,7 +248,89 @@ export class MemoryLockWorld implements TaskLocks {
   grantWaiting(ticket: Ticket): void {
     this.give(ticket);
     const { outcome: _, ...held } = heldAs(ticket);
-    this.tell(ticket.instance, { kind: 'held', ticket: ticket.ticket, ...held });
+    this.#notifyOwner(ticket, { kind: 'held', ticket: ticket.ticket, ...held });
+  }
+
+  #notifyOwner(ticket: Ticket, notice: LockNotice): void {
+    this.tell(ticket.instance, notice);
+    if (isOwned(ticket)) this.owners.wake(ticket.task!, this.now);
+  }
+
+  scheduleCheck(lock: string): void {
+    if (!this.checks.has(lock)) this.checks.set(lock, this.now + CHECK_MS);
+  }
+
+  #leaveLine({ ticket, lock, waitEndsAt }: Ticket): void {
+    const { line } = this.entry(lock);
+    line.delete(ticket);
+    if (line.size === 0) this.checks.delete(lock);
+    if (waitEndsAt !== undefined) this.ends.delete(ticket);
+  }
+
+  /** Records that a task owns a ticket, and why the ticket has ended if it has. */
+  setOwned({ task, ticket }: Ticket, why?: TicketEnd): void {
+    this.owned.set(task!, (this.owned.get(task!) ?? new Map()).set(ticket, why));
+  }
+
+  #disown(task: string, ticket: string): boolean {
+    const owned = this.owned.get(task);
+    const wasOwned = owned?.delete(ticket) === true;
+    if (owned?.size === 0) this.owned.delete(task);
+    return wasOwned;
+  }
+
+  /** Takes a lock or a position in its queue from a ticket. A task that owns the ticket can read the reason until it releases it. */
+  end(ticket: Ticket, why: TicketEnd): void {
+    const earlier = this.owned.get(ticket.task ?? '')?.get(ticket.ticket);
+    this.forget(ticket);
+    if (!isOwned(ticket)) return;
+    this.setOwned(ticket, earlier ?? why);
+    this.#notifyOwner(ticket, { kind: 'ended', ticket: ticket.ticket });
+  }
+
+  hasWaitedTooLong({ held, waitEndsAt }: Ticket): boolean {
+    return held === undefined && waitEndsAt !== undefined && waitEndsAt <= this.now;
+  }
+
+  releaseOwned(task: string, names: readonly string[]): void {
+    const tickets = names.filter((name) => this.#disown(task, name)).flatMap((name) => this.tickets.get(name) ?? []);
+    for (const ticket of tickets) this.forget(ticket);
+    for (const { lock } of tickets) this.admit(lock);
+  }
+
+  ownedBy(task: string): string[] {
+    return [...(this.owned.get(task)?.keys() ?? [])].sort();
+  }
+
+  /** Whether the caller of a new ticket holds its lock already. */
+  isReentrant({ lock, within }: LockQuestion): boolean {
+    return within.some((outer) => this.locks.get(lock)?.holders.has(outer));
+  }
+
+  /** Whether a new ticket can have its lock immediately. */
+  isFreeFor(question: LockQuestion): boolean {
+    this.admit(question.lock);
+    return this.recoversAt === undefined && this.hasRoom(question) && !this.hasLine(question.lock);
+  }
+
+  newTicket(question: LockQuestion): Ticket {
+    const began = this.tickets.get(question.within[0] ?? '')?.began ?? question.began ?? this.now;
+    return { ...structuredClone(question), began, askedAt: this.now, place: 0, recovery: this.recovery().number };
+  }
+
+  /** Puts a new ticket at the end of the wait queue of its lock. Returns the circle for which it was refused. */
+  enqueue(ticket: Ticket): Circle | undefined {
+    this.queue(ticket);
+    if (ticket.waitEndsAt !== undefined) this.ends.set(ticket.ticket, ticket.waitEndsAt);
+    this.scheduleCheck(ticket.lock);
+    return ticket.within.length > 0 && this.recoversAt === undefined ? this.solveCircles(ticket) : undefined;
+  }
+
+  /** The tickets with which the holder of a ticket waits for more locks, in the order of their names. */
+  innerOf(holder: string): Ticket[] {
+    return byName(
+      [...this.tickets.values()].filter(({ held, within }) => held === undefined && within.includes(holder)),
+    );
   }
 
   queue(ticket: Ticket): void {
@@ -238,9 +339,10 @@ export class MemoryLockWorld implements TaskLocks {
   }
 
   forget(ticket: Ticket): void {
-    const entry = this.locks.get(ticket.lock)!;
+    const entry = this.entry(ticket.lock);
     entry.holders.delete(ticket.ticket);
-    entry.line.delete(ticket.ticket);
+    this.#leaveLine(ticket);
+    if (isOwned(ticket)) this.#disown(ticket.task!, ticket.ticket);
     if (entry.holders.size === 0 && entry.line.size === 0) this.locks.delete(ticket.lock);
     this.tickets.delete(ticket.ticket);
     this.ends.delete(ticket.ticket);
@@ -257,7 +359,9 @@ export class MemoryLockWorld implements TaskLocks {
       const ticket = this.tickets.get(name)!;
       if (ticket.together !== undefined) {
         if (!this.#grantTogether(ticket.task!, ticket.together) && ticket.together.length === 1) return;
-      } else if (!this.registry.alive(ticket.instance) || this.isUnconfirmed(ticket)) this.forget(ticket);
+      } else if (this.hasWaitedTooLong(ticket)) this.end(ticket, { cause: 'timeout' });
+      else if (isLeased(ticket) && (!this.registry.alive(ticket.instance) || this.isUnconfirmed(ticket)))
+        this.forget(ticket);
       else if (this.hasRoom(ticket)) this.grantWaiting(ticket);
       else return;
     }
@@ -281,11 +385,61 @@ export class MemoryLockWorld implements TaskLocks {
 
   /** Tickets that share the lease of an instance: not those of tasks. */
   of(instance: string): Ticket[] {
-    return [...this.tickets.values()].filter((one) => one.instance === instance && one.together === undefined);
+    return [...this.tickets.values()].filter((one) => one.instance === instance && isLeased(one));
+  }
+
+  serve(owners: LockOwners): void {
+    this.owners = owners;
+  }
+
+  /** The tickets for the locks with which a task was submitted, as far as they exist. */
+  #ticketsFor(id: string, locks: readonly string[]): Ticket[] {
+    return locks.flatMap((_, i) => this.tickets.get(`${id}#${i + 1}`) ?? []);
+  }
+
+  keep(id: string): void {
+    for (const name of this.tickets.get(`${id}#1`)?.together ?? []) {
+      const ticket = this.tickets.get(name);
+      if (ticket?.held !== undefined) ticket.kept = true;
+    }
+  }
+
+  /** Whether a task keeps its locks across attempts and still has all of them. If so, its tickets are detached from their instance. */
+  #retains(id: string, locks: readonly string[]): boolean {
+    const kept = this.#ticketsFor(id, locks).filter(({ kept, forced }) => kept === true && forced !== true);
+    if (kept.length < locks.length) return false;
+    for (const ticket of kept) ticket.instance = '';
+    return true;
+  }
+
+  endAttempt(id: string, locks: readonly string[], keeps: boolean): void {
+    if (keeps) this.keep(id);
+    if (!this.#retains(id, locks)) this.#leave(id, locks);
+    for (const ticket of this.ownedBy(id).flatMap((name) => this.tickets.get(name) ?? [])) ticket.instance = '';
+  }
+
+  leaveAll(id: string, locks: readonly string[]): void {
+    if (this.owned.has(id)) this.releaseOwned(id, this.ownedBy(id));
+    if (locks.length > 0) this.#leave(id, locks);
+  }
+
+  isWaiting(name: string): boolean {
+    const ticket = this.tickets.get(name);
+    return ticket !== undefined && ticket.held === undefined;
   }
 
   take({ id, locks, priority }: Parameters<TaskLocks['take']>[0]): boolean {
-    this.leave(id);
+    if (this.#retains(id, locks)) {
+      // The store may have forgotten a later holder, which has until the end of the recovery to report.
+      if (this.recoversAt !== undefined) {
+        this.#tasks.set(id, this.now);
+        return false;
+      }
+      this.#tasks.delete(id);
+      this.#unlocked.delete(id);
+      return true;
+    }
+    this.#leave(id, locks);
     const together = locks.map((_, i) => `${id}#${i + 1}`);
     const { now } = this;
     for (const [i, lock] of locks.entries()) {
@@ -307,13 +461,16 @@ export class MemoryLockWorld implements TaskLocks {
     }
     this.#tasks.set(id, now);
     this.admit(locks[0]!);
-    if (!this.#unlocked.delete(id)) return false;
+    if (!this.#unlocked.delete(id)) {
+      for (const lock of locks) this.scheduleCheck(lock);
+      return false;
+    }
     this.#tasks.delete(id);
     return true;
   }
 
-  leave(id: string): void {
-    const own = [...this.tickets.values()].filter((ticket) => ticket.task === id && ticket.together !== undefined);
+  #leave(id: string, locks: readonly string[]): void {
+    const own = this.#ticketsFor(id, locks);
     for (const ticket of own) this.forget(ticket);
     this.#tasks.delete(id);
     this.#unlocked.delete(id);
@@ -326,12 +483,15 @@ export class MemoryLockWorld implements TaskLocks {
     return this.recoversAt === undefined && isWhole && own.every(({ held }) => held !== undefined);
   }
 
-  placeOf(id: string, locks: readonly string[]): 'waits' | 'none' | 'part' {
-    const own = locks.flatMap((_, i) => this.tickets.get(`${id}#${i + 1}`) ?? []);
-    if (own.length === 0) return 'none';
+  placeOf(id: string, locks: readonly string[]): LockPlace {
+    const own = this.#ticketsFor(id, locks);
+    if (own.length === 0) return this.owned.has(id) ? 'kept' : 'none';
+    const isKept = own.every(({ kept }) => kept === true);
+    const awaitsRecovery = own.length === locks.length && isKept && this.#recovery.endsAt !== undefined;
     const isWaiting = own.length === locks.length && own.every(({ held }) => held === undefined);
     const isNext = own.length === locks.length && own.every(({ held }) => held !== undefined) && this.#unlocked.has(id);
-    return this.#tasks.has(id) && (isWaiting || isNext) ? 'waits' : 'part';
+    if (this.#tasks.has(id) && (isWaiting || isNext || awaitsRecovery)) return 'waits';
+    return isKept ? 'kept' : 'part';
   }
 
   hold(id: string, holder: string, least: number): number {
@@ -378,10 +538,10 @@ export class MemoryLockWorld implements TaskLocks {
       }
       const victim = victimOf(circle);
       const parties = circle.map(partyOf);
-      this.forget(victim);
+      this.end(victim, { cause: 'deadlock', circle: parties });
       this.admit(victim.lock);
       if (victim === ticket) return parties;
-      this.tell(victim.instance, { kind: 'deadlock', ticket: victim.ticket, circle: parties });
+      if (isLeased(victim)) this.tell(victim.instance, { kind: 'deadlock', ticket: victim.ticket, circle: parties });
     }
     return undefined;
   }
@@ -396,15 +556,18 @@ export class MemoryLockWorld implements TaskLocks {
       seen.add(wait.lock);
       for (const holder of this.locks.get(wait.lock)!.holders) {
         if (ticket.within.includes(holder)) return wayTo(waits, i);
-        const inner = [...this.tickets.values()].filter(
-          (other) => other.held === undefined && other.within.includes(holder),
-        );
-        for (const next of inner.sort((a, b) => (a.ticket < b.ticket ? -1 : 1))) waits.push({ wait: next, from: i });
+        for (const next of this.innerOf(holder)) waits.push({ wait: next, from: i });
       }
     }
     return undefined;
   }
 }
+
+const isOwned = ({ kept, together }: Ticket): boolean => kept === true && together === undefined;
+/** Whether the lease of its instance is the lease of the ticket. */
+const isLeased = ({ kept, together }: Ticket): boolean => kept !== true && together === undefined;
+
+const byName = (tickets: Ticket[]): Ticket[] => tickets.sort((a, b) => (a.ticket < b.ticket ? -1 : 1));
 
 /** As in a sorted set of Redis. */
 const inOrder = (times: ReadonlyMap<string, number>): string[] =>
@@ -436,6 +599,13 @@ const heldTicket = (ticket: Ticket): HeldTicket => ({
   ...(ticket.endsAt === undefined ? {} : { endsAt: ticket.endsAt }),
 });
 
+const waitingTicket = (ticket: Ticket): WaitingTicket => ({
+  ticket: ticket.ticket,
+  ...partyOf(ticket),
+  priority: ticket.priority,
+  began: ticket.began,
+});
+
 export class MemoryLockStore implements LockStore {
   readonly #world: MemoryLockWorld;
 
@@ -451,7 +621,7 @@ export class MemoryLockStore implements LockStore {
   async ask(question: LockQuestion): Promise<LockAnswer> {
     const now = this.#check();
     const world = this.#world;
-    const { lock, instance, within } = question;
+    const { instance, within } = question;
     if (!world.renew(instance, question.leaseMs)) return { now, outcome: 'no_lease' };
     world.noteLease(question.leaseMs);
     const earlier = world.tickets.get(question.ticket);
@@ -460,21 +630,16 @@ export class MemoryLockStore implements LockStore {
     const recovers = recoversAt === undefined ? {} : { recoversAt };
     const known = world.tickets.get(question.ticket);
     if (known !== undefined) return { now, ...stateOf(known), ...(known.held === undefined ? recovers : {}) };
-    if (within.some((outer) => world.locks.get(lock)?.holders.has(outer)))
-      return { now, outcome: 'deadlock', circle: [partyOf(question)] };
-    world.admit(lock);
-    const isFree = recoversAt === undefined && world.hasRoom(question) && !world.hasLine(lock);
+    if (world.isReentrant(question)) return { now, outcome: 'deadlock', circle: [partyOf(question)] };
+    const isFree = world.isFreeFor(question);
     if (!isFree && !question.waits) return { now, outcome: 'busy', ...recovers };
     // Circles cannot be found now. The caller finds no ticket when it looks, and asks again.
     if (within.length > 0 && recoversAt !== undefined) return { now, outcome: 'waits', recoversAt };
-    const began = world.tickets.get(within[0] ?? '')?.began ?? question.began ?? now;
-    const { number: recovery } = world.recovery();
-    const ticket: Ticket = { ...structuredClone(question), began, askedAt: now, place: 0, recovery };
+    const ticket = world.newTicket(question);
     world.tickets.set(ticket.ticket, ticket);
     if (isFree) world.give(ticket);
     else {
-      world.queue(ticket);
-      const circle = within.length === 0 ? undefined : world.solveCircles(ticket);
+      const circle = world.enqueue(ticket);
       if (circle !== undefined) return { now, outcome: 'deadlock', circle };
     }
     return { now, ...stateOf(ticket), ...(ticket.held === undefined ? recovers : {}) };
@@ -557,6 +722,115 @@ export class MemoryLockStore implements LockStore {
     }));
   }
 
+  async own(question: OwnedQuestion): Promise<OwnedAnswer> {
+    const now = this.#check();
+    const world = this.#world;
+    const { task, ticket: name } = question;
+    if (world.owners.isStale(task, question.attempt)) return { now, outcome: 'stale' };
+    world.noteLease(question.leaseMs);
+    const endOf = (): TicketEnd | undefined => world.owned.get(task)?.get(name);
+    const known = world.tickets.get(name);
+    if (known !== undefined) {
+      known.instance = question.instance;
+      // The sweeper frees the lock a little later, so that its holder stops first.
+      if (known.endsAt !== undefined && known.endsAt <= now)
+        return { now, outcome: 'ended', why: endOf() ?? { cause: 'expired' } };
+      if (world.hasWaitedTooLong(known)) world.end(known, { cause: 'timeout' });
+      if (known.held === undefined) world.admit(known.lock);
+    } else if (endOf() === undefined) this.#createOwned(question);
+    const why = endOf();
+    return why === undefined ? { now, ...stateOf(world.tickets.get(name)!) } : { now, outcome: 'ended', why };
+  }
+
+  #createOwned(question: OwnedQuestion): void {
+    const world = this.#world;
+    const ticket: Ticket = { ...world.newTicket(question), kept: true };
+    if (world.isReentrant(question)) {
+      world.end(ticket, { cause: 'deadlock', circle: [partyOf(question)] });
+      return;
+    }
+    const isFree = world.isFreeFor(question);
+    if (!isFree && !question.waits) {
+      world.end(ticket, { cause: 'timeout' });
+      return;
+    }
+    world.tickets.set(ticket.ticket, ticket);
+    world.setOwned(ticket);
+    if (isFree) {
+      world.give(ticket);
+      return;
+    }
+    if (question.waitMs !== undefined) ticket.waitEndsAt = world.now + question.waitMs;
+    world.enqueue(ticket);
+  }
+
+  async releaseOwned(task: string, tickets: readonly string[]): Promise<void> {
+    this.#check();
+    this.#world.releaseOwned(task, tickets);
+  }
+
+  async ownedBy(task: string): Promise<readonly string[]> {
+    this.#check();
+    return this.#world.ownedBy(task);
+  }
+
+  async keep(task: string, attempt: number): Promise<void> {
+    this.#check();
+    if (!this.#world.owners.isStale(task, attempt)) this.#world.keep(task);
+  }
+
+  async contended(limit: number): Promise<readonly string[]> {
+    const now = this.#check();
+    const world = this.#world;
+    if (world.recoversAt !== undefined) return [];
+    const due = inOrder(new Map([...world.checks].filter(([, at]) => at <= now))).slice(0, limit);
+    return due.filter((lock) => {
+      world.admit(lock);
+      if (!world.checks.has(lock)) return false;
+      world.checks.set(lock, now + CHECK_MS);
+      return this.#holders(lock).some(({ kept }) => kept === true);
+    });
+  }
+
+  #holders(lock: string): Ticket[] {
+    const { locks, tickets } = this.#world;
+    return [...(locks.get(lock)?.holders ?? [])].slice(0, SHOWN).map((name) => tickets.get(name)!);
+  }
+
+  async holdersOf(lock: string): Promise<readonly HoldingTicket[]> {
+    this.#check();
+    return this.#holders(lock).map((ticket) => ({
+      ticket: ticket.ticket,
+      ...partyOf(ticket),
+      token: ticket.held!.token,
+      ...(ticket.kept === true ? { keptUntil: isOwned(ticket) ? 'release' : 'end' } : {}),
+      inner: this.#world.innerOf(ticket.ticket).map(waitingTicket),
+    }));
+  }
+
+  async waitsOf(task: string, instance?: string): Promise<readonly WaitingTicket[]> {
+    this.#check();
+    const isMeant = (ticket: Ticket): boolean => isOwned(ticket) || (isLeased(ticket) && ticket.instance === instance);
+    const waiting = [...this.#world.tickets.values()].filter((one) => one.task === task && one.held === undefined);
+    return byName(waiting.filter(isMeant)).map(waitingTicket);
+  }
+
+  async breakWait(name: string, cycle: string): Promise<boolean> {
+    this.#check();
+    const world = this.#world;
+    const ticket = world.tickets.get(name);
+    if (ticket === undefined || ticket.held !== undefined || ticket.together !== undefined) return false;
+    if (world.recoversAt !== undefined) return false;
+    if (world.hasRoom(ticket)) {
+      world.grantWaiting(ticket);
+      return true;
+    }
+    world.end(ticket, { cause: 'cycle', cycle });
+    if (isLeased(ticket)) world.tell(ticket.instance, { kind: 'cycle', ticket: name, cycle });
+    world.admit(ticket.lock);
+    return true;
+  }
+
   async force(...[choice, order]: Parameters<LockStore['force']>): ReturnType<LockStore['force']> {
     const now = this.#check();
     const { tickets, ends } = this.#world;
@@ -572,6 +846,7 @@ export class MemoryLockStore implements LockStore {
     for (const one of chosen) {
       const { ticket, instance } = one;
       one.forced = true;
+      if (isOwned(one)) this.#world.setOwned(one, { cause: 'forced', by: order.by, reason: order.reason });
       ends.set(ticket, Math.min(ends.get(ticket) ?? Number.POSITIVE_INFINITY, now + FORCED_MS));
       this.#world.tell(instance, { kind: 'forced', ticket, lock: one.lock, ...order });
     }
@@ -585,17 +860,17 @@ export class MemoryLockStore implements LockStore {
     if (world.recovery().endsAt !== undefined) world.endRecovery();
     const freed: FreedLock[] = [];
     const free = (ticket: Ticket, cause: FreedLock['cause']): void => {
-      world.forget(ticket);
+      world.end(ticket, { cause: ticket.held === undefined ? 'timeout' : 'expired' });
       world.admit(ticket.lock);
       if (ticket.held !== undefined) freed.push({ ...partyOf(ticket), cause });
     };
     const due = [...world.ends].filter(([, at]) => at <= now).sort(([a, x], [b, y]) => x - y || (a < b ? -1 : 1));
     for (const [name] of due) {
-      const ticket = world.tickets.get(name)!;
-      free(ticket, ticket.forced === true ? 'forced' : 'expired');
+      const ticket = world.tickets.get(name);
+      if (ticket !== undefined) free(ticket, ticket.forced === true ? 'forced' : 'expired');
     }
     const sinceOf = (instance: string): number => world.goneSince.get(instance) ?? 0;
-    const leased = [...world.tickets.values()].filter(({ together }) => together === undefined);
+    const leased = [...world.tickets.values()].filter(isLeased);
     const instances = [...new Set(leased.map((ticket) => ticket.instance))];
     for (const instance of instances.sort((a, b) => sinceOf(a) - sinceOf(b) || (a < b ? -1 : 1))) {
       if (world.registry.alive(instance)) {

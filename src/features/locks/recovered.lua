@@ -25,10 +25,13 @@ else
   local left = from == '' and redis.call('ZCARD', LOCK_TASKS) or tonumber(from)
   local seen = {}
   for _, id in ipairs(left > 0 and redis.call('ZRANGE', LOCK_TASKS, math.max(0, left - PAGE), left - 1) or {}) do
-    local lock = redis.call('HGET', ticket_key(id .. '#1'), TICKET.lock)
-    if lock and not seen[lock] then
-      seen[lock] = true
-      locks[#locks + 1] = lock
+    local first = HMGET(ticket_key(id .. '#1'), TICKET.lock, TICKET.token)
+    if first.token or not first.lock then
+      -- The task kept its locks and waited only for the recovery. If it lost one, its claim notices that.
+      redis.call('ZADD', UNLOCKED, 'NX', whole(now), id)
+    elseif not seen[first.lock] then
+      seen[first.lock] = true
+      locks[#locks + 1] = first.lock
     end
   end
   if left > PAGE then

@@ -2,6 +2,7 @@
 import type { ChainableCommander, Redis } from 'ioredis';
 import type { Cancel } from '../../base/clock.js';
 import { agentOf } from '../../base/instances.js';
+import { partitionOf } from '../../base/partitions.js';
 import { Channels } from '../../base/redis/channels.js';
 import { readHash } from '../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../base/redis/script.js';
@@ -17,6 +18,7 @@ import {
   GONE_MS,
   type Held,
   type HeldTicket,
+  type HoldingTicket,
   type LockAnswer,
   type LockLook,
   type LockNotice,
@@ -25,8 +27,12 @@ import {
   type LockState,
   type LockStore,
   type NoticeConnection,
+  type OwnedAnswer,
+  type OwnedQuestion,
   type OwnTicket,
+  type TicketEnd,
   type TicketState,
+  type WaitingTicket,
 } from './store.js';
 
 const script = (name: string, ...shared: string[]) =>
@@ -35,7 +41,12 @@ const scripts = {
   ask: script('ask', 'lease', 'circles'),
   look: script('look', 'lease'),
   regain: script('regain', 'lease'),
+  own: script('own', 'lease', 'circles', 'attempt'),
+  keep: script('keep', 'attempt'),
   release: script('release'),
+  releaseOwned: script('release-owned'),
+  check: script('check'),
+  breakWait: script('break-wait'),
   admit: script('admit'),
   extend: script('extend'),
   force: script('force'),
@@ -149,15 +160,85 @@ export class RedisLockStore implements LockStore {
 
   async ticketsOf(instance: string): Promise<readonly OwnTicket[]> {
     const tickets = await withStoreErrors(() => this.#redis.smembers(this.#keys.locksOf(instance)), 'locks');
+    return (await this.#read(tickets)).map(({ ticket, lock, mode, task, token, held_at: since }) => ({
+      ticket,
+      ...partyOf(lock!, mode as LockMode, instance, task),
+      ...(token === undefined ? {} : { held: { token, since: since! } }),
+    }));
+  }
+
+  async own(question: OwnedQuestion): Promise<OwnedAnswer> {
+    const { task, attempt, waitMs } = question;
+    const taskKey = partitionOf(task) === 0 ? this.#keys.task(task) : '';
+    const reply = await this.#run('own', [...argumentsOf(question), taskKey, attempt, waitMs ?? '']);
+    const [at, outcome, value, endsAt] = reply as [string, OwnedAnswer['outcome'], string, string];
+    const now = Number(at);
+    if (outcome === 'held') return { now, ...heldOf(value, endsAt) };
+    return outcome === 'ended' ? { now, outcome, why: JSON.parse(value) as TicketEnd } : { now, outcome };
+  }
+
+  async releaseOwned(task: string, tickets: readonly string[]): Promise<void> {
+    for (let from = 0; from < tickets.length; from += PER_CALL)
+      await this.#run('releaseOwned', [task, ...tickets.slice(from, from + PER_CALL)]);
+  }
+
+  async ownedBy(task: string): Promise<readonly string[]> {
+    return (await withStoreErrors(() => this.#redis.smembers(this.#keys.locksOfTask(task)), 'locks')).sort();
+  }
+
+  async keep(task: string, attempt: number): Promise<void> {
+    await this.#run('keep', [task, this.#keys.task(task), attempt]);
+  }
+
+  async contended(limit: number): Promise<readonly string[]> {
+    return (await this.#run('check', [limit])) as string[];
+  }
+
+  async holdersOf(lock: string): Promise<readonly HoldingTicket[]> {
+    const names = await withStoreErrors(() => this.#redis.zrange(this.#keys.lock(lock), '0', LAST_SHOWN), 'locks');
+    const tickets = await this.#read(names);
+    const sets = this.#redis.pipeline();
+    for (const { ticket } of tickets) sets.smembers(this.#keys.lockInner(ticket));
+    const inner = await Promise.all(((await this.#exec(sets)) as string[][]).map((some) => this.#waiting(some)));
+    return tickets.map(({ ticket, mode, instance, task, token, kept, together }, i) => ({
+      ticket,
+      ...partyOf(lock, mode as LockMode, instance!, task),
+      token: token ?? 0,
+      ...(kept === true ? { keptUntil: together === undefined ? 'release' : 'end' } : {}),
+      inner: inner[i]!,
+    }));
+  }
+
+  async waitsOf(task: string, instance?: string): Promise<readonly WaitingTicket[]> {
+    const sets = this.#redis.pipeline().smembers(this.#keys.locksOfTask(task));
+    if (instance !== undefined) sets.smembers(this.#keys.locksOf(instance));
+    const waiting = await this.#waiting(((await this.#exec(sets)) as string[][]).flat());
+    return waiting.filter((ticket) => ticket.task === task);
+  }
+
+  async #waiting(names: readonly string[]): Promise<WaitingTicket[]> {
+    return (await this.#read([...names].sort()))
+      .filter(({ token }) => token === undefined)
+      .map(({ ticket, lock, mode, instance, task, priority, began }) => ({
+        ticket,
+        ...partyOf(lock!, mode as LockMode, instance!, task),
+        priority: priority!,
+        began: began!,
+      }));
+  }
+
+  /** Those of the tickets that hold a lock or wait for one. */
+  async #read(names: readonly string[]) {
     const hashes = this.#redis.pipeline();
-    for (const ticket of tickets) hashes.hgetall(this.#keys.lockTicket(ticket));
+    for (const ticket of names) hashes.hgetall(this.#keys.lockTicket(ticket));
     const records = (await this.#exec(hashes)) as Readonly<Record<string, string>>[];
-    return records.flatMap((record, i) => {
-      const { lock, mode, task, token, held_at: since } = readHash(TICKET, record);
-      if (lock === undefined) return [];
-      const held = token === undefined ? {} : { held: { token, since: since! } };
-      return [{ ticket: tickets[i]!, ...partyOf(lock, mode as LockMode, instance, task), ...held }];
-    });
+    return records
+      .map((record, i) => ({ ticket: names[i]!, ...readHash(TICKET, record) }))
+      .filter(({ lock }) => lock !== undefined);
+  }
+
+  async breakWait(ticket: string, cycle: string): Promise<boolean> {
+    return (await this.#run('breakWait', [ticket, cycle])) === 1;
   }
 
   async force(...[choice, { by, reason }]: Parameters<LockStore['force']>): ReturnType<LockStore['force']> {
@@ -174,7 +255,8 @@ export class RedisLockStore implements LockStore {
     else {
       const instances = await this.#instances('agent' in choice ? choice.agent : undefined);
       const what = 'agent' in choice ? ['instances'] : ['task', choice.task];
-      for (let from = 0; from < instances.length; from += PER_CALL)
+      // At least once: a task can hold locks while no instance does.
+      for (let from = 0; from === 0 || from < instances.length; from += PER_CALL)
         await force(...what, ...instances.slice(from, from + PER_CALL));
     }
     return freed.sort((a, b) => a.token - b.token);
@@ -251,7 +333,8 @@ export class RedisLockStore implements LockStore {
     const together = this.#redis.pipeline();
     for (const id of tasks) together.hget(this.#keys.lockTicket(`${id}#1`), TICKET.together.stored);
     const ofTasks = ((await this.#exec(together)) as (string | null)[]).flatMap((names) => names?.split(' ') ?? []);
-    const tickets = [...members.slice(0, instances.length).flat(), ...ofTasks];
+    const owned = await Promise.all(tasks.map((id) => this.ownedBy(id)));
+    const tickets = [...members.slice(0, instances.length).flat(), ...ofTasks, ...owned.flat()];
     const hashes = this.#redis.pipeline();
     for (const ticket of tickets) hashes.hmget(this.#keys.lockTicket(ticket), TICKET.lock.stored, TICKET.task.stored);
     const found = (await this.#exec(hashes)) as (string | null)[][];
@@ -319,7 +402,7 @@ export class RedisLockStore implements LockStore {
 /** The connection broke again: the event 'close' tells. */
 const ignore = (): void => undefined;
 
-/** For ask.lua and regain.lua. */
+/** For ask.lua, own.lua and regain.lua. */
 const argumentsOf = (question: LockQuestion): Argument[] => {
   const { ticket, lock, mode, instance, leaseMs, task, priority, began, ttlMs, waits, within } = question;
   const about = [ticket, lock, mode, instance, leaseMs, task ?? '', priority, began ?? '', ttlMs ?? ''];

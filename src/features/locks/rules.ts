@@ -2,6 +2,8 @@
 
 import { InvalidInput } from '../../base/errors.js';
 import { agentOf } from '../../base/instances.js';
+import { MusterError } from '../../base/muster-error.js';
+import { WaitCircle } from '../tasks/errors.js';
 import type { Circle, LockParty } from './store.js';
 
 /** What the choice depends on. `place`: its place in the line, which grows. */
@@ -23,6 +25,7 @@ function isWorse(a: Rank, b: Rank): boolean {
 
 /** 'task 1ma3w (ann)' or 'ann'. */
 export function partyText({ instance, task }: Pick<LockParty, 'instance' | 'task'>): string {
+  if (instance === '') return `task ${task}`;
   return task === undefined ? agentOf(instance) : `task ${task} (${agentOf(instance)})`;
 }
 
@@ -35,6 +38,12 @@ export function circleText(circle: Circle): string {
     return `${partyText(wait)} waits for '${wait.lock}', which ${partyText(holder)} holds`;
   });
   return steps.join('; ');
+}
+
+/** The error of a wait for a lock that a manager refused. Unlike DEADLOCK it is not retried: the same tasks would form the same cycle. */
+export function cycleError(lock: string, cycle: string): MusterError {
+  const message = `Waiting for lock '${lock}' would never end: ${cycle}. This wait was refused; do not wait under a lock for a task that needs the same lock.`;
+  return new MusterError(WaitCircle.code, WaitCircle.traits, message, { details: { lock, cycle } });
 }
 
 const MOST_MS = 7 * 86_400_000;

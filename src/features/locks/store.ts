@@ -50,6 +50,48 @@ export type LockAnswer = { readonly now: number } & (
 
 export type TicketState = Held | { readonly outcome: 'waits' } | { readonly outcome: 'gone' };
 
+/** A question with a ticket that its task owns. The ticket depends on no lease, and lasts until it is released or the task ends. */
+export interface OwnedQuestion extends LockQuestion {
+  readonly task: string;
+  /** The token of the attempt that asks. */
+  readonly attempt: number;
+  /** The ticket stops waiting so many ms after the first question. */
+  readonly waitMs?: number;
+}
+
+/** Why a task-owned ticket was refused, or lost its lock. */
+export type TicketEnd =
+  | { readonly cause: 'timeout' | 'expired' }
+  | { readonly cause: 'forced'; readonly by: string; readonly reason: string }
+  | { readonly cause: 'deadlock'; readonly circle: Circle }
+  /** A manager found a deadlock, which `cycle` describes. */
+  | { readonly cause: 'cycle'; readonly cycle: string };
+
+export type OwnedAnswer = { readonly now: number } & (
+  | Held
+  | { readonly outcome: 'waits' }
+  | { readonly outcome: 'ended'; readonly why: TicketEnd }
+  /** The attempt has ended. Nothing was changed. */
+  | { readonly outcome: 'stale' }
+);
+
+/** A ticket in a wait queue, as the search for deadlocks needs it. */
+export interface WaitingTicket extends LockParty {
+  readonly ticket: string;
+  readonly priority: number;
+  readonly began: number;
+}
+
+/** A ticket that holds a lock, as the search for deadlocks needs it. */
+export interface HoldingTicket extends LockParty {
+  readonly ticket: string;
+  readonly token: number;
+  /** Set if the ticket outlasts the attempts of its task: until the task ends, or until the task releases it. */
+  readonly keptUntil?: 'end' | 'release';
+  /** The tickets with which its holder waits for more locks, in the order of their names. */
+  readonly inner: readonly WaitingTicket[];
+}
+
 export interface LockLook {
   readonly now: number;
   /** false: the instance was given up, and its tickets are, or will be, taken from it. */
@@ -62,6 +104,10 @@ export interface LockLook {
 export type LockNotice =
   | ({ readonly kind: 'held'; readonly ticket: string } & Omit<Held, 'outcome'>)
   | { readonly kind: 'deadlock'; readonly ticket: string; readonly circle: Circle }
+  /** A manager found a deadlock, which `cycle` describes, and refused the ticket. */
+  | { readonly kind: 'cycle'; readonly ticket: string; readonly cycle: string }
+  /** A task-owned ticket was refused or lost its lock: own() returns why. */
+  | { readonly kind: 'ended'; readonly ticket: string }
   /** Somebody freed the lock by force. Others get it when its holder has called release(), or after FORCED_MS. */
   | {
       readonly kind: 'forced';
@@ -121,6 +167,8 @@ export const FORCED_MS = 1000;
 export const GONE_MS = 1000;
 /** A lock with a time is given to others so much later, so that its holder stops first. */
 export const EXPIRED_MS = 250;
+/** A lock with a wait queue is checked for deadlocks at this interval. */
+export const CHECK_MS = 1000;
 
 /**
  * Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown.
@@ -150,6 +198,31 @@ export interface LockStore {
   ): Promise<{ readonly now: number; readonly endsAt?: number } | undefined>;
   /** The tickets of an instance, but for those that its tasks had before they were sent to it. */
   ticketsOf(instance: string): Promise<readonly OwnTicket[]>;
+  /**
+   * Like ask(), with a ticket that the task owns. Asking again, in any attempt, returns the state of the ticket. A task that is suspended for
+   * the target `#lock:<ticket>` resumes when the ticket no longer waits.
+   */
+  own(question: OwnedQuestion): Promise<OwnedAnswer>;
+  /** Ends tickets that a task owns, in any state. */
+  releaseOwned(task: string, tickets: readonly string[]): Promise<void>;
+  /** The names of the tickets that a task owns, in alphabetical order. */
+  ownedBy(task: string): Promise<readonly string[]>;
+  /** From now on the task keeps the locks with which it was submitted until it ends. No effect if that attempt has ended. */
+  keep(task: string, attempt: number): Promise<void>;
+  /**
+   * Visits at most `limit` locks with a wait queue, each once per CHECK_MS, and admits waiters that were left. Resolves to those that a task
+   * holds across its attempts.
+   */
+  contended(limit: number): Promise<readonly string[]>;
+  /** The first 100 holders of a lock. */
+  holdersOf(lock: string): Promise<readonly HoldingTicket[]>;
+  /** The tickets with which the handler of a task waits, in the order of their names. `instance`: where it runs, if it does. */
+  waitsOf(task: string, instance?: string): Promise<readonly WaitingTicket[]>;
+  /**
+   * Refuses a waiting ticket that is part of a deadlock. If it only waits behind others, it gets its lock instead. false: it does not wait, or a
+   * recovery is in progress.
+   */
+  breakWait(ticket: string, cycle: string): Promise<boolean>;
   /** Frees locks by force. Others get them FORCED_MS later, or when their holders let go. Resolves to who held them. */
   force(
     choice: LockChoice,

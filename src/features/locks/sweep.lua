@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
--- Frees locks whose time is over, and all tickets of instances whose lease ended.
+-- Frees locks whose time is over, and all tickets of instances whose lease ended. Ends the waits of task-owned tickets
+-- that have timed out.
 --
 -- ARGV[3..]:
 --   from: where to go on in the list of instances; 0: at its beginning
@@ -19,7 +20,7 @@ local function free(ticket, cause)
   local t = read_ticket(ticket)
   -- It waited for a lock that was freed just now, and was dropped.
   if not t.lock then return end
-  forget_ticket(ticket, t)
+  end_ticket(ticket, t, { cause = t.token and 'expired' or 'timeout' })
   admit_waiting(t.lock)
   if not t.token then return end
   for _, value in ipairs({ t.lock, t.mode, t.instance, t.task or '', cause }) do reply[#reply + 1] = value end

@@ -17,18 +17,35 @@ export function lockSweeper({ ports, emitter }: Instance): Service {
   return repeat('free locks', turn, { clock: ports.clock, emitter, everyMs: TURN_MS, reportsOnce: true });
 }
 
-/** Frees locks that ended tasks still hold: an earlier version of Muster ended them, which knew nothing of their locks. */
+/**
+ * Frees locks that ended tasks still hold. Either an earlier version of Muster ended the task, or the task is in another partition than the
+ * locks.
+ */
 export function leftLocks(instance: Instance): Service {
   const { ports, emitter } = instance;
   const options = { clock: ports.clock, emitter, everyMs: LEFT_MS, startsWithWait: true };
   return repeat('left locks', (signal) => freeLeftLocks(instance, signal), options);
 }
 
+/** Releases the tickets that a task owns if the task has ended or is gone. */
+export async function releaseIfEnded(
+  { locks, tasks }: Pick<Instance['ports'], 'locks' | 'tasks'>,
+  id: string,
+): Promise<void> {
+  // Read first, so that tickets which the task takes after a replay are not included.
+  const owned = await locks.ownedBy(id);
+  if (owned.length === 0) return;
+  const task = await tasks.find(id);
+  if (task === undefined || ENDED.includes(task.status)) await locks.releaseOwned(id, owned);
+}
+
 export async function freeLeftLocks({ ports }: Instance, signal?: AbortSignal): Promise<void> {
   let page = await ports.locks.list({}, PAGE);
   while (page.length > 0 && signal?.aborted !== true) {
     for (const { lock, instance, task } of page.flatMap(({ holders }) => holders)) {
-      const found = task === undefined ? undefined : await ports.tasks.find(task);
+      if (task === undefined) continue;
+      await releaseIfEnded(ports, task);
+      const found = await ports.tasks.find(task);
       const place = found?.locks?.indexOf(lock) ?? -1;
       // The ticket of a task for its lock, see task-locks.lua.
       if (place >= 0 && ENDED.includes(found!.status)) await ports.locks.release(instance, [`${task}#${place + 1}`]);

@@ -21,10 +21,50 @@ local function leave(id, names)
   for _, lock in ipairs(left) do admit_waiting(lock) end
 end
 
+-- Whether a task keeps its locks across attempts and still has all of them. If so, its tickets are detached from the
+-- instance that ran it.
+local function retains(id, names)
+  local tickets = {}
+  for _ in string.gmatch(names, '[^\n]+') do
+    tickets[#tickets + 1] = ticket_key(id .. '#' .. #tickets + 1)
+    local t = HMGET(tickets[#tickets], TICKET.kept, TICKET.forced)
+    if not t.kept or t.forced then return false end
+  end
+  for _, key in ipairs(tickets) do redis.call('HSET', key, TICKET.instance, '') end
+  return true
+end
+
+-- The attempt of a task ends, but the task does not. `keeps`: from now on the task keeps its locks until it ends.
+local function end_attempt(id, task, keeps)
+  if keeps then keep_task_locks(id) end
+  if task.locks and not retains(id, task.locks) then leave(id, task.locks) end
+  for _, ticket in ipairs(task.owns_tickets and owned_by(id) or {}) do
+    if redis.call('HEXISTS', ticket_key(ticket), TICKET.lock) == 1 then
+      redis.call('HSET', ticket_key(ticket), TICKET.instance, '')
+    end
+  end
+end
+
+-- Frees everything that a task holds or waits for.
+local function leave_all(id, task)
+  if task.owns_tickets then release_owned(id, owned_by(id)) end
+  if task.locks then leave(id, task.locks) end
+end
+
 -- Takes all locks of a task, or puts it into their lines. What an earlier attempt held is free before, and goes to those
--- who wait already.
+-- who wait already, unless the task keeps its locks.
 -- -> true if it may run
 local function take_or_wait(id, names, class)
+  if retains(id, names) then
+    -- Redis may have forgotten a later holder, which has until the end of the recovery to report (recovered.lua).
+    if is_recovering() then
+      redis.call('ZADD', LOCK_TASKS, now, id)
+      return false
+    end
+    redis.call('ZREM', LOCK_TASKS, id)
+    redis.call('ZREM', UNLOCKED, id)
+    return true
+  end
   leave(id, names)
   local locks, tickets = {}, {}
   for lock in string.gmatch(names, '[^\n]+') do
@@ -40,7 +80,10 @@ local function take_or_wait(id, names, class)
   end
   redis.call('ZADD', LOCK_TASKS, now, id)
   admit_waiting(locks[1])
-  if redis.call('ZREM', UNLOCKED, id) == 0 then return false end
+  if redis.call('ZREM', UNLOCKED, id) == 0 then
+    for _, lock in ipairs(locks) do schedule_check(lock) end
+    return false
+  end
   redis.call('ZREM', LOCK_TASKS, id)
   return true
 end
@@ -57,23 +100,31 @@ local function has_all(id, names)
   return true
 end
 
+local function is_waiting(ticket)
+  local t = HMGET(ticket_key(ticket), TICKET.lock, TICKET.token)
+  return t.lock and not t.token
+end
+
 -- Where a task stands: 'waits' in the lines of all its locks, or with all of them and about to be made ready; 'none':
--- it has no place and no lock; 'part': anything else
+-- it has no place and no lock; 'kept': it has only tickets that outlast its attempts; 'part': anything else
 local function place_of(id, names)
-  local n, waits, holds = 0, 0, 0
-  for lock in string.gmatch(names, '[^\n]+') do
+  local n, waits, holds, kept = 0, 0, 0, 0
+  for lock in string.gmatch(names or '', '[^\n]+') do
     n = n + 1
     local ticket = id .. '#' .. n
     if redis.call('ZSCORE', line_key(lock), ticket) then
       waits = waits + 1
     elseif redis.call('ZSCORE', holders_key(lock), ticket) then
       holds = holds + 1
+      kept = kept + redis.call('HEXISTS', ticket_key(ticket), TICKET.kept)
     end
   end
-  if waits + holds == 0 then return 'none' end
-  local is_waiting = redis.call('ZSCORE', LOCK_TASKS, id)
+  if waits + holds == 0 then return redis.call('EXISTS', owned_key(id)) == 1 and 'kept' or 'none' end
+  local is_listed = redis.call('ZSCORE', LOCK_TASKS, id)
   local is_next = holds == n and redis.call('ZSCORE', UNLOCKED, id)
-  return is_waiting and (waits == n or is_next) and 'waits' or 'part'
+    or kept == n and (tonumber(redis.call('HGET', RECOVERY_KEY, RECOVERY.ends_at) or '') or 0) > 0
+  if is_listed and (waits == n or is_next) then return 'waits' end
+  return kept == waits + holds and 'kept' or 'part'
 end
 
 -- An agent begins to run a task: the token of the attempt is that of its locks, so it has to be greater than all before.
@@ -110,8 +161,10 @@ end
 
 return {
   take_or_wait = take_or_wait,
-  leave = leave,
+  end_attempt = end_attempt,
+  leave_all = leave_all,
   has_all = has_all,
+  is_waiting = is_waiting,
   place_of = place_of,
   hold = hold,
   admit = admit,

@@ -40,6 +40,7 @@ const BY_ID = [
   'runTasks',
   'sendEvent',
   'token',
+  'waitOf',
   'watch',
 ] as const;
 /** Their first argument has the id of a task. */

@@ -319,11 +319,15 @@ export class TaskCommands {
     return { cancelled: true, state };
   }
 
-  /** Ends a ready task whose message RabbitMQ always refuses. It is dead, and its dead letter has the error. */
-  async giveUp(id: string, error: unknown): Promise<void> {
+  /**
+   * Ends a task that can never start: a ready one whose message RabbitMQ always refuses, or a limited one that is part of a deadlock. It is dead,
+   * and its dead letter has the error. No effect if the task is in another state than `state`.
+   */
+  async giveUp(id: string, error: unknown, state: 'ready' | 'limited' = 'ready'): Promise<void> {
     const { code, message: note } = errorRecord(error);
     const reason = 'not_retryable';
-    const answer = await this.#parts.tasks.cancel(id, { state: 'dead', reason, code, note, onlyReady: true });
+    const only = state === 'ready' ? { onlyReady: true } : { onlyLimited: true };
+    const answer = await this.#parts.tasks.cancel(id, { state: 'dead', reason, code, note, ...only });
     if (answer.outcome !== 'cancelled') return;
     const capability = answer.capability ?? '';
     this.#parts.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: note });

@@ -132,6 +132,7 @@ export const TASK = defineHash('TASK', {
   digest: text('dg', 'digest of what was submitted, to recognise a repeat; only of a task that was submitted alone'),
   limit: text('lk', 'key of the limit it counts towards'),
   locks: text('lo', 'names of the locks it needs, one per line'),
+  owns_tickets: flag('lt', '1: it has asked for locks that it owns across attempts'),
   tenant: text('tn', 'customer or team it is for; tenants take turns at a limit'),
   unique: text('uq', 's:<digest> or f:<digest>: the unique key it holds until it starts, or finishes'),
   in_run: flag('g', '1: it belongs to a run of several tasks'),

@@ -3,6 +3,7 @@
 
 import type { Cancel, Clock } from '../../base/clock.js';
 import { StoreUnavailable } from '../../base/errors.js';
+import { joinTaskId } from '../../base/names.js';
 import type { BudgetStore } from '../budgets/store.js';
 import type { MemoryRegistryWorld, Waiting } from '../registry/memory-world.js';
 import type { Run, Task } from './contract.js';
@@ -23,7 +24,7 @@ import {
 } from './memory-views.js';
 import { forgetOpenings } from './model/assign.js';
 import { apply, type Command, type CommandName } from './model/machine.js';
-import { emptyModel, type TaskModel } from './model/model.js';
+import { APPROVAL, emptyModel, type TaskModel } from './model/model.js';
 import { QUESTION } from './rules/approvals.js';
 import { validateAddition } from './rules/graph.js';
 import type { TaskStore } from './store.js';
@@ -357,6 +358,15 @@ class MemoryTaskStore implements TaskStore {
 
   async held(holder: string): Promise<readonly string[]> {
     return [...(this.#model.held.get(holder) ?? [])];
+  }
+
+  async waitOf(id: string, maxTargets: number): ReturnType<TaskStore['waitOf']> {
+    const record = this.#model.tasks.get(id);
+    const isBlocked = record?.state === 'blocked';
+    if (!isBlocked && record?.state !== 'suspended') return undefined;
+    if (record.waits?.until !== undefined || record.open.size > maxTargets) return undefined;
+    const targets = [...record.open].map((key) => (isBlocked && key !== APPROVAL ? joinTaskId(record.run, key) : key));
+    return { targets: targets.sort(), any: record.waits?.any === true };
   }
 
   async token(

@@ -186,7 +186,7 @@ export type Verdict =
    * The handler waits for something that may take long, and gives back its slot. The task runs again from its start once all targets have
    * ended, or one of them with `any`, and at the latest after `afterMs`. This does not count as a failed attempt. A target is the id of a
    * task, `#run:<id>`, `#vote:<id>`, `#approval:<key>`
-   * or `#handoff:<number>`.
+   * `#handoff:<number>` or `#lock:<ticket>`.
    */
   | {
       readonly do: 'suspend';
@@ -195,11 +195,20 @@ export type Verdict =
       readonly afterMs?: number;
       /** Tasks whose results the handler reads each time it runs. They are kept as long as this task. */
       readonly reads?: readonly string[];
+      /** From now on the task keeps its `locks` until it ends: while it is suspended, and across retries and lost agents. */
+      readonly keepsLocks?: boolean;
     }
   /** The agent is stopping or gave the task back. It is ready again at once, and this does not count as a failed attempt. */
   | { readonly do: 'hand_back' }
   /** The agent has not begun with a task that it was assigned. It is ready again at once, and this does not count as an attempt. */
   | { readonly do: 'decline' };
+
+/** What a blocked or suspended task waits for. The targets are those of the verdict 'suspend', in alphabetical order. */
+export interface TaskWait {
+  readonly targets: readonly string[];
+  /** One of the targets is enough. */
+  readonly any: boolean;
+}
 
 export interface WaitingWanted {
   /** At least one. */
@@ -332,6 +341,8 @@ export type CancelOptions = {
   readonly code?: string;
   readonly note?: string;
   readonly onlyReady?: boolean;
+  /** Like `onlyReady`, for the state 'limited'. */
+  readonly onlyLimited?: boolean;
   /** A task that does not need an approval before it runs is not changed, and the answer is 'already_final'. */
   readonly onlyUnapproved?: boolean;
 };

@@ -45,6 +45,7 @@ import type {
   TaskDeath,
   TaskFilter,
   TaskPage,
+  TaskWait,
   WaitingForApproval,
 } from './store-types.js';
 
@@ -162,6 +163,8 @@ export interface TaskStore extends TaskRepair {
    * to settle on behalf of an agent. `begun`: not if a bus-only agent has begun with the message of another attempt.
    */
   token(id: string, holder: string, state?: 'running' | 'completed', begun?: number): Promise<number | undefined>;
+  /** undefined: the task is neither blocked nor suspended, its wait has a time limit, or it has more than `maxTargets` targets. */
+  waitOf(id: string, maxTargets: number): Promise<TaskWait | undefined>;
   findRun(id: string): Promise<Run | undefined>;
   /** The outcome of a task or run if it has ended. If not, the instance `watcher` will get a notice when it ends. */
   watch(id: string, watcher: string): Promise<TaskOutcome | RunOutcome | 'pending' | 'unknown'>;

@@ -26,8 +26,8 @@ export async function memoryWorld(): Promise<LockStoreWorld> {
       };
     },
     async left() {
-      const { tickets, locks, ends, goneSince } = world;
-      return [tickets, locks, ends, goneSince].flatMap((map) => [...map.keys()]);
+      const { tickets, locks, ends, goneSince, owned, checks } = world;
+      return [tickets, locks, ends, goneSince, owned, checks].flatMap((map) => [...map.keys()]);
     },
     close: async () => undefined,
   };

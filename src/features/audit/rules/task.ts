@@ -79,6 +79,7 @@ function indexesOf(seen: TaskSnapshot): string[] {
 
 /** Of a limited task, its home says more. */
 const MAY_HAVE_LOCKS: ReadonlySet<string> = new Set(['limited', 'ready', 'running']);
+const BETWEEN_ATTEMPTS: ReadonlySet<string> = new Set(['suspended', 'retrying']);
 
 const PLACE_NAMES: Readonly<Record<MainPlace, string>> = {
   open: 'the open dependencies',
@@ -141,7 +142,8 @@ function checkPlaces(seen: TaskSnapshot, record: RecordSnapshot): Finding[] {
     if (line === ownLine(record)) continue;
     findings.push(found(seen, 'elsewhere', `it is ${state}, and in line ${line}`, { line }));
   }
-  if (seen.locks === 'part' && !MAY_HAVE_LOCKS.has(state))
+  const mayHaveLocks = MAY_HAVE_LOCKS.has(state) || (seen.locks === 'kept' && BETWEEN_ATTEMPTS.has(state));
+  if ((seen.locks === 'part' || seen.locks === 'kept') && !mayHaveLocks)
     findings.push(found(seen, 'elsewhere', `it is ${state}, and has locks or waits for them`));
   if (state === 'scheduled' && seen.timer !== undefined && seen.timer !== record.notBefore)
     findings.push(found(seen, 'home', `its timer is set to ${seen.timer}, not to its not_before ${record.notBefore}`));

@@ -22,6 +22,10 @@ export const limitKeys = {
     (priority: PriorityClass, limit: string, tenant: string) => `waiting:p${priority}:{${limit}}:${tenant}`,
     'zset per class, limit and tenant; task id -> ms since when it waits; limited tasks',
   ),
+  resumed: key(
+    (limit: string) => `resumed:${limit}`,
+    'zset per limit; task id -> class * 1e13 + ms when it resumed; limited tasks that need a slot but no rate token',
+  ),
   refills: key('refills', 'zset; limit -> ms when a manager is to admit whoever may pass; while somebody waits'),
 };
 

@@ -3,12 +3,18 @@
 --
 -- A task that is ready or running holds a slot of its limit. Others wait in lines: one for each class and tenant,
 -- served in turns. A limit may also have a rate, in tokens per span of time: each task that comes in spends one.
+--
+-- A suspended task that resumes needs a slot but no token. Without a free slot it joins its line and is also listed in
+-- `resumed`, so that it can pass the tasks that wait for a token. That key is accessed with redis.pcall: see common.lua.
 local REFILLS, LIMITS = PREFIX .. ':refills', PREFIX .. ':limits'
 -- Limits where this call gave a slot back.
 local freed = {}
+-- Greater than any time, so that `resumed` is ordered by class first.
+local CLASS_MS = 1e13
 
 local function limit_key(key) return PREFIX .. ':limit:' .. key end
 local function using_key(key) return PREFIX .. ':using:' .. key end
+local function resumed_key(key) return PREFIX .. ':resumed:' .. key end
 local function turns_key(key, class) return PREFIX .. ':turns:p' .. class .. ':' .. key end
 local function waiting_key(key, class, tenant)
   return PREFIX .. ':waiting:p' .. class .. ':{' .. key .. '}:' .. tenant
@@ -80,6 +86,7 @@ end
 
 local function leave_line(id, key, class, tenant)
   redis.call('ZREM', waiting_key(key, class, tenant), id)
+  redis.pcall('ZREM', resumed_key(key), id)
   remove_empty_line(key, class, tenant)
 end
 
@@ -100,15 +107,30 @@ local function take_first_waiting(key)
   end
 end
 
+-- Removes the most urgent resumed task from `resumed` and from its line. -> its id | nil
+local function take_first_resumed(key)
+  local id = redis.pcall('ZPOPMIN', resumed_key(key))[1]
+  if not id then return nil end
+  local task = HMGET(key_of('task', id), TASK.priority, TASK.tenant)
+  if task.priority then leave_line(id, key, task.priority, task.tenant or '') end
+  return id
+end
+
 -- Whether a limit has room, or will have some in time, and no manager is to look at it: those who wait there would wait
 -- for ever.
 local function needs_check(key) return ms_until_room(key) ~= 0 and not redis.call('ZSCORE', REFILLS, key) end
 
 -- Takes a slot for a task, or puts it into its line. While tasks wait, others queue up behind them, even if there is
--- room.
+-- room, except for a task that resumes.
 -- -> true if it may run
-local function take_slot_or_wait(id, key, class, tenant)
-  if not has_waiting(key) then
+local function take_slot_or_wait(id, key, class, tenant, resumes)
+  if resumes then
+    if ms_until_room(key) ~= 0 then
+      take_slot(id, key)
+      return true
+    end
+    redis.pcall('ZADD', resumed_key(key), digits(class * CLASS_MS + now), id)
+  elseif not has_waiting(key) then
     local wait, spent_until = ms_until_room(key)
     if not wait then
       take_slot(id, key, spent_until)
@@ -141,11 +163,18 @@ local function admit(key, budget, ready)
       break
     end
     local wait, spent_until = ms_until_room(key)
+    if wait == 0 then break end
+    local id
     if wait then
-      if wait > 0 then check_limit_at(key, now + wait) end
-      break
+      id = take_first_resumed(key)
+      if not id then
+        check_limit_at(key, now + wait)
+        break
+      end
+    else
+      id = take_first_waiting(key)
+      if id and redis.pcall('ZREM', resumed_key(key), id) == 1 then spent_until = nil end
     end
-    local id = take_first_waiting(key)
     budget = budget - 1
     local task = id and read_task(id)
     if task and task.state == 'limited' then

@@ -4,7 +4,7 @@
 import { locksOf } from '../model/locks.js';
 import { earliest, LIMITS_AT_ONCE, type TaskModel } from '../model/model.js';
 import { type Changes, placeReady } from '../model/moves.js';
-import { checkLimitAt, deleteIfUnused, hasWaiting, limitOf, msUntilRoom, takeSlot } from './model-slots.js';
+import { checkLimitAt, deleteIfUnused, hasWaiting, leaveLine, limitOf, msUntilRoom, takeSlot } from './model-slots.js';
 import { takeNext } from './rules.js';
 import type { LimitDefinition } from './store.js';
 
@@ -52,15 +52,18 @@ function admit(model: TaskModel, key: string, changes: Changes, budget: number):
       break;
     }
     const wait = msUntilRoom(model, key);
-    if (wait !== undefined) {
-      if (wait > 0) checkLimitAt(model, key, model.now + wait);
+    if (wait === 0) break;
+    const { resumed } = model.limits.get(key)!;
+    if (wait !== undefined && resumed.size === 0) {
+      checkLimitAt(model, key, model.now + wait);
       break;
     }
-    const id = takeFirst(model, key);
+    const id = wait === undefined ? takeFirst(model, key) : takeFirstResumed(model, key);
+    const isResumed = wait !== undefined || (id !== undefined && resumed.delete(id));
     left -= 1;
     const record = id === undefined ? undefined : model.tasks.get(id);
     if (record?.state !== 'limited') continue;
-    takeSlot(model, key, record.task.id);
+    takeSlot(model, key, record.task.id, !isResumed);
     placeReady(model, record, changes);
   }
   return left;
@@ -71,6 +74,16 @@ function takeFirst(model: TaskModel, key: string): string | undefined {
   const line = model.limits.get(key)!.lines.find(({ turns }) => turns.size > 0)!;
   const id = takeNext(line);
   deleteIfUnused(model, key);
+  return id;
+}
+
+/** Takes the most urgent task that needs no token. */
+function takeFirstResumed(model: TaskModel, key: string): string {
+  const { resumed } = model.limits.get(key)!;
+  const id = earliest(resumed, Number.POSITIVE_INFINITY, 1)[0]!;
+  resumed.delete(id);
+  const task = model.tasks.get(id)?.task;
+  if (task !== undefined) leaveLine(model, key, task.priority, task.tenant ?? '', id);
   return id;
 }
 

@@ -4,6 +4,9 @@ import { leaveLocks, takeLocksOrWait } from '../model/locks.js';
 import { addTo, type LimitRecord, removeFrom, type TaskModel, type TaskRecord } from '../model/model.js';
 import { addTask, emptyLine, type Line, removeTask, spend, waitForToken } from './rules.js';
 
+/** Greater than any time, so that resumed tasks are ordered by class first. */
+const CLASS_MS = 1e13;
+
 export function hasWaiting(model: TaskModel, key: string): boolean {
   return model.limits.get(key)?.lines.some(({ turns }) => turns.size > 0) === true;
 }
@@ -21,22 +24,28 @@ export function msUntilRoom(model: TaskModel, key: string): number | undefined {
   return definition?.rate === undefined ? undefined : waitForToken(definition.rate, spentUntil, model.now);
 }
 
-export function takeSlot(model: TaskModel, key: string, id: string): void {
+export function takeSlot(model: TaskModel, key: string, id: string, spendsToken = true): void {
   addTo(model.using, key, id);
   const limit = model.limits.get(key);
   const rate = limit?.definition?.rate;
-  if (rate !== undefined) limit!.spentUntil = spend(rate, limit!.spentUntil, model.now);
+  if (rate !== undefined && spendsToken) limit!.spentUntil = spend(rate, limit!.spentUntil, model.now);
 }
 
 /**
  * Takes a slot, or joins the line. If other tasks wait, a new one always joins the line, even if there is room: they are admitted in
- * order. A task that needs locks instead takes these, or waits for them.
+ * order. A task that resumes needs only a free slot. A task that needs locks instead takes these, or waits for them.
  */
 export function takeSlotOrWait(model: TaskModel, record: TaskRecord): boolean {
   const { task } = record;
   const { limit: key } = task;
   if (key === undefined) return takeLocksOrWait(model, record);
-  if (!hasWaiting(model, key)) {
+  if (record.state === 'suspended') {
+    if (msUntilRoom(model, key) !== 0) {
+      takeSlot(model, key, task.id, false);
+      return true;
+    }
+    limitOf(model, key).resumed.set(task.id, task.priority * CLASS_MS + model.now);
+  } else if (!hasWaiting(model, key)) {
     const wait = msUntilRoom(model, key);
     if (wait === undefined) {
       takeSlot(model, key, task.id);
@@ -56,7 +65,7 @@ export function limitOf(model: TaskModel, key: string): LimitRecord {
   const known = model.limits.get(key);
   if (known !== undefined) return known;
   const lines: [Line, Line, Line, Line] = [emptyLine(), emptyLine(), emptyLine(), emptyLine()];
-  const made: LimitRecord = { spentUntil: 0, lines };
+  const made: LimitRecord = { spentUntil: 0, lines, resumed: new Map() };
   model.limits.set(key, made);
   return made;
 }
@@ -79,6 +88,7 @@ export function leaveLimit(model: TaskModel, record: TaskRecord): void {
 export function leaveLine(model: TaskModel, key: string, priority: number, tenant: string, id: string): void {
   const line = model.limits.get(key)?.lines[priority];
   if (line !== undefined) removeTask(line, tenant, id);
+  model.limits.get(key)?.resumed.delete(id);
   deleteIfUnused(model, key);
 }
 

@@ -3,7 +3,7 @@
 import { LADDER_TOP_MS, ladderMs } from '../../../base/bus/delay-ladder.js';
 import { BUS_ONLY } from '../../../base/instances.js';
 import { admitFreed } from '../limits/model-admit.js';
-import { freeSlot, leaveLimit, takeSlot } from '../limits/model-slots.js';
+import { freeSlot, leaveLine, takeSlot } from '../limits/model-slots.js';
 import type { TaskStore } from '../store.js';
 import type {
   ClaimAnswer,
@@ -16,7 +16,7 @@ import type {
 } from '../store-types.js';
 import { agentsOf, assignReady, useQueues } from './assign.js';
 import { releaseDependents } from './dependents.js';
-import { hasLocks, keepsLocks, leaveLocks } from './locks.js';
+import { hasLocks, keepsLocks, leaveAttemptLocks } from './locks.js';
 import {
   BACKSTOP_MS,
   DEPENDENTS_AT_ONCE,
@@ -69,7 +69,7 @@ export function claim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
     record.readyAt = Math.min(model.now, record.dueAt!);
   } else if (record.state === 'limited' && record.task.limit !== undefined && holder.startsWith(BUS_ONLY) && !late) {
     // A bus-only agent reports a task when it has begun already. If it were refused because the limit is reached, the task would run twice.
-    leaveLimit(model, record);
+    leaveLine(model, record.task.limit, record.task.priority, record.task.tenant ?? '', id);
     takeSlot(model, record.task.limit!, id);
     moveTo(record, 'ready');
     record.readyAt = model.now;
@@ -169,18 +169,20 @@ function carryOut(
         addToHistory(model, record, verdict.error);
       }
       endAttempt(model, record);
-      leaveLimit(model, record);
+      leaveAttemptLocks(model, record);
+      if (record.task.limit !== undefined) freeSlot(model, record.task.limit, record.task.id);
       record.error = verdict.error;
       return delay(model, record, Math.round(ladderMs(verdict.afterMs)));
     case 'suspend':
       endAttempt(model, record);
-      leaveLocks(model, record);
+      leaveAttemptLocks(model, record, verdict.keepsLocks);
       if (!suspend(model, record, verdict)) makeReady(model, record, changes);
       else if (record.task.limit !== undefined) freeSlot(model, record.task.limit, record.task.id);
       break;
     case 'hand_back':
     case 'decline':
       endAttempt(model, record);
+      leaveAttemptLocks(model, record);
       if (verdict.do === 'decline') {
         record.attempt -= 1;
         useQueues(model, record.task.capability);
@@ -274,6 +276,7 @@ export function rescue(
       changes.ended.push({ id, capability: record.task.capability, ...end });
     } else {
       endAttempt(model, record);
+      leaveAttemptLocks(model, record);
       makeReady(model, record, changes);
     }
   }

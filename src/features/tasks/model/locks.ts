@@ -1,11 +1,15 @@
 // The locks that tasks need, in the model of tasks. The locks themselves are in another world, which is not part of the model: task-locks.lua
 // does the same in Redis.
+import { partitionOf } from '../../../base/partitions.js';
 import type { TaskLocks } from '../../locks/task-locks.js';
 import type { TaskModel, TaskRecord } from './model.js';
 
 const NONE: TaskLocks = {
   take: () => true,
-  leave: () => undefined,
+  serve: () => undefined,
+  endAttempt: () => undefined,
+  leaveAll: () => undefined,
+  isWaiting: () => false,
   hasAll: () => true,
   placeOf: () => 'none',
   hold: (_task, _holder, token) => token,
@@ -21,6 +25,15 @@ const worlds = new WeakMap<TaskModel, TaskLocks>();
 /** Without this, tasks get all locks at once. */
 export function useLocks(model: TaskModel, locks: TaskLocks): void {
   worlds.set(model, locks);
+  locks.serve({
+    isStale(id, token) {
+      const record = model.tasks.get(id);
+      return partitionOf(id) === 0 && (record?.state !== 'running' || record.token !== token);
+    },
+    wake(id, now) {
+      if (model.suspended.has(id)) model.suspended.set(id, now);
+    },
+  });
 }
 
 export const locksOf = (model: TaskModel): TaskLocks => worlds.get(model) ?? NONE;
@@ -39,6 +52,12 @@ export function keepsLocks(model: TaskModel, record: TaskRecord): boolean {
   return hasLocks(model, record) || takeLocksOrWait(model, record);
 }
 
+/** Frees everything that a task holds or waits for. */
 export function leaveLocks(model: TaskModel, { task }: TaskRecord): void {
-  if (task.locks !== undefined) locksOf(model).leave(task.id);
+  locksOf(model).leaveAll(task.id, task.locks ?? []);
+}
+
+/** Frees the locks that end with an attempt. `keeps`: from now on the task keeps its locks until it ends. */
+export function leaveAttemptLocks(model: TaskModel, { task }: TaskRecord, keeps = false): void {
+  locksOf(model).endAttempt(task.id, task.locks ?? [], keeps);
 }

@@ -127,6 +127,7 @@ function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
   if (
     isFinalState(state) ||
     (how.onlyReady === true && state !== 'ready') ||
+    (how.onlyLimited === true && state !== 'limited') ||
     (how.onlyUnapproved === true && !isUnapproved)
   ) {
     return { outcome: 'already_final', state, capability, released: { outcome: 'settled', ...nothing } };

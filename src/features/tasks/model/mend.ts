@@ -7,7 +7,7 @@ import { checkLimitAt, freeSlot, joinLine, leaveLine, needsCheck } from '../limi
 import type { MendAnswer, MendRequest, RecountAnswer, RecountRequest } from '../repair-store.js';
 import { isConfirmed } from '../rules/outbox.js';
 import { isFinalState } from '../rules/states.js';
-import { leaveLocks, locksOf, takeLocksOrWait } from './locks.js';
+import { leaveAttemptLocks, leaveLocks, locksOf, takeLocksOrWait } from './locks.js';
 import {
   APPROVAL,
   addTo,
@@ -160,9 +160,13 @@ function mendLimit(
 
 function mendLocks(model: TaskModel, record: TaskRecord | undefined, changes: Changes, done: Set<string>): void {
   const { state, task } = record ?? {};
-  if (record === undefined || task?.locks === undefined) return;
-  const place = locksOf(model).placeOf(task.id, task.locks);
-  if (state === 'limited' && place !== 'waits') {
+  if (record === undefined || task === undefined) return;
+  const place = locksOf(model).placeOf(task.id, task.locks ?? []);
+  if (state === 'suspended' || state === 'retrying') {
+    if (place === 'none' || place === 'kept') return;
+    leaveAttemptLocks(model, record);
+    done.add('locks');
+  } else if (state === 'limited' && task.locks !== undefined && place !== 'waits') {
     if (takeLocksOrWait(model, record)) placeReady(model, record, changes);
     done.add('locks');
   } else if (place !== 'none' && state !== 'limited' && state !== 'ready' && state !== 'running') {

@@ -37,6 +37,9 @@ export const REFUSAL = '#refusal';
 /** An event for the handler of a task, by its name: '#event:<name>'. */
 export const EVENT = '#event';
 
+/** Followed by a ticket that the task owns: the target of a wait for a lock. */
+export const LOCK_TARGET = '#lock:';
+
 /** The most past attempts to keep for a task. */
 export const HISTORY = 20;
 
@@ -123,6 +126,8 @@ export interface LimitRecord {
   spentUntil: number;
   /** The waiting tasks, by priority. */
   readonly lines: readonly [Line, Line, Line, Line];
+  /** The waiting tasks that resumed after a suspension and need no token, ordered by class and then by time. */
+  readonly resumed: Index;
 }
 
 export type ScheduleRecord = { -readonly [K in keyof StoredSchedule]: StoredSchedule[K] };

@@ -2,7 +2,8 @@
 import { isFinalState } from '../rules/states.js';
 import type { EventAnswer, ReadyTask, SentEvent, Verdict } from '../store-types.js';
 import { closesCircle } from './circles.js';
-import { APPROVAL, EVENT, earliest, MOST_EFFECTS, type TaskModel, type TaskRecord } from './model.js';
+import { locksOf } from './locks.js';
+import { APPROVAL, EVENT, earliest, LOCK_TARGET, MOST_EFFECTS, type TaskModel, type TaskRecord } from './model.js';
 import { type Changes, forgetWaiting, makeReady, moveTo, newChanges, runOf } from './moves.js';
 
 /** A manager looks at each suspended task this often, in case a target ended without a notice. */
@@ -64,7 +65,7 @@ export function neededUntil(model: TaskModel, run: string): number | undefined {
   return readers.size === 0 ? undefined : model.now;
 }
 
-const isAnsweredToTask = (target: string): boolean => /^#(approval|handoff|event):/.test(target);
+const isAnsweredToTask = (target: string): boolean => /^#(approval|handoff|event|lock):/.test(target);
 const isRun = (target: string): boolean => target.startsWith(RUN);
 const runIn = (target: string): string => target.slice(RUN.length);
 
@@ -84,6 +85,7 @@ function isThere(model: TaskModel, { effects }: TaskRecord, target: string): boo
     const state = model.runs.get(runIn(target))?.state;
     return state === undefined || state === 'completed' || state === 'failed';
   }
+  if (target.startsWith(LOCK_TARGET)) return !locksOf(model).isWaiting(target.slice(LOCK_TARGET.length));
   if (isAnsweredToTask(target)) return effects?.has(target) === true;
   // The model has no votes. Their end is told with resumeFor().
   if (target.startsWith('#')) return false;

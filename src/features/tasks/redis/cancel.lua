@@ -6,7 +6,7 @@
 --   ends_as: "cancelled" | "dead"
 --   reason
 --   err: JSON
---   only: "ready": not if it has another state | "approval": only if it needs an approval before it runs | ''
+--   only: "ready" | "limited": not if it has another state | "approval": only if it needs an approval before it runs | ''
 -- Reply:
 --   {"cancelled" | "already_final", state until now, instance that runs it | "", capability,
 --     {tasks that are ready now}, {dependents that ended}, 1 if more dependents are to be released | 0}

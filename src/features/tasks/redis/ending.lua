@@ -76,7 +76,7 @@ local function end_task(id, state, reason, output, err, parents, task)
   if task.timeout or task.deadline_at then redis.call('ZREM', PREFIX .. ':deadlines', id) end
   if task.unique then release_unique(id, task.unique) end
   if task.limit then limits().leave_limit(id, task.limit, task.state, task.priority) end
-  if task.locks then task_locks().leave(id, task.locks) end
+  if task.locks or task.owns_tickets then task_locks().leave_all(id, task) end
 
   local head = '"id":"' .. id .. '","status":"' .. state .. '","attempt":' .. (task.attempt or 0)
   -- The grammar of names leaves nothing in them that JSON would have to escape.

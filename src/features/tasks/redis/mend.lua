@@ -16,7 +16,7 @@ local id, holder_seen, agent_seen, dependency = unpack(ARGV, 4, 7)
 local redispatch, unique, limit_seen, line_seen, no_letter = unpack(ARGV, 8, 12)
 local task = HMGET(key_of('task', id), TASK.state, TASK.priority, TASK.holder, TASK.timeout, TASK.deadline_at,
   TASK.not_before, TASK.submitted_at, TASK.started_at, TASK.in_run, TASK.reserved_agent, TASK.reason, TASK.unique,
-  TASK.limit, TASK.tenant, TASK.locks, TASK.approval)
+  TASK.limit, TASK.tenant, TASK.locks, TASK.owns_tickets, TASK.approval)
 local state = task.state
 local run, own_key = split(id)
 local MOST_EDGES = 2000
@@ -119,12 +119,14 @@ if state == 'limited' and task.limit and limits().needs_check(task.limit) then
   note('refill')
 end
 
-local lock_place = task.locks and task_locks().place_of(id, task.locks) or 'none'
+local lock_place = (task.locks or task.owns_tickets) and task_locks().place_of(id, task.locks) or 'none'
+local is_between_attempts = state == 'suspended' or state == 'retrying'
 if state == 'limited' and task.locks and lock_place ~= 'waits' then
   if task_locks().take_or_wait(id, task.locks, task.priority) then place_ready(id, read_task(id), ready) end
   note('locks')
-elseif lock_place ~= 'none' and state ~= 'limited' and state ~= 'ready' and state ~= 'running' then
-  task_locks().leave(id, task.locks)
+elseif lock_place ~= 'none' and state ~= 'limited' and state ~= 'ready' and state ~= 'running'
+  and not (is_between_attempts and lock_place == 'kept') then
+  if is_between_attempts then task_locks().end_attempt(id, task) else task_locks().leave_all(id, task) end
   note('locks')
 end
 

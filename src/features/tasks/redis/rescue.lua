@@ -22,7 +22,7 @@ table.sort(ids)
 for _, id in ipairs(ids) do
   local key = key_of('task', id)
   local task = HMGET(key, TASK.state, TASK.holder, TASK.capability, TASK.timeout, TASK.deadline_at, TASK.attempt,
-    TASK.started_at)
+    TASK.started_at, TASK.locks, TASK.owns_tickets)
   if task.state == 'running' and task.holder == holder then
     local lost = redis.call('HINCRBY', key, TASK.lost_attempts, 1)
     add_to_history(id, task.attempt, holder, task.started_at,
@@ -34,6 +34,7 @@ for _, id in ipairs(ids) do
       ended[#ended + 1] = { id, task.capability, 'dead', 'agents_lost' }
     else
       drop_timeout(id, task.timeout, task.deadline_at)
+      if task.owns_tickets then task_locks().end_attempt(id, task) end
       make_ready(id, ready)
     end
   end

@@ -40,6 +40,7 @@ export const scripts = {
   rescue: taskScript('rescue', SUSPENDED, 'ending'),
   expire: taskScript('expire'),
   watch: taskReader('watch'),
+  waitOf: taskReader('wait-of'),
   redrive: taskScript('redrive'),
   reserveDeadLetters: taskScript('reserve-dead-letters'),
   markDeadLettersPublished: taskScript('dead-letters-published'),

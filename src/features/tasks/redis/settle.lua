@@ -9,7 +9,7 @@
 --     | "hand_back": again at once | "suspend": it waits for something, and did not fail
 --     | "decline": the agent has not begun, so this is no attempt
 --   output: JSON; of "suspend": {"for": [targets], "any": whether one of them is enough,
---     "reads": [tasks whose results its handler reads]}
+--     "reads": [tasks whose results its handler reads], "keeps_locks": whether it keeps its locks until it ends}
 --   after: ms until the next attempt; or, if the task dies, the reason
 --   err: JSON
 --   capabilities of which the agent can take another task at once: ',review,deploy,'
@@ -148,7 +148,9 @@ local function settle(i)
     else
       redis.call('SREM', PREFIX .. ':held:' .. task.holder, id)
       drop_timeout(id, task.timeout, task.deadline_at)
-      if task.locks then task_locks().leave(id, task.locks) end
+      if task.locks or task.owns_tickets then
+        task_locks().end_attempt(id, task, verdict == 'suspend' and cjson.decode(output).keeps_locks)
+      end
       if waits then
         if verdict == 'retry' then
           redis.call('HINCRBY', key, TASK.failed_attempts, 1)

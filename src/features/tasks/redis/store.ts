@@ -214,9 +214,15 @@ export class RedisTaskStore extends TaskRepairs implements TaskStore {
     return { outcome: outcome as HandoffAnswered['outcome'], ready: readyTasks(ready) };
   }
 
+  async waitOf(id: string, maxTargets: number): ReturnType<TaskStore['waitOf']> {
+    const [any, targets] = (await this.#run('waitOf', [id, maxTargets])) as [number?, string[]?];
+    return targets === undefined ? undefined : { targets: targets.sort(), any: any === 1 };
+  }
+
   async cancel(id: string, how: Parameters<TaskStore['cancel']>[1]): Promise<CancelAnswer> {
     const error = JSON.stringify(cancelError(id, how));
-    const only = how.onlyReady === true ? 'ready' : how.onlyUnapproved === true ? 'approval' : '';
+    const onlyIn = how.onlyReady === true ? 'ready' : how.onlyLimited === true ? 'limited' : '';
+    const only = how.onlyUnapproved === true ? 'approval' : onlyIn;
     const args = [id, how.state, how.reason, error, only];
     const [outcome, state, holder, capability, ...released] = (await this.#run('cancel', args)) as [
       ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],
@@ -334,7 +340,8 @@ const waitingText = ({ capabilities, least, yields }: WaitingWanted): string =>
 function outputOf(verdict: Verdict): string {
   if (verdict.do === 'complete') return verdict.output;
   if (verdict.do !== 'suspend') return '';
-  return JSON.stringify({ for: verdict.for, any: verdict.any === true, reads: verdict.reads ?? [] });
+  const { any = false, reads = [], keepsLocks = false } = verdict;
+  return JSON.stringify({ for: verdict.for, any, reads, keeps_locks: keepsLocks });
 }
 
 /** The fifth argument of a settlement. */

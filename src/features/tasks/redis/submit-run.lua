@@ -113,7 +113,7 @@ end
 -- again from its message, and now its run is submitted again. Reports on the old task are refused as stale.
 local function discard(id)
   local task = HMGET(key_of('task', id), TASK.state, TASK.priority, TASK.holder, TASK.reserved_agent, TASK.unique,
-    TASK.limit, TASK.locks, TASK.approval)
+    TASK.limit, TASK.locks, TASK.owns_tickets, TASK.approval)
   stop_asking(id, task.approval)
   redis.call('ZREM', ready_key(task.priority), id)
   for _, index in ipairs({ 'timers', 'suspended', 'deadlines', 'retention', 'runs', 'burying' }) do
@@ -123,7 +123,7 @@ local function discard(id)
   if task.reserved_agent then redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id) end
   if task.unique then release_unique(id, task.unique) end
   if task.limit then limits().leave_limit(id, task.limit, task.state, task.priority) end
-  if task.locks then task_locks().leave(id, task.locks) end
+  if task.locks or task.owns_tickets then task_locks().leave_all(id, task) end
   redis.call('UNLINK', key_of('task', id), key_of('outcome', id), key_of('open', id), key_of('watchers', id),
     key_of('history', id), key_of('once', id), key_of('handoffs', id),
     suspended().waiters_key(id))

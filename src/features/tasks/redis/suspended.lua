@@ -2,7 +2,7 @@
 -- scripts that suspend tasks, or end what these wait for: they call suspended().resume(...), see common.lua.
 --
 -- A target is what a task waits for: the id of a task, '#run:<id>', '#vote:<id>', '#approval:<key>', '#handoff:<number>'
--- or '#event:<name>'. The last three are answered to the task itself.
+-- '#event:<name>' or '#lock:<ticket>'. The last four are answered to the task itself.
 local SUSPENDED = PREFIX .. ':suspended'
 -- A manager looks at each suspended task this often, in case the target ended without a notice: a process of an earlier
 -- version gives none.
@@ -15,7 +15,7 @@ local function run_of_target(target) return string.match(target, '^#run:(.+)$') 
 
 local function is_answered_to_task(target)
   local kind = string.match(target, '^#(%a+):')
-  return kind == 'approval' or kind == 'handoff' or kind == 'event'
+  return kind == 'approval' or kind == 'handoff' or kind == 'event' or kind == 'lock'
 end
 
 local function is_final(state) return not state or state == 'completed' or state == 'dead' or state == 'cancelled' end
@@ -28,6 +28,8 @@ local function is_there(id, target)
     local state = redis.call('HGET', key_of('run', run), RUN.state)
     return not state or state == 'completed' or state == 'failed'
   end
+  local ticket = string.match(target, '^#lock:(.+)$')
+  if ticket then return not task_locks().is_waiting(ticket) end
   if is_answered_to_task(target) then return redis.call('HEXISTS', key_of('once', id), target) == 1 end
   local vote = string.match(target, '^#vote:(.+)$')
   if vote then

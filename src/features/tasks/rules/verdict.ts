@@ -34,6 +34,7 @@ export type AttemptEnd =
       readonly any?: boolean;
       readonly afterMs?: number;
       readonly reads?: readonly string[];
+      readonly keepsLocks?: boolean;
     }
   /** The agent is stopping or cannot run this task. This does not count as a failed attempt. */
   | { readonly kind: 'handed_back' };

@@ -67,7 +67,6 @@ function explainLocks(snapshot: StoredTaskSnapshot, needs: readonly string[]): E
   }
   const holder = first.holders[0]!;
   const since = formatDuration(Math.max(0, nowMs - holder.since));
-  const who = holder.instance === '' ? `task ${holder.task}` : partyText(holder);
-  const sentence = `Waits for ${list(named)}, which it takes together: ${who} holds '${first.lock}' for ${since}`;
+  const sentence = `Waits for ${list(named)}, which it takes together: ${partyText(holder)} holds '${first.lock}' for ${since}`;
   return { reason: 'limited', sentence, facts };
 }

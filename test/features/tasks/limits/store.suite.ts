@@ -1,6 +1,6 @@
 // What every LimitStore promises, in the same sentences for memory and Redis, together with the task store it shares a world with.
 import type { LimitStore } from '../../../../src/features/tasks/limits/store.js';
-import type { NewTask } from '../../../../src/features/tasks/store-types.js';
+import type { NewTask, Verdict } from '../../../../src/features/tasks/store-types.js';
 import {
   aContext,
   aTask,
@@ -233,6 +233,48 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       expect((await release()).ready.map(({ id }) => id)).toEqual(['t3']);
       world.pass(500);
       expect((await release()).ready.map(({ id }) => id)).toEqual(['t4']);
+    });
+
+    const SLEEP: Verdict = { do: 'suspend', for: [], afterMs: 100 };
+
+    it('is not charged when a suspended task resumes, which passes tasks that wait for a token', async () => {
+      await submitAll(['t1', 't2', 't3']);
+      await stage.run('t1', SLEEP);
+      world.pass(100);
+      expect((await release()).ready.map(({ id }) => id)).toEqual(['t1']);
+      world.pass(400);
+      expect((await release()).ready.map(({ id }) => id)).toEqual(['t3']);
+    });
+
+    it.each([
+      ['while there is no token', 100],
+      ['while there is a token', 1000],
+    ])('is not charged to a resumed task that had to wait for a slot, %s', async (_, laterMs) => {
+      await world.limits.set('gpu', { concurrency: 1, rate: { tokens: 2, perMs: 1000 } });
+      await submitAll(['t1', 't2']);
+      expect(await stage.run('t1', SLEEP)).toEqual(['t2']);
+      world.pass(laterMs);
+      await release();
+      expect(await state('t1')).toBe('limited');
+      world.pass(1);
+      await submitAll(['t3', 't4']);
+      expect(await stage.run('t2')).toEqual(['t1']);
+      expect(await stage.run('t1')).toEqual(laterMs === 100 ? [] : ['t3']);
+      if (laterMs > 100) expect(await stage.run('t3')).toEqual(['t4']);
+    });
+
+    it('lets a resumed task have a freed slot before an earlier task that waits for a token', async () => {
+      await world.limits.set('gpu', { concurrency: 1, rate: { tokens: 2, perMs: 1000 } });
+      await submitAll(['t1', 't2', 't3']);
+      await stage.run('t1', SLEEP);
+      world.pass(100);
+      await release();
+      expect(await stage.run('t2')).toEqual(['t1']);
+      // The retry of the resumed task needs a token again.
+      await stage.run('t1', retry(100));
+      world.pass(100);
+      await release();
+      expect(await states('t1', 't3')).toEqual(['limited', 'limited']);
     });
 
     it('is not given back with the task, and spent again by each attempt', async () => {

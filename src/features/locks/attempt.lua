@@ -1,0 +1,8 @@
+-- Checks the attempt for which a lock script is called. Put after locks.lua.
+
+-- Whether the attempt with this token has ended. `task_key` is '' for a task in another partition, which passes.
+local function is_stale(task_key, token)
+  if task_key == '' then return false end
+  local task = HMGET(task_key, TASK.state, TASK.token)
+  return task.state ~= 'running' or task.token ~= token
+end

@@ -1,0 +1,16 @@
+#!lua flags=allow-oom
+-- Ends the wait of a ticket that is part of a deadlock. A ticket that only waits behind others gets its lock instead.
+--
+-- ARGV[3..]: ticket, description of the cycle
+-- Reply: 1 | 0: the ticket does not wait, or a recovery is in progress
+local ticket, cycle = ARGV[3], ARGV[4]
+local t = read_ticket(ticket)
+if not t.lock or t.token or t.together or is_recovering() then return 0 end
+if has_room(t.lock, t.mode) then
+  grant_waiting(ticket, t)
+  return 1
+end
+end_ticket(ticket, t, { cause = 'cycle', cycle = cycle })
+if not t.kept then tell_holder(t.instance, { kind = 'cycle', ticket = ticket, cycle = cycle }) end
+admit_waiting(t.lock)
+return 1

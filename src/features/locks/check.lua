@@ -1,0 +1,26 @@
+#!lua flags=allow-oom
+-- Visits the locks with a wait queue whose check is due. Admits waiters that were left, since a suspended task does not
+-- poll.
+--
+-- ARGV[3]: the maximum number of locks to visit
+-- Reply: those that a task holds across its attempts, and that may therefore be part of a deadlock
+local MAX_HOLDERS = 100
+local function is_kept(lock)
+  for _, ticket in ipairs(redis.call('ZRANGE', holders_key(lock), 0, MAX_HOLDERS - 1)) do
+    if redis.call('HEXISTS', ticket_key(ticket), TICKET.kept) == 1 then return true end
+  end
+  return false
+end
+
+local kept = {}
+if is_recovering() then return kept end
+for _, lock in ipairs(redis.call('ZRANGEBYSCORE', LOCK_CHECKS, '-inf', whole(now), 'LIMIT', 0, ARGV[3])) do
+  admit_waiting(lock)
+  if redis.call('EXISTS', line_key(lock)) == 0 then
+    redis.call('ZREM', LOCK_CHECKS, lock)
+  else
+    redis.call('ZADD', LOCK_CHECKS, whole(now + CHECK_MS), lock)
+    if is_kept(lock) then kept[#kept + 1] = lock end
+  end
+end
+return kept

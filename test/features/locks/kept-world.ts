@@ -1,0 +1,31 @@
+// A task store and a lock store over the same data, for the tests of locks that outlast the attempts of a task.
+import { ManualClock } from '../../../src/base/manual-clock.js';
+import type { LockStore } from '../../../src/features/locks/store.js';
+import { MemoryWorld, memoryStores } from '../../../src/features/memory.js';
+import type { TaskStoreWorld } from '../../support/task-stage.js';
+
+export interface KeptWorld extends TaskStoreWorld {
+  readonly locks: LockStore;
+  /** The store restarts without losing data, which begins a recovery. */
+  restart(): Promise<void>;
+}
+
+export async function memoryKeptWorld(): Promise<KeptWorld> {
+  const clock = new ManualClock();
+  const world = new MemoryWorld({ clock });
+  const { tasks, locks } = memoryStores(world);
+  return {
+    store: tasks,
+    locks,
+    another: async () => world.tasks.store(),
+    now: () => clock.now(),
+    pass: (ms) => clock.advance(ms),
+    register: async () => undefined,
+    restart: async () => world.locks.remember()(),
+    async stored() {
+      const { tickets, locks, ends, owned, checks } = world.locks;
+      return [tickets, locks, ends, owned, checks].flatMap((map) => [...map.keys()]);
+    },
+    close: async () => undefined,
+  };
+}
