@@ -1,6 +1,6 @@
 // An attempt as the holder of locks. They are freed when it ends, also if its handler goes on.
 import type { PriorityClass } from '../base/priority.js';
-import type { LockHolder } from '../features/locks/keeper.js';
+import type { LockHolder, WorkflowLocks } from '../features/locks/keeper.js';
 import { LeaseLost } from '../features/tasks/errors.js';
 
 export class AttemptHolder implements LockHolder {
@@ -8,6 +8,7 @@ export class AttemptHolder implements LockHolder {
   readonly priority: PriorityClass;
   readonly began: number;
   readonly within: readonly string[];
+  workflow: WorkflowLocks | undefined;
   #over: AbortController | undefined;
   #ended = false;
   #why: Error | undefined;

@@ -7,7 +7,7 @@ import { validate } from '../../base/validate.js';
 import type { Instance } from '../instance.js';
 import { currentActor } from '../journal/actor.js';
 import { type Lock, type LockMode, lockModes, lockName } from './contract.js';
-import type { HeldLock, LockHolder } from './keeper.js';
+import type { HeldLock, LockHolder, LockWish } from './keeper.js';
 import { freeLocks, toLock } from './manage.js';
 import { checkTime } from './rules.js';
 
@@ -38,6 +38,22 @@ const QUERY: NamesOf<LockQuery> = { type: true, agent: true, task: true, limit: 
 
 /** Tickets that are held where the code runs: by the functions around it. */
 const around = new AsyncLocalStorage<readonly string[]>();
+
+/** Throws INVALID_INPUT for an invalid name or option. */
+export function checkedWish(lock: string, options: LockOptions = {}): Omit<LockWish, 'within'> {
+  checkOptions('the lock', options, OPTIONS);
+  const { mode = 'exclusive', waitMs, ttlMs, signal } = options;
+  if (!lockModes.includes(mode)) throw InvalidInput('The lock', `mode: use ${lockModes.join(' or ')}`);
+  if (waitMs !== undefined && waitMs !== Number.POSITIVE_INFINITY) checkTime('waitMs', waitMs, 0);
+  if (ttlMs !== undefined) checkTime('ttlMs', ttlMs, 1);
+  return {
+    lock: validate(lockName, lock, 'The lock'),
+    mode,
+    waitMs: waitMs === Number.POSITIVE_INFINITY ? undefined : waitMs,
+    ttlMs,
+    signal,
+  };
+}
 
 export class Locks {
   readonly #instance: Instance;
@@ -70,6 +86,8 @@ export class Locks {
     options?: LockOptions,
   ): Promise<T | HeldLock> {
     if (typeof work !== 'function') return this.#take(lock, work);
+    const section = this.#holder.workflow?.section(lock, work, options);
+    if (section !== undefined) return section;
     const outer = around.getStore() ?? [];
     const { ticket, ...held } = await this.#ask(lock, options, outer);
     let result: T;
@@ -93,21 +111,10 @@ export class Locks {
     return { ...held, release };
   }
 
-  #ask(lock: string, options: LockOptions = {}, outer: readonly string[]) {
-    checkOptions('the lock', options, OPTIONS);
-    const { mode = 'exclusive', waitMs, ttlMs, signal } = options;
-    if (!lockModes.includes(mode)) throw InvalidInput('The lock', `mode: use ${lockModes.join(' or ')}`);
-    if (waitMs !== undefined && waitMs !== Number.POSITIVE_INFINITY) checkTime('waitMs', waitMs, 0);
-    if (ttlMs !== undefined) checkTime('ttlMs', ttlMs, 1);
-    const wish = {
-      lock: validate(lockName, lock, 'The lock'),
-      mode,
-      waitMs: waitMs === Number.POSITIVE_INFINITY ? undefined : waitMs,
-      ttlMs,
-      signal,
-      within: [...new Set([...(this.#holder.within ?? []), ...outer, ...this.#open])],
-    };
-    return this.#instance.locks.acquire(wish, this.#holder);
+  #ask(lock: string, options: LockOptions | undefined, outer: readonly string[]) {
+    const { within: own = [], workflow } = this.#holder;
+    const within = [...new Set([...own, ...(workflow?.within() ?? []), ...outer, ...this.#open])];
+    return this.#instance.locks.acquire({ ...checkedWish(lock, options), within }, this.#holder);
   }
 
   /** A lock that is held, with its holders and who waits; undefined if nobody holds it. */

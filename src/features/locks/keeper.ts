@@ -8,9 +8,10 @@ import { onAbort } from '../../base/on-abort.js';
 import type { PriorityClass } from '../../base/priority.js';
 import { inBackground, type Loop, repeat } from '../../base/service.js';
 import type { Emitter } from '../../telemetry/emitter.js';
+import type { LockOptions } from './client.js';
 import type { LockMode } from './contract.js';
-import { Deadlock, LockHeld, LockLost } from './errors.js';
-import { checkTime, circleText, cycleError, partyText } from './rules.js';
+import { Deadlock } from './errors.js';
+import { checkTime, circleText, cycleError, forcedBy, heldError, lostLock } from './rules.js';
 import {
   type Circle,
   GONE_MS,
@@ -45,6 +46,18 @@ export interface LockHolder {
   readonly within?: readonly string[];
   /** When it aborts, all its locks are freed: its attempt has ended. */
   readonly signal?: AbortSignal;
+  /** Set while the task runs as a workflow. */
+  readonly workflow?: WorkflowLocks | undefined;
+}
+
+/** The locks of a workflow, which last across its waits. */
+export interface WorkflowLocks {
+  /** Runs `work` under such a lock. undefined: the caller is the code of a step, which takes a lock of its process instead. */
+  section<T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> | undefined;
+  /** The tickets of the sections around the caller. */
+  within(): readonly string[];
+  /** Keeps the workflow from suspending, which would free the locks of its process, until the returned function is called. */
+  hold(): Cancel;
 }
 
 export interface LockWish {
@@ -112,6 +125,7 @@ interface Claim {
   reject: (why: unknown) => void;
   readonly offs: Cancel[];
   cancelEnd: Cancel;
+  readonly endHold: Cancel | undefined;
   readonly holder: LockHolder;
 }
 
@@ -122,6 +136,8 @@ export class LockKeeper {
   readonly #watched = new Map<string, TaskLock>();
   /** Of these, those that were not found: their attempts may be ending. */
   #missing: ReadonlySet<string> = new Set();
+  /** By task-owned ticket. */
+  readonly #followers = new Map<string, () => void>();
   /** Tickets that are over here, and that the store may still have. */
   readonly #leftovers = new Set<string>();
   readonly #loop: Loop;
@@ -198,6 +214,15 @@ export class LockKeeper {
     };
   }
 
+  /** Calls `onChange` when a task-owned ticket was granted, refused or lost. A notice can be lost, so the caller has to poll as well. */
+  async follow(ticket: string, onChange: () => void): Promise<Cancel> {
+    await this.#listening.get();
+    this.#followers.set(ticket, onChange);
+    return () => {
+      if (this.#followers.get(ticket) === onChange) this.#followers.delete(ticket);
+    };
+  }
+
   #begin(question: LockQuestion, holder: LockHolder): Claim {
     const claim: Claim = {
       question,
@@ -213,6 +238,7 @@ export class LockKeeper {
       reject: () => undefined,
       offs: [],
       cancelEnd: () => undefined,
+      endHold: holder.workflow?.hold(),
       holder,
     };
     this.#claims.set(question.ticket, claim);
@@ -322,6 +348,7 @@ export class LockKeeper {
   #forget(claim: Claim): void {
     claim.phase = 'over';
     claim.cancelEnd();
+    claim.endHold?.();
     for (const off of claim.offs.splice(0)) off();
     this.#claims.delete(claim.question.ticket);
   }
@@ -370,17 +397,8 @@ export class LockKeeper {
     const state = await store.find(lock).catch(() => undefined);
     // It was granted, or given up, meanwhile.
     if (claim.phase === 'held' || claim.phase === 'over') return;
-    const [holder, ...others] = state?.holders ?? [];
-    const leftMs = (claim.recoversAt ?? 0) - this.#aheadMs - clock.monotonic();
-    const who =
-      leftMs > 0
-        ? `Redis may have forgotten who has it, and gives no locks for another ${Math.ceil(leftMs / 1000)} s`
-        : holder === undefined
-          ? 'others were before you'
-          : `${partyText(holder)} holds it`;
-    const more = others.length === 0 || leftMs > 0 ? '' : ` with ${others.length} more`;
-    const waited = cause === 'held' ? 'You did not want to wait' : `You waited ${waitMs} ms`;
-    this.#end(claim, LockHeld(lock, who + more, waited, { details: { lock, holders: state?.holders ?? [] } }));
+    const recoveryMs = (claim.recoversAt ?? 0) - this.#aheadMs - clock.monotonic();
+    this.#end(claim, heldError(lock, state, waitMs, recoveryMs));
     const waited_ms = clock.monotonic() - claim.askedAt;
     emitter.emit('lock.refused', { lock, holder: instance, task, cause, waited_ms });
   }
@@ -405,6 +423,7 @@ export class LockKeeper {
       this.#loop.turnNow();
       return;
     }
+    this.#followers.get(notice.ticket)?.();
     const claim = this.#claims.get(notice.ticket);
     if (notice.kind === 'forced' && claim === undefined)
       this.#watched.get(notice.ticket)?.lost(lostLock(notice.lock, forcedBy(notice)), false);
@@ -525,11 +544,6 @@ export class LockKeeper {
     off?.();
   }
 }
-
-const lostLock = (lock: string, why: string): Error => LockLost(lock, why, { details: { lock } });
-
-const forcedBy = ({ by, reason }: Extract<LockNotice, { kind: 'forced' }>): string =>
-  `${by} freed it by force (${reason})`;
 
 const UNREACHABLE = 'Redis could not be reached for too long';
 const GONE = 'the lease of this process had ended, or Redis lost its latest changes';

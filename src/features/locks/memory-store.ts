@@ -739,7 +739,9 @@ export class MemoryLockStore implements LockStore {
       if (known.held === undefined) world.admit(known.lock);
     } else if (endOf() === undefined) this.#createOwned(question);
     const why = endOf();
-    return why === undefined ? { now, ...stateOf(world.tickets.get(name)!) } : { now, outcome: 'ended', why };
+    if (why !== undefined) return { now, outcome: 'ended', why };
+    const ticket = world.tickets.get(name)!;
+    return ticket.held === undefined ? { now, outcome: 'waits' } : { now, ...heldAs(ticket), since: ticket.held.since };
   }
 
   #createOwned(question: OwnedQuestion): void {

@@ -8,7 +8,7 @@
 --   token of its attempt
 --   wait_ms: the ticket stops waiting after this time
 -- Reply: ms it is now, then
---   "held", token, ms when it ends or ''
+--   "held", token, ms when it ends or '', ms since when
 --   "waits"
 --   "ended", JSON of why
 --   "stale": the attempt has ended
@@ -57,4 +57,4 @@ elseif not t.ended then
 end
 t = read_ticket(ticket)
 if t.ended then return { at, 'ended', t.ended } end
-return t.token and { at, 'held', t.token, t.ends_at or '' } or { at, 'waits' }
+return t.token and { at, 'held', t.token, t.ends_at or '', t.held_at } or { at, 'waits' }

@@ -171,9 +171,9 @@ export class RedisLockStore implements LockStore {
     const { task, attempt, waitMs } = question;
     const taskKey = partitionOf(task) === 0 ? this.#keys.task(task) : '';
     const reply = await this.#run('own', [...argumentsOf(question), taskKey, attempt, waitMs ?? '']);
-    const [at, outcome, value, endsAt] = reply as [string, OwnedAnswer['outcome'], string, string];
+    const [at, outcome, value, endsAt, since] = reply as [string, OwnedAnswer['outcome'], string, string, string];
     const now = Number(at);
-    if (outcome === 'held') return { now, ...heldOf(value, endsAt) };
+    if (outcome === 'held') return { now, ...heldOf(value, endsAt), since: Number(since) };
     return outcome === 'ended' ? { now, outcome, why: JSON.parse(value) as TicketEnd } : { now, outcome };
   }
 

@@ -4,7 +4,8 @@ import { InvalidInput } from '../../base/errors.js';
 import { agentOf } from '../../base/instances.js';
 import { MusterError } from '../../base/muster-error.js';
 import { WaitCircle } from '../tasks/errors.js';
-import type { Circle, LockParty } from './store.js';
+import { LockHeld, LockLost } from './errors.js';
+import type { Circle, LockParty, LockState } from './store.js';
 
 /** What the choice depends on. `place`: its place in the line, which grows. */
 export interface Rank {
@@ -45,6 +46,25 @@ export function cycleError(lock: string, cycle: string): MusterError {
   const message = `Waiting for lock '${lock}' would never end: ${cycle}. This wait was refused; do not wait under a lock for a task that needs the same lock.`;
   return new MusterError(WaitCircle.code, WaitCircle.traits, message, { details: { lock, cycle } });
 }
+
+/** The error of a caller that did not get a lock within `waitMs`. `recoveryMs`: for how long no lock is granted, if above 0. */
+export function heldError(lock: string, state: LockState | undefined, waitMs: number, recoveryMs = 0): MusterError {
+  const holders = state?.holders ?? [];
+  const [holder, ...others] = holders;
+  const who =
+    recoveryMs > 0
+      ? `Redis may have forgotten who has it, and gives no locks for another ${Math.ceil(recoveryMs / 1000)} s`
+      : holder === undefined
+        ? 'others were before you'
+        : `${partyText(holder)} holds it${others.length === 0 ? '' : ` with ${others.length} more`}`;
+  const waited = waitMs === 0 ? 'You did not want to wait' : `You waited ${waitMs} ms`;
+  return LockHeld(lock, who, waited, { details: { lock, holders } });
+}
+
+export const lostLock = (lock: string, why: string): MusterError => LockLost(lock, why, { details: { lock } });
+
+export const forcedBy = ({ by, reason }: { readonly by: string; readonly reason: string }): string =>
+  `${by} freed it by force (${reason})`;
 
 const MOST_MS = 7 * 86_400_000;
 

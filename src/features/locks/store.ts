@@ -68,7 +68,7 @@ export type TicketEnd =
   | { readonly cause: 'cycle'; readonly cycle: string };
 
 export type OwnedAnswer = { readonly now: number } & (
-  | Held
+  | (Held & { readonly since: number })
   | { readonly outcome: 'waits' }
   | { readonly outcome: 'ended'; readonly why: TicketEnd }
   /** The attempt has ended. Nothing was changed. */

@@ -206,6 +206,8 @@ export function failureOf(thrown: unknown): Failed {
       const details = propertyOf(at, 'details');
       // The handler asked for a lock that it holds itself. It would do so again, without end.
       if (propertyOf(propertyOf(details, 'circle'), 'length') === 1) return failedWith(at, false);
+      // A workflow keeps its locks across retries, so it would form the same deadlock again.
+      if (propertyOf(at, 'code') === 'DEADLOCK' && propertyOf(at, 'retryable') === false) return failedWith(at, false);
       const ms = propertyOf(details, 'retry_after_ms');
       return failedWith(at, true, typeof ms === 'number' ? ms : undefined);
     }
