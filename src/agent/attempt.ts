@@ -87,7 +87,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   #end: ((end: AttemptEnd | 'abandoned') => void) | undefined;
   #workspace: Workspace | undefined;
   #client: Client | undefined;
-  readonly #holder: AttemptHolder;
+  readonly lockHolder: AttemptHolder;
   #effects: Effects | undefined;
   readonly #limit: TimeLimit;
   readonly #slot: Slot;
@@ -121,7 +121,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.traceparent = task.traceparent;
     this.priority = toPriority(task.message.priority);
     this.startedAt = parts.clock.monotonic();
-    this.#holder = new AttemptHolder(this.id, toClass(this.priority), this.token, task.message.locks);
+    this.lockHolder = new AttemptHolder(this.id, toClass(this.priority), this.token, task.message.locks);
     this.#limit = new TimeLimit(parts.clock, (limitMs) => {
       const error = TimedOut(`Task '${this.id}'`, limitMs);
       this.#stop(error, { kind: 'timed_out', error: errorRecord(error) });
@@ -148,7 +148,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   get client(): Client {
     const { traceparent, root, hops } = this.#task;
     const origin = { traceparent, root, hops: hops + 1 };
-    this.#client ??= this.#parts.clientFor(origin, (...wait) => this.#waitWithClient(...wait), this.#holder);
+    this.#client ??= this.#parts.clientFor(origin, (...wait) => this.#waitWithClient(...wait), this.lockHolder);
     return this.#client;
   }
 
@@ -306,6 +306,8 @@ export class Attempt implements Context, EndedAttempt, Host {
     underBreaker(this.client.instance, name, call, options, () => this.#aborted !== undefined);
 
   readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> => {
+    const section = this.lockHolder.workflow?.section(lock, work, options);
+    if (section !== undefined) return section;
     let isNoted = false;
     const cancel = this.#parts.clock.after(NOTE_AFTER_MS, () => {
       isNoted = true;
@@ -342,7 +344,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   #stop(why: Error, end: AttemptEnd | 'abandoned'): void {
     this.#aborted ??= why;
     this.#abort?.abort(why);
-    this.#holder.end(why);
+    this.lockHolder.end(why);
     this.#end?.(end);
   }
 
@@ -351,7 +353,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     announceStart(this.#parts.emitter, this.#task.grant, this.#task.message, this.agent);
     const { timeoutMs } = this;
     if (timeoutMs !== undefined) this.#limit.start(timeoutMs);
-    const { within } = this.#holder;
+    const { within } = this.lockHolder;
     const { locks = [] } = this.#task.message;
     const offLocks =
       within.length === 0
@@ -369,7 +371,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.#limit.stop();
     this.#cancelLinger();
     this.#waits?.stop();
-    this.#holder.end();
+    this.lockHolder.end();
     offLocks?.();
     this.#end = undefined;
     this.#parts.onEnded(this, end);

@@ -133,7 +133,7 @@ export interface Context {
   breaker<T>(this: void, name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T>;
   /**
    * Waits for a lock, runs `work` under it, and frees it; see Locks.acquire. `lock`: '<type>:<id>', such as 'env:production'. The lock is
-   * freed at the latest when the attempt ends.
+   * freed at the latest when the attempt ends. In a workflow it lasts across waits and attempts.
    */
   lock<T>(this: void, lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T>;
   /** Writes log lines with the ids of the task, its run and the attempt. */

@@ -30,6 +30,8 @@ export interface WorkflowTraits {
   readonly errors: ErrorClasses;
   /** Called before a step with `undo` begins. */
   readonly beforeUndoable: () => Promise<void>;
+  /** Ties a step to the locks under which the code begins it. */
+  readonly scoped: (step: Step) => Step;
 }
 
 /** A history that an attempt has taken over. */
@@ -146,7 +148,7 @@ export class Execution implements Engine {
     if (this.#interruption !== undefined && this.#workflow === undefined)
       return Promise.reject(this.#interruption.error);
     if (this.#isOver) return never();
-    const ended = this.#asked.get(step.name)?.ended ?? this.#ask(step);
+    const ended = this.#asked.get(step.name)?.ended ?? this.#ask(this.#workflow?.scoped(step) ?? step);
     return ended.then((entry) => {
       if (entry.error === undefined) return step.read(entry);
       const { name } = entry;
@@ -250,7 +252,7 @@ export class Execution implements Engine {
       this.#interrupt(WorkflowChanged(this.#history.workflow.type, step.name, KINDS[before], KINDS[step.kind]));
       return never();
     }
-    this.#finalizeFailures();
+    if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures();
     const ended = this.#deliveries.ask(step.name);
     this.#asked.set(step.name, { step, ended });
     const isCurrent =
@@ -286,6 +288,8 @@ export class Execution implements Engine {
   #start(step: Step, at: number): void {
     this.#noteReplayed();
     const start = (): Promise<void> => {
+      const refusal = step.refusal?.();
+      if (refusal !== undefined) return this.#finish(step, this.#failure(step.name, refusal), this.now());
       if (step.kind === 'step') return this.#startCode(step);
       if (step.kind === 'update') return this.#update(step);
       // People, agents and voters get their whole time.
@@ -555,4 +559,5 @@ const KINDS: Readonly<Record<StepKind, string>> = {
   event: 'an event',
   vote: 'a vote',
   update: 'a change of the state',
+  lock: 'a lock',
 };

@@ -78,6 +78,8 @@ export class Observer {
           return undefined;
         case 'approval':
           return ofApproval(wait, progress, values);
+        case 'lock':
+          return step.check(wait.entry, now);
         case 'vote':
           return this.#ofVote(wait, step, now);
         case 'task':

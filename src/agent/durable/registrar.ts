@@ -78,6 +78,7 @@ export class Registrar {
     const { outcomes, ports } = host.client.instance;
     const id = entry.target!;
     if (step.kind === 'task') this.#subscribed(step.name, outcomes.onNotice(id, poke));
+    if (step.kind === 'lock') this.#subscribed(step.name, await step.subscribe(id, poke));
     if (step.kind !== 'vote') return;
     const onEnded = (ended: string): void => (ended === id ? poke() : undefined);
     this.#subscribed(step.name, await view.call(() => ports.votes.onEnded(onEnded)));
@@ -139,6 +140,8 @@ export class Registrar {
     switch (step.kind) {
       case 'sleep':
         return {};
+      case 'lock':
+        return { target: step.newTicket() };
       case 'event':
         return step.inbox === undefined ? {} : { inbox: step.inbox };
       case 'approval': {

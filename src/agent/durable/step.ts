@@ -1,10 +1,12 @@
 // The steps that the engine runs. `flow`, the waiting steps of `context`, patterns and graphs are built from these.
 import type { z } from 'zod';
+import type { Cancel } from '../../base/clock.js';
 import type { RetryPolicy } from '../../base/retry.js';
 import type { TaskOutcome } from '../../features/tasks/contract.js';
 import type { StateData } from '../../features/workflows/contract.js';
-import type { Asked, StepEntry } from '../../features/workflows/history.js';
+import type { Asked, StepEntry, WaitEntry } from '../../features/workflows/history.js';
 import type { Context } from '../context.js';
+import type { Completion } from './completions.js';
 
 /** How a step ended. */
 export type StepEnd = Omit<StepEntry, 'kind' | 'name' | 'at' | 'ms'>;
@@ -15,12 +17,16 @@ interface BaseStep<T> {
   /** Converts the entry of a step that succeeded to the value that the code gets. Each call returns a new copy. */
   read(entry: StepEntry): T;
   readonly undo?: ((result: never, context: Context) => unknown) | undefined;
+  /** If this returns an error when the step is to start, the step fails with it instead. */
+  readonly refusal?: () => unknown;
 }
 
 export interface CodeStep<T> extends BaseStep<T> {
   readonly kind: 'step';
   act(idempotencyKey: string): unknown;
   readonly retry?: RetryPolicy | undefined;
+  /** It begins while an error passes by, which does not make that failure final. */
+  readonly passesErrorOn?: true;
 }
 
 export interface UpdateStep<T> extends BaseStep<T> {
@@ -70,7 +76,22 @@ export interface VoteStep<T> extends TimedStep<T> {
   readonly target: Target;
 }
 
-export type WaitStep<T = unknown> = SleepStep<T> | EventStep<T> | ApprovalStep<T> | TaskStep<T> | VoteStep<T>;
+export interface LockStep<T> extends TimedStep<T> {
+  readonly kind: 'lock';
+  /** The name of the ticket for a new wait. */
+  newTicket(): string;
+  subscribe(ticket: string, poke: () => void): Promise<Cancel>;
+  /** Asks for the lock. undefined: the ticket waits. The completion is not later than `now`. */
+  check(wait: WaitEntry, now: number): Promise<Completion | undefined>;
+}
+
+export type WaitStep<T = unknown> =
+  | LockStep<T>
+  | SleepStep<T>
+  | EventStep<T>
+  | ApprovalStep<T>
+  | TaskStep<T>
+  | VoteStep<T>;
 export type Step<T = unknown> = CodeStep<T> | UpdateStep<T> | WaitStep<T>;
 
 export interface Engine {

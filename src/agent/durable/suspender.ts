@@ -2,7 +2,7 @@
 // slot of the attempt is lent to other tasks.
 import type { Cancel } from '../../base/clock.js';
 import { errorRecord } from '../../base/error-record.js';
-import { APPROVAL, EVENT, INBOX } from '../../features/tasks/model/model.js';
+import { APPROVAL, EVENT, INBOX, LOCK_TARGET } from '../../features/tasks/model/model.js';
 import type { OpenWait } from './completions.js';
 import type { Host, Suspension } from './host.js';
 
@@ -133,6 +133,7 @@ export class Suspender {
       for: [...new Set([...waits.flatMap(targetOf), ...[...outside].map(({ target }) => target)])],
       // The timeline of a workflow shows each task of a group when it ends. A handler runs again only after the last.
       any: isWorkflow || groups.size + outside.size > 1,
+      keepsLocks: isWorkflow,
       ...(ends.length > 0 && { afterMs: Math.max(0, ends.reduce((a, b) => Math.min(a, b)) - time) }),
     };
   }
@@ -146,6 +147,8 @@ function targetOf({ step, entry }: OpenWait): string[] {
       return [entry.target!];
     case 'vote':
       return [`#vote:${entry.target}`];
+    case 'lock':
+      return [LOCK_TARGET + entry.target];
     case 'approval':
       return [`${APPROVAL}:${step.key}`];
     case 'event':

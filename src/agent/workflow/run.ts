@@ -3,8 +3,10 @@ import { Memoized } from '../../base/memoized.js';
 import { undoneBy } from '../../features/tasks/rules/of-workflow.js';
 import { VersionUnavailable } from '../../features/workflows/errors.js';
 import type { Attempt } from '../attempt.js';
-import { Execution, openHistory } from '../durable/execution.js';
+import { Execution, type Opened, openHistory } from '../durable/execution.js';
 import type { History } from '../durable/history.js';
+import { LockSections } from '../durable/lock-sections.js';
+import { LockTickets, withoutDeadlockRetry } from '../durable/lock-tickets.js';
 import { RunningFlow } from './running-flow.js';
 import { undoSteps } from './undo.js';
 import { awaitUndoTask, submitUndoTask } from './undo-task.js';
@@ -22,13 +24,39 @@ export async function runTask(versions: Versions, input: unknown, attempt: Attem
   const opened = await openHistory(host, true);
   const { history } = opened;
   await awaitUndoTask(attempt, history);
-  const { version, errors, run } = codeOf(history);
+  const code = codeOf(history);
   if (attempt.attempt === 1) {
     const started = { workflow: attempt.id, workflow_type: attempt.capability, agent: attempt.agent };
     attempt.client.instance.emitter.emit('workflow.started', started);
   }
-  const undoTask = new Memoized(() => submitUndoTask(attempt, history));
-  const execution = new Execution(host, opened, { version, errors, beforeUndoable: () => undoTask.get() });
+  const tickets = new LockTickets(host, attempt.lockHolder, opened);
+  try {
+    await tickets.resume();
+    return await runCode(code, input, attempt, opened, tickets);
+  } catch (error) {
+    throw tickets.isUsed ? withoutDeadlockRetry(error) : error;
+  } finally {
+    tickets.stop();
+  }
+}
+
+async function runCode(
+  { version, errors, run }: WorkflowCode,
+  input: unknown,
+  attempt: Attempt,
+  opened: Opened,
+  tickets: LockTickets,
+): Promise<unknown> {
+  const undoTask = new Memoized(() => submitUndoTask(attempt, opened.history));
+  const execution: Execution = new Execution(attempt.steps.host, opened, {
+    version,
+    errors,
+    beforeUndoable: () => undoTask.get(),
+    scoped: (step) => sections.scoped(step),
+  });
+  const sections = new LockSections(execution, tickets);
+  tickets.hold = () => execution.hold();
+  attempt.lockHolder.workflow = sections;
   attempt.steps.useWorkflow(execution);
   try {
     attempt.signal.throwIfAborted();

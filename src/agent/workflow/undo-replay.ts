@@ -2,10 +2,12 @@
 // step begins.
 import type { Clock } from '../../base/clock.js';
 import type { Progress, StepEntry } from '../../features/workflows/history.js';
+import type { Attempt } from '../attempt.js';
 import type { Context } from '../context.js';
 import { ContextSteps } from '../durable/context-steps.js';
 import { Deliveries } from '../durable/deliveries.js';
 import { errorOf, Failures } from '../durable/failures.js';
+import { LockSections } from '../durable/lock-sections.js';
 import type { Engine, Step } from '../durable/step.js';
 import { RunningFlow } from './running-flow.js';
 import type { WorkflowCode } from './workflow.js';
@@ -21,7 +23,7 @@ export interface UndoReplay {
   readonly code: WorkflowCode;
   readonly progress: Progress;
   /** Of the task that undoes. */
-  readonly context: Context;
+  readonly context: Attempt;
 }
 
 /**
@@ -84,7 +86,8 @@ class Replayer implements Engine {
   }
 
   async run(standIn: unknown, isComplete: () => boolean): Promise<void> {
-    const { id, input, code } = this.#replay;
+    const { id, input, code, context } = this.#replay;
+    context.lockHolder.workflow = new LockSections(this);
     let hasEnded = false;
     // How the code ends is known: the workflow has failed or was cancelled.
     void Promise.allSettled([code.run(structuredClone(input), new RunningFlow(id, this.#context(), this))]).then(() => {
@@ -101,6 +104,8 @@ class Replayer implements Engine {
       } else if (hasEnded || !(await this.#activity())) break;
     }
     this.#deliveries.stop();
+    // The `undo` functions take real locks.
+    context.lockHolder.workflow = undefined;
   }
 
   /** Resolves to whether the code reached a step or ended in time. */
@@ -128,7 +133,6 @@ class Replayer implements Engine {
       ...Object.fromEntries(names.map((name) => [name, steps[name].bind(steps)])),
       handOff: () => this.#block(),
       spend: () => this.#block(),
-      lock: async (lock: string, work: (held: object) => unknown) => work({ lock, token: 0, signal: context.signal }),
       id,
     };
     return new Proxy(context, { get: (target, name) => replaced[name] ?? Reflect.get(target, name, target) });

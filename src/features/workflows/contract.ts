@@ -12,7 +12,7 @@ export const PHASES = ['running', 'waiting', 'paused', 'completed', 'failed', 'c
 export type Phase = (typeof PHASES)[number];
 
 /** The steps of a workflow's code. */
-export const STEP_KINDS = ['step', 'task', 'approval', 'sleep', 'event', 'vote', 'update'] as const;
+export const STEP_KINDS = ['step', 'task', 'approval', 'sleep', 'event', 'vote', 'update', 'lock'] as const;
 /** What else is in a timeline: what was done from outside, and which steps no longer count. */
 const OTHER_KINDS = ['checkpoint', 'change', 'restore', 'repeat', 'undo'] as const;
 export type StepKind = (typeof STEP_KINDS)[number];

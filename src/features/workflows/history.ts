@@ -123,6 +123,9 @@ export type Numbered<T> = T & { readonly number: number };
 /** Steps with such a name belong to `context`. The timeline does not show them. */
 export const isInternal = (name: string): boolean => name.startsWith('#');
 
+/** The name of the step that ends the section which a lock step begins. */
+export const unlockStepOf = (lockStep: string): string => `#un${lockStep.slice(1)}`;
+
 /** What counts at present. */
 export class Progress {
   /** Steps that ended, by name, in the order of the history. */
@@ -143,6 +146,8 @@ export class Progress {
   undone = 0;
   /** When an earlier step was last restored, by the clock of the history's store. */
   restoredAt = 0;
+  /** Whether the workflow has ever asked for a lock of its own. */
+  hasLocks = false;
   /** How many entries were read. */
   length = 0;
   /** How often a step was dropped. When it runs again, it is another task. */
@@ -168,6 +173,7 @@ export class Progress {
       case 'wait':
         this.waits.set(entry.step, { ...entry, number });
         if (entry.for === 'approval') this.requested.add(entry.target!);
+        if (entry.for === 'lock') this.hasLocks = true;
         return undefined;
       case 'message':
         this.#receive({ ...entry, number });
@@ -190,6 +196,7 @@ export class Progress {
         return undefined;
       case 'undo':
         this.undone += 1;
+        if (this.hasLocks) this.#dropSections(entry.names);
         for (const name of entry.names) this.#drop(name);
         return undefined;
       case 'restore':
@@ -278,6 +285,18 @@ export class Progress {
     for (const topic of new Set(returned.map((message) => message.topic))) {
       const all = [...returned.filter((message) => message.topic === topic), ...this.unread(topic)];
       this.#unread.set(topic, new Map(all.sort((a, b) => a.number - b.number).map((each) => [each.number, each])));
+    }
+  }
+
+  /** Undone steps run again, and need their locks again. So do the sections that end after the first of them. */
+  #dropSections(undone: readonly string[]): void {
+    const first = undone.reduce((min, name) => Math.min(min, this.steps.get(name)?.number ?? min), Infinity);
+    if (first === Infinity) return;
+    for (const { kind, name, error } of [...this.steps.values()]) {
+      const end = this.steps.get(unlockStepOf(name))?.number ?? Infinity;
+      if (kind !== 'lock' || error !== undefined || end < first) continue;
+      this.#drop(name);
+      this.#drop(unlockStepOf(name));
     }
   }
 

@@ -9,7 +9,7 @@ import { LEASE, Session } from './world.js';
 
 const ORDER = { by: 'olga', reason: 'stuck' };
 const waitFor = (...targets: string[]): Verdict => ({ do: 'suspend', for: targets, keepsLocks: true });
-const SLEEP: Verdict = { do: 'suspend', for: [], afterMs: 100, keepsLocks: true };
+const SLEEP = { do: 'suspend', for: [], afterMs: 100, keepsLocks: true } satisfies Verdict;
 
 export function testKeptLocks(make: () => Promise<KeptWorld>): void {
   let world: KeptWorld;

@@ -29,14 +29,7 @@ import { release, releaseDependents } from './dependents.js';
 import { answerHandoff, handOff } from './handoffs.js';
 import { locksOf } from './locks.js';
 import { mend, recount } from './mend.js';
-import {
-  APPROVAL,
-  addTo,
-  DEPENDENTS_AT_ONCE,
-  DISPATCH_MS,
-  earliest,
-  type TaskModel,
-} from './model.js';
+import { APPROVAL, addTo, DEPENDENTS_AT_ONCE, DISPATCH_MS, earliest, type TaskModel } from './model.js';
 import { accepted, describe, endTask, newChanges, notify } from './moves.js';
 import { observe, taskTimes } from './observe.js';
 import { markDeadLettersPublished, redrive, reserveDeadLetters } from './redrive.js';

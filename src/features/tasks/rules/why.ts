@@ -148,7 +148,8 @@ function nameOf(target: string, snapshot: StoredTaskSnapshot): string {
     const help = commandText(snapshot, ` ('${eventCommand(task, id!)}')`);
     return id!.startsWith(RESUMED) ? `somebody to resume it${help}` : `the event '${id}'${help}`;
   }
-  if (kind === 'lock') return `a lock${commandText(snapshot, ` ('muster lock list --task ${task}' shows who holds it)`)}`;
+  if (kind === 'lock')
+    return `a lock${commandText(snapshot, ` ('muster lock list --task ${task}' shows who holds it)`)}`;
   if (kind !== 'handoff') return kind === undefined ? target : `${kind} ${id}`;
   return `an answer to handoff ${task}:${id}${commandText(snapshot, ` ('muster handoff list --task ${task}' says who is asked)`)}`;
 }
