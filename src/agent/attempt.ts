@@ -90,7 +90,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   #end: ((end: AttemptEnd | 'abandoned') => void) | undefined;
   #workspace: Workspace | undefined;
   #client: Client | undefined;
-  readonly #holder: AttemptHolder;
+  readonly lockHolder: AttemptHolder;
   #effects: Effects | undefined;
   #calls: RecordedCalls | undefined;
   readonly #limit: TimeLimit;
@@ -125,7 +125,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.traceparent = task.traceparent;
     this.priority = toPriority(task.message.priority);
     this.startedAt = parts.clock.monotonic();
-    this.#holder = new AttemptHolder(this.id, toClass(this.priority), this.token, task.message.locks);
+    this.lockHolder = new AttemptHolder(this.id, toClass(this.priority), this.token, task.message.locks);
     this.#limit = new TimeLimit(parts.clock, (limitMs) => {
       const error = TimedOut(`Task '${this.id}'`, limitMs);
       this.#stop(error, { kind: 'timed_out', error: errorRecord(error) });
@@ -155,7 +155,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.#client ??= this.#parts.clientFor(
       origin,
       (...wait) => this.#waitWithClient(...wait),
-      this.#holder,
+      this.lockHolder,
       this.calls,
     );
     return this.#client;
@@ -326,6 +326,8 @@ export class Attempt implements Context, EndedAttempt, Host {
     underBreaker(this.client.instance, name, call, options, () => this.#aborted !== undefined);
 
   readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> => {
+    const section = this.lockHolder.workflow?.section(lock, work, options);
+    if (section !== undefined) return section;
     let isNoted = false;
     const cancel = this.#parts.clock.after(NOTE_AFTER_MS, () => {
       isNoted = true;
@@ -362,7 +364,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   #stop(why: Error, end: AttemptEnd | 'abandoned'): void {
     this.#aborted ??= why;
     this.#abort?.abort(why);
-    this.#holder.end(why);
+    this.lockHolder.end(why);
     this.#end?.(end);
   }
 
@@ -371,7 +373,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     announceStart(this.#parts.emitter, this.#task.grant, this.#task.message, this.agent);
     const { timeoutMs } = this;
     if (timeoutMs !== undefined) this.#limit.start(timeoutMs);
-    const { within } = this.#holder;
+    const { within } = this.lockHolder;
     const { locks = [] } = this.#task.message;
     const offLocks =
       within.length === 0
@@ -389,7 +391,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.#limit.stop();
     this.#cancelLinger();
     this.#waits?.stop();
-    this.#holder.end();
+    this.lockHolder.end();
     offLocks?.();
     this.#end = undefined;
     this.#parts.onEnded(this, end);

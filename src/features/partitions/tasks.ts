@@ -41,6 +41,7 @@ const BY_ID = [
   'retire',
   'runTasks',
   'token',
+  'waitOf',
   'wake',
   'watch',
 ] as const;

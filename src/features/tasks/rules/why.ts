@@ -149,6 +149,8 @@ function nameOf(target: string, snapshot: StoredTaskSnapshot): string {
     return id!.startsWith(RESUMED) ? `somebody to resume it${help}` : `the event '${id}'${help}`;
   }
   if (kind === 'inbox') return `a message in its inbox '${id}'${commandText(snapshot, ` ('${inboxCommand(task, id!)}')`)}`;
+  if (kind === 'lock')
+    return `a lock${commandText(snapshot, ` ('muster lock list --task ${task}' shows who holds it)`)}`;
   if (kind !== 'handoff') return kind === undefined ? target : `${kind} ${id}`;
   return `an answer to handoff ${task}:${id}${commandText(snapshot, ` ('muster handoff list --task ${task}' says who is asked)`)}`;
 }
