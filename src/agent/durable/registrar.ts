@@ -78,6 +78,7 @@ export class Registrar {
     const { outcomes, ports } = host.client.instance;
     const id = entry.target!;
     if (step.kind === 'task') this.#subscribed(step.name, outcomes.onNotice(id, poke));
+    if (step.kind === 'lock') this.#subscribed(step.name, await step.subscribe(id, poke));
     if (step.kind !== 'vote') return;
     const onEnded = (ended: string): void => (ended === id ? poke() : undefined);
     this.#subscribed(step.name, await view.call(() => ports.votes.onEnded(onEnded)));
@@ -139,6 +140,8 @@ export class Registrar {
     switch (step.kind) {
       case 'sleep':
         return {};
+      case 'lock':
+        return { target: step.newTicket() };
       case 'event':
         return step.inbox === undefined ? {} : { inbox: step.inbox };
       case 'approval': {
@@ -178,8 +181,12 @@ export class Registrar {
   /** Whether a step that runs again waits for the task that failed before: an operator may have replayed that task. */
   async #continuesWith(failed: string, isFixed: boolean): Promise<boolean> {
     const { host, view } = this.#deps;
-    const status = (await view.call(() => host.client.task(failed)))?.status;
-    if (status === undefined || (!isFixed && (status === 'dead' || status === 'cancelled'))) return false;
+    const { taskCommands } = host.client.instance;
+    // Of a replay of the failed task and a new task for its step, only one may happen.
+    const continues = isFixed
+      ? (await view.call(() => host.client.task(failed))) !== undefined
+      : (await view.call(() => taskCommands.retire(failed, host.id))) === 'replayed';
+    if (!continues) return false;
     await view.reserve(failed);
     return true;
   }

@@ -38,8 +38,10 @@ const BY_ID = [
   'once',
   'progress',
   'question',
+  'retire',
   'runTasks',
   'token',
+  'waitOf',
   'wake',
   'watch',
 ] as const;

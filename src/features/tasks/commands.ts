@@ -384,11 +384,15 @@ export class TaskCommands {
     return { cancelled: true, state };
   }
 
-  /** Ends a ready task whose message RabbitMQ always refuses. It is dead, and its dead letter has the error. */
-  async giveUp(id: string, error: unknown): Promise<void> {
+  /**
+   * Ends a task that can never start: a ready one whose message RabbitMQ always refuses, or a limited one that is part of a deadlock. It is dead,
+   * and its dead letter has the error. No effect if the task is in another state than `state`.
+   */
+  async giveUp(id: string, error: unknown, state: 'ready' | 'limited' = 'ready'): Promise<void> {
     const { code, message: note } = errorRecord(error);
     const reason = 'not_retryable';
-    const answer = await this.#parts.tasks.cancel(id, { state: 'dead', reason, code, note, onlyReady: true });
+    const only = state === 'ready' ? { onlyReady: true } : { onlyLimited: true };
+    const answer = await this.#parts.tasks.cancel(id, { state: 'dead', reason, code, note, ...only });
     if (answer.outcome !== 'cancelled') return;
     const capability = answer.capability ?? '';
     this.#parts.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: note });
@@ -505,6 +509,15 @@ export class TaskCommands {
       }
       return answer;
     }
+  }
+
+  /**
+   * Call this before `workflow` submits a new task for a step whose task `id` failed. 'replayed': an operator replayed the
+   * task first, so wait for it instead. 'retired': the task will not run again, and has no dead letter any more. Idempotent.
+   */
+  async retire(id: string, workflow: string): Promise<'retired' | 'replayed'> {
+    const answer = await this.#parts.tasks.retire(id, workflow);
+    return answer.outcome === 'not_dead' && answer.state !== 'cancelled' ? 'replayed' : 'retired';
   }
 
   async #waiting(id: string): Promise<{ capability: string; attempt: number }> {

@@ -132,6 +132,7 @@ export const TASK = defineHash('TASK', {
   digest: text('dg', 'digest of what was submitted, to recognise a repeat; only of a task that was submitted alone'),
   limit: text('lk', 'key of the limit it counts towards'),
   locks: text('lo', 'names of the locks it needs, one per line'),
+  owns_tickets: flag('lt', '1: it has asked for locks that it owns across attempts'),
   tenant: text('tn', 'customer or team it is for; tenants take turns at a limit'),
   unique: text('uq', 's:<digest> or f:<digest>: the unique key it holds until it starts, or finishes'),
   in_run: flag('g', '1: it belongs to a run of several tasks'),
@@ -145,6 +146,8 @@ export const TASK = defineHash('TASK', {
   began_with: text('mb', 'for a bus-only agent: token of the attempt, and the copy of the message it began with'),
   failed_attempts: number('f', 'attempts that failed'),
   lost_attempts: number('l', 'attempts whose agent was lost'),
+  suspensions: number('sn', 'attempts that ended because their handler waited'),
+  suspended_at: time('st', 'ms when the last of these ended'),
   reserved_agent: text('rv', 'agent at which a slot is reserved for it'),
   awaited: flag('aw', '1: suspended tasks wait for its end, or did'),
   resumes_on: text('ro', 'all or any: how many of its targets a suspended task waits for'),
@@ -162,6 +165,7 @@ export const TASK = defineHash('TASK', {
   error: json('er', 'JSON of the error of its last failed attempt'),
   reason: text('r', 'why it is dead or cancelled'),
   deaths: number('x', 'how often it was dead and left a dead letter'),
+  retired_by: text('rb', 'of a dead task: the workflow that repeated its step, so that it cannot be redriven'),
   failed_dependencies: number('fp', 'dependencies that did not complete, so that it cannot run; each may be redriven'),
 });
 

@@ -1,8 +1,10 @@
 // The TaskStore in memory, made from the model in model/machine.ts. Several stores of one MemoryTaskWorld behave like several processes
 // with one Redis. test/features/tasks/store.suite.ts runs the same tests on it as on RedisTaskStore.
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Cancel, Clock } from '../../base/clock.js';
 import { StoreUnavailable } from '../../base/errors.js';
+import { joinTaskId } from '../../base/names.js';
 import type { BudgetStore } from '../budgets/store.js';
 import type { MemoryRegistryWorld, Waiting } from '../registry/memory-world.js';
 import type { Run, Task } from './contract.js';
@@ -23,7 +25,7 @@ import {
 } from './memory-views.js';
 import { forgetOpenings } from './model/assign.js';
 import { apply, type Command, type CommandName } from './model/machine.js';
-import { emptyModel, type TaskModel } from './model/model.js';
+import { APPROVAL, emptyModel, type TaskModel } from './model/model.js';
 import { QUESTION } from './rules/approvals.js';
 import { validateAddition } from './rules/graph.js';
 import type { TaskStore } from './store.js';
@@ -171,6 +173,8 @@ export class MemoryTaskWorld {
 }
 
 class MemoryTaskStore implements TaskStore {
+  /** Notices run in the async context in which the store was opened, as those from Redis do, and never in that of their cause. */
+  readonly #inOwnContext = AsyncLocalStorage.snapshot();
   readonly #world: MemoryTaskWorld;
 
   constructor(world: MemoryTaskWorld) {
@@ -303,6 +307,10 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.redrive(redrive);
   }
 
+  async retire(id: string, workflow: string): ReturnType<TaskStore['retire']> {
+    return this.#world.carryOut({ do: 'retire', id, workflow });
+  }
+
   async reserveDeadLetters(limit: number, inHand: readonly string[] = []): ReturnType<TaskStore['reserveDeadLetters']> {
     return this.#world.carryOut({ do: 'reserveDeadLetters', limit, inHand });
   }
@@ -365,6 +373,15 @@ class MemoryTaskStore implements TaskStore {
     return [...(this.#model.held.get(holder) ?? [])];
   }
 
+  async waitOf(id: string, maxTargets: number): ReturnType<TaskStore['waitOf']> {
+    const record = this.#model.tasks.get(id);
+    const isBlocked = record?.state === 'blocked';
+    if (!isBlocked && record?.state !== 'suspended') return undefined;
+    if (record.waits?.until !== undefined || record.open.size > maxTargets) return undefined;
+    const targets = [...record.open].map((key) => (isBlocked && key !== APPROVAL ? joinTaskId(record.run, key) : key));
+    return { targets: targets.sort(), any: record.waits?.any === true };
+  }
+
   async token(
     ...[id, holder, state = 'running', begun]: Parameters<TaskStore['token']>
   ): ReturnType<TaskStore['token']> {
@@ -407,6 +424,6 @@ class MemoryTaskStore implements TaskStore {
 
   async onNotice(instance: string, listener: (notice: StoreNotice) => void): Promise<Cancel> {
     this.#world.checkAvailable();
-    return this.#world.listen(instance, listener);
+    return this.#world.listen(instance, (notice) => this.#inOwnContext(listener, notice));
   }
 }

@@ -29,6 +29,7 @@ import type {
   Redrive,
   RedriveAnswer,
   ReleaseAnswer,
+  RetireAnswer,
   RunFilter,
   RunOutcome,
   RunPage,
@@ -47,6 +48,7 @@ import type {
   TaskPage,
   TaskReader,
   TaskTimes,
+  TaskWait,
   WaitingForApproval,
 } from './store-types.js';
 
@@ -141,6 +143,11 @@ export interface TaskStore extends TaskRepair {
    */
   redrive(redrive: Redrive): Promise<RedriveAnswer>;
   /**
+   * Makes a dead task impossible to redrive and its dead letter invalid, because `workflow` repeats its step. Of this and
+   * a concurrent redrive, exactly one succeeds. Idempotent. reserveDeadLetters() then returns the task once more.
+   */
+  retire(id: string, workflow: string): Promise<RetireAnswer>;
+  /**
    * Dead tasks whose dead letter is not published yet, the oldest first, each reserved for the caller for 2 s. `inHand`: tasks from earlier
    * calls that the caller is still publishing; they stay reserved for another 2 s.
    */
@@ -174,6 +181,8 @@ export interface TaskStore extends TaskRepair {
    * to settle on behalf of an agent. `begun`: not if a bus-only agent has begun with the message of another attempt.
    */
   token(id: string, holder: string, state?: 'running' | 'completed', begun?: number): Promise<number | undefined>;
+  /** undefined: the task is neither blocked nor suspended, its wait has a time limit, or it has more than `maxTargets` targets. */
+  waitOf(id: string, maxTargets: number): Promise<TaskWait | undefined>;
   findRun(id: string): Promise<Run | undefined>;
   /** The outcome of a task or run if it has ended. If not, the instance `watcher` will get a notice when it ends. */
   watch(id: string, watcher: string): Promise<TaskOutcome | RunOutcome | 'pending' | 'unknown'>;

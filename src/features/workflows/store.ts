@@ -2,6 +2,13 @@
 import type { TaskReason } from '../tasks/contract.js';
 import type { StateData, Status, StepKind } from './contract.js';
 
+export interface ShownWait {
+  readonly kind: StepKind;
+  readonly task?: string | undefined;
+  readonly inbox?: string | undefined;
+  readonly until?: number | undefined;
+}
+
 /** Fields of a workflow that the store keeps without interpreting them. Format 1 has none of them. */
 export interface Details {
   /** When the task that this history belongs to was submitted. A later task with the same id has another value. */
@@ -18,9 +25,7 @@ export interface Details {
     readonly error?: { readonly code: string; readonly message: string };
   };
   /** What the steps in `doing` wait for. */
-  readonly waits?: Readonly<
-    Record<string, { readonly kind: StepKind; readonly task?: string; readonly until?: number }>
-  >;
+  readonly waits?: Readonly<Record<string, ShownWait>>;
   /** A caller has added an entry that no attempt may have read yet. */
   readonly isUnread?: true;
   /** The store has the submission of its task. */

@@ -3,11 +3,11 @@
 
 import { BUS_ONLY } from '../../../base/instances.js';
 import { APPROVAL } from '../model/model.js';
-import { countedAttempt } from './attempt-count.js';
+import { attemptsBegun, countedAttempt } from './attempt-count.js';
 import { RESUMED, undoneBy } from './of-workflow.js';
 import { formatDuration } from './waterfall.js';
 import { explainEnded } from './why-ended.js';
-import { eventCommand, helpFor } from './why-help.js';
+import { eventCommand, inboxCommand, helpFor } from './why-help.js';
 import { explainLimited } from './why-limited.js';
 import { explainQueued } from './why-queued.js';
 import {
@@ -148,6 +148,9 @@ function nameOf(target: string, snapshot: StoredTaskSnapshot): string {
     const help = commandText(snapshot, ` ('${eventCommand(task, id!)}')`);
     return id!.startsWith(RESUMED) ? `somebody to resume it${help}` : `the event '${id}'${help}`;
   }
+  if (kind === 'inbox') return `a message in its inbox '${id}'${commandText(snapshot, ` ('${inboxCommand(task, id!)}')`)}`;
+  if (kind === 'lock')
+    return `a lock${commandText(snapshot, ` ('muster lock list --task ${task}' shows who holds it)`)}`;
   if (kind !== 'handoff') return kind === undefined ? target : `${kind} ${id}`;
   return `an answer to handoff ${task}:${id}${commandText(snapshot, ` ('muster handoff list --task ${task}' says who is asked)`)}`;
 }
@@ -184,7 +187,7 @@ function explainTimed(snapshot: StoredTaskSnapshot): Explained {
   if (task.status === 'retrying' && task.error?.code === 'CIRCUIT_OPEN') {
     return {
       reason: 'breaker_open',
-      sentence: `Put off: attempt ${task.attempt} met an open breaker and was not burned; ${tries}. ${shorten(task.error.message)}`,
+      sentence: `Put off: attempt ${attemptsBegun(task)} met an open breaker and was not burned; ${tries}. ${shorten(task.error.message)}`,
       facts,
     };
   }
