@@ -235,6 +235,41 @@ describeWithPostgres('after Redis has lost everything', () => {
     expect(effects).toEqual({ gated: ['book'], fired: ['book'] });
   });
 
+  it('a cancelled workflow stays cancelled if its task is stored again without the recovery', async () => {
+    await open(await postgresUrl());
+    const { effects, offers } = trips();
+    await w.join('ann', offers);
+    const task = await submit('cancelled', 'nothing', { requiresApproval: true });
+    await w.client.cancel(task);
+    await w.redis.flushall();
+    // Like a client of the first release.
+    const unaware = await w.connect('unaware', { MUSTER_POSTGRES_URL: undefined });
+    await unaware.submit('trip', { name: 'cancelled', waits: 'nothing' }, { idempotencyKey: 'cancelled' });
+    await reaches(task, 'cancelled');
+    expect(effects).toEqual({});
+  });
+
+  it('a workflow that was skipped runs when its dependency is replayed', async () => {
+    await open(await postgresUrl());
+    const { offers } = trips();
+    let calls = 0;
+    const flaky = capability('flaky').handle(() => {
+      if (++calls === 1) throw Object.assign(new Error('Not yet'), { retryable: false });
+      return null;
+    });
+    await w.join('ann', [...offers, flaky]);
+    const parameters = { name: 'skipped', waits: 'nothing' };
+    const { tasks } = await w.client.run({
+      tasks: [{ capability: 'flaky' }, { capability: 'trip', parameters, after: ['flaky'], on_failure: 'skip' }],
+    });
+    await eventually(
+      () => w.client.instance.ports.workflows.find(tasks[1]!),
+      (history) => history?.ended?.as === 'cancelled',
+    );
+    await w.client.instance.taskCommands.redrive({ id: tasks[0]! });
+    await reaches(tasks[1]!, 'completed');
+  });
+
   it('plain tasks never needed PostgreSQL, and a workflow is not acknowledged without it', async () => {
     const url = new URL(await postgresUrl());
     url.port = String((await freePorts([undefined]))[0]);

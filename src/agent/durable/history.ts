@@ -6,6 +6,7 @@ import type { StateData } from '../../features/workflows/contract.js';
 import { WorkflowFull } from '../../features/workflows/errors.js';
 import { type Entry, type Numbered, Progress, type StepEntry } from '../../features/workflows/history.js';
 import { writeOwn } from '../../features/workflows/ownership.js';
+import { isCancelledByCaller } from '../../features/workflows/rules.js';
 import { type Change, MAX_HISTORY, type StoredWorkflow, type WorkflowStore } from '../../features/workflows/store.js';
 import { HistoryCache } from './history-cache.js';
 import type { Host } from './host.js';
@@ -58,13 +59,17 @@ export class History {
   /** Takes over the history from earlier attempts, or creates it. */
   static async open(host: Host, task: ObservedTask, isWorkflow: boolean): Promise<History> {
     const { id, token, capability, signal, client } = host;
-    const opened = await throughOutages(client.instance, signal, () =>
-      writeOwn(client.instance, id, task, {
-        creates: { type: capability, hasTask: true, ifExists: 'write', isHidden: !isWorkflow },
-        token,
-        set: { status: 'running', ended: null },
-      }),
-    );
+    const { instance } = client;
+    const creates = { type: capability, hasTask: true, ifExists: 'write', isHidden: !isWorkflow } as const;
+    const opened = await throughOutages(instance, signal, async () => {
+      const taken = await writeOwn(instance, id, task, { creates, token });
+      if (taken.outcome !== 'written' || taken.workflow.status === 'running') return taken;
+      if (!isCancelledByCaller(taken.workflow))
+        return writeOwn(instance, id, task, { creates, token, set: { status: 'running', ended: null } });
+      // Redis has lost the cancellation.
+      await instance.taskCommands.cancel(id);
+      throw lose(host);
+    });
     if (opened.outcome !== 'written') throw lose(host);
     const history = new History(host, opened.workflow, token);
     await history.#useCache();

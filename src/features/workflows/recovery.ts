@@ -10,7 +10,7 @@ import { isFinalState } from '../tasks/rules/states.js';
 import type { NewTask, ReadyTask, SubmitContext } from '../tasks/store-types.js';
 import { WorkflowNotRecovered } from './errors.js';
 import { adopt } from './ownership.js';
-import { isOver } from './rules.js';
+import { isCancelledByCaller, isOver } from './rules.js';
 import type { StoredWorkflow } from './store.js';
 
 export interface Submission extends SubmittedWith, Pick<NewTask, 'body' | 'dependencies'> {}
@@ -50,6 +50,7 @@ export async function recover(instance: Instance, id: string, { onlyUnfinished =
   const submission = (await isRecoverable(instance, history)) ? await submissionOf(instance, id) : undefined;
   if (submission === undefined) return false;
 
+  if (history.isHidden !== true) instance.backup?.types.noteWorkflow(history.type);
   const { run, key } = splitTaskId(id);
   const { budget, dependencies } = submission;
   // Otherwise its id would be taken by the run.
@@ -84,9 +85,13 @@ export async function completeRecovery(instance: Instance, history: StoredWorkfl
   if (!(await adopt(instance, history, task))) return;
   if (undo !== undefined && ended?.as !== 'completed' && (await ports.tasks.missing([undo])).length > 0)
     await storeUndoTask(instance, task, undo);
-  // A failed workflow may have been replayed since, but a cancellation is final.
-  const isToEnd = ended?.as === 'cancelled' || (ended?.as === 'failed' && task.due_at === isoTime(NEVER));
-  if (!isToEnd || isFinalState(task.status)) return;
+  if (ended === undefined || ended.as === 'completed' || isFinalState(task.status)) return;
+  if (task.due_at !== isoTime(NEVER) && !isCancelledByCaller(history)) {
+    // It was replayed, or a dependency was. If it has begun since the history was read, the token is outdated.
+    if (task.status !== 'running')
+      await ports.workflows.write(id, { token: history.token, set: { status: 'running', ended: null } });
+    return;
+  }
   const state = ended.as === 'cancelled' ? 'cancelled' : 'dead';
   const { reason = state === 'dead' ? 'not_retryable' : 'cancelled_by_request', error } = ended;
   const { released } = await ports.tasks.cancel(id, { state, reason, code: error?.code, note: error?.message });

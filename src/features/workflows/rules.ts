@@ -118,6 +118,10 @@ const newWorkflow = (id: string, { creates, owner }: Change, now: number): Store
 export const isOver = (status: Status): status is 'completed' | 'failed' =>
   status === 'completed' || status === 'failed';
 
+/** No replay undoes such an end. A task that was cancelled because of a dependency returns when that one is replayed. */
+export const isCancelledByCaller = ({ ended }: StoredWorkflow): boolean =>
+  ended?.as === 'cancelled' && ended.reason?.startsWith('dependency_') !== true;
+
 /** How often each text is there. */
 export function countOf(texts: readonly string[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();

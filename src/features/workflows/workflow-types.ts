@@ -31,7 +31,11 @@ export class WorkflowTypes {
 
   /** What workflow() returns identifies a workflow, also if no agent offers it. */
   noteDefinition({ name, record }: { readonly name: string; readonly record?: Pick<CapabilityRecord, 'tags'> }): void {
-    if (record?.tags.includes(WORKFLOW_TAG)) this.#isWorkflow.set(name, true);
+    if (record?.tags.includes(WORKFLOW_TAG)) this.noteWorkflow(name);
+  }
+
+  noteWorkflow(capability: string): void {
+    this.#isWorkflow.set(capability, true);
   }
 
   stop(): void {
