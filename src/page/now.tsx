@@ -138,7 +138,9 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
       return (
         <>
           <Look to={at(['runs', task])} />
-          {!isSeveral && <Action label="Approve" shortcut="a" run={doing(path, { key: key ?? '#approval', question })} />}
+          {!isSeveral && (
+            <Action label="Approve" shortcut="a" run={doing(path, { key: key ?? '#approval', question })} />
+          )}
           {key !== undefined && <Answer path={path} approval={key} question={question} reload={reload} />}
         </>
       );

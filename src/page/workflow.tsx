@@ -29,7 +29,9 @@ export function stateOf({ status, phase, paused, doing }: WorkflowState): readon
   if (paused) return ['hold', 'paused'];
   if (doing.some((step) => step.inbox !== undefined)) return ['hold', 'waits for a message'];
   if (doing.some((step) => step.waits_for === 'event')) return ['hold', 'waits for an event'];
-  return phase === 'waiting' && !doing.some((step) => step.waits_for === 'task') ? ['hold', 'waiting'] : ['run', 'running'];
+  return phase === 'waiting' && !doing.some((step) => step.waits_for === 'task')
+    ? ['hold', 'waiting']
+    : ['run', 'running'];
 }
 
 /** So many entries are read at first, and more on demand: a timeline can have 100,000. */

@@ -24,7 +24,7 @@ import { type Options, text } from '../command.js';
 import { withClient, withStores } from '../connections.js';
 import { errorPairs } from '../error-lines.js';
 import { EXITS } from '../exits.js';
-import { readInputOnce, quote, readCount, readName, readPast, readTaskId } from '../option-values.js';
+import { quote, readCount, readInputOnce, readName, readPast, readTaskId } from '../option-values.js';
 import { columns, type Output, paint, painted, pairs, table } from '../output.js';
 import { runText, short } from './run.js';
 

@@ -3,6 +3,7 @@ import type { Client } from '../../client/client.js';
 import { checked, perform } from '../../features/operation.js';
 import { durationSince } from '../../features/tasks/rules/why-snapshot.js';
 import type { WorkflowState, WorkflowStep } from '../../features/workflows/contract.js';
+import { decisionText } from '../../features/workflows/decision-text.js';
 import {
   listWorkflowSteps,
   listWorkflows,
@@ -12,7 +13,6 @@ import {
   startWorkflow,
 } from '../../features/workflows/operations.js';
 import { startable } from '../../features/workflows/rules.js';
-import { decisionText } from '../../features/workflows/decision-text.js';
 import { redactPayload } from '../../telemetry/redact.js';
 import { cliCaller } from '../caller.js';
 import { type Options, text } from '../command.js';

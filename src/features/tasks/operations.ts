@@ -1,7 +1,7 @@
 // Operations on tasks: submit, list, show, explain, cancel and approve them.
 import { z } from 'zod';
-import { json } from '../../base/json.js';
 import { InvalidInput } from '../../base/errors.js';
+import { json } from '../../base/json.js';
 import { gives, page, takes } from '../../base/named-schemas.js';
 import { name, runId, taskId } from '../../base/names.js';
 import { fromCursor, many, pageQuery, toCursor } from '../../base/paging.js';

@@ -131,27 +131,24 @@ async function stateOf({ locks, store }: KeptWorld) {
   };
 }
 
-it.each([1, 2, 3, 6])(
-  'agrees with the stores in memory, and never has conflicting holders (seed %i)',
-  async (seed) => {
-    const chance = new Chance(seed);
-    const [live, memory] = [await liveWorld(), await memoryKeptWorld()];
-    try {
-      for (let step = 0; step < 500; step++) {
-        const call = randomCall(chance);
-        const [seen, expected] = [
-          [await call(live), await stateOf(live)],
-          [await call(memory), await stateOf(memory)],
-        ] as const;
-        expect([step, ...seen]).toEqual([step, ...expected]);
-        for (const holders of seen[1].holders)
-          expect(holders.length <= 1 || holders.every(({ mode }) => mode === 'shared')).toBe(true);
-        for (const { status, owned } of seen[1].tasks) if (status === 'dead') expect(owned).toEqual([]);
-      }
-      for (const id of TASKS) await live.store.cancel(id, CANCEL);
-      expect((await live.stored()).filter((key) => /:(lock|unlocked)/.test(key))).toEqual([]);
-    } finally {
-      await live.close();
+it.each([1, 2, 3, 6])('agrees with the stores in memory, and never has conflicting holders (seed %i)', async (seed) => {
+  const chance = new Chance(seed);
+  const [live, memory] = [await liveWorld(), await memoryKeptWorld()];
+  try {
+    for (let step = 0; step < 500; step++) {
+      const call = randomCall(chance);
+      const [seen, expected] = [
+        [await call(live), await stateOf(live)],
+        [await call(memory), await stateOf(memory)],
+      ] as const;
+      expect([step, ...seen]).toEqual([step, ...expected]);
+      for (const holders of seen[1].holders)
+        expect(holders.length <= 1 || holders.every(({ mode }) => mode === 'shared')).toBe(true);
+      for (const { status, owned } of seen[1].tasks) if (status === 'dead') expect(owned).toEqual([]);
     }
-  },
-);
+    for (const id of TASKS) await live.store.cancel(id, CANCEL);
+    expect((await live.stored()).filter((key) => /:(lock|unlocked)/.test(key))).toEqual([]);
+  } finally {
+    await live.close();
+  }
+});

@@ -7,7 +7,7 @@ import { attemptsBegun, countedAttempt } from './attempt-count.js';
 import { RESUMED, undoneBy } from './of-workflow.js';
 import { formatDuration } from './waterfall.js';
 import { explainEnded } from './why-ended.js';
-import { eventCommand, inboxCommand, helpFor } from './why-help.js';
+import { eventCommand, helpFor, inboxCommand } from './why-help.js';
 import { explainLimited } from './why-limited.js';
 import { explainQueued } from './why-queued.js';
 import {
@@ -148,7 +148,8 @@ function nameOf(target: string, snapshot: StoredTaskSnapshot): string {
     const help = commandText(snapshot, ` ('${eventCommand(task, id!)}')`);
     return id!.startsWith(RESUMED) ? `somebody to resume it${help}` : `the event '${id}'${help}`;
   }
-  if (kind === 'inbox') return `a message in its inbox '${id}'${commandText(snapshot, ` ('${inboxCommand(task, id!)}')`)}`;
+  if (kind === 'inbox')
+    return `a message in its inbox '${id}'${commandText(snapshot, ` ('${inboxCommand(task, id!)}')`)}`;
   if (kind === 'lock')
     return `a lock${commandText(snapshot, ` ('muster lock list --task ${task}' shows who holds it)`)}`;
   if (kind !== 'handoff') return kind === undefined ? target : `${kind} ${id}`;
