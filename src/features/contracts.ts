@@ -178,7 +178,14 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
     schema: taskOutcome,
     io: 'output',
     examples: [
-      { id: 'pr-17', status: 'completed', attempt: 1, agent: 'reviewer-k3j9x2', output: { findings: 0 } },
+      {
+        id: 'pr-17',
+        status: 'completed',
+        attempt: 2,
+        suspensions: 1,
+        agent: 'reviewer-k3j9x2',
+        output: { findings: 0 },
+      },
       {
         id: 'pr-18',
         status: 'dead',
