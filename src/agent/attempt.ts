@@ -25,7 +25,7 @@ import { type EndedAttempt, failureOf, settleAttempt } from '../features/tasks/s
 import type { TaskStore } from '../features/tasks/store.js';
 import type { SettleAnswer, WaitingWanted } from '../features/tasks/store-types.js';
 import type { Emitter } from '../telemetry/emitter.js';
-import { toFields } from '../telemetry/handler-log.js';
+import type { HandlerLog } from '../telemetry/handler-log.js';
 import { AttemptHolder } from './attempt-holder.js';
 import type { Offer } from './capability.js';
 import { type Context, type Log, Workspace } from './context.js';
@@ -52,7 +52,7 @@ export interface AttemptParts {
   readonly emitter: Emitter;
   readonly workspaceRoot: string;
   readonly maxPayload: number;
-  readonly log: Log;
+  readonly log: HandlerLog;
   readonly onEnded: (attempt: Attempt, end: AttemptEnd | 'abandoned') => void;
   /** How many handlers of the agent may wait for other tasks at the same time, and how many do. */
   readonly mostWaiting: number;
@@ -90,7 +90,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   #end: ((end: AttemptEnd | 'abandoned') => void) | undefined;
   #workspace: Workspace | undefined;
   #client: Client | undefined;
-  readonly #holder: AttemptHolder;
+  readonly lockHolder: AttemptHolder;
   #effects: Effects | undefined;
   #calls: RecordedCalls | undefined;
   readonly #limit: TimeLimit;
@@ -125,7 +125,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.traceparent = task.traceparent;
     this.priority = toPriority(task.message.priority);
     this.startedAt = parts.clock.monotonic();
-    this.#holder = new AttemptHolder(this.id, toClass(this.priority), this.token, task.message.locks);
+    this.lockHolder = new AttemptHolder(this.id, toClass(this.priority), this.token, task.message.locks);
     this.#limit = new TimeLimit(parts.clock, (limitMs) => {
       const error = TimedOut(`Task '${this.id}'`, limitMs);
       this.#stop(error, { kind: 'timed_out', error: errorRecord(error) });
@@ -155,7 +155,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.#client ??= this.#parts.clientFor(
       origin,
       (...wait) => this.#waitWithClient(...wait),
-      this.#holder,
+      this.lockHolder,
       this.calls,
     );
     return this.#client;
@@ -219,13 +219,8 @@ export class Attempt implements Context, EndedAttempt, Host {
   }
 
   get log(): Log {
-    const { log } = this.#parts;
-    const about = { task_id: this.id, run_id: this.run, attempt: this.attempt, traceparent: this.traceparent };
-    return {
-      info: (message, fields) => log.info(message, { ...about, ...toFields(fields) }),
-      warn: (message, fields) => log.warn(message, { ...about, ...toFields(fields) }),
-      error: (message, fields) => log.error(message, { ...about, ...toFields(fields) }),
-    };
+    const { id, run, attempt, traceparent } = this;
+    return this.#parts.log.about({ task_id: id, run_id: run, attempt, traceparent });
   }
 
   readonly dependencies = async (): Promise<Record<string, unknown>> => {
@@ -331,6 +326,8 @@ export class Attempt implements Context, EndedAttempt, Host {
     underBreaker(this.client.instance, name, call, options, () => this.#aborted !== undefined);
 
   readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> => {
+    const section = this.lockHolder.workflow?.section(lock, work, options);
+    if (section !== undefined) return section;
     let isNoted = false;
     const cancel = this.#parts.clock.after(NOTE_AFTER_MS, () => {
       isNoted = true;
@@ -367,7 +364,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   #stop(why: Error, end: AttemptEnd | 'abandoned'): void {
     this.#aborted ??= why;
     this.#abort?.abort(why);
-    this.#holder.end(why);
+    this.lockHolder.end(why);
     this.#end?.(end);
   }
 
@@ -376,7 +373,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     announceStart(this.#parts.emitter, this.#task.grant, this.#task.message, this.agent);
     const { timeoutMs } = this;
     if (timeoutMs !== undefined) this.#limit.start(timeoutMs);
-    const { within } = this.#holder;
+    const { within } = this.lockHolder;
     const { locks = [] } = this.#task.message;
     const offLocks =
       within.length === 0
@@ -394,7 +391,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.#limit.stop();
     this.#cancelLinger();
     this.#waits?.stop();
-    this.#holder.end();
+    this.lockHolder.end();
     offLocks?.();
     this.#end = undefined;
     this.#parts.onEnded(this, end);

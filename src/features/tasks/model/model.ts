@@ -42,6 +42,9 @@ export const EVENT = '#event';
 /** The target of a wait for the next message of an inbox: '#inbox:<name>'. */
 export const INBOX = '#inbox';
 
+/** Followed by a ticket that the task owns: the target of a wait for a lock. */
+export const LOCK_TARGET = '#lock:';
+
 /** The most past attempts to keep for a task. */
 export const HISTORY = 20;
 
@@ -135,6 +138,8 @@ export interface LimitRecord {
   spentUntil: number;
   /** The waiting tasks, by priority. */
   readonly lines: readonly [Line, Line, Line, Line];
+  /** The waiting tasks that resumed after a suspension and need no token, ordered by class and then by time. */
+  readonly resumed: Index;
 }
 
 export type ScheduleRecord = { -readonly [K in keyof StoredSchedule]: StoredSchedule[K] };

@@ -73,7 +73,7 @@ local function find_circle(id, targets, any)
 end
 
 -- Looks whether a task that begins to wait would wait for ever. If so, that is remembered with the task: its handler runs
--- again, and gets it as an error (agent/steps.ts).
+-- again, and gets it as an error (agent/durable/completions.ts).
 return function(id, targets, any)
   local circle = find_circle(id, targets, any)
   if not circle then return false end

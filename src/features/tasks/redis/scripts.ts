@@ -43,6 +43,7 @@ export const scripts = {
   rescue: taskScript('rescue', SUSPENDED, 'ending'),
   expire: taskScript('expire'),
   watch: taskReader('watch'),
+  waitOf: taskReader('wait-of'),
   redrive: taskScript('redrive'),
   retire: taskScript('retire'),
   reserveDeadLetters: taskScript('reserve-dead-letters'),
