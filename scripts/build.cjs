@@ -19,6 +19,7 @@ try {
   const options = ['-p', 'tsconfig.build.json', '--noCheck', '--checkers', '1', '--outDir', fresh];
   execFileSync(process.execPath, [tsc, ...options, ...process.argv.slice(2)], { cwd: root, stdio: 'inherit' });
   writeFileSync(join(fresh, 'base/redis/lua.js'), luaModule());
+  declareForEsModules(join(fresh, 'langgraph'));
   copyFileSync(join(src, 'local/install-packages.sh'), join(fresh, 'local/install-packages.sh'));
   buildPage(join(fresh, 'page'));
   // A source map is for a file as the compiler has written it.
@@ -28,6 +29,16 @@ try {
 } finally {
   rmSync(fresh, { recursive: true, force: true });
   rmSync(stale, { recursive: true, force: true });
+}
+
+/**
+ * LangGraph's declarations for CommonJS and for ES modules are incompatible, and MusterSaver extends one of its classes.
+ * A copy of the declaration with the extension .d.mts resolves that class as the user's ES module does.
+ */
+function declareForEsModules(folder) {
+  copyFileSync(join(folder, 'saver.d.ts'), join(folder, 'saver.d.mts'));
+  const index = readFileSync(join(folder, 'index.d.ts'), 'utf8');
+  writeFileSync(join(folder, 'index.d.mts'), index.replace('./saver.js', './saver.mjs'));
 }
 
 /** What stands in place of src/base/redis/lua.ts: the texts of all scripts, by their paths. */

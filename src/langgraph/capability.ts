@@ -1,7 +1,7 @@
 // Runs a graph as a capability of an agent. Its state is stored after each step, so that another agent can continue it.
 
 import { Command, INTERRUPT, type Interrupt, isGraphDrained, RunControl } from '@langchain/langgraph';
-import type { CheckpointTuple } from '@langchain/langgraph-checkpoint';
+import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
 import type { z } from 'zod';
 import type { Attempt } from '../agent/attempt.js';
 import { capability, type Offer } from '../agent/capability.js';
@@ -16,15 +16,8 @@ import { GraphChanged } from '../features/graphs/errors.js';
 import { LeaseLost } from '../features/tasks/errors.js';
 import { answerOf, keyOf, textOf } from './answers.js';
 import { noteContext } from './contexts.js';
+import { type Graph, type GraphSpec, invokeGraph, isQuestion, type Question } from './invoke.js';
 import { MusterSaver } from './saver.js';
-
-/** What `compile()` returns. */
-export interface Graph {
-  invoke(input: never, options?: never): Promise<unknown>;
-  withConfig(config: never): unknown;
-  readonly interruptBefore?: unknown;
-  readonly interruptAfter?: unknown;
-}
 
 export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> extends CapabilityOptions<In, Out> {
   /**
@@ -61,30 +54,14 @@ export function graphCapability<
 
 const isSet = (value: unknown): boolean => value !== undefined && (value as unknown[]).length !== 0;
 
-interface GraphSpec {
-  readonly name: string;
-  readonly version: string;
-  readonly graph: Graph;
-  readonly config: Readonly<Record<string, unknown>>;
-}
-
-interface RunnableGraph {
-  checkpointer?: MusterSaver | undefined;
-  invoke(input: unknown, config: object): Promise<{ readonly [INTERRUPT]?: readonly Interrupt[] }>;
-}
-
-/** A copy: the same graph may run for several tasks at once. */
-function copyOf({ graph }: GraphSpec, checkpointer: MusterSaver | undefined): RunnableGraph {
-  const copy = graph.withConfig({} as never) as RunnableGraph;
-  copy.checkpointer = checkpointer;
-  return copy;
-}
-
 /** A request runs once, and nothing of it is stored. */
 async function answerRequest(spec: GraphSpec, input: unknown, context: Context): Promise<unknown> {
   const control = new RunControl();
   noteContext(control, context);
-  return copyOf(spec, undefined).invoke(input, { ...spec.config, signal: context.signal, control });
+  const { state, questions } = await invokeGraph(spec, undefined, input, { signal: context.signal, control });
+  if (questions.length > 0)
+    throw NotSupported(`Graph '${spec.name}' asked a question, and a request cannot wait`, 'Submit a task instead');
+  return state;
 }
 
 class GraphRun {
@@ -104,7 +81,6 @@ class GraphRun {
     const control = new RunControl();
     noteContext(control, context);
     const config = {
-      ...this.#spec.config,
       configurable: { ...(this.#spec.config.configurable as object | undefined), thread_id: context.id },
       // Otherwise a node that has finished could run again after a crash.
       durability: 'sync',
@@ -113,13 +89,11 @@ class GraphRun {
     };
     const off = onAbort(context.stopping, () => control.requestDrain('the agent stops'));
     try {
-      const graph = copyOf(this.#spec, this.#saver);
       const stored = await this.#saver.getTuple(config);
       for (let next = stored === undefined ? input : await this.#resumption(stored); ; ) {
-        const state = await graph.invoke(next, config);
-        const questions = state?.[INTERRUPT] ?? [];
+        const { state, questions } = await invokeGraph(this.#spec, this.#saver, next, config);
         if (questions.length === 0) return state;
-        next = new Command({ resume: Object.fromEntries(await Promise.all(questions.map((one) => this.#ask(one)))) });
+        next = await this.#deliver(await Promise.all(questions.map((one) => this.#ask(one))));
       }
     } catch (error) {
       // Another agent continues after the last step.
@@ -139,20 +113,35 @@ class GraphRun {
     if (opened !== 'open') throw GraphChanged(id, opened.graph, own);
   }
 
-  /** What the graph goes on with: the answers that were given since it stopped, or nothing. */
+  /**
+   * The input with which the graph resumes. An interrupt stays in the checkpoint after its answer was used, and
+   * LangGraph gives the answer to a node's first question to whichever question is next. So an answer that was
+   * delivered before is delivered again only if the graph repeats the question.
+   */
   async #resumption({ pendingWrites = [] }: CheckpointTuple): Promise<Command | null> {
-    const questions = pendingWrites.flatMap(([, channel, value]) =>
-      channel === INTERRUPT ? ([value].flat() as Interrupt[]) : [],
+    const delivered = new Set(pendingWrites.flatMap(([id, channel]) => (channel === RESUME ? [id] : [])));
+    const questions = pendingWrites
+      .flatMap(([, channel, value]) => (channel === INTERRUPT ? ([value].flat() as Interrupt[]) : []))
+      .filter(isQuestion)
+      .filter(({ id }) => !delivered.has(id));
+    const answers = await Promise.all(
+      questions.map(async (one) => [one.id, await answerOf(this.#context, one)] as const),
     );
-    const answers = await Promise.all(questions.map(async (one) => [one.id!, await answerOf(this.#context, one)]));
     const given = answers.filter(([, answer]) => answer !== undefined);
-    return given.length === 0 ? null : new Command({ resume: Object.fromEntries(given) });
+    return given.length === 0 ? null : this.#deliver(given);
+  }
+
+  /** LangGraph stores the same writes for a resume command, but it starts the nodes without waiting for them. */
+  async #deliver(answers: readonly (readonly [id: string, answer: unknown])[]): Promise<Command> {
+    const { config } = (await this.#saver.getTuple({ configurable: { thread_id: this.#context.id } }))!;
+    await Promise.all(answers.map(([id, answer]) => this.#saver.putWrites(config, [[RESUME, [answer]]], id)));
+    return new Command({ resume: Object.fromEntries(answers) });
   }
 
   /** Ends the attempt with SUSPENDED until a person has answered. */
-  async #ask(question: Interrupt): Promise<readonly [id: string, answer: unknown]> {
+  async #ask(question: Question): Promise<readonly [id: string, answer: unknown]> {
     const approved = await this.#context.approval(keyOf(question), { question: textOf(question) });
-    return [question.id!, (await answerOf(this.#context, question)) ?? approved];
+    return [question.id, (await answerOf(this.#context, question)) ?? approved];
   }
 }
 

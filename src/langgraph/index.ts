@@ -1,5 +1,6 @@
 // `muster/langgraph`: graphs of LangGraph.js on Muster. See docs/langgraph.md.
 export { type AskOptions, ask } from './ask.js';
-export { type Graph, type GraphOptions, graphCapability } from './capability.js';
+export { type GraphOptions, graphCapability } from './capability.js';
 export { contextOf, type NodeRuntime } from './contexts.js';
+export type { Graph } from './invoke.js';
 export { MusterSaver } from './saver.js';
