@@ -1,9 +1,10 @@
-// Questions of interrupt(), which people answer as approvals.
+// Converts the questions of interrupt() to approvals, and decisions to the values that interrupt() returns.
 import type { Interrupt } from '@langchain/langgraph';
-import type { Context } from '../agent/context.js';
-import { APPROVAL, REFUSAL } from '../features/tasks/model/model.js';
+import { z } from 'zod';
+import type { Decision } from '../agent/durable/waits.js';
+import { compileSchema } from '../base/json-schema.js';
 
-const MOST_TEXT = 80;
+const MAX_TEXT = 80;
 
 /** The key of its approval: the question, and a part of its id, since a graph may ask the same again. */
 export function keyOf(question: Interrupt): string {
@@ -11,18 +12,50 @@ export function keyOf(question: Interrupt): string {
     .replace(/[\s\p{Cc}]+/gu, ' ')
     .trim();
   // Not cut within an emoji.
-  const short = line.length > MOST_TEXT ? `${line.slice(0, MOST_TEXT - 1).replace(/[\ud800-\udbff]$/, '')}…` : line;
+  const short = line.length > MAX_TEXT ? `${line.slice(0, MAX_TEXT - 1).replace(/[\ud800-\udbff]$/, '')}…` : line;
   return `${short} (${question.id!.slice(0, 8)})`.trim();
 }
 
 export const textOf = ({ value }: Interrupt): string =>
   typeof value === 'string' ? value : (JSON.stringify(value) ?? '');
 
-/** The note of whoever approved, or true without one; false: somebody refused; undefined: nobody has answered. */
-export async function answerOf({ client, id, token }: Context, question: Interrupt): Promise<unknown> {
-  const { tasks } = client.instance.ports;
-  const key = keyOf(question);
-  const approved = await tasks.once(id, token, `${APPROVAL}:${key}`);
-  if (approved.outcome === 'kept') return (JSON.parse(approved.result) as { readonly note?: string }).note ?? true;
-  return (await tasks.once(id, token, `${REFUSAL}:${key}`)).outcome === 'kept' ? false : undefined;
+/** The value for interrupt(), or why the decision does not provide one that fits the question's `responseSchema`. */
+export type Answer = { readonly value: unknown } | { readonly problem: string };
+
+/** Lets the approver's `data` be checked when it is given. It is optional, since a note may be the answer instead. */
+export function dataSchemaOf(question: Interrupt): z.ZodType | undefined {
+  const schema = jsonSchemaOf(question);
+  return schema && z.unknown().meta(schema);
+}
+
+export function answerOf(question: Interrupt, decision: Decision): Answer {
+  const schema = jsonSchemaOf(question);
+  const candidates = candidatesOf(decision, schema?.type === 'boolean');
+  if (schema === undefined) return { value: candidates[0] };
+  const problemsOf = compileSchema(JSON.stringify(schema));
+  const fitting = candidates.findIndex((value) => problemsOf(value).length === 0);
+  return fitting < 0 ? { problem: problemsOf(candidates[0]).join('; ') } : { value: candidates[fitting] };
+}
+
+/** What a decision may mean, the most direct reading first. */
+function candidatesOf({ approved, data, comment }: Decision, expectsBoolean: boolean): unknown[] {
+  if (!approved) return [false];
+  if (data !== undefined) return [data];
+  if (comment === undefined) return [true];
+  return [comment, ...parsed(comment), ...(expectsBoolean ? [true] : [])];
+}
+
+function parsed(note: string): unknown[] {
+  try {
+    return [JSON.parse(note)];
+  } catch {
+    return [];
+  }
+}
+
+/** Without `$schema`: Muster's validator would accept anything for the draft that LangGraph names for zod 3. */
+function jsonSchemaOf({ response_schema }: Interrupt): Record<string, unknown> | undefined {
+  if (response_schema === undefined) return undefined;
+  const { $schema: _, ...schema } = response_schema as Record<string, unknown>;
+  return schema;
 }

@@ -1,12 +1,11 @@
 // Calls an agent from a node of a graph.
+import { namedBy } from '../agent/durable/waits.js';
+import { digestOf } from '../base/digest.js';
 import { errorRecord } from '../base/error-record.js';
 import { InvalidInput } from '../base/errors.js';
 import type { Client, SubmitOptions } from '../client/client.js';
 import type { CapabilityContract } from '../client/contract.js';
-import { withOutputTypes } from '../client/typed.js';
-import { TaskHandle } from '../features/tasks/client.js';
-import { runIdOfKey } from '../features/tasks/prepare.js';
-import { contextOf, type NodeRuntime } from './contexts.js';
+import { hostOf, type NodeRuntime } from './contexts.js';
 
 export type AskOptions = Omit<SubmitOptions, 'idempotencyKey' | 'unique'>;
 
@@ -14,9 +13,9 @@ export type AskOptions = Omit<SubmitOptions, 'idempotencyKey' | 'unique'>;
 const calls = new WeakMap<object, number>();
 
 /**
- * Submits a task, waits for it, and resolves to its result. Rejects like client.result() if it fails. If the node runs again because its
- * process died, it finds the task that it submitted before; so a node must make its calls in the same order each time. `runtime`: the second
- * argument of the node. While it waits, the agent uses its slot for other tasks.
+ * Submits a task, waits for it, and resolves to its result. Rejects like client.result() if it fails. `runtime` is the
+ * second argument of the node. A node that runs again after a crash or an interrupt gets the same result for the same
+ * input. A node that failed asks again. While the node waits, the agent uses its slot for other tasks.
  */
 export async function ask<In, Out, Handled, Returned>(
   client: Client,
@@ -44,15 +43,21 @@ export async function ask(
     throw InvalidInput('The runtime', 'it is not the second argument of a node: (state, runtime) => ask(..., runtime)');
   const call = (calls.get(node) ?? 0) + 1;
   calls.set(node, call);
-  const idempotencyKey = `graph/${node.taskId}/${call}`;
-  // In the trace of the task for which the graph runs, and within its budget.
-  const own = contextOf(runtime)?.client ?? client;
-  const named = typeof capability === 'string' ? { name: capability } : capability;
-  try {
-    return await own.result(await own.submit(named as never, input, { ...options, idempotencyKey }));
-  } catch (error) {
-    // An earlier run of this node submitted it, with another input.
+  const positionKey = `graph/${node.taskId}/${call}`;
+  const named = namedBy(capability);
+  const host = hostOf(runtime);
+  if (host?.asks !== undefined)
+    return host.asks.ask({ named, input, options, node, signal: runtime.signal, positionKey });
+  // The client of a request keeps the task in the request's trace and budget.
+  const own = host?.context.client ?? client;
+  const submit = (key?: string) =>
+    own.submit(named as never, input, { ...options, ...(key && { idempotencyKey: key }) });
+  // Without stored state, a node runs again only after it failed.
+  if (host !== undefined || node.threadId === undefined) return own.result(await submit());
+  const task = await submit(positionKey).catch((error: unknown) => {
+    // An earlier run of this node made this call with another input.
     if (errorRecord(error).code !== 'IDEMPOTENCY_CONFLICT') throw error;
-    return own.result(withOutputTypes(new TaskHandle(runIdOfKey(idempotencyKey), false), named));
-  }
+    return submit(`${positionKey}/${digestOf([named.name, input, options])}`);
+  });
+  return own.result(task);
 }

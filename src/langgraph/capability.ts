@@ -1,23 +1,17 @@
 // Runs a graph as a capability of an agent. Its state is stored after each step, so that another agent can continue it.
 
-import { Command, INTERRUPT, type Interrupt, isGraphDrained, RunControl } from '@langchain/langgraph';
-import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
+import { RunControl } from '@langchain/langgraph';
 import type { z } from 'zod';
 import type { Attempt } from '../agent/attempt.js';
 import { capability, type Offer } from '../agent/capability.js';
 import type { Context } from '../agent/context.js';
 import { NotSupported } from '../base/errors.js';
 import { name as nameSchema } from '../base/names.js';
-import { onAbort } from '../base/on-abort.js';
-import { untilStored } from '../base/until-stored.js';
 import { validate } from '../base/validate.js';
 import type { CapabilityOptions } from '../client/contract.js';
-import { GraphChanged } from '../features/graphs/errors.js';
-import { LeaseLost } from '../features/tasks/errors.js';
-import { answerOf, keyOf, textOf } from './answers.js';
-import { noteContext } from './contexts.js';
-import { type Graph, type GraphSpec, invokeGraph, isQuestion, type Question } from './invoke.js';
-import { MusterSaver } from './saver.js';
+import { setHost } from './contexts.js';
+import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
+import { GraphRun } from './run.js';
 
 export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> extends CapabilityOptions<In, Out> {
   /**
@@ -31,8 +25,8 @@ export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> exten
 
 /**
  * A graph as a capability. The input of the task is the input of the graph, and the state in the end is the result, or the part of it that
- * the `output` schema names. interrupt() waits for a person, and holds no slot meanwhile: it returns true or the note of whoever approved,
- * and false if somebody refused. The graph may be compiled with or without a checkpointer: each task gets a MusterSaver.
+ * the `output` schema names. interrupt() waits for a person, and holds no slot meanwhile: it returns the approver's data or note, or true
+ * without either, and false after a refusal. The graph may be compiled with or without a checkpointer: each task gets a MusterSaver.
  */
 export function graphCapability<
   In extends z.ZodType = z.ZodType<z.core.util.JSONType>,
@@ -57,124 +51,9 @@ const isSet = (value: unknown): boolean => value !== undefined && (value as unkn
 /** A request runs once, and nothing of it is stored. */
 async function answerRequest(spec: GraphSpec, input: unknown, context: Context): Promise<unknown> {
   const control = new RunControl();
-  noteContext(control, context);
+  setHost(control, { context });
   const { state, questions } = await invokeGraph(spec, undefined, input, { signal: context.signal, control });
   if (questions.length > 0)
     throw NotSupported(`Graph '${spec.name}' asked a question, and a request cannot wait`, 'Submit a task instead');
   return state;
-}
-
-class GraphRun {
-  readonly #spec: GraphSpec;
-  readonly #context: Attempt;
-  readonly #saver: MusterSaver;
-
-  constructor(spec: GraphSpec, context: Attempt) {
-    this.#spec = spec;
-    this.#context = context;
-    this.#saver = new AttemptSaver(context);
-  }
-
-  async run(input: unknown): Promise<unknown> {
-    const context = this.#context;
-    await this.#open();
-    const control = new RunControl();
-    noteContext(control, context);
-    const config = {
-      configurable: { ...(this.#spec.config.configurable as object | undefined), thread_id: context.id },
-      // Otherwise a node that has finished could run again after a crash.
-      durability: 'sync',
-      signal: context.signal,
-      control,
-    };
-    const off = onAbort(context.stopping, () => control.requestDrain('the agent stops'));
-    try {
-      const stored = await this.#saver.getTuple(config);
-      for (let next = stored === undefined ? input : await this.#resumption(stored); ; ) {
-        const { state, questions } = await invokeGraph(this.#spec, this.#saver, next, config);
-        if (questions.length === 0) return state;
-        next = await this.#deliver(await Promise.all(questions.map((one) => this.#ask(one))));
-      }
-    } catch (error) {
-      // Another agent continues after the last step.
-      if (isGraphDrained(error)) context.handBack(error);
-      throw isEndless(error) ? Object.assign(error, { retryable: false }) : error;
-    } finally {
-      off();
-    }
-  }
-
-  async #open(): Promise<void> {
-    const { id, token, client } = this.#context;
-    const { name, version } = this.#spec;
-    const own = `graph ${name}, version ${version}`;
-    const opened = await untilKept(this.#context, () => client.instance.ports.graphs.open(id, own, token));
-    if (opened === 'stale') throw LeaseLost(id);
-    if (opened !== 'open') throw GraphChanged(id, opened.graph, own);
-  }
-
-  /**
-   * The input with which the graph resumes. An interrupt stays in the checkpoint after its answer was used, and
-   * LangGraph gives the answer to a node's first question to whichever question is next. So an answer that was
-   * delivered before is delivered again only if the graph repeats the question.
-   */
-  async #resumption({ pendingWrites = [] }: CheckpointTuple): Promise<Command | null> {
-    const delivered = new Set(pendingWrites.flatMap(([id, channel]) => (channel === RESUME ? [id] : [])));
-    const questions = pendingWrites
-      .flatMap(([, channel, value]) => (channel === INTERRUPT ? ([value].flat() as Interrupt[]) : []))
-      .filter(isQuestion)
-      .filter(({ id }) => !delivered.has(id));
-    const answers = await Promise.all(
-      questions.map(async (one) => [one.id, await answerOf(this.#context, one)] as const),
-    );
-    const given = answers.filter(([, answer]) => answer !== undefined);
-    return given.length === 0 ? null : this.#deliver(given);
-  }
-
-  /** LangGraph stores the same writes for a resume command, but it starts the nodes without waiting for them. */
-  async #deliver(answers: readonly (readonly [id: string, answer: unknown])[]): Promise<Command> {
-    const { config } = (await this.#saver.getTuple({ configurable: { thread_id: this.#context.id } }))!;
-    await Promise.all(answers.map(([id, answer]) => this.#saver.putWrites(config, [[RESUME, [answer]]], id)));
-    return new Command({ resume: Object.fromEntries(answers) });
-  }
-
-  /** Ends the attempt with SUSPENDED until a person has answered. */
-  async #ask(question: Question): Promise<readonly [id: string, answer: unknown]> {
-    const approved = await this.#context.approval(keyOf(question), { question: textOf(question) });
-    return [question.id, (await answerOf(this.#context, question)) ?? approved];
-  }
-}
-
-/** The graph took more steps than `recursionLimit`. Another attempt would take as many again. */
-const isEndless = (error: unknown): error is Error => error instanceof Error && error.name === 'GraphRecursionError';
-
-class AttemptSaver extends MusterSaver {
-  readonly #context: Attempt;
-  #hasProgressed = false;
-
-  constructor(context: Attempt) {
-    super(context.client, { token: context.token });
-    this.#context = context;
-  }
-
-  override async put(...args: Parameters<MusterSaver['put']>): ReturnType<MusterSaver['put']> {
-    const stored = await untilKept(this.#context, () => super.put(...args));
-    // The graph got further than in all attempts before, so their failures count no longer.
-    if (args[2].source === 'loop' && this.#context.attempt > 1 && !this.#hasProgressed) {
-      this.#hasProgressed = true;
-      this.#context.countAnew();
-    }
-    return stored;
-  }
-
-  override putWrites(...args: Parameters<MusterSaver['putWrites']>): Promise<void> {
-    return untilKept(this.#context, () => super.putWrites(...args));
-  }
-}
-
-/** Repeats a call until the store answers or the attempt has ended: otherwise what a node has done would be lost. */
-function untilKept<T>({ client, signal }: Context, call: () => Promise<T>): Promise<T> {
-  const { emitter, ports } = client.instance;
-  const options = { emitter, clock: ports.clock, isOver: () => signal.aborted };
-  return untilStored({ what: 'store the state of a graph', ...options }, call);
 }

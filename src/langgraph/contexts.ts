@@ -1,21 +1,36 @@
 // Finds the task on whose behalf a graph runs, from within one of its nodes.
 import type { Context } from '../agent/context.js';
+import type { RecordedAsks } from './recorded-asks.js';
 
 /** What a node gets as its second argument; the parts that are used here. */
 export interface NodeRuntime {
   /** Not typed as RunControl: its CommonJS and ES module declarations are incompatible. */
   readonly control?: object | undefined;
-  readonly executionInfo?: { readonly taskId: string } | undefined;
+  readonly executionInfo?:
+    | { readonly taskId: string; readonly threadId?: string | undefined; readonly nodeAttempt?: number }
+    | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
-/** Each run has a RunControl of its own, which all its nodes get, also those of graphs within it. */
-const contexts = new WeakMap<object, Context>();
-
-export function noteContext(control: object, context: Context): void {
-  contexts.set(control, context);
+interface GraphHost {
+  readonly context: Context;
+  /** undefined: the graph answers a request. */
+  readonly asks?: RecordedAsks;
 }
 
-/** The context of the task, with `progress`, `spend`, `log` and the others. undefined: the graph does not run as a capability. */
-export function contextOf({ control }: NodeRuntime): Context | undefined {
-  return control === undefined ? undefined : contexts.get(control);
+/** Each run has its own RunControl, which all its nodes get, including those of subgraphs. */
+const hosts = new WeakMap<object, GraphHost>();
+
+export function setHost(control: object, host: GraphHost): void {
+  hosts.set(control, host);
+}
+
+export const hostOf = ({ control }: NodeRuntime): GraphHost | undefined => control && hosts.get(control);
+
+/**
+ * The context of the task, with `progress`, `spend`, `log` and the others. undefined: the graph does not run as a
+ * capability.
+ */
+export function contextOf(runtime: NodeRuntime): Context | undefined {
+  return hostOf(runtime)?.context;
 }

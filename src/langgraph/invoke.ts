@@ -1,4 +1,5 @@
 // Invokes a graph once, and distinguishes a graph that finished from one that stopped part-way.
+import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { GraphCallbackHandler, type Interrupt, isGraphInterrupt } from '@langchain/langgraph';
 import { NotSupported } from '../base/errors.js';
 import type { MusterSaver } from './saver.js';
@@ -67,7 +68,9 @@ export async function invokeGraph(
   graph.checkpointer = checkpointer;
   // With other stream options, invoke() returns the chunks of the last invocation instead of the final state.
   const options = { ...spec.config, ...config, streamMode: 'values', subgraphs: false };
-  const state = await graph.invoke(input, options).catch((error: unknown) => {
+  // The attempt may have begun in the async context of another graph's node. LangGraph would run it as a subgraph.
+  const invoked = AsyncLocalStorageProviderSingleton.getInstance().run(undefined, () => graph.invoke(input, options));
+  const state = await invoked.catch((error: unknown) => {
     // Retrying the error of a parallel node would resume the graph past the breakpoint.
     if (!observer.hitBreakpoint) throw error;
   });

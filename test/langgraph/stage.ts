@@ -5,6 +5,7 @@ import type { Offer } from '../../src/agent/capability.js';
 import { agent } from '../../src/agent/define.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
 import type { Graph } from '../../src/langgraph/index.js';
 import { eventually } from '../support/eventually.js';
 
@@ -60,6 +61,18 @@ export class Stage {
 
   async answer(task: Task, question: string, note: string): Promise<void> {
     expect(await this.client.approve(task.id, { key: await this.asked(task, question), note })).toBe(true);
+  }
+
+  async untilSuspended(task: Task): Promise<void> {
+    await eventually(
+      () => this.client.task(task.id),
+      (found) => found?.status === 'suspended',
+    );
+  }
+
+  async replay(task: Task): Promise<void> {
+    const letters = await DeadLetters.of(this.client.instance);
+    await letters.replay({ filter: { task: task.id } });
   }
 
   async close(): Promise<void> {

@@ -78,6 +78,14 @@ export class Deliveries {
     });
   }
 
+  /** Deliveries no longer wait for steps of the history that the code has not asked for. */
+  skipUnasked(): void {
+    this.#endGap();
+    this.#expected.clear();
+    this.#expectedWaits.clear();
+    this.#schedule();
+  }
+
   /** Nothing is delivered any more. With `error`, the steps that the code waits for reject. */
   stop(error?: unknown): void {
     this.#isStopped = true;
@@ -118,12 +126,7 @@ export class Deliveries {
   }
 
   #awaitGap(): void {
-    this.#cancelGap ??= this.#clock.after(GAP_MS, () => {
-      this.#cancelGap = undefined;
-      this.#expected.clear();
-      this.#expectedWaits.clear();
-      this.#schedule();
-    });
+    this.#cancelGap ??= this.#clock.after(GAP_MS, () => this.skipUnasked());
   }
 
   #endGap(): void {

@@ -6,7 +6,13 @@ import { onAbort } from '../../base/on-abort.js';
 import type { ObservedTask } from '../../features/tasks/store-types.js';
 import type { StepKind } from '../../features/workflows/contract.js';
 import { FailureIsFinal, WorkflowChanged } from '../../features/workflows/errors.js';
-import { isInternal, type Numbered, type StepEntry, type WaitEntry } from '../../features/workflows/history.js';
+import {
+  isInternal,
+  type Numbered,
+  type Progress,
+  type StepEntry,
+  type WaitEntry,
+} from '../../features/workflows/history.js';
 import { keyOfStep, resumeTarget } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
 import { Activity } from './activity.js';
@@ -75,13 +81,13 @@ export class Execution implements Engine {
   /** Waits whose task or vote is being created. */
   readonly #creating = new Set<string>();
   readonly #outside = new Set<OutsideWait>();
+  readonly #holds = new Set<{ readonly covers: ((step: Step) => boolean) | undefined }>();
   readonly #offs: Cancel[] = [];
   /** Steps that begin when the pause ends. */
   #paused: { readonly wait: OutsideWait; readonly steps: Step[] } | undefined;
   /** When the last delivered step ended, and when it was delivered by the monotonic clock. */
   #delivered: { readonly at: number; readonly monotonic: number } | undefined;
   #beganAt: number | undefined;
-  #holds = 0;
   #hasProgressed = false;
   /** The code has returned or thrown, or was interrupted. */
   #isOver = false;
@@ -121,7 +127,7 @@ export class Execution implements Engine {
       waits: this.#sequencer.waits,
       outside: this.#outside,
       closings: observer.closings,
-      isWorking: () => this.#starting.size + this.#running.size + this.#holds > 0,
+      isWorking: (isCrowded) => this.#starting.size + this.#running.size > 0 || this.#isHeld(isCrowded),
       isBusy: () => this.#isBusy(),
       suspend: (end) => this.#suspend(end),
     });
@@ -160,16 +166,60 @@ export class Execution implements Engine {
     return this.#failures.expose(promise, steps);
   }
 
-  /** The task is not suspended until the returned function is called. For work that the engine cannot see. */
-  hold(): Cancel {
-    this.#holds += 1;
+  /**
+   * The task is not suspended until the returned function is called. For work that the engine cannot see. With `covers`,
+   * the task is still suspended for any other wait, or if the agent cannot lend its slot to the tasks it waits for.
+   */
+  hold(covers?: (step: Step) => boolean): Cancel {
+    const hold = { covers };
+    this.#holds.add(hold);
     this.#suspender.update();
-    let isHeld = true;
     return () => {
-      if (isHeld) this.#holds -= 1;
-      isHeld = false;
+      this.#holds.delete(hold);
       this.#suspender.update();
     };
+  }
+
+  get progress(): Progress {
+    return this.#history.progress;
+  }
+
+  /** For code that resumes from its own checkpoint: results are delivered without waiting for it to reach older steps. */
+  skipReplay(): void {
+    this.#deliveries.skipUnasked();
+  }
+
+  /** Resolves when the code has received the end of every step that it has begun and that has already ended. */
+  async caughtUp(): Promise<void> {
+    do {
+      await settled(this.#starting);
+      await this.#sequencer.idle;
+      await this.#deliveries.caughtUp();
+    } while (!this.#isOver && (this.#starting.size > 0 || this.#sequencer.isBusy));
+  }
+
+  /** Protects steps that have ended from repeat(). */
+  async finalize(names: readonly string[]): Promise<void> {
+    const steps = names.filter((name) => !this.progress.isFinal(name));
+    if (steps.length > 0 && !this.#isOver) await this.#history.append([{ kind: 'final', steps }]);
+  }
+
+  /** Drops the results or waits of steps, unless they are final. Such a step starts again when it is begun next. */
+  async repeat(candidates: readonly string[]): Promise<void> {
+    const { progress } = this;
+    const names = candidates.filter((name) => progress.waits.has(name) || !progress.isFinal(name));
+    if (names.length === 0 || this.#isOver) return;
+    for (const name of names) {
+      this.#asked.delete(name);
+      this.#thrown.delete(name);
+      this.#failures.delete(name);
+      this.#sequencer.waits.delete(name);
+      const wait = progress.waits.get(name);
+      if (wait !== undefined) this.#registrar.release(wait);
+    }
+    await this.#history.append([{ kind: 'repeat', names, keepsKeys: true, renewsTasks: true }]);
+    this.#sequencer.poke();
+    this.#suspender.update();
   }
 
   /** Waits for something that only the next attempt can see. */
@@ -513,6 +563,16 @@ export class Execution implements Engine {
       });
     set.add(tracked);
     this.#suspender.update();
+  }
+
+  #isHeld(isCrowded: boolean): boolean {
+    const { waits } = this.#sequencer;
+    for (const { covers } of this.#holds) {
+      if (covers === undefined) return true;
+      const isCovered = ({ step }: OpenWait): boolean => covers(step) && !(isCrowded && step.kind === 'task');
+      if (this.#outside.size === 0 && [...waits.values()].every(isCovered)) return true;
+    }
+    return false;
   }
 
   #isBusy(): boolean {

@@ -39,6 +39,10 @@ export class Failures {
     this.#errors.set(step, error);
   }
 
+  delete(step: string): void {
+    this.#errors.delete(step);
+  }
+
   errorOf(step: string): unknown {
     return this.#errors.get(step);
   }

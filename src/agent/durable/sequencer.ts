@@ -41,6 +41,8 @@ interface Candidate {
 export class Sequencer {
   /** By step, in the order in which they began. */
   readonly waits = new Map<string, OpenWait>();
+  /** Resolves when the current round of recording has ended. */
+  idle: Promise<void> = Promise.resolve();
   readonly #deps: SequencerDeps;
   /** Code that has finished while there were waits, which may have ended earlier. */
   readonly #finished = new Set<Candidate>();
@@ -80,7 +82,7 @@ export class Sequencer {
     this.#isDue = true;
     if (this.#isRunning || this.#isStopped) return;
     this.#isRunning = true;
-    this.#run().catch(this.#deps.onError);
+    this.idle = this.#run().catch(this.#deps.onError);
   };
 
   /** No wait ends any more. Code that finishes is still recorded. */

@@ -29,8 +29,11 @@ export interface SuspenderDeps {
   readonly outside: ReadonlySet<OutsideWait>;
   /** When votes close, by id. */
   readonly closings: ReadonlyMap<string, number>;
-  /** Whether the code of a step runs, or a wait is being registered. update() is called when that ends. */
-  readonly isWorking: () => boolean;
+  /**
+   * Whether the code of a step runs, or a wait is being registered. update() is called when that ends.
+   * `isCrowded`: too many handlers of the agent wait, so the slot cannot be lent.
+   */
+  readonly isWorking: (isCrowded: boolean) => boolean;
   /** Whether anything else is in progress that the attempt has to finish. */
   readonly isBusy: () => boolean;
   readonly suspend: (end: Suspension) => void;
@@ -55,7 +58,7 @@ export class Suspender {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     if (this.#isStopped) return;
-    const isIdle = waits.size + outside.size > 0 && !isWorking();
+    const isIdle = waits.size + outside.size > 0 && !isWorking(this.#isCrowded);
     // The tasks that it waits for may need this slot, even while a step runs.
     if (isIdle || this.#waitsForWork()) this.#lend();
     else void this.reclaim();

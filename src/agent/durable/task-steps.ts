@@ -18,6 +18,7 @@ export class TaskSteps {
   workflow: OpenSteps | undefined;
   #open: OpenSteps | undefined;
   #opening: Promise<OpenSteps> | undefined;
+  #skipsReplay = false;
 
   constructor(host: Host) {
     this.host = host;
@@ -26,6 +27,12 @@ export class TaskSteps {
   /** Makes the steps of the context those of this workflow. */
   useWorkflow(execution: Execution): void {
     this.workflow = this.#adopt(execution);
+  }
+
+  /** See Execution.skipReplay. It does not open the history. */
+  skipReplay(): void {
+    this.#skipsReplay = true;
+    this.#open?.execution.skipReplay();
   }
 
   /** Calls `use` once the history is open. Calls keep their order. */
@@ -60,6 +67,7 @@ export class TaskSteps {
 
   #adopt(execution: Execution): OpenSteps {
     const { id, client } = this.host;
+    if (this.#skipsReplay) execution.skipReplay();
     const steps = new ContextSteps({ id, engine: execution, client });
     this.#open = { execution, steps, handOffs: new HandOffs(this.host, execution) };
     return this.#open;

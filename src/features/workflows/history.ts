@@ -95,9 +95,14 @@ export type Entry =
   | { readonly kind: 'undo'; readonly names: readonly string[]; readonly error?: ErrorRecord }
   /**
    * These run again, since they failed or were interrupted. `keepsKeys`: their code has the same idempotency key then.
-   * Entries of the first release lack it.
+   * Entries of the first release lack it. `renewsTasks`: a step whose task completed gets a new task.
    */
-  | { readonly kind: 'repeat'; readonly names: readonly string[]; readonly keepsKeys?: true }
+  | {
+      readonly kind: 'repeat';
+      readonly names: readonly string[];
+      readonly keepsKeys?: true;
+      readonly renewsTasks?: true;
+    }
   /** No step after the entry `to` counts. */
   | {
       readonly kind: 'restore';
@@ -183,9 +188,9 @@ export class Progress {
         return undefined;
       case 'repeat':
         for (const name of entry.names) {
-          const { task } = this.steps.get(name) ?? {};
+          const { task, output } = this.steps.get(name) ?? {};
           this.#drop(name, entry.keepsKeys === true);
-          if (task !== undefined) this.failedTasks.set(name, task);
+          if (task !== undefined && !(entry.renewsTasks && output !== undefined)) this.failedTasks.set(name, task);
         }
         return undefined;
       case 'undo':

@@ -1,0 +1,95 @@
+// Asks people the questions at which a graph has stopped. Each question is a decision in the history of the task.
+
+import type { Log } from '../agent/context.js';
+import { decisionStep } from '../agent/durable/waits.js';
+import { digestOf } from '../base/digest.js';
+import { markHandled } from '../base/mark-handled.js';
+import { answerOf, dataSchemaOf, keyOf, textOf } from './answers.js';
+import type { Question } from './invoke.js';
+import { GRAPH_STEP, type GraphSteps } from './steps.js';
+
+export interface Answered {
+  readonly question: Question;
+  readonly value: unknown;
+}
+
+interface Request {
+  /** Resolves when `answer` is set. */
+  readonly answered: Promise<void>;
+  answer?: Answered;
+}
+
+/** A node that asks something else at the same place makes another request. */
+const nameOf = (question: Question): string => `${GRAPH_STEP}question:${question.id}/${digestOf(textOf(question))}`;
+
+export class Questions {
+  readonly #steps: GraphSteps;
+  readonly #log: Log;
+  /** The questions at which the graph stopped last, by the name of their step. */
+  readonly #requests = new Map<string, Request>();
+
+  constructor(steps: GraphSteps, log: Log) {
+    this.#steps = steps;
+    this.#log = log;
+  }
+
+  /** Asks these questions, withdraws other unanswered ones, and resolves to the answers that have been given. */
+  async ask(questions: readonly Question[]): Promise<Answered[]> {
+    if (questions.length === 0) return [];
+    const execution = await this.#steps.open();
+    const asked = new Map(questions.map((question) => [nameOf(question), question]));
+    const obsolete = [...this.#requests].filter(([name]) => !asked.has(name));
+    for (const [name] of obsolete) this.#requests.delete(name);
+    await execution.repeat(obsolete.flatMap(([name, { answer }]) => (answer === undefined ? [name] : [])));
+    for (const [name, question] of asked) if (!this.#requests.has(name)) this.#request(question);
+    return this.#given();
+  }
+
+  /** Resolves to at least one answer. The task is suspended if there is none yet. */
+  async next(): Promise<Answered[]> {
+    await this.#steps.whileStopped(Promise.race([...this.#requests.values()].map(({ answered }) => answered)));
+    return this.#given();
+  }
+
+  /** Drops the answer to a question, which is asked again if the graph still stops there. */
+  async reject(question: Question, problem: string): Promise<void> {
+    this.#requests.delete(nameOf(question));
+    await this.#drop(question, problem);
+  }
+
+  async #given(): Promise<Answered[]> {
+    await (await this.#steps.open()).caughtUp();
+    return [...this.#requests.values()].flatMap(({ answer }) => answer ?? []);
+  }
+
+  #request(question: Question): void {
+    const answered = this.#fittingValue(question).then((value) => {
+      request.answer = { question, value };
+    });
+    const request: Request = { answered: markHandled(answered) };
+    this.#requests.set(nameOf(question), request);
+  }
+
+  async #fittingValue(question: Question): Promise<unknown> {
+    const schema = dataSchemaOf(question);
+    const step = decisionStep(nameOf(question), keyOf(question), {
+      question: textOf(question),
+      ...(schema && { schema }),
+    });
+    const execution = await this.#steps.open();
+    for (;;) {
+      const answer = answerOf(question, await execution.begin(step));
+      if ('value' in answer) return answer.value;
+      const release = execution.hold();
+      await this.#drop(question, answer.problem).finally(release);
+    }
+  }
+
+  async #drop(question: Question, problem: string): Promise<void> {
+    this.#log.warn('An answer does not fit the responseSchema of its question, which is asked again', {
+      approval: keyOf(question),
+      problem,
+    });
+    await (await this.#steps.open()).repeat([nameOf(question)]);
+  }
+}

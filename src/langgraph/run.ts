@@ -1,0 +1,131 @@
+// Runs a graph for one attempt at a task: resumes it from its checkpoint, and delivers answers until it has finished.
+import { Command, INTERRUPT, type Interrupt, isGraphDrained, isInvalidResume, RunControl } from '@langchain/langgraph';
+import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
+import type { Attempt } from '../agent/attempt.js';
+import { errorMessage } from '../base/error-record.js';
+import { onAbort } from '../base/on-abort.js';
+import { AttemptSaver } from './attempt-saver.js';
+import { setHost } from './contexts.js';
+import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
+import { type Answered, Questions } from './questions.js';
+import { RecordedAsks } from './recorded-asks.js';
+import { GraphSteps } from './steps.js';
+
+export class GraphRun {
+  readonly #spec: GraphSpec;
+  readonly #context: Attempt;
+  readonly #saver: AttemptSaver;
+  readonly #questions: Questions;
+  readonly #control = new RunControl();
+  /**
+   * The ids of questions whose answers the graph may have used. Such a question can still be in the checkpoint, and
+   * LangGraph gives the answer to a node's first question to whichever question is next. So an answer is delivered
+   * again only after the graph has repeated its question.
+   */
+  readonly #delivered = new Set<string>();
+
+  constructor(spec: GraphSpec, context: Attempt) {
+    const steps = new GraphSteps(context);
+    const asks = new RecordedAsks(context, steps);
+    this.#spec = spec;
+    this.#context = context;
+    this.#saver = new AttemptSaver(context, asks);
+    this.#questions = new Questions(steps, context.log);
+    setHost(this.#control, { context, asks });
+  }
+
+  async run(input: unknown): Promise<unknown> {
+    const context = this.#context;
+    await this.#saver.open(`graph ${this.#spec.name}, version ${this.#spec.version}`);
+    const off = onAbort(context.stopping, () => this.#control.requestDrain('the agent stops'));
+    try {
+      const stored = await this.#checkpoint();
+      let { state, questions } = await (stored === undefined
+        ? this.#invoke(input)
+        : this.#resume(await this.#questions.ask(this.#openQuestions(stored))));
+      while (questions.length > 0) {
+        await this.#markDelivered(questions.filter(({ id }) => this.#delivered.has(id)).map(({ id }) => [id, []]));
+        const given = await this.#questions.ask(questions);
+        ({ state, questions } = await this.#resume(given.length > 0 ? given : await this.#questions.next()));
+      }
+      return state;
+    } catch (error) {
+      // Another agent continues after the last step.
+      if (isGraphDrained(error)) context.handBack(error);
+      throw isEndless(error) ? Object.assign(error, { retryable: false }) : error;
+    } finally {
+      off();
+    }
+  }
+
+  #checkpoint(): Promise<CheckpointTuple | undefined> {
+    return this.#saver.getTuple({ configurable: { thread_id: this.#context.id } });
+  }
+
+  #openQuestions({ pendingWrites = [] }: CheckpointTuple): Question[] {
+    for (const [id, channel, answers] of pendingWrites)
+      if (channel === RESUME && (answers as unknown[]).length > 0) this.#delivered.add(id);
+    return pendingWrites
+      .flatMap(([, channel, value]) => (channel === INTERRUPT ? ([value].flat() as Interrupt[]) : []))
+      .filter(isQuestion)
+      .filter(({ id }) => !this.#delivered.has(id));
+  }
+
+  async #resume(given: readonly Answered[]): Promise<Invocation> {
+    if (given.length === 0) return this.#invoke(null);
+    // A zod schema may reject what its JSON Schema allows, and the error does not name the question.
+    const checked = given.find(hasSchema);
+    const answers = given.filter((answer) => answer === checked || !hasSchema(answer));
+    await this.#markDelivered(answers.map(({ question, value }) => [question.id, [value]]));
+    try {
+      const resume = Object.fromEntries(answers.map(({ question, value }) => [question.id, value]));
+      return await this.#invoke(new Command({ resume }));
+    } catch (error) {
+      const errors: unknown[] = error instanceof AggregateError ? error.errors : [error];
+      const invalid = errors.find(isInvalidResume);
+      if (checked === undefined || invalid === undefined) throw error;
+      await this.#questions.reject(checked.question, errorMessage(invalid));
+      if (!errors.every(isInvalidResume)) throw error;
+      return this.#invoke(null);
+    }
+  }
+
+  /**
+   * Stores `#delivered` in the writes that LangGraph makes for a resume command. LangGraph itself starts the nodes
+   * without waiting for these writes. An empty list of answers removes the mark.
+   */
+  async #markDelivered(marks: readonly (readonly [id: string, answers: readonly unknown[]])[]): Promise<void> {
+    if (marks.length === 0) return;
+    const { config } = (await this.#checkpoint())!;
+    await Promise.all(marks.map(([id, answers]) => this.#saver.putWrites(config, [[RESUME, answers]], id)));
+    for (const [id, answers] of marks)
+      if (answers.length > 0) this.#delivered.add(id);
+      else this.#delivered.delete(id);
+  }
+
+  async #invoke(input: unknown): Promise<Invocation> {
+    const { id, signal } = this.#context;
+    const abort = new AbortController();
+    const off = onAbort(signal, (reason) => abort.abort(reason));
+    try {
+      return await invokeGraph(this.#spec, this.#saver, input, {
+        configurable: { ...(this.#spec.config.configurable as object | undefined), thread_id: id },
+        // Otherwise a node that has finished could run again after a crash.
+        durability: 'sync',
+        signal: abort.signal,
+        control: this.#control,
+      });
+    } catch (error) {
+      // LangGraph leaves a subgraph running when a parallel node fails. It must not overlap with the retry.
+      abort.abort(error);
+      throw error;
+    } finally {
+      off();
+    }
+  }
+}
+
+const hasSchema = ({ question }: Answered): boolean => question.response_schema !== undefined;
+
+/** The graph took more steps than `recursionLimit`. Another attempt would take as many again. */
+const isEndless = (error: unknown): error is Error => error instanceof Error && error.name === 'GraphRecursionError';
