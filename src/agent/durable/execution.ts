@@ -36,6 +36,8 @@ export interface WorkflowTraits {
   readonly errors: ErrorClasses;
   /** Called before a step with `undo` begins. */
   readonly beforeUndoable: () => Promise<void>;
+  /** Ties a step to the locks under which the code begins it. */
+  readonly scoped: (step: Step) => Step;
 }
 
 /** A history that an attempt has taken over. */
@@ -152,7 +154,7 @@ export class Execution implements Engine {
     if (this.#interruption !== undefined && this.#workflow === undefined)
       return Promise.reject(this.#interruption.error);
     if (this.#isOver) return never();
-    const ended = this.#asked.get(step.name)?.ended ?? this.#ask(step);
+    const ended = this.#asked.get(step.name)?.ended ?? this.#ask(this.#workflow?.scoped(step) ?? step);
     return ended.then((entry) => {
       if (entry.error === undefined) return step.read(entry);
       const { name } = entry;
@@ -300,7 +302,7 @@ export class Execution implements Engine {
       this.#interrupt(WorkflowChanged(this.#history.workflow.type, step.name, KINDS[before], KINDS[step.kind]));
       return never();
     }
-    this.#finalizeFailures();
+    if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures();
     const ended = this.#deliveries.ask(step.name);
     this.#asked.set(step.name, { step, ended });
     const isCurrent =
@@ -336,6 +338,8 @@ export class Execution implements Engine {
   #start(step: Step, at: number): void {
     this.#noteReplayed();
     const start = (): Promise<void> => {
+      const refusal = step.refusal?.();
+      if (refusal !== undefined) return this.#finish(step, this.#failure(step.name, refusal), this.now());
       if (step.kind === 'step') return this.#startCode(step);
       if (step.kind === 'update') return this.#update(step);
       // People, agents and voters get their whole time.
@@ -361,7 +365,7 @@ export class Execution implements Engine {
   async #runCode(step: CodeStep<unknown>, beganAt: number): Promise<void> {
     const { name, undo, retry } = step;
     const key = keyOfStep(this.#host.id, name, this.#history.progress.effectNumber(name));
-    const ran = await runWithRetries(this.#host, retry, () => step.act(key));
+    const ran = await runWithRetries(this.#host, retry, () => this.#host.calls.within(key, () => step.act(key)));
     // After the attempt has ended, an error is most likely caused by its signal.
     if ('error' in ran && this.#host.signal.aborted) return undo === undefined ? undefined : this.#withdraw(name);
     const about = { agent: this.#host.agent, ...(retry !== undefined && { attempts: ran.attempts }) };
@@ -518,7 +522,9 @@ export class Execution implements Engine {
 
   #noteReplayed(): void {
     if (this.#beganAt === undefined) return;
-    this.#suspender.replayMs = this.#host.client.instance.ports.clock.monotonic() - this.#beganAt;
+    // At most 1 ms for each entry, so that a slow store or a busy machine does not pass for a long history.
+    const ms = this.#host.client.instance.ports.clock.monotonic() - this.#beganAt;
+    this.#suspender.replayMs = Math.min(ms, this.#history.progress.length);
     this.#beganAt = undefined;
   }
 
@@ -615,4 +621,5 @@ const KINDS: Readonly<Record<StepKind, string>> = {
   event: 'an event',
   vote: 'a vote',
   update: 'a change of the state',
+  lock: 'a lock',
 };

@@ -37,6 +37,7 @@ export class MemoryLetterWorld {
     if (this.settled.redriven.has(name) || this.settled.discarded.has(name)) return false;
     const record = task === undefined ? undefined : this.tasks.model.tasks.get(task);
     if (record === undefined) return true;
+    if (record.retiredBy !== undefined) return false;
     return record.state === 'dead' && record.deaths === death && record.finishedAt === diedAt;
   }
 
@@ -160,7 +161,8 @@ export class MemoryDeadLetterStore implements DeadLetterStore {
 
   async recordSuccess(success: Success): Promise<void> {
     this.#world.tasks.checkAvailable();
-    this.#world.successes.set(success.capability, success);
+    const { successes } = this.#world;
+    if ((successes.get(success.capability)?.at ?? '') <= success.at) successes.set(success.capability, success);
   }
 
   async successes(): Promise<ReadonlyMap<string, Success>> {

@@ -185,7 +185,7 @@ export type Verdict =
   /**
    * The handler waits for something that may take long, and gives back its slot. The task runs again from its start once all targets have
    * ended, or one of them with `any`, and at the latest after `afterMs`. This does not count as a failed attempt. A target is the id of a
-   * task, `#run:<id>`, `#vote:<id>`, `#approval:<key>`, `#event:<name>`, `#inbox:<name>` or `#handoff:<number>`.
+   * task, `#run:<id>`, `#vote:<id>`, `#approval:<key>`, `#event:<name>`, `#inbox:<name>`, `#handoff:<number>` or `#lock:<ticket>`.
    */
   | {
       readonly do: 'suspend';
@@ -194,11 +194,20 @@ export type Verdict =
       readonly afterMs?: number;
       /** Tasks whose results the handler reads each time it runs. They are kept as long as this task. */
       readonly reads?: readonly string[];
+      /** From now on the task keeps its `locks` until it ends: while it is suspended, and across retries and lost agents. */
+      readonly keepsLocks?: boolean;
     }
   /** The agent is stopping or gave the task back. It is ready again at once, and this does not count as a failed attempt. */
   | { readonly do: 'hand_back' }
   /** The agent has not begun with a task that it was assigned. It is ready again at once, and this does not count as an attempt. */
   | { readonly do: 'decline' };
+
+/** What a blocked or suspended task waits for. The targets are those of the verdict 'suspend', in alphabetical order. */
+export interface TaskWait {
+  readonly targets: readonly string[];
+  /** One of the targets is enough. */
+  readonly any: boolean;
+}
 
 export interface WaitingWanted {
   /** At least one. */
@@ -367,6 +376,8 @@ export type CancelOptions = {
   readonly code?: string;
   readonly note?: string;
   readonly onlyReady?: boolean;
+  /** Like `onlyReady`, for the state 'limited'. */
+  readonly onlyLimited?: boolean;
   /** A task that does not need an approval before it runs is not changed, and the answer is 'already_final'. */
   readonly onlyUnapproved?: boolean;
 };
@@ -396,15 +407,23 @@ export type RedriveAnswer =
   | { readonly outcome: 'more' }
   /** The task was redriven after this death. `state`: its state now. */
   | { readonly outcome: 'superseded'; readonly state: string; readonly deaths: number }
+  /** This workflow has repeated the step of the task; see TaskStore.retire(). */
+  | { readonly outcome: 'retired'; readonly workflow: string }
   /** It ended because of a dependency. Redrive that one instead: this task then waits for it again. */
   | { readonly outcome: 'fell' }
   | { readonly outcome: 'not_dead'; readonly state: string }
   | { readonly outcome: 'unknown' };
 
+export type RetireAnswer =
+  | { readonly outcome: 'retired' | 'unknown' }
+  | { readonly outcome: 'not_dead'; readonly state: string };
+
 /** One death of a task, 1 for the first. Each has a dead letter. */
 export interface TaskDeath {
   readonly id: string;
   readonly death: number;
+  /** The task is retired: its dead letter is to be settled instead of published. */
+  readonly isRetired?: true;
 }
 
 /** A notice to an instance about its tasks. Notices may be lost, so their receivers also poll. */

@@ -19,6 +19,9 @@ export const BACKSTOP_MS = 2000;
 export const EARLY_MS = 50;
 /** The most results of effects that are stored for a task. */
 export const MOST_EFFECTS = 1000;
+/** The prefix of effects that record calls of the SDK. They have their own limit, and are counted under this key. */
+export const CALL = '#call:';
+export const MAX_CALL_RECORDS = 200_000;
 /** Larger outputs (UTF-8 bytes of their JSON) are left out of notices. */
 export const NOTICE_BYTES = 16_384;
 /** The most ended runs to keep until a manager announces them. Without a manager the oldest are dropped. */
@@ -39,6 +42,9 @@ export const EVENT = '#event';
 /** The target of a wait for the next message of an inbox: '#inbox:<name>'. */
 export const INBOX = '#inbox';
 
+/** Followed by a ticket that the task owns: the target of a wait for a lock. */
+export const LOCK_TARGET = '#lock:';
+
 /** The most past attempts to keep for a task. */
 export const HISTORY = 20;
 
@@ -58,6 +64,9 @@ export interface TaskRecord {
   failed: number;
   /** The number of attempts that were lost with their agent. */
   lost: number;
+  /** The number of attempts that ended because their handler waited, and when the last of them did. */
+  suspensions?: number;
+  suspendedAt?: number;
   token: number;
   /** The instance that runs it, or ran it last. */
   holder?: string;
@@ -79,6 +88,8 @@ export interface TaskRecord {
   readonly history: PastAttempt[];
   /** How often it was dead and left a dead letter. */
   deaths: number;
+  /** The workflow that repeated the step of this dead task. */
+  retiredBy?: string;
   /** How many of its dependencies ended in such a way that it cannot run. Each of them may be redriven. */
   failedDependencies: number;
   /**
@@ -127,6 +138,8 @@ export interface LimitRecord {
   spentUntil: number;
   /** The waiting tasks, by priority. */
   readonly lines: readonly [Line, Line, Line, Line];
+  /** The waiting tasks that resumed after a suspension and need no token, ordered by class and then by time. */
+  readonly resumed: Index;
 }
 
 export type ScheduleRecord = { -readonly [K in keyof StoredSchedule]: StoredSchedule[K] };
