@@ -22,6 +22,7 @@ const SLOW = [
   'mcp/mcp.live.test.ts',
   // Long runs with random input.
   'api/fuzz.test.ts',
+  'langgraph/equivalence.test.ts',
   'features/tasks/scripts-and-model.live.test.ts',
 ].map((path) => `<rootDir>/test/${path}`);
 
