@@ -1,9 +1,11 @@
 // Runs Jest and counts its results.
+const { spawnSync } = require('node:child_process');
 const { existsSync, mkdtempSync, readFileSync, rmSync } = require('node:fs');
 const { tmpdir } = require('node:os');
 const { join, relative } = require('node:path');
 const { root, run, say } = require('./prepare.cjs');
 
+const JEST = join(root, 'node_modules/jest/bin/jest.js');
 /** If more files fail, the cause is not a lack of CPU time. */
 const MAX_RERUN_FILES = 5;
 
@@ -34,12 +36,19 @@ function runTests(args, { mayRerun = false } = {}) {
   return sum({ code: second.code, files: first.files.map((file) => rerun.get(file.name) ?? file) });
 }
 
+/** Whether these arguments of Jest select a file of the slow tier. */
+function selectsSlowFiles(args) {
+  const { stdout } = spawnSync(process.execPath, [JEST, ...args, '--listTests', '--selectProjects=slow'], {
+    cwd: root,
+  });
+  return String(stdout).includes('.test.ts');
+}
+
 function runJest(args) {
   const directory = mkdtempSync(join(tmpdir(), 'muster-report-'));
   const report = join(directory, 'jest.json');
   try {
-    const jest = join(root, 'node_modules/jest/bin/jest.js');
-    const code = run(process.execPath, [jest, '--json', `--outputFile=${report}`, ...args]);
+    const code = run(process.execPath, [JEST, '--json', `--outputFile=${report}`, ...args]);
     // There is no report if Jest ended early, for example because the global setup threw.
     const { testResults } = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')) : { testResults: [] };
     return { code, files: testResults.map(resultOf) };
@@ -69,4 +78,4 @@ function sum({ code, files }) {
   return total;
 }
 
-module.exports = { runTests };
+module.exports = { runTests, selectsSlowFiles };

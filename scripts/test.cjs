@@ -3,7 +3,7 @@
 // `N passed, N failed`. Arguments go to Jest; a path selects files of either tier.
 const { join } = require('node:path');
 const { build, installDependencies, requireNode, root, run, say } = require('./prepare.cjs');
-const { runTests } = require('./run-tests.cjs');
+const { runTests, selectsSlowFiles } = require('./run-tests.cjs');
 
 // Debian packages. Tests that need a missing one are skipped, so a failed installation does not fail the run.
 const FAST_PACKAGES = ['postgresql'];
@@ -19,9 +19,9 @@ async function main() {
   const isSlow = process.argv[2] === '--slow';
   const args = process.argv.slice(isSlow ? 3 : 2);
   const isWholeTier = args.every((arg) => arg.startsWith('-'));
-  const mayNeedSlowTools = isSlow || !isWholeTier;
   requireNode();
   installDependencies();
+  const needsSlowTools = isWholeTier ? isSlow : selectsSlowFiles(args);
 
   const failedSteps = [];
   if (!isSlow)
@@ -29,9 +29,9 @@ async function main() {
   if (build({ always: true }) !== 0) failedSteps.push('Build');
   // Before Jest starts, because apt-get can take longer than any test may. From the sources, because the build may have failed.
   require('../test/support/register.cjs');
-  await installPackages(mayNeedSlowTools ? ALL_PACKAGES : FAST_PACKAGES);
+  await installPackages(needsSlowTools ? ALL_PACKAGES : FAST_PACKAGES);
   if (!(await findServers())) failedSteps.push('Servers');
-  if (mayNeedSlowTools) run(process.execPath, ['scripts/deploy-tools.cjs']);
+  if (needsSlowTools) run(process.execPath, ['scripts/deploy-tools.cjs']);
 
   const tier = isWholeTier ? [`--selectProjects=${isSlow ? 'slow' : 'fast'}`] : [];
   const { passed, failed, skipped } = runTests([...tier, ...args], { mayRerun: isSlow && isWholeTier });
