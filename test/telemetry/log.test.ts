@@ -204,6 +204,8 @@ it('keeps tasks and requests at debug, trouble at warn, comings and goings at in
       'task.retrying',
       'task.unoffered',
       'trigger.stopped',
+      'workflow.recovered',
+      'workflow.stranded',
     ],
     info: [
       'agent.action.completed',
