@@ -70,4 +70,15 @@ function payload(bytes) {
   return { ...value, pad: 'x'.repeat(Math.max(0, rest)) };
 }
 
-module.exports = { cpuUs, drive, median, now, payload, percentile };
+/** Runs `count` calls, at most `window` at a time. Resolves to how long that took, ms. */
+async function inWindow(count, window, once) {
+  const began = now();
+  let left = count;
+  const lane = async () => {
+    while (left-- > 0) await once();
+  };
+  await Promise.all(Array.from({ length: window }, lane));
+  return now() - began;
+}
+
+module.exports = { cpuUs, drive, inWindow, median, now, payload, percentile };

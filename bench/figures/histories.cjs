@@ -35,8 +35,9 @@ const besideDbos = (world) =>
       postgres: await openFleet(stage, 'postgres', { ...world.settings('bench-trivial'), MUSTER_POSTGRES_URL: url }),
       dbos: await stage.start('dbos', 'peers/dbos.cjs', url),
     };
-    const span = { ...world.span, window: WORKFLOWS };
-    const rateOf = (side) => async () => (await side.ask('trivial', span, STEPS)).rate * STEPS;
+    // A fixed number rather than a fixed time, since workflows that are committed together also end together.
+    const count = world.quick ? 100 : 1000;
+    const rateOf = (side) => async () => (count * STEPS * 1000) / (await side.ask('trivial', count, WORKFLOWS, STEPS));
     const sides = Object.fromEntries(Object.entries(processes).map(([name, side]) => [name, rateOf(side)]));
     for (const side of Object.values(sides)) await side();
     const answers = await inTurn(world.rounds, stage, sides);

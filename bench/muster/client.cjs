@@ -1,6 +1,6 @@
 // The client that is measured: everything it does is the public SDK, but for the registry's 10,000 cards.
 const { actor } = require('../actor.cjs');
-const { drive, median, now, payload, percentile } = require('../measure.cjs');
+const { drive, inWindow, median, now, payload, percentile } = require('../measure.cjs');
 const { connect } = require('../../dist/index.js');
 const { submitting } = require('../marks.cjs');
 const { shapes } = require('../shapes.cjs');
@@ -9,15 +9,6 @@ const body = payload(1024);
 let client;
 /** Tasks and requests that were sent to be echoed. */
 let asked = 0;
-
-/** Runs `count` calls with at most `window` under way. */
-async function inWindow(count, window, once) {
-  let left = count;
-  const lane = async () => {
-    while (left-- > 0) await once();
-  };
-  await Promise.all(Array.from({ length: window }, lane));
-}
 
 async function suspended(id) {
   for (let task = await client.task(id); task.status !== 'suspended'; task = await client.task(id)) {
@@ -91,12 +82,10 @@ actor({
     return now() - began;
   },
 
-  trivial: (span, steps) =>
-    drive(span, (done) => {
-      client
-        .submit('bench-trivial', { steps })
-        .then((task) => client.result(task))
-        .then((sum) => done(sum === steps ? undefined : new Error(`the result is ${sum}`)), done);
+  trivial: (count, window, steps) =>
+    inWindow(count, window, async () => {
+      const sum = await client.result(await client.submit('bench-trivial', { steps }));
+      if (sum !== steps) throw new Error(`the result is ${sum}`);
     }),
 
   /** With a timeout, a workflow that waits is suspended immediately instead of after a second. */

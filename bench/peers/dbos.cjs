@@ -1,7 +1,7 @@
 // DBOS, for the figures of workflows. It is a library: one process starts its workflows and runs them.
 const { DBOS } = require('@dbos-inc/dbos-sdk');
 const { actor } = require('../actor.cjs');
-const { drive } = require('../measure.cjs');
+const { inWindow } = require('../measure.cjs');
 
 const trivial = DBOS.registerWorkflow(
   async (steps) => {
@@ -18,8 +18,9 @@ actor({
     await DBOS.launch();
   },
   close: () => DBOS.shutdown(),
-  trivial: (span, steps) =>
-    drive(span, (done) => {
-      trivial(steps).then((sum) => done(sum === steps ? undefined : new Error(`the result is ${sum}`)), done);
+  trivial: (count, window, steps) =>
+    inWindow(count, window, async () => {
+      const sum = await trivial(steps);
+      if (sum !== steps) throw new Error(`the result is ${sum}`);
     }),
 });

@@ -86,7 +86,7 @@ export class PostgresWorkflowStore implements WorkflowStore {
   async log(id: string, after: number, limit: number): Promise<readonly StoredEntry[]> {
     const rows = await this.#tables.query<{ number: number; at: string; entry: string }>(
       `SELECT number, at, entry FROM (
-        SELECT *, sum(length(entry)) OVER (ORDER BY number) - length(entry) AS before
+        SELECT *, sum(octet_length(entry)) OVER (ORDER BY number) - octet_length(entry) AS before
         FROM (SELECT * FROM ${this.#tables.schema}.workflow_log WHERE workflow = $1 AND number > $2
           ORDER BY number LIMIT $3) AS page
       ) AS counted WHERE before < ${PAGE_BYTES} ORDER BY number`,
