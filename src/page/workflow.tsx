@@ -208,6 +208,7 @@ const KINDS: Readonly<Record<WorkflowStep['kind'], string>> = {
   sleep: 'A wait',
   event: 'An event',
   vote: 'A vote',
+  lock: 'A lock',
   update: 'A change of the state',
   checkpoint: 'A checkpoint, noted',
   change: 'A change of the state',
@@ -235,6 +236,7 @@ const WAITS = {
   event: 'waits for this event',
   sleep: 'sleeps',
   vote: 'waits for the vote',
+  lock: 'waits for a lock',
 } as const;
 
 function UnderWay({

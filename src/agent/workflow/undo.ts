@@ -1,6 +1,7 @@
 // Undoes the steps of a workflow that failed or was cancelled, the last one first. That includes steps which were in progress
 // at that time and take effect later. A step that cannot be undone does not keep the others from being undone.
 
+import { sleep } from '../../base/clock.js';
 import { errorMessage, errorRecord } from '../../base/error-record.js';
 import { InvalidInput, NotSupported } from '../../base/errors.js';
 import { agentOf } from '../../base/instances.js';
@@ -30,6 +31,13 @@ const SUBMITTING_MS = 2000;
 const MAX_RUNNING_MS = 3_600_000;
 const MIN_POLL_MS = 50;
 const MAX_POLL_MS = 300_000;
+const IN_MEMORY_MS = 500;
+
+/** A step with `undo` that has begun and not ended. `task`: the one that it waits for. */
+interface Pending {
+  readonly isRunning: boolean;
+  readonly task?: string;
+}
 
 export async function undoSteps(
   id: string,
@@ -76,38 +84,54 @@ class Compensation {
     const { schedules } = this.#attempt.client.instance.ports;
     const endedAt = Date.parse(this.#task.finished_at ?? this.#task.submitted_at);
     for (;;) {
-      const now = await this.#call(() => schedules.now());
-      const sinceMs = now - endedAt;
-      const states: string[] = [];
-      for (const wait of [...this.#history.progress.waits.values()])
-        if (wait.undo === true && !this.#missing.has(wait.step)) states.push(await this.#conclude(wait, sinceMs));
-      if (!states.includes('running') || sinceMs > IN_ORDER_MS) await this.#undoEnded();
-      if (states.every((state) => state === 'ended')) return this.#result();
-      await this.#attempt.sleep(`poll ${now}`, Math.min(MAX_POLL_MS, Math.max(MIN_POLL_MS, sinceMs / 4)));
-      await this.#history.refresh();
+      const sinceMs = (await this.#call(() => schedules.now())) - endedAt;
+      const pending: Pending[] = [];
+      for (const wait of [...this.#history.progress.waits.values()]) {
+        const isOpen = wait.undo === true && !this.#missing.has(wait.step);
+        const found = isOpen ? await this.#conclude(wait, sinceMs) : undefined;
+        if (found !== undefined) pending.push(found);
+      }
+      const holdsBack = sinceMs <= IN_ORDER_MS && pending.some(({ isRunning }) => isRunning);
+      if (!holdsBack) await this.#undoEnded();
+      if (pending.length === 0) return this.#result();
+      const tasks = pending.flatMap(({ task }) => task ?? []);
+      const pollMs = Math.min(MAX_POLL_MS, Math.max(MIN_POLL_MS, sinceMs / 4));
+      await this.#waitFor(tasks, holdsBack || tasks.length < pending.length ? pollMs : undefined);
     }
   }
 
-  /** Records the end of a step that was in progress, if it has ended by now. */
-  async #conclude(wait: WaitEntry, sinceMs: number): Promise<'ended' | 'running' | 'waiting'> {
+  /** Waits until one of the tasks has ended, or for `ms`. A long wait suspends this task, which then starts again. */
+  async #waitFor(tasks: readonly string[], ms: number | undefined): Promise<void> {
+    const attempt = this.#attempt;
+    if (ms === undefined || ms > IN_MEMORY_MS) {
+      const until = ms === undefined ? {} : { afterMs: ms };
+      throw attempt.suspend({ kind: 'suspended', for: tasks, any: true, reads: tasks, ...until });
+    }
+    await attempt.lend(this.#task.id, () => sleep(attempt.client.instance.ports.clock, ms));
+    attempt.signal.throwIfAborted();
+    await this.#history.refresh();
+  }
+
+  /** Records the end of a step that was in progress, if it has ended by now. undefined: it has. */
+  async #conclude(wait: WaitEntry, sinceMs: number): Promise<Pending | undefined> {
     const { id, ports } = this.#attempt.client.instance;
     const target = wait.target!;
     if (wait.for === 'step') {
       const agent = await this.#call(() => ports.agents.find(agentOf(target)));
-      if (agent?.instance === target && agent.status !== 'offline' && sinceMs < MAX_RUNNING_MS) return 'running';
+      if (agent?.instance === target && agent.status !== 'offline' && sinceMs < MAX_RUNNING_MS) return { isRunning: true };
       await this.#runAgain(wait);
-      return 'ended';
+      return undefined;
     }
     const outcome = await this.#call(() => ports.tasks.watch(target, id));
-    if (outcome === 'unknown' && sinceMs < SUBMITTING_MS) return 'running';
+    if (outcome === 'unknown' && sinceMs < SUBMITTING_MS) return { isRunning: true };
     if (outcome === 'pending') {
       const status = (await this.#call(() => ports.tasks.find(target)))?.status;
-      return status === 'suspended' || status === 'blocked' || status === 'scheduled' ? 'waiting' : 'running';
+      return { task: target, isRunning: status !== 'suspended' && status !== 'blocked' && status !== 'scheduled' };
     }
     // A task that failed has nothing to undo. If the workflow is replayed, it finds that task again.
     if (outcome !== 'unknown' && !('run' in outcome) && outcome.status === 'completed')
       await this.#record(wait, { ...taskEnd(outcome, undefined), undo: true });
-    return 'ended';
+    return undefined;
   }
 
   /**
