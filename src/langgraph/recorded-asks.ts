@@ -2,7 +2,8 @@
 //
 // A node that runs again after a crash or an interrupt gets the recorded results. A node that failed may have failed
 // because of a result, so its results are dropped and it asks again. Results that a node had when it asked a person
-// are final: LangGraph keeps the answer, which must not apply to other results.
+// are final: LangGraph keeps the answer, which must not apply to other results. The node gets them again even if
+// the input of its calls changes between runs, as it does with a timestamp.
 import type { Attempt } from '../agent/attempt.js';
 import { submission } from '../agent/durable/context-steps.js';
 import type { Execution } from '../agent/durable/execution.js';
@@ -15,6 +16,7 @@ import { errorRecord } from '../base/error-record.js';
 import type { SubmitOptions } from '../client/client.js';
 import { failureOfOutcome } from '../client/typed.js';
 import { runIdOfKey } from '../features/tasks/prepare.js';
+import type { Progress } from '../features/workflows/history.js';
 import { keyOfStep } from '../features/workflows/rules.js';
 import { GRAPH_STEP, type GraphSteps } from './steps.js';
 
@@ -33,6 +35,8 @@ interface NodeRun {
   readonly signal: AbortSignal | undefined;
   /** By digest of capability and input. Positions are not used, since concurrent calls may change their order. */
   readonly counts: Map<string, number>;
+  /** The steps of its calls, in the order of the calls. */
+  readonly called: Set<string>;
   /** The steps whose results or errors the node has received. */
   readonly received: string[];
   /** Resolves when the results of the failed run before it have been dropped. */
@@ -70,7 +74,9 @@ export class RecordedAsks {
     this.#current.delete(taskId);
     // LangGraph also reports a node as failed if it was aborted, for example by the failure of a parallel node.
     if (end === 'failed' && !run.signal?.aborted && !this.#context.signal.aborted) await this.#drop(run);
-    if (end === 'interrupted') await (await this.#steps.open()).finalize(run.received);
+    if (end !== 'interrupted') return;
+    const received = new Set(run.received);
+    await (await this.#steps.open()).finalize([...run.called].filter((name) => received.has(name)));
   }
 
   async #ask(call: AskCall): Promise<unknown> {
@@ -81,10 +87,11 @@ export class RecordedAsks {
     const digest = digestOf([named.name, input]);
     const count = (run.counts.get(digest) ?? 0) + 1;
     run.counts.set(digest, count);
-    const name = `${GRAPH_STEP}ask:${node.taskId}/${digest}/${count}`;
     const submit = submission(this.#context.client, named, input, options);
     await run.ready;
     const execution = await this.#steps.open();
+    const name = stepOf(execution.progress, run, call, `${digest}/${count}`);
+    run.called.add(name);
     const adopted = await this.#format1Task(execution, name, call, submit);
     const target = adopted ?? (await this.#targetOf(execution, name, options, submit));
     const result = await execution
@@ -105,7 +112,7 @@ export class RecordedAsks {
     const known = this.#runs.get(node);
     if (known !== undefined) return known;
     const failed = (node.nodeAttempt ?? 1) > 1 ? this.#current.get(node.taskId) : undefined;
-    const run = { signal, counts: new Map(), received: [], ready: failed && this.#drop(failed) };
+    const run = { signal, counts: new Map(), called: new Set<string>(), received: [], ready: failed && this.#drop(failed) };
     this.#runs.set(node, run);
     this.#current.set(node.taskId, run);
     return run;
@@ -140,4 +147,14 @@ export class RecordedAsks {
     const key = keyOfStep(this.#context.id, name, progress.taskNumber(name));
     return { id: progress.waits.get(name)?.target ?? String(await submit(key)) };
   }
+}
+
+/** The step of a call: its own, or else the one at its position whose result a person has been asked about. */
+function stepOf(progress: Progress, { called }: NodeRun, { node, named }: AskCall, suffix: string): string {
+  const ofNode = `${GRAPH_STEP}ask:${node.taskId}/`;
+  const ofCapability = `${ofNode}${named.name}/`;
+  const own = ofCapability + suffix;
+  if (progress.steps.has(own) || progress.waits.has(own)) return own;
+  const seen = [...progress.finalSteps].filter((name) => name.startsWith(ofNode))[called.size];
+  return seen?.startsWith(ofCapability) && !called.has(seen) ? seen : own;
 }

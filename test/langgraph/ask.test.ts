@@ -48,6 +48,25 @@ it('keeps a result for longer than the retention time of tasks', async () => {
   expect(await result).toEqual({ log: ['mail 1 sent'] });
 });
 
+it('returns the results that a person saw, even if the input of the calls varies', async () => {
+  let runs = 0;
+  const graph = parallel({
+    async mail(_, runtime) {
+      runs += 1;
+      const texts = await Promise.all(['a', 'b'].map((topic) => ask(stage.client, draft, topic + runs, runtime)));
+      const answer = interrupt('Send?');
+      return { log: [...texts, answer, await ask(stage.client, draft, 'receipt', runtime)] };
+    },
+  });
+  await stage.start(graphCapability('graph', graph), drafter);
+  const task = await submit();
+  await stage.untilSuspended(task);
+  const result = stage.client.result(task);
+  await stage.answer(task, 'Send?', 'sent');
+  const log = [expect.stringMatching(/^a1 /), expect.stringMatching(/^b1 /), 'sent', 'receipt 3'];
+  expect(await result).toEqual({ log });
+});
+
 it('matches results by input, not by the order of calls', async () => {
   const topics = [
     ['a', 'b', 'a'],

@@ -246,6 +246,11 @@ export class Progress {
     return this.#final.has(name) || this.steps.get(name)?.at === undefined;
   }
 
+  /** The steps that have been declared final, in that order. */
+  get finalSteps(): Iterable<string> {
+    return this.#final;
+  }
+
   /** The steps that ended after an entry. */
   after(entry: number): Numbered<StepEntry>[] {
     return [...this.steps.values()].filter(({ number }) => number > entry);
