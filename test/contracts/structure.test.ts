@@ -99,6 +99,11 @@ const BARE_ERRORS = [
   'telemetry/tracing-sdk.ts',
   // The reason of an aborted signal.
   'agent/agent.ts',
+  'agent/durable/execution.ts',
+  // Stored in a history, and never shown to code.
+  'agent/durable/lock-sections.ts',
+  // The copy of an error that a step threw.
+  'agent/durable/values.ts',
   // A broken invariant of the model: a bug in the model itself.
   'features/tasks/model/moves.ts',
   // Failures of other programs, told to people in a terminal or to a task's own record.

@@ -16,7 +16,7 @@ import {
 import { keyOfStep, resumeTarget } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
 import { Activity } from './activity.js';
-import { isSameRequest, type OpenWait } from './completions.js';
+import { isSameRequest, type OpenWait, ofMessage } from './completions.js';
 import { Deliveries } from './deliveries.js';
 import { errorOf, Failures, failedWith } from './failures.js';
 import { History, lose } from './history.js';
@@ -539,16 +539,20 @@ export class Execution implements Engine {
 
   /**
    * A message was accepted after the last wait for one had expired, and before the workflow completed. Nothing has been done
-   * because of that expiry, so the wait is repeated, and receives the message.
+   * because of that expiry, so the message replaces it as the end of that wait.
    */
   async #reopenInbox(): Promise<boolean> {
     const { progress } = this.#history;
     if (progress.unreadCount === 0) return false;
     const last = [...this.#asked.values()].at(-1)?.step;
-    if (last?.kind !== 'event' || last.inbox === undefined || progress.unread(last.inbox).next().done) return false;
-    const recorded = progress.steps.get(last.name);
-    if (recorded === undefined || recorded.message !== undefined) return false;
-    await this.#history.append([{ kind: 'repeat', names: [last.name] }], { status: 'running', ended: null });
+    if (last?.kind !== 'event' || last.inbox === undefined) return false;
+    const { name, kind } = last;
+    const [message] = progress.unread(last.inbox);
+    const recorded = progress.steps.get(name);
+    if (message === undefined || recorded === undefined || recorded.message !== undefined) return false;
+    const { at, end } = ofMessage(message);
+    const received = { kind, name, ...end, at, ms: Math.max(0, (recorded.ms ?? 0) + at - (recorded.at ?? at)) };
+    await this.#history.append([{ kind: 'repeat', names: [name] }, received], { status: 'running', ended: null });
     this.#host.handBack(new Error('A message arrived while the workflow completed'));
     return true;
   }
