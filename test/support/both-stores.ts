@@ -439,9 +439,10 @@ async function compareEnd(live: LiveTasks, model: TaskModel): Promise<string | u
     if (about !== undefined) return about;
     deleted = model.retention.size + model.windows.size;
   }
-  return (
-    difference('what is left', await live.storedKeys(), []) ?? difference('what is left', [], [...model.tasks.keys()])
-  );
+  // The reservation of a task that was never submitted expires by a TTL, which the manual clock does not move.
+  const isReservation = (key: string) => model.kept.has(key.split(':kept:')[1] ?? '');
+  const left = (await live.storedKeys()).filter((key) => !isReservation(key));
+  return difference('what is left', left, []) ?? difference('what is left', [], [...model.tasks.keys()]);
 }
 
 /** Leaves out ever smaller pieces of the sequence while the two still disagree. */
