@@ -29,6 +29,7 @@ import { AttemptHolder } from './attempt-holder.js';
 import type { Offer } from './capability.js';
 import { type Context, type Log, Workspace } from './context.js';
 import type { Host, Suspension } from './durable/host.js';
+import { snapshotOf } from './durable/snapshot.js';
 import type { OpenSteps, TaskSteps } from './durable/task-steps.js';
 import type { Stored } from './durable/values.js';
 import { Effects } from './effects.js';
@@ -264,10 +265,15 @@ export class Attempt implements Context, EndedAttempt, Host {
     return markHandled(this.steps.with(use));
   }
 
-  readonly subtask = ((...args: Parameters<OpenSteps['steps']['subtask']>) =>
-    this.#step(({ steps }) => steps.subtask(...args))) as Context['subtask'];
-  readonly subtasks = ((...args: Parameters<OpenSteps['steps']['subtasks']>) =>
-    this.#step(({ steps }) => steps.subtasks(...args))) as Context['subtasks'];
+  // These copy their arguments first: the handler may change them while its history is being opened.
+  readonly subtask = ((...[key, capability, ...rest]: Parameters<OpenSteps['steps']['subtask']>) => {
+    const given = snapshotOf(rest) as typeof rest;
+    return this.#step(({ steps }) => steps.subtask(key, capability, ...given));
+  }) as Context['subtask'];
+  readonly subtasks = ((...[key, capability, ...rest]: Parameters<OpenSteps['steps']['subtasks']>) => {
+    const given = snapshotOf(rest) as typeof rest;
+    return this.#step(({ steps }) => steps.subtasks(key, capability, ...given));
+  }) as Context['subtasks'];
   readonly result = ((...args: Parameters<OpenSteps['steps']['result']>) =>
     this.#step(({ steps }) => steps.result(...args))) as Context['result'];
   readonly vote: Context['vote'] = (vote) => this.#step(({ steps }) => steps.vote(vote));

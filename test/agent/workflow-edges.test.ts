@@ -520,3 +520,17 @@ it('gives code that failed the same key if a restore drops nothing before it', a
   await client.result(task, { timeoutMs: 20_000 });
   expect(keys).toEqual([keys[0], keys[0]]);
 });
+
+it('submits the first subtask of a handler with the input as it was at the call', async () => {
+  const parent = capability('parent').handle((_, context) => {
+    const input = { n: 1 };
+    const results = [context.subtask('one', 'echo', input), context.subtasks('many', 'echo', [input])];
+    input.n = 2;
+    return Promise.all(results);
+  });
+  await offer(
+    parent,
+    capability('echo').handle((input) => input),
+  );
+  expect(await client.result(await client.submit(parent, {}))).toEqual([{ n: 1 }, [{ n: 1 }]]);
+});

@@ -1,7 +1,6 @@
 // The steps of `context`: subtasks, results, votes, sleeps and approvals. Their names in the history begin with '#', so they
 // never collide with those of `flow`. A key may be used again, and then refers to the same step.
 import { hash } from 'node:crypto';
-import { types } from 'node:util';
 import { canonical } from '../../base/digest.js';
 import { InvalidInput } from '../../base/errors.js';
 import { checkOptions } from '../../base/options.js';
@@ -12,6 +11,7 @@ import type { TaskOutcome } from '../../features/tasks/contract.js';
 import type { Vote } from '../../features/votes/contract.js';
 import type { Context } from '../context.js';
 import { failedWith } from './failures.js';
+import { snapshotOf } from './snapshot.js';
 import { type ApprovalStep, beginExposed, type Engine, type StepEnd, type TaskStep } from './step.js';
 import { decodeValue, type Stored } from './values.js';
 import {
@@ -179,17 +179,6 @@ export function submission(
   // The code may change the input before the step is registered.
   const [given, how] = snapshotOf([input, options]) as [unknown, SubtaskOptions];
   return (idempotencyKey) => client.submit(named as never, given, { ...how, idempotencyKey });
-}
-
-/** Copies arrays, plain objects and dates. Other values are left to submit(), which converts or refuses them. */
-export function snapshotOf(value: unknown, ancestors: readonly object[] = []): unknown {
-  if (typeof value !== 'object' || value === null || ancestors.length > 64 || ancestors.includes(value)) return value;
-  if (types.isDate(value)) return new Date(value);
-  const within = [...ancestors, value];
-  if (Array.isArray(value)) return value.map((item) => snapshotOf(item, within));
-  const prototype: unknown = Object.getPrototypeOf(value);
-  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, snapshotOf(item, within)]));
 }
 
 const taskFailure = (outcome: TaskOutcome): StepEnd => failedWith(failureOfOutcome(outcome));

@@ -11,7 +11,8 @@ import type { Vote } from '../../features/votes/contract.js';
 import type { StateData } from '../../features/workflows/contract.js';
 import { checkedState } from '../../features/workflows/state.js';
 import type { Context } from '../context.js';
-import { snapshotOf, submission } from '../durable/context-steps.js';
+import { submission } from '../durable/context-steps.js';
+import { snapshotOf } from '../durable/snapshot.js';
 import { beginExposed, type Engine, type Step, type TaskStep } from '../durable/step.js';
 import { decodeValue, type Stored } from '../durable/values.js';
 import {
