@@ -41,6 +41,9 @@ export async function undoSteps(
   await throughOutages(client.instance, signal, () => recordEnd(client.instance, id));
   const history = await History.of(attempt.steps.host, id);
   const task = await throughOutages(client.instance, signal, () => client.task(id));
+  // An earlier attempt finished the work, and was lost before it could complete the task.
+  if (attempt.attempt > 1 && history !== undefined && history.workflow.undo !== attempt.id)
+    return { undone: task?.status === 'completed' ? [] : history.progress.lastUndone };
   // Any client may submit a task with this input.
   if (history?.workflow.undo !== attempt.id || task === undefined)
     throw InvalidInput('The input', `it asks to undo workflow '${id}', which has another task for that`);

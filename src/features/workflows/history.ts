@@ -141,6 +141,8 @@ export class Progress {
   readonly requested = new Set<string>();
   /** How often steps were undone. */
   undone = 0;
+  /** The steps that were undone the last time. */
+  lastUndone: readonly string[] = [];
   /** When an earlier step was last restored, by the clock of the history's store. */
   restoredAt = 0;
   /** How many entries were read. */
@@ -190,6 +192,7 @@ export class Progress {
         return undefined;
       case 'undo':
         this.undone += 1;
+        this.lastUndone = entry.names;
         for (const name of entry.names) this.#drop(name);
         return undefined;
       case 'restore':
