@@ -21,6 +21,7 @@ const SLOW = [
   'langgraph/store-away.live.test.ts',
   'mcp/mcp.live.test.ts',
   // Long runs with random input.
+  'agent/equivalence/',
   'api/fuzz.test.ts',
   'features/tasks/scripts-and-model.live.test.ts',
 ].map((path) => `<rootDir>/test/${path}`);

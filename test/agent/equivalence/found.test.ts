@@ -1,0 +1,17 @@
+// The smallest programs for faults that the property test has found.
+import { check } from './check.js';
+import type { Block } from './program.js';
+
+/** What differs from the plain program if the agent crashes at the last point with this label. */
+async function afterCrash(body: Block, label: string, downMs = 0): Promise<unknown> {
+  const program = { runsAs: 'workflow', body } as const;
+  const point = (await check({ program, faults: [] })).simulated.points.lastIndexOf(label);
+  expect(point).toBeGreaterThanOrEqual(0);
+  return (await check({ program, faults: [{ kind: 'crash', when: { point }, downMs }] })).violations;
+}
+
+it('completes the task that undoes if its agent crashes after the work', async () => {
+  const step = { kind: 'step', name: 'reserve', ms: 0, undo: true } as const;
+  expect(await afterCrash([step], 'before settle')).toEqual([]);
+  expect(await afterCrash([step, { kind: 'throw' }], 'before settle')).toEqual([]);
+});
