@@ -1,6 +1,7 @@
 // Runs the handler for one attempt at a task, and settles the attempt in Redis. If Redis is unavailable, it tries again until the result is
 // stored, or another agent has the task. Only then does attempts.ts acknowledge the message.
 
+import type { Calls } from '../base/calls.js';
 import type { Cancel, Clock, Random } from '../base/clock.js';
 import { encodeResult } from '../base/encode-json.js';
 import { errorRecord } from '../base/error-record.js';
@@ -24,7 +25,7 @@ import { type EndedAttempt, failureOf, settleAttempt } from '../features/tasks/s
 import type { TaskStore } from '../features/tasks/store.js';
 import type { SettleAnswer, WaitingWanted } from '../features/tasks/store-types.js';
 import type { Emitter } from '../telemetry/emitter.js';
-import { toFields } from '../telemetry/handler-log.js';
+import type { HandlerLog } from '../telemetry/handler-log.js';
 import { AttemptHolder } from './attempt-holder.js';
 import type { Offer } from './capability.js';
 import { type Context, type Log, Workspace } from './context.js';
@@ -33,6 +34,7 @@ import { snapshotOf } from './durable/snapshot.js';
 import type { OpenSteps, TaskSteps } from './durable/task-steps.js';
 import type { Stored } from './durable/values.js';
 import { Effects } from './effects.js';
+import { RecordedCalls } from './recorded-calls.js';
 import type { Slot } from './slots.js';
 import { TimeLimit } from './time-limit.js';
 import { NOTE_AFTER_MS, Waits } from './waits.js';
@@ -51,7 +53,7 @@ export interface AttemptParts {
   readonly emitter: Emitter;
   readonly workspaceRoot: string;
   readonly maxPayload: number;
-  readonly log: Log;
+  readonly log: HandlerLog;
   readonly onEnded: (attempt: Attempt, end: AttemptEnd | 'abandoned') => void;
   /** How many handlers of the agent may wait for other tasks at the same time, and how many do. */
   readonly mostWaiting: number;
@@ -64,6 +66,7 @@ export interface AttemptParts {
     origin: { traceparent: string; root: string; hops: number },
     during: Await,
     holder: LockHolder,
+    calls: Calls,
   ) => Client;
 }
 
@@ -88,8 +91,9 @@ export class Attempt implements Context, EndedAttempt, Host {
   #end: ((end: AttemptEnd | 'abandoned') => void) | undefined;
   #workspace: Workspace | undefined;
   #client: Client | undefined;
-  readonly #holder: AttemptHolder;
+  readonly lockHolder: AttemptHolder;
   #effects: Effects | undefined;
+  #calls: RecordedCalls | undefined;
   readonly #limit: TimeLimit;
   readonly #slot: Slot;
   readonly #onLent: () => void;
@@ -122,7 +126,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.traceparent = task.traceparent;
     this.priority = toPriority(task.message.priority);
     this.startedAt = parts.clock.monotonic();
-    this.#holder = new AttemptHolder(this.id, toClass(this.priority), this.token, task.message.locks);
+    this.lockHolder = new AttemptHolder(this.id, toClass(this.priority), this.token, task.message.locks);
     this.#limit = new TimeLimit(parts.clock, (limitMs) => {
       const error = TimedOut(`Task '${this.id}'`, limitMs);
       this.#stop(error, { kind: 'timed_out', error: errorRecord(error) });
@@ -149,8 +153,28 @@ export class Attempt implements Context, EndedAttempt, Host {
   get client(): Client {
     const { traceparent, root, hops } = this.#task;
     const origin = { traceparent, root, hops: hops + 1 };
-    this.#client ??= this.#parts.clientFor(origin, (...wait) => this.#waitWithClient(...wait), this.#holder);
+    this.#client ??= this.#parts.clientFor(
+      origin,
+      (...wait) => this.#waitWithClient(...wait),
+      this.lockHolder,
+      this.calls,
+    );
     return this.#client;
+  }
+
+  /** Makes the writes of `client` take effect once. */
+  get calls(): RecordedCalls {
+    const { tasks, clock, emitter } = this.#parts;
+    this.#calls ??= new RecordedCalls({
+      id: this.id,
+      token: this.token,
+      tasks,
+      clock,
+      emitter,
+      isOver: () => this.#aborted !== undefined,
+      suspension: () => (this.#suspended === undefined ? undefined : this.#aborted),
+    });
+    return this.#calls;
   }
 
   async #waitWithClient<T>(id: string, wait: (signal?: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
@@ -196,13 +220,8 @@ export class Attempt implements Context, EndedAttempt, Host {
   }
 
   get log(): Log {
-    const { log } = this.#parts;
-    const about = { task_id: this.id, run_id: this.run, attempt: this.attempt, traceparent: this.traceparent };
-    return {
-      info: (message, fields) => log.info(message, { ...about, ...toFields(fields) }),
-      warn: (message, fields) => log.warn(message, { ...about, ...toFields(fields) }),
-      error: (message, fields) => log.error(message, { ...about, ...toFields(fields) }),
-    };
+    const { id, run, attempt, traceparent } = this;
+    return this.#parts.log.about({ task_id: id, run_id: run, attempt, traceparent });
   }
 
   readonly dependencies = async (): Promise<Record<string, unknown>> => {
@@ -233,12 +252,13 @@ export class Attempt implements Context, EndedAttempt, Host {
   };
 
   readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> => {
+    const scoped = (idempotencyKey: string) => this.calls.within(`once ${key}`, () => act(idempotencyKey));
     const workflow = this.#steps?.workflow;
     if (workflow !== undefined)
-      return workflow.steps.once(key, () => this.effects.once(key, act)) as Promise<Stored<T>>;
+      return workflow.steps.once(key, () => this.effects.once(key, scoped)) as Promise<Stored<T>>;
     // The handler caught SUSPENDED, or a part of it goes on. What it does now would be meant for a failure that there is not.
     if (this.#suspended !== undefined) return markHandled(Promise.reject(this.#aborted));
-    return this.effects.once(key, act);
+    return this.effects.once(key, scoped);
   };
 
   get effects(): Effects {
@@ -312,6 +332,8 @@ export class Attempt implements Context, EndedAttempt, Host {
     underBreaker(this.client.instance, name, call, options, () => this.#aborted !== undefined);
 
   readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> => {
+    const section = this.lockHolder.workflow?.section(lock, work, options);
+    if (section !== undefined) return section;
     let isNoted = false;
     const cancel = this.#parts.clock.after(NOTE_AFTER_MS, () => {
       isNoted = true;
@@ -348,7 +370,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   #stop(why: Error, end: AttemptEnd | 'abandoned'): void {
     this.#aborted ??= why;
     this.#abort?.abort(why);
-    this.#holder.end(why);
+    this.lockHolder.end(why);
     this.#end?.(end);
   }
 
@@ -357,7 +379,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     announceStart(this.#parts.emitter, this.#task.grant, this.#task.message, this.agent);
     const { timeoutMs } = this;
     if (timeoutMs !== undefined) this.#limit.start(timeoutMs);
-    const { within } = this.#holder;
+    const { within } = this.lockHolder;
     const { locks = [] } = this.#task.message;
     const offLocks =
       within.length === 0
@@ -375,7 +397,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.#limit.stop();
     this.#cancelLinger();
     this.#waits?.stop();
-    this.#holder.end();
+    this.lockHolder.end();
     offLocks?.();
     this.#end = undefined;
     this.#parts.onEnded(this, end);

@@ -14,6 +14,7 @@ import type { LockOptions } from '../features/locks/client.js';
 import type { HeldLock } from '../features/locks/keeper.js';
 import type { Vote } from '../features/votes/contract.js';
 import type { Emitter } from '../telemetry/emitter.js';
+import type { Log } from '../telemetry/handler-log.js';
 import type { ResultOptions } from './durable/context-steps.js';
 import type { HandOffOptions } from './durable/hand-off.js';
 import type { Stored } from './durable/values.js';
@@ -133,7 +134,7 @@ export interface Context {
   breaker<T>(this: void, name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T>;
   /**
    * Waits for a lock, runs `work` under it, and frees it; see Locks.acquire. `lock`: '<type>:<id>', such as 'env:production'. The lock is
-   * freed at the latest when the attempt ends.
+   * freed at the latest when the attempt ends. In a workflow it lasts across waits and attempts.
    */
   lock<T>(this: void, lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T>;
   /** Writes log lines with the ids of the task, its run and the attempt. */
@@ -142,11 +143,7 @@ export interface Context {
   readonly client: Client;
 }
 
-export interface Log {
-  info(this: void, message: string, fields?: object): void;
-  warn(this: void, message: string, fields?: object): void;
-  error(this: void, message: string, fields?: object): void;
-}
+export type { Log };
 
 /** A directory that is created at the first access. */
 export class Workspace {

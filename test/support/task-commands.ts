@@ -97,7 +97,7 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.765) {
     const id = anyTask(chance, model, 'running');
     const token = chance.hit(0.9) ? (model.tasks.get(id)?.token ?? 1) : 1;
-    const key = chance.one(['pay', '__proto__', 'm\u0000il "ü"']);
+    const key = chance.one(['pay', '#call:a', '__proto__', 'm\u0000il "ü"']);
     return commands(() => ({ do: 'once', id, token, key, ...maybe(chance, 'result', '{"n":1}', 0.6) }), 2);
   }
   if (draw < 0.77) {
@@ -355,6 +355,7 @@ function randomVerdict(chance: Chance, model: TaskModel, id: string): Settlement
       do: 'suspend',
       for: waiting.length > 0 && chance.hit(0.8) ? [chance.one(waiting).task.id, ...targets.slice(1)] : targets,
       any: chance.hit(0.4),
+      ...maybe(chance, 'keepsLocks', true, 0.5),
       ...maybe(chance, 'afterMs', chance.one([0, 40.2, 5000]), 0.4),
       ...maybe(chance, 'reads', chance.some([...SINGLES, 'r0.a', 'r1.b'], 3), 0.5),
     };
@@ -384,6 +385,7 @@ function randomDeaths(chance: Chance, model: TaskModel): TaskDeath[] {
 
 function randomRedrive(chance: Chance, model: TaskModel): Command {
   const id = anyTask(chance, model, 'dead', ...(chance.hit(0.2) ? (['cancelled'] as const) : []));
+  if (chance.hit(0.15)) return { do: 'retire', id, workflow: chance.one(['w1', 'w2']) };
   return {
     do: 'redrive',
     id,

@@ -29,17 +29,10 @@ import { release, releaseDependents } from './dependents.js';
 import { answerHandoff, handOff } from './handoffs.js';
 import { locksOf } from './locks.js';
 import { mend, recount } from './mend.js';
-import {
-  APPROVAL,
-  addTo,
-  DEPENDENTS_AT_ONCE,
-  DISPATCH_MS,
-  earliest,
-  type TaskModel,
-} from './model.js';
+import { APPROVAL, addTo, DEPENDENTS_AT_ONCE, DISPATCH_MS, earliest, type TaskModel } from './model.js';
 import { accepted, describe, endTask, newChanges, notify } from './moves.js';
 import { observe, taskTimes } from './observe.js';
-import { markDeadLettersPublished, redrive, reserveDeadLetters } from './redrive.js';
+import { markDeadLettersPublished, redrive, reserveDeadLetters, retire } from './redrive.js';
 import { pulse, reconcile } from './rewind.js';
 import { type RunPart, submitRun } from './submit-run.js';
 import { submit } from './submit-task.js';
@@ -80,6 +73,7 @@ const commands = {
   rescue: (model: TaskModel, c: { holder: string; maxLost: number; limit: number }) =>
     rescue(model, c.holder, c.maxLost, c.limit),
   redrive: (model: TaskModel, c: Redrive) => redrive(model, c),
+  retire: (model: TaskModel, c: { id: string; workflow: string }) => retire(model, c.id, c.workflow),
   reserveDeadLetters: (model: TaskModel, c: { limit: number; inHand?: readonly string[] }) =>
     reserveDeadLetters(model, c.limit, c.inHand),
   markDeadLettersPublished: (model: TaskModel, c: { deaths: readonly TaskDeath[] }) =>
@@ -127,6 +121,7 @@ function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
   if (
     isFinalState(state) ||
     (how.onlyReady === true && state !== 'ready') ||
+    (how.onlyLimited === true && state !== 'limited') ||
     (how.onlyUnapproved === true && !isUnapproved)
   ) {
     return { outcome: 'already_final', state, capability, released: { outcome: 'settled', ...nothing } };

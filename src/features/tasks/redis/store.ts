@@ -7,7 +7,7 @@ import { Channels } from '../../../base/redis/channels.js';
 import type { Argument, Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../list.js';
-import { MOST_EFFECTS } from '../model/model.js';
+import { MAX_CALL_RECORDS, MOST_EFFECTS } from '../model/model.js';
 import { answerFields, requestFields, requestList } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';
 import { cancelError } from '../rules/states.js';
@@ -184,7 +184,7 @@ export class RedisTaskStore extends TaskRepairs implements TaskStore {
   }
 
   async once(...[id, token, key, result]: Parameters<TaskStore['once']>): Promise<OnceAnswer> {
-    const args = [id, token, key, result ?? '', MOST_EFFECTS];
+    const args = [id, token, key, result ?? '', MOST_EFFECTS, MAX_CALL_RECORDS];
     const [outcome, kept] = (await this.#run('once', args)) as [string, string];
     if (outcome === 'kept') return { outcome, result: kept };
     return { outcome: outcome as 'none' | 'recorded' | 'full' | 'stale' };
@@ -229,9 +229,15 @@ export class RedisTaskStore extends TaskRepairs implements TaskStore {
     return { outcome: outcome as HandoffAnswered['outcome'], ready: readyTasks(ready) };
   }
 
+  async waitOf(id: string, maxTargets: number): ReturnType<TaskStore['waitOf']> {
+    const [any, targets] = (await this.#run('waitOf', [id, maxTargets])) as [number?, string[]?];
+    return targets === undefined ? undefined : { targets: targets.sort(), any: any === 1 };
+  }
+
   async cancel(id: string, how: Parameters<TaskStore['cancel']>[1]): Promise<CancelAnswer> {
     const error = JSON.stringify(cancelError(id, how));
-    const only = how.onlyReady === true ? 'ready' : how.onlyUnapproved === true ? 'approval' : '';
+    const onlyIn = how.onlyReady === true ? 'ready' : how.onlyLimited === true ? 'limited' : '';
+    const only = how.onlyUnapproved === true ? 'approval' : onlyIn;
     const args = [id, how.state, how.reason, error, only];
     const [outcome, state, holder, capability, ...released] = (await this.#run('cancel', args)) as [
       ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],
@@ -295,16 +301,24 @@ export class RedisTaskStore extends TaskRepairs implements TaskStore {
     );
   }
 
+  async retire(id: string, workflow: string): ReturnType<TaskStore['retire']> {
+    const [outcome, state] = (await this.#run('retire', [id, workflow])) as [
+      'retired' | 'unknown' | 'not_dead',
+      string,
+    ];
+    return outcome === 'not_dead' ? { outcome, state } : { outcome };
+  }
+
   async reserveDeadLetters(limit: number, inHand: readonly string[] = []): Promise<readonly TaskDeath[]> {
-    const found = (await this.#run('reserveDeadLetters', [limit, ...inHand])) as [string, number][];
-    return found.map(([id, death]) => ({ id, death }));
+    const found = (await this.#run('reserveDeadLetters', [limit, ...inHand])) as [string, number, 0 | 1][];
+    return found.map(([id, death, isRetired]) => (isRetired === 1 ? { id, death, isRetired: true } : { id, death }));
   }
 
   async markDeadLettersPublished(deaths: readonly TaskDeath[]): Promise<void> {
     if (deaths.length > 0)
       await this.#run(
         'markDeadLettersPublished',
-        deaths.flatMap(({ id, death }) => [id, death]),
+        deaths.flatMap(({ id, death, isRetired }) => [id, death, isRetired ? 1 : 0]),
       );
   }
 
@@ -348,7 +362,8 @@ const waitingText = ({ capabilities, least, yields }: WaitingWanted): string =>
 function outputOf(verdict: Verdict): string {
   if (verdict.do === 'complete') return verdict.output;
   if (verdict.do !== 'suspend') return '';
-  return JSON.stringify({ for: verdict.for, any: verdict.any === true, reads: verdict.reads ?? [] });
+  const { any = false, reads = [], keepsLocks = false } = verdict;
+  return JSON.stringify({ for: verdict.for, any, reads, keeps_locks: keepsLocks });
 }
 
 /** The fifth argument of a settlement. */
