@@ -376,7 +376,12 @@ export class Execution implements Engine {
     const wait = { step, entry };
     this.#noteReplayed();
     this.#activity.began(step.name, entry);
-    this.#track(this.#starting, () => this.#open(() => this.#registrar.resume(wait)));
+    this.#track(this.#starting, async () => {
+      const exists = this.#registrar.resume(wait);
+      await this.#open(() => exists.then(() => wait));
+      // The sequencer would notice this too, but not if the code ends without awaiting the step.
+      if (!(await exists) && this.#registrar.canCreate(wait)) this.#repair(wait, 'missing');
+    });
   }
 
   /** No completion is recorded until the sequencer knows the wait, since this one may have ended earlier. */

@@ -66,10 +66,12 @@ export class Registrar {
     return { step, entry: history.progress.waits.get(name)! };
   }
 
-  /** Continues a wait that an earlier attempt registered. */
-  async resume(wait: OpenWait): Promise<OpenWait> {
-    if (wait.step.kind === 'task') await this.#deps.view.reserve(wait.entry.target!);
-    return wait;
+  /** Continues a wait that an earlier attempt registered. false: its task or vote does not exist. */
+  async resume({ step, entry }: OpenWait): Promise<boolean> {
+    const { host, view } = this.#deps;
+    if (step.kind === 'task') return (await view.reserve(entry.target!)) !== undefined;
+    if (step.kind !== 'vote') return true;
+    return (await view.call(() => host.client.instance.ports.votes.find(entry.target!))) !== undefined;
   }
 
   /** Subscribes to the end of a wait. Events and approvals wake the task itself. */

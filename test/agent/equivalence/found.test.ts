@@ -15,3 +15,9 @@ it('completes the task that undoes if its agent crashes after the work', async (
   expect(await afterCrash([step], 'before settle')).toEqual([]);
   expect(await afterCrash([step, { kind: 'throw' }], 'before settle')).toEqual([]);
 });
+
+it('submits a task that the code does not await if its agent crashes after registering it', async () => {
+  const operation = { kind: 'task', name: 'notify', ms: 10 } as const;
+  const body = [{ kind: 'later', operation, blocks: [[{ kind: 'throw' }]] }] as const;
+  expect(await afterCrash(body, 'after write(wait notify)')).toEqual([]);
+});
