@@ -9,13 +9,19 @@ import type { Attempt } from '../attempt.js';
 import type { History } from '../durable/history.js';
 import { throughOutages } from '../durable/outage.js';
 
+/** The id of the task that undoes the steps of a workflow, or that will once a step with `undo` begins. */
+export function undoTaskOf({ workflow, progress }: History): string {
+  if (workflow.undo !== undefined) return workflow.undo;
+  const { run, key: own } = splitTaskId(workflow.id);
+  const of = own.length <= 50 ? own : `${own.slice(0, 33)}-${digestOf([own]).slice(0, 16).toLowerCase()}`;
+  return joinTaskId(run, `${of === '' ? '' : `${of}-`}undo-${progress.undone + 1}`);
+}
+
 export async function submitUndoTask(attempt: Attempt, history: History): Promise<void> {
   if (history.workflow.undo !== undefined) return;
-  const { run, key: own } = splitTaskId(attempt.id);
-  const of = own.length <= 50 ? own : `${own.slice(0, 33)}-${digestOf([own]).slice(0, 16).toLowerCase()}`;
-  const key = `${of === '' ? '' : `${of}-`}undo-${history.progress.undone + 1}`;
-  await submit(attempt, key);
-  await history.append([], { undo: joinTaskId(run, key) });
+  const undo = undoTaskOf(history);
+  await submit(attempt, splitTaskId(undo).key);
+  await history.append([], { undo });
 }
 
 async function submit({ id, capability, priority, client, signal }: Attempt, key: string): Promise<void> {
@@ -39,6 +45,8 @@ export async function awaitUndoTask(attempt: Attempt, history: History): Promise
     throw attempt.steps.host.suspend({ kind: 'suspended', for: [undo] });
   if (status !== undefined && status !== 'completed') throw UndoFailed(id, undo);
   await history.refresh();
+  // The task ran before an attempt that had ended recorded its id. Later steps need a new one.
+  if (status === 'completed' && history.workflow.undo === undo) await history.append([], { undo: '' });
   // Redis has lost the task.
   if (status === undefined && history.workflow.undo === undo) await submit(attempt, splitTaskId(undo).key);
 }

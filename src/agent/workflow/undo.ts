@@ -20,6 +20,7 @@ import type { CodeStep, Step, StepEnd } from '../durable/step.js';
 import { encodeValue } from '../durable/values.js';
 import { taskEnd } from '../durable/waits.js';
 import { findSteps } from './undo-replay.js';
+import { undoTaskOf } from './undo-task.js';
 import type { WorkflowCode } from './workflow.js';
 
 /** How long after the end of the workflow a step that still runs delays the undoing of earlier steps. */
@@ -42,10 +43,10 @@ export async function undoSteps(
   const history = await History.of(attempt.steps.host, id);
   const task = await throughOutages(client.instance, signal, () => client.task(id));
   // An earlier attempt finished the work, and was lost before it could complete the task.
-  if (attempt.attempt > 1 && history !== undefined && history.workflow.undo !== attempt.id)
-    return { undone: task?.status === 'completed' ? [] : history.progress.lastUndone };
+  if (attempt.attempt > 1 && history !== undefined && undoTaskOf(history) !== attempt.id)
+    return { undone: history.progress.lastUndone };
   // Any client may submit a task with this input.
-  if (history?.workflow.undo !== attempt.id || task === undefined)
+  if (history === undefined || undoTaskOf(history) !== attempt.id || task === undefined)
     throw InvalidInput('The input', `it asks to undo workflow '${id}', which has another task for that`);
   if (task.status === 'completed') {
     await history.append([], { undo: '' });

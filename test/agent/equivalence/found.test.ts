@@ -21,3 +21,11 @@ it('submits a task that the code does not await if its agent crashes after regis
   const body = [{ kind: 'later', operation, blocks: [[{ kind: 'throw' }]] }] as const;
   expect(await afterCrash(body, 'after write(wait notify)')).toEqual([]);
 });
+
+it('completes the task that undoes if the workflow is cancelled before its history names that task', async () => {
+  const program = { runsAs: 'workflow', body: [{ kind: 'step', name: 'reserve', ms: 0, undo: true }] } as const;
+  const point = (await check({ program, faults: [] })).simulated.points.indexOf('after submitRun');
+  const faults = (['crash', 'cancel'] as const).map((kind) => ({ kind, when: { point } }));
+  const { simulated, violations } = await check({ program, faults });
+  expect({ outcome: simulated.outcome, violations }).toEqual({ outcome: 'cancelled', violations: [] });
+});
