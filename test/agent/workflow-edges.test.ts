@@ -532,5 +532,5 @@ it('submits the first subtask of a handler with the input as it was at the call'
     parent,
     capability('echo').handle((input) => input),
   );
-  expect(await client.result(await client.submit(parent, {}))).toEqual([{ n: 1 }, [{ n: 1 }]]);
+  expect(await client.result(await client.submit('parent', {}))).toEqual([{ n: 1 }, [{ n: 1 }]]);
 });

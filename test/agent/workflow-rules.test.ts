@@ -1,6 +1,6 @@
 // The rules of workflows that generated programs do not cover, in memory and on a manual clock: approvals, conversations,
 // versions, compensation, retention and the values of steps.
-import { type Flow, agent, capability, type Offer, workflow } from 'muster';
+import { agent, capability, type Flow, type Offer, workflow } from 'muster';
 import { ManualWorld } from 'muster/testing';
 import { z } from 'zod';
 import { StoreUnavailable } from '../../src/base/errors.js';
@@ -37,7 +37,8 @@ const result = (id: string) => world.until(world.client.result(id));
 const outcome = (id: string) => world.until(world.client.outcome(id));
 const after = (ms: number) => new Promise<void>((resolve) => world.clock.after(ms, resolve));
 const final = (message: string) => Object.assign(new Error(message), { retryable: false });
-const questions = async () => (await world.client.approvals()).flatMap(({ questions = {} }) => Object.values(questions));
+const questions = async () =>
+  (await world.client.approvals()).flatMap(({ questions = {} }) => Object.values(questions));
 
 describe('approvals', () => {
   const kinds = {
@@ -304,20 +305,23 @@ describe('compensation', () => {
   });
   const undo = (value: unknown) => void undone.push(value);
 
-  it.each(['step', 'task'])('waits for a %s that finishes after the cancellation, and undoes it first', async (kind) => {
-    const pay = () => after(20_000).then(() => 'payment');
-    await offer(
-      capability('pay').handle(pay),
-      workflow('trip', async (_, flow) => {
-        await flow.step('book', () => 'room', { undo });
-        await (kind === 'step' ? flow.step('pay', pay, { undo }) : flow.task('pay', 'pay', {}, { undo }));
-      }),
-    );
-    const id = await start('trip');
-    await world.until(world.client.cancel(id));
-    expect(await result(`${id}.undo-1`)).toEqual({ undone: ['pay', 'book'] });
-    expect(undone).toEqual(['payment', 'room']);
-  });
+  it.each(['step', 'task'])(
+    'waits for a %s that finishes after the cancellation, and undoes it first',
+    async (kind) => {
+      const pay = () => after(20_000).then(() => 'payment');
+      await offer(
+        capability('pay').handle(pay),
+        workflow('trip', async (_, flow) => {
+          await flow.step('book', () => 'room', { undo });
+          await (kind === 'step' ? flow.step('pay', pay, { undo }) : flow.task('pay', 'pay', {}, { undo }));
+        }),
+      );
+      const id = await start('trip');
+      await world.until(world.client.cancel(id));
+      expect(await result(`${id}.undo-1`)).toEqual({ undone: ['pay', 'book'] });
+      expect(undone).toEqual(['payment', 'room']);
+    },
+  );
 
   it('does not hold earlier steps back for a task that waits for days', async () => {
     await offer(

@@ -237,7 +237,9 @@ const postOrStartWorkflow = operation({
   async run({ client, idempotencyKey, origin }, { type, key, input, inbox, data }) {
     await checkInput(client, type, input);
     const { workflows } = origin === undefined ? client : client.onBehalfOf(origin);
-    return { workflow_id: await workflows.postOrStart({ workflow: type, key, input }, inbox, data, { idempotencyKey }) };
+    return {
+      workflow_id: await workflows.postOrStart({ workflow: type, key, input }, inbox, data, { idempotencyKey }),
+    };
   },
 });
 

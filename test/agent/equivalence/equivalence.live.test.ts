@@ -22,7 +22,7 @@ jest.setTimeout(300_000);
 const processOf = (point: () => void = () => undefined) =>
   ({
     isDead: false,
-    isInterrupted: false,
+    isInterrupted: false as boolean,
     now: Date.now,
     sleep: (ms: number) => delay(ms),
     point,
@@ -49,11 +49,12 @@ async function differences({ client }: World, seed: number, { program, recording
     if (!('at' in operation)) return;
 
     await delay(operation.at);
-    try {
-      while (!hasEnded && !(await answer(client, id, operation))) await delay(ASK_AGAIN_MS);
-    } catch (error) {
-      if ((error as { code?: string }).code !== 'WORKFLOW_ENDED') throw error;
-    }
+    const onError = (error: { readonly code?: string }): boolean => {
+      // On a busy machine, a connection to PostgreSQL may time out. The call is then repeated.
+      if (error.code !== 'WORKFLOW_ENDED' && error.code !== 'STORE_UNAVAILABLE') throw error;
+      return error.code === 'WORKFLOW_ENDED';
+    };
+    while (!hasEnded && !(await answer(client, id, operation).catch(onError))) await delay(ASK_AGAIN_MS);
   };
   const ended = client.outcome(id).finally(() => {
     hasEnded = true;

@@ -14,10 +14,7 @@ afterEach(() => jest.restoreAllMocks());
 async function search(first: number, rules: readonly string[], tamper?: Tamper): Promise<Failure> {
   for (let seed = first; seed < first + MAX_SEEDS; seed++) {
     const failure = await explore(seed, { runsAs: 'workflow', size: 7 }, atRandom, tamper);
-    if (failure?.checked.violations.some(({ rule }) => rules.includes(rule))) {
-      process.stderr.write(`FOUND ${expect.getState().currentTestName} ${seed}\n`);
-      return failure;
-    }
+    if (failure?.checked.violations.some(({ rule }) => rules.includes(rule))) return failure;
   }
   throw new Error(`The bug survived ${MAX_SEEDS} programs.`);
 }

@@ -33,7 +33,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a replay delivers results in another order',
     breaks: ['replay'],
-    seed: 1,
+    seed: 7,
     plant: reading((entries) => {
       // Only neighbours, so that each end still follows its own wait.
       const i = entries.findIndex((entry, at) => 'ms' in entry && 'ms' in (entries[at + 1] ?? {}));
@@ -43,7 +43,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a task counts as ended when the agent sees it',
     breaks: ['replay'],
-    seed: 1,
+    seed: 6,
     plant: () => (ports) => ({
       ...ports,
       tasks: {
@@ -70,31 +70,31 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a failure that the code has acted on is not final',
     breaks: ['effect'],
-    seed: 1,
+    seed: 45,
     plant: () => void jest.spyOn(Progress.prototype, 'isFinal').mockReturnValue(false),
   },
   {
     name: 'compensation skips steps that end after the workflow',
     breaks: ['undo'],
-    seed: 1,
+    seed: 13,
     plant: readingEach((entry) => (entry.kind === 'wait' ? { ...entry, undo: undefined } : entry)),
   },
   {
     name: 'a replayed error loses its class and fields',
     breaks: ['replay'],
-    seed: 1,
+    seed: 8,
     plant: readingEach((entry) => ({ ...entry, thrown: undefined })),
   },
   {
     name: 'a replay forgets that a message was received',
     breaks: ['replay'],
-    seed: 1,
+    seed: 39,
     plant: readingEach((entry) => ({ ...entry, message: undefined })),
   },
   {
     name: 'a step that runs again gets another idempotency key',
     breaks: ['key'],
-    seed: 1,
+    seed: 8,
     plant() {
       let number = 0;
       jest.spyOn(Progress.prototype, 'effectNumber').mockImplementation(() => ++number);

@@ -63,7 +63,7 @@ interface TaskInput {
 
 export function workerOffer(subjects: Subjects, process: Process): Offer {
   return capability('work').handle(async (given) => {
-    const { subject, name, work, input } = given as TaskInput;
+    const { subject, name, work, input } = given as unknown as TaskInput;
     const run = beginWork(subjects(subject).recording, process, name, input.total);
     run.keys.push(name);
     if (work.ms > 0) await process.sleep(work.ms);
@@ -199,7 +199,8 @@ function performWithContext(context: Context, subject: number): Perform {
 export async function answer(client: Client, id: string, operation: Named): Promise<boolean> {
   const { name } = operation;
   if (operation.kind === 'event') return client.workflows.send(id, name, dataOf(name));
-  if (operation.kind === 'receive') return client.workflows.post(id, operation.inbox, dataOf(name));
+  if (operation.kind === 'receive')
+    return client.workflows.post(id, operation.inbox, dataOf(name), { idempotencyKey: name });
   const comment = `on ${name}`;
   if ('isRefused' in operation) return client.refuse(id, { key: name, by: 'ann', reason: comment });
   return client.approve(id, { key: name, by: 'ann', note: comment, data: dataOf(name) });
