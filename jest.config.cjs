@@ -23,6 +23,7 @@ const SLOW = [
   // Long runs with random input.
   'agent/equivalence/',
   'api/fuzz.test.ts',
+  'langgraph/equivalence.test.ts',
   'features/tasks/scripts-and-model.live.test.ts',
 ].map((path) => `<rootDir>/test/${path}`);
 
