@@ -103,13 +103,15 @@ class Interpreter {
   #next(): (Completion & { readonly pending: Pending }) | undefined {
     const { messages, rank, until } = this.#timing;
     const unread = messages.filter(({ name }) => !this.#read.has(name));
-    return [...this.#pending]
+    const due = [...this.#pending]
       .map((pending) => ({ pending, ...pending.completion(unread) }))
       .filter(({ at }) => at <= until && at !== NEVER)
-      .sort(
-        (a, b) =>
-          a.at - b.at || (a.happenedAt ?? a.at) - (b.happenedAt ?? b.at) || rank(a.pending.name) - rank(b.pending.name),
-      )[0];
+      .sort((a, b) => a.at - b.at || rank(a.pending.name) - rank(b.pending.name));
+    const [first] = due;
+    if (first?.happenedAt === undefined) return first;
+    // Of events and messages that were there before their waits began, the one that arrived first wins.
+    const arrived = due.filter(({ at, happenedAt }) => at === first.at && happenedAt !== undefined);
+    return arrived.sort((a, b) => a.happenedAt! - b.happenedAt!)[0];
   }
 
   #perform(operation: Named, total: number): Promise<unknown> {
