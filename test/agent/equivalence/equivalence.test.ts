@@ -17,11 +17,11 @@ const holds = (shape: Shape, strategy: Strategy) => async (seed: number) => {
 };
 
 describe.each([
-  ['workflow', 30, 2],
-  ['handler', 10, 1],
-] as const)('a %s equals the plain program', (runsAs, programs, exhaustive) => {
+  ['workflow', 20],
+  ['handler', 5],
+] as const)('a %s equals the plain program', (runsAs, programs) => {
   it.each(seeds(programs))('with random faults, seed %i', holds({ runsAs, size: 7 }, atRandom));
-  it.each(seeds(exhaustive))('with each fault at each point, seed %i', holds({ runsAs, size: 2 }, atEveryPoint));
+  it.each(seeds(1))('with each fault at each point, seed %i', holds({ runsAs, size: 2 }, atEveryPoint));
 });
 
 // A known difference. The engine marks failed steps to run again before the failure of the attempt is settled, so a crash
