@@ -21,7 +21,8 @@ describe.each([
   ['handler', 5],
 ] as const)('a %s equals the plain program', (runsAs, programs) => {
   it.each(seeds(programs))('with random faults, seed %i', holds({ runsAs, size: 7 }, atRandom));
-  it.each(seeds(1))('with each fault at each point, seed %i', holds({ runsAs, size: 2 }, atEveryPoint));
+  // Seed 1 gives a program with many more points.
+  it.each(seeds(1, 2))('with each fault at each point, seed %i', holds({ runsAs, size: 2 }, atEveryPoint));
 });
 
 // A known difference. The engine marks failed steps to run again before the failure of the attempt is settled, so a crash
