@@ -149,6 +149,8 @@ export class Progress {
   readonly requested = new Set<string>();
   /** How often steps were undone. */
   undone = 0;
+  /** The steps that were undone the last time. */
+  lastUndone: readonly string[] = [];
   /** When an earlier step was last restored, by the clock of the history's store. */
   restoredAt = 0;
   /** Whether the workflow has ever asked for a lock of its own. */
@@ -201,6 +203,7 @@ export class Progress {
         return undefined;
       case 'undo':
         this.undone += 1;
+        this.lastUndone = entry.names;
         if (this.hasLocks) this.#dropSections(entry.names);
         for (const name of entry.names) this.#drop(name);
         return undefined;

@@ -1,0 +1,31 @@
+// The smallest programs for faults that the property test has found.
+import { check } from './check.js';
+import type { Block } from './program.js';
+
+/** What differs from the plain program if the agent crashes at the last point with this label. */
+async function afterCrash(body: Block, label: string, downMs = 0): Promise<unknown> {
+  const program = { runsAs: 'workflow', body } as const;
+  const point = (await check({ program, faults: [] })).simulated.points.lastIndexOf(label);
+  expect(point).toBeGreaterThanOrEqual(0);
+  return (await check({ program, faults: [{ kind: 'crash', when: { point }, downMs }] })).violations;
+}
+
+it('completes the task that undoes if its agent crashes after the work', async () => {
+  const step = { kind: 'step', name: 'reserve', ms: 0, undo: true } as const;
+  expect(await afterCrash([step], 'before settle')).toEqual([]);
+  expect(await afterCrash([step, { kind: 'throw' }], 'before settle')).toEqual([]);
+});
+
+it('submits a task that the code does not await if its agent crashes after registering it', async () => {
+  const operation = { kind: 'task', name: 'notify', ms: 10 } as const;
+  const body = [{ kind: 'later', operation, blocks: [[{ kind: 'throw' }]] }] as const;
+  expect(await afterCrash(body, 'after write(wait notify)')).toEqual([]);
+});
+
+it('completes the task that undoes if the workflow is cancelled before its history names that task', async () => {
+  const program = { runsAs: 'workflow', body: [{ kind: 'step', name: 'reserve', ms: 0, undo: true }] } as const;
+  const point = (await check({ program, faults: [] })).simulated.points.indexOf('after submitRun');
+  const faults = (['crash', 'cancel'] as const).map((kind) => ({ kind, when: { point } }));
+  const { simulated, violations } = await check({ program, faults });
+  expect({ outcome: simulated.outcome, violations }).toEqual({ outcome: 'cancelled', violations: [] });
+});
