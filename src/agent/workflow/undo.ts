@@ -21,6 +21,7 @@ import type { CodeStep, Step, StepEnd } from '../durable/step.js';
 import { encodeValue } from '../durable/values.js';
 import { taskEnd } from '../durable/waits.js';
 import { findSteps } from './undo-replay.js';
+import { undoTaskOf } from './undo-task.js';
 import type { WorkflowCode } from './workflow.js';
 
 /** How long after the end of the workflow a step that still runs delays the undoing of earlier steps. */
@@ -49,8 +50,11 @@ export async function undoSteps(
   await throughOutages(client.instance, signal, () => recordEnd(client.instance, id));
   const history = await History.of(attempt.steps.host, id);
   const task = await throughOutages(client.instance, signal, () => client.task(id));
+  // An earlier attempt finished the work, and was lost before it could complete the task.
+  if (attempt.attempt > 1 && history !== undefined && undoTaskOf(history) !== attempt.id)
+    return { undone: history.progress.lastUndone };
   // Any client may submit a task with this input.
-  if (history?.workflow.undo !== attempt.id || task === undefined)
+  if (history === undefined || undoTaskOf(history) !== attempt.id || task === undefined)
     throw InvalidInput('The input', `it asks to undo workflow '${id}', which has another task for that`);
   if (task.status === 'completed') {
     await history.append([], { undo: '' });
