@@ -21,6 +21,7 @@ import { Deliveries } from './deliveries.js';
 import { errorOf, Failures, failedWith } from './failures.js';
 import { History, lose } from './history.js';
 import type { Host, Suspension } from './host.js';
+import { reinstateLostFailure, tagOfFailure } from './lost-failure.js';
 import { Observer } from './observer.js';
 import { Registrar } from './registrar.js';
 import { defersTask, runWithRetries } from './run-code.js';
@@ -52,7 +53,9 @@ export async function openHistory(host: Host, isWorkflow: boolean): Promise<Open
   const beganAt = host.client.instance.ports.clock.monotonic();
   const view = new TaskView(host);
   const task: ObservedTask = await view.observe();
-  return { history: await History.open(host, task, isWorkflow), view, beganAt };
+  const history = await History.open(host, task, isWorkflow);
+  await reinstateLostFailure(host, view, history);
+  return { history, view, beganAt };
 }
 
 /** A new promise each time, since a promise keeps all that waits for it in memory. */
@@ -278,7 +281,10 @@ export class Execution implements Engine {
     // A failure may have become final in a write that is still in progress.
     if (failed.length > 0) await this.#history.append([]);
     const names = failed.filter(repeats);
-    if (names.length > 0) await this.#history.append([{ kind: 'repeat', names, keepsKeys: true }]);
+    if (names.length > 0) {
+      const tag = await tagOfFailure(this.#host, this.#view, error);
+      await this.#history.append([{ kind: 'repeat', names, keepsKeys: true, ...tag }]);
+    }
     const final = causes.find((name) => !names.includes(name));
     if (final !== undefined && ((await this.#view.call(() => this.#host.client.task(this.#host.id)))?.deaths ?? 0) > 0)
       return FailureIsFinal(this.#host.id, final, errorMessage(this.#failures.errorOf(final)), { cause: error });

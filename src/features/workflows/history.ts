@@ -82,6 +82,12 @@ export interface AnswerEntry {
   readonly text: string;
 }
 
+/** An attempt whose code has thrown, and how often its task had died before. */
+export interface FailingAttempt {
+  readonly attempt: number;
+  readonly deaths: number;
+}
+
 export type Entry =
   | StepEntry
   | WaitEntry
@@ -102,7 +108,11 @@ export type Entry =
       readonly names: readonly string[];
       readonly keepsKeys?: true;
       readonly renewsTasks?: true;
+      /** They run again because this attempt is about to be settled as failed. */
+      readonly after?: FailingAttempt;
     }
+  /** The attempt of the last `repeat` with `after` was not settled as failed, so that entry no longer counts. */
+  | { readonly kind: 'reinstate' }
   /** No step after the entry `to` counts. */
   | {
       readonly kind: 'restore';
@@ -171,6 +181,8 @@ export class Progress {
   readonly #posted = new Map<number, Numbered<MessageEntry>>();
   /** By inbox: the messages that no step has consumed, by position. */
   readonly #unread = new Map<string, Map<number, Numbered<MessageEntry>>>();
+  /** The last `repeat` with `after`, until one of its steps changes or steps are restored or undone. */
+  #revocable: { readonly after: FailingAttempt; readonly names: Set<string>; readonly revoke: () => void } | undefined;
 
   /** Reads the next entry. `storedAt`: when the store appended it. Returns it if it is the end of a step. */
   add(entry: Entry, storedAt = 0): Numbered<StepEntry> | undefined {
@@ -178,6 +190,7 @@ export class Progress {
     const number = this.length;
     switch (entry.kind) {
       case 'wait':
+        this.#changes(entry.step);
         this.waits.set(entry.step, { ...entry, number });
         if (entry.for === 'approval') this.requested.add(entry.target!);
         if (entry.for === 'lock') this.hasLocks = true;
@@ -194,20 +207,30 @@ export class Progress {
       case 'begun':
         this.begun.set(entry.name, { output: entry.output, number });
         return undefined;
-      case 'repeat':
+      case 'repeat': {
+        const { after, names } = entry;
+        const revocable = after && { after, names: new Set(names), revoke: this.#save(names) };
         for (const name of entry.names) {
           const { task, output } = this.steps.get(name) ?? {};
           this.#drop(name, entry.keepsKeys === true);
           if (task !== undefined && !(entry.renewsTasks && output !== undefined)) this.failedTasks.set(name, task);
         }
+        if (revocable !== undefined) this.#revocable = revocable;
+        return undefined;
+      }
+      case 'reinstate':
+        this.#revocable?.revoke();
+        this.#revocable = undefined;
         return undefined;
       case 'undo':
+        this.#revocable = undefined;
         this.undone += 1;
         this.lastUndone = entry.names;
         if (this.hasLocks) this.#dropSections(entry.names);
         for (const name of entry.names) this.#drop(name);
         return undefined;
       case 'restore':
+        this.#revocable = undefined;
         this.#restore(entry);
         this.restoredAt = storedAt;
         return undefined;
@@ -217,6 +240,11 @@ export class Progress {
       default:
         return this.#end({ ...entry, number });
     }
+  }
+
+  /** The attempt whose failed steps an entry 'reinstate' would bring back. */
+  get failingAttempt(): FailingAttempt | undefined {
+    return this.#revocable?.after;
   }
 
   /** The messages of an inbox that no step has consumed, in order. */
@@ -260,6 +288,7 @@ export class Progress {
   }
 
   #end(step: Numbered<StepEntry>): Numbered<StepEntry> {
+    this.#changes(step.name);
     const wait = this.waits.get(step.name);
     if (wait?.for === 'sleep') this.#timers.set(step.name, wait);
     this.waits.delete(step.name);
@@ -313,7 +342,28 @@ export class Progress {
     }
   }
 
+  /** Returns a function that reverses #drop() of these steps. */
+  #save(names: readonly string[]): () => void {
+    const { steps, waits, failedTasks } = this;
+    const maps: Map<string, unknown>[] = [steps, waits, failedTasks, this.#timers, this.#dropped, this.#renewed];
+    const saved = maps.flatMap((map) => names.map((name) => ({ map, name, value: map.get(name) })));
+    const final = names.filter((name) => this.#final.has(name));
+    return () => {
+      for (const { map, name, value } of saved)
+        if (value === undefined) map.delete(name);
+        else map.set(name, value);
+      for (const name of final) this.#final.add(name);
+      sortByPosition(steps);
+      sortByPosition(waits);
+    };
+  }
+
+  #changes(name: string): void {
+    if (this.#revocable?.names.has(name)) this.#revocable = undefined;
+  }
+
   #drop(name: string, keepsKey = false): void {
+    this.#changes(name);
     this.steps.delete(name);
     this.waits.delete(name);
     this.#timers.delete(name);
@@ -322,4 +372,10 @@ export class Progress {
     this.#dropped.set(name, (this.#dropped.get(name) ?? 0) + 1);
     if (!keepsKey) this.#renewed.set(name, (this.#renewed.get(name) ?? 0) + 1);
   }
+}
+
+function sortByPosition<T>(map: Map<string, Numbered<T>>): void {
+  const sorted = [...map].sort(([, a], [, b]) => a.number - b.number);
+  map.clear();
+  for (const [name, entry] of sorted) map.set(name, entry);
 }

@@ -160,6 +160,7 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
     case 'message':
     case 'answer':
     case 'final':
+    case 'reinstate':
       return undefined;
     case 'repeat':
     case 'undo': {

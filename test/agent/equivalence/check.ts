@@ -31,9 +31,7 @@ export async function check(scenario: Scenario, tamper?: Tamper): Promise<Checke
   return { simulated, expected, violations: expected.isAmbiguous ? [] : violations };
 }
 
-/** Leaves out the one known difference, which equivalence.test.ts shows. */
-export const hasFailed = ({ violations, simulated }: Checked): boolean =>
-  violations.length > 0 && !simulated.hasLostFailure;
+export const hasFailed = ({ violations }: Checked): boolean => violations.length > 0;
 
 /** The history supplies only when waits were registered, and the order within one millisecond. */
 function timingOf({ recording, history, until }: Simulated): Timing {

@@ -1,6 +1,7 @@
 // The smallest programs for faults that the property test has found.
 import { check } from './check.js';
 import type { Block } from './program.js';
+import type { Fault } from './simulate.js';
 
 /** What differs from the plain program if the agent crashes at the last point with this label. */
 async function afterCrash(body: Block, label: string, downMs = 0): Promise<unknown> {
@@ -28,4 +29,26 @@ it('completes the task that undoes if the workflow is cancelled before its histo
   const faults = (['crash', 'cancel'] as const).map((kind) => ({ kind, when: { point } }));
   const { simulated, violations } = await check({ program, faults });
   expect({ outcome: simulated.outcome, violations }).toEqual({ outcome: 'cancelled', violations: [] });
+});
+
+it.each(['task', 'step'] as const)('does not repeat a failed %s after a crash before the settlement', async (kind) => {
+  expect(await afterCrash([{ kind, name: 'charge', ms: 10, failures: 1 }], 'before settle')).toEqual([]);
+});
+
+it('keeps the position of a failure among other steps after a crash before the settlement', async () => {
+  const failing = { kind: 'task', name: 'charge', ms: 10, failures: 1 } as const;
+  const blocks = [[{ kind: 'step', name: 'pack', ms: 50 }]] as const;
+  expect(await afterCrash([{ kind: 'later', operation: failing, blocks }], 'before settle')).toEqual([]);
+});
+
+it('settles a failure although two agents in a row crash before the settlement', async () => {
+  const program = { runsAs: 'workflow', body: [{ kind: 'step', name: 'charge', ms: 10, failures: 1 }] } as const;
+  const faults: Fault[] = [];
+  while (faults.length < 2) {
+    const point = (await check({ program, faults })).simulated.points.lastIndexOf('before settle');
+    faults.push({ kind: 'crash', when: { point } });
+  }
+  const { simulated, violations } = await check({ program, faults });
+  expect(violations).toEqual([]);
+  expect(simulated.history.filter(({ kind }) => kind === 'reinstate')).toHaveLength(2);
 });

@@ -36,8 +36,6 @@ export class Recording {
   /** For each run of the code: the results that it awaited, in order. */
   readonly runs: string[][] = [];
   readonly seen = new Set<string>();
-  /** The code has thrown an error that is not retryable. */
-  hasFailed = false;
   readonly work: WorkRun[] = [];
   readonly undos: { readonly name: string; readonly result: string; readonly process: Process }[] = [];
   /** By the name that Muster gives to the step of a receive: the name of the operation. */
@@ -81,17 +79,13 @@ export function programOffers(subjects: Subjects, process: Process): Offer[] {
     const { program, recording } = subjects(number);
     const seen: string[] = [];
     if (attempts.has(context)) recording.runs.push(seen);
-    const result = execute(program, perform, (name, text) => {
+    return execute(program, perform, (name, text) => {
       // The waiting steps of a handler reject when its attempt ends.
       const hasEnded = program.runsAs === 'handler' && context.signal.aborted;
       if (process.isDead || hasEnded || !attempts.has(context)) return;
       seen.push(`${name} ${text}`);
       recording.seen.add(name);
     });
-    result.catch((error) => {
-      if (!(error instanceof Transient) && !context.signal.aborted) recording.hasFailed = true;
-    });
-    return result;
   };
   const numberOf = (input: unknown): number => (input as { subject: number }).subject;
   const asWorkflow = workflow(

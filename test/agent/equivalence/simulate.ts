@@ -43,8 +43,6 @@ export interface Simulated {
   readonly history: readonly Entry[];
   /** Where the agent could be interrupted: before and after each call of a store that writes, and in user code. */
   readonly points: readonly string[];
-  /** The code failed, the engine marked its failed steps to run again, and the attempt was lost before it was settled. */
-  readonly hasLostFailure: boolean;
 }
 
 export type Tamper = (ports: Ports) => Ports;
@@ -76,8 +74,6 @@ class Simulation {
   #id: string | undefined;
   #cancelledAt: number | undefined;
   #activeAt = 0;
-  /** How often the code had run when its failed steps were marked to run again. */
-  #runsUntilFailure: number | undefined;
 
   constructor(scenario: Scenario, tamper: Tamper) {
     const chance = new Chance(1);
@@ -160,7 +156,6 @@ class Simulation {
       leftovers,
       history: log.map(({ text }) => JSON.parse(text, relative)),
       points: this.#points,
-      hasLostFailure: this.#recording.runs.length > (this.#runsUntilFailure ?? Number.POSITIVE_INFINITY),
     };
   }
 
@@ -248,8 +243,6 @@ class Simulation {
           const label = method === 'write' ? `write(${entriesOf(args[1])})` : method;
           const interrupted = reach(`before ${label}`);
           if (interrupted !== undefined) return interrupted;
-          const { hasFailed, runs } = this.#recording;
-          if (hasFailed && label.includes('repeat')) this.#runsUntilFailure ??= runs.length;
           return call(...args).then((result) => reach(`after ${label}`) ?? result);
         };
         return [method, withPoints];
