@@ -4,9 +4,9 @@ import { WaitCircle, WaitTimeout } from '../../features/tasks/errors.js';
 import { APPROVAL, EVENT, REFUSAL } from '../../features/tasks/model/model.js';
 import type { StoredAnswer } from '../../features/tasks/rules/approvals.js';
 import { circleText, type TaskCircle } from '../../features/tasks/rules/circle.js';
-import type { Asked, MessageEntry, Numbered, Progress, WaitEntry } from '../../features/workflows/history.js';
+import type { Asked, Entry, MessageEntry, Numbered, Progress, WaitEntry } from '../../features/workflows/history.js';
 import { failedWith } from './failures.js';
-import type { ApprovalStep, StepEnd, WaitStep } from './step.js';
+import type { ApprovalStep, Step, StepEnd, WaitStep } from './step.js';
 
 /** A wait that is in the history, and that the code of this attempt has reached. */
 export interface OpenWait {
@@ -45,6 +45,28 @@ export function expiry({ step, entry }: OpenWait, now: number): Completion | und
 export function ofMessage(message: Numbered<MessageEntry>): Completion {
   const { at, number, data, to } = message;
   return { at, position: number, end: { output: data, ...(to === 'inbox' && { message: number }) } };
+}
+
+/**
+ * The entries that give an unread message to an expired wait for it, among the waits for messages with which the code
+ * ended. `steps`: in the order in which the code began them.
+ */
+export function lateMessage(steps: readonly Step[], progress: Progress): Entry[] | undefined {
+  for (const step of steps.toReversed()) {
+    if (step.kind !== 'event' || step.inbox === undefined) break;
+    const { kind, name } = step;
+    const recorded = progress.steps.get(name);
+    const [message] = progress.unread(step.inbox);
+    if (recorded?.message !== undefined) break;
+    if (recorded === undefined || message === undefined) continue;
+    const { at, end } = ofMessage(message);
+    const ms = Math.max(0, (recorded.ms ?? 0) + at - (recorded.at ?? at));
+    return [
+      { kind: 'repeat', names: [name] },
+      { kind, name, ...end, at, ms },
+    ];
+  }
+  return undefined;
 }
 
 /** `values`: the effects of the task, by key. */

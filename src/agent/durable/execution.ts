@@ -16,14 +16,15 @@ import {
 import { keyOfStep, resumeTarget } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
 import { Activity } from './activity.js';
-import { isSameRequest, type OpenWait, ofMessage } from './completions.js';
-import { Deliveries } from './deliveries.js';
+import { isSameRequest, lateMessage, type OpenWait } from './completions.js';
+import { afterMicrotasks, Deliveries } from './deliveries.js';
 import { errorOf, Failures, failedWith } from './failures.js';
 import { History, lose } from './history.js';
 import type { Host, Suspension } from './host.js';
+import { LogicalTime } from './logical-time.js';
 import { Observer } from './observer.js';
 import { Registrar } from './registrar.js';
-import { defersTask, runWithRetries } from './run-code.js';
+import { defersTask, retryDelayMs, runWithRetries } from './run-code.js';
 import { Sequencer } from './sequencer.js';
 import type { CodeStep, Engine, Step, StepEnd, UpdateStep, WaitStep } from './step.js';
 import { type OutsideWait, Suspender } from './suspender.js';
@@ -57,6 +58,8 @@ export async function openHistory(host: Host, isWorkflow: boolean): Promise<Open
 
 /** A new promise each time, since a promise keeps all that waits for it in memory. */
 const never = (): Promise<never> => new Promise(() => undefined);
+/** How long an attempt that fails waits for the code of a step that may have lost a race. */
+const OUTRUN_MS = 10_000;
 const NO_CLASSES = new ErrorClasses();
 
 export class Execution implements Engine {
@@ -72,6 +75,7 @@ export class Execution implements Engine {
   readonly #sequencer: Sequencer;
   readonly #suspender: Suspender;
   readonly #activity: Activity;
+  readonly #time: LogicalTime;
   readonly #asked = new Map<string, { readonly step: Step; readonly ended: Promise<StepEntry> }>();
   /** What the code of steps threw in this attempt. The code gets the original, which may have more than was stored. */
   readonly #thrown = new Map<string, unknown>();
@@ -87,8 +91,8 @@ export class Execution implements Engine {
   readonly #offs: Cancel[] = [];
   /** Steps that begin when the pause ends. */
   #paused: { readonly wait: OutsideWait; readonly steps: Step[] } | undefined;
-  /** When the last delivered step ended, and when it was delivered by the monotonic clock. */
-  #delivered: { readonly at: number; readonly monotonic: number } | undefined;
+  /** A timer, event or approval ended while the code of a step ran. That step may have lost a race, and may never end. */
+  #isOutrun = false;
   #beganAt: number | undefined;
   #hasProgressed = false;
   /** The code has returned or thrown, or was interrupted. */
@@ -108,6 +112,7 @@ export class Execution implements Engine {
     });
     this.interrupted.catch(() => undefined);
     this.#deliveries = new Deliveries(history.progress, instance.ports.clock, (entry) => this.#onDelivered(entry));
+    this.#time = new LogicalTime(instance.ports.clock, history.progress);
     this.#activity = new Activity(instance, history, this.#interrupt);
     const observer = new Observer(host, history, view);
     this.#sequencer = new Sequencer({
@@ -265,7 +270,7 @@ export class Execution implements Engine {
   async threw(error: unknown): Promise<unknown> {
     this.end();
     if (this.#host.signal.aborted) return error;
-    await settled(this.#starting, this.#running);
+    await this.#stepsInProgress();
     if (this.#host.signal.aborted) return error;
     const { progress } = this.#history;
     const causes = this.#failures.stepsIn(error);
@@ -278,7 +283,9 @@ export class Execution implements Engine {
     // A failure may have become final in a write that is still in progress.
     if (failed.length > 0) await this.#history.append([]);
     const names = failed.filter(repeats);
-    if (names.length > 0) await this.#history.append([{ kind: 'repeat', names, keepsKeys: true }]);
+    const timers = this.#workflow === undefined ? [] : progress.timersAlongside(names);
+    const again = [...names, ...timers.filter((name) => progress.waits.has(name))];
+    if (names.length > 0) await this.#history.append([{ kind: 'repeat', names: again, keepsKeys: true }]);
     const final = causes.find((name) => !names.includes(name));
     if (final !== undefined && ((await this.#view.call(() => this.#host.client.task(this.#host.id)))?.deaths ?? 0) > 0)
       return FailureIsFinal(this.#host.id, final, errorMessage(this.#failures.errorOf(final)), { cause: error });
@@ -287,6 +294,17 @@ export class Execution implements Engine {
     // Another attempt would fail in the same way, or multiply the retries of the step.
     if (final !== undefined || (causes.some(hasOwnRetries) && !defersTask(error))) return withoutRetry(error);
     return error;
+  }
+
+  /** Waits until their results are stored, so that the next attempt does not repeat them. */
+  async #stepsInProgress(): Promise<void> {
+    await settled(this.#starting);
+    let cancel: Cancel | undefined;
+    await new Promise<void>((resolve) => {
+      if (this.#isOutrun) cancel = this.#host.client.instance.ports.clock.after(OUTRUN_MS, resolve);
+      void settled(this.#running).then(resolve);
+    });
+    cancel?.();
   }
 
   get #classes(): ErrorClasses {
@@ -311,7 +329,7 @@ export class Execution implements Engine {
     else if (wait !== undefined && isCurrent && step.kind !== 'step' && step.kind !== 'update')
       this.#resume(step, wait);
     else if (this.#history.workflow.isPaused) this.#deferWhilePaused(step);
-    else this.#start(step, this.#logicalNow());
+    else this.#start(step);
     return ended;
   }
 
@@ -323,35 +341,26 @@ export class Execution implements Engine {
     for (const name of steps) this.#classes.warnIfUndeclared(this.#failures.errorOf(name), this.#host.log);
   }
 
-  /**
-   * The time at which the code would have got here without interruption. Timers count from it, so that a workflow which no
-   * agent ran for a while decides its races as if one had. The code of a plain handler may repeat effects between its
-   * steps, so its timers count from the present.
-   */
-  #logicalNow(): number {
-    const now = this.now();
-    if (this.#workflow === undefined || this.#delivered === undefined) return now;
-    const elapsed = this.#host.client.instance.ports.clock.monotonic() - this.#delivered.monotonic;
-    return Math.min(now, Math.max(this.#delivered.at + Math.floor(elapsed), this.#history.progress.restoredAt));
-  }
-
-  #start(step: Step, at: number): void {
+  #start(step: Step): void {
     this.#noteReplayed();
+    if (isWork(step)) this.#time.onWorkBegan(this.now());
     const start = (): Promise<void> => {
       const refusal = step.refusal?.();
       if (refusal !== undefined) return this.#finish(step, this.#failure(step.name, refusal), this.now());
       if (step.kind === 'step') return this.#startCode(step);
       if (step.kind === 'update') return this.#update(step);
-      // People, agents and voters get their whole time.
-      return this.#register(step, step.kind === 'sleep' || step.kind === 'event' ? at : this.now());
+      return this.#register(step);
     };
     this.#track(this.#starting, start);
   }
 
   async #startCode(step: CodeStep<unknown>): Promise<void> {
     const { name } = step;
-    const at = this.now();
+    const retry = this.progress.retries.get(name);
+    const at = retry?.at ?? this.now();
     this.#activity.began(name, at);
+    if (retry !== undefined && retry.until > this.now()) return this.#backOff(step, retry.until);
+    if (this.#running.size === 0) this.#isOutrun = false;
     if (step.undo !== undefined) {
       await this.#workflow!.beforeUndoable();
       // If the workflow ends while the code runs, compensation must know that the step may have taken effect.
@@ -365,10 +374,18 @@ export class Execution implements Engine {
   async #runCode(step: CodeStep<unknown>, beganAt: number): Promise<void> {
     const { name, undo, retry } = step;
     const key = keyOfStep(this.#host.id, name, this.#history.progress.effectNumber(name));
-    const ran = await runWithRetries(this.#host, retry, () => this.#host.calls.within(key, () => step.act(key)));
+    const ran = await runWithRetries(this.#host, undefined, () => this.#host.calls.within(key, () => step.act(key)));
     // After the attempt has ended, an error is most likely caused by its signal.
     if ('error' in ran && this.#host.signal.aborted) return undo === undefined ? undefined : this.#withdraw(name);
-    const about = { agent: this.#host.agent, ...(retry !== undefined && { attempts: ran.attempts }) };
+    const attempts = (this.progress.retries.get(name)?.attempts ?? 0) + 1;
+    const { random } = this.#host.client.instance.ports;
+    const delayMs = 'error' in ran ? retryDelayMs(ran.error, retry, attempts, random) : undefined;
+    if (delayMs !== undefined) {
+      const until = Math.ceil(this.now() + delayMs);
+      await this.#history.append([{ kind: 'retry', step: name, attempts, at: beganAt, until }]);
+      return this.#backOff(step, until);
+    }
+    const about = { agent: this.#host.agent, ...(retry !== undefined && { attempts }) };
     let end: StepEnd;
     try {
       if ('error' in ran) throw ran.error;
@@ -377,6 +394,20 @@ export class Execution implements Engine {
       end = this.#failure(name, error);
     }
     await this.#finish(step, { ...end, ...about }, beganAt);
+  }
+
+  /** Starts the code of a step again at `until`. The task may be suspended meanwhile. */
+  #backOff(step: CodeStep<unknown>, until: number): void {
+    if (this.#isOver) return;
+    const wait = { until };
+    const again = async (): Promise<void> => {
+      this.#outside.delete(wait);
+      await this.#suspender.reclaim();
+      if (!this.#isOver) await this.#startCode(step);
+    };
+    this.#outside.add(wait);
+    const { clock } = this.#host.client.instance.ports;
+    this.#offs.push(clock.after(Math.max(1, until - this.now()), () => this.#track(this.#starting, again)));
   }
 
   /** A step with `undo` has not taken effect. */
@@ -413,10 +444,15 @@ export class Execution implements Engine {
     return this.#sequencer.finish({ kind, name, ...end, at, ms: at - beganAt });
   }
 
-  async #register(step: WaitStep, at: number): Promise<void> {
+  async #register(step: WaitStep): Promise<void> {
     this.#creating.add(step.name);
     const wait = await this.#open(async () => {
       if (step.undo !== undefined) await this.#workflow!.beforeUndoable();
+      // A plain handler may repeat effects between its steps, so its timers count from the present.
+      const isLogical = this.#workflow !== undefined && !isWork(step);
+      // The code may begin work together with this timer.
+      if (isLogical) await new Promise<void>(afterMicrotasks);
+      const at = isLogical ? this.#time.read(this.now()) : this.now();
       return this.#registrar.register(step, at, (entry) => this.#activity.began(step.name, entry));
     });
     await this.#create(wait);
@@ -425,6 +461,7 @@ export class Execution implements Engine {
   #resume(step: WaitStep, entry: Numbered<WaitEntry>): void {
     const wait = { step, entry };
     this.#noteReplayed();
+    if (isWork(step)) this.#time.onWorkBegan(entry.at);
     this.#activity.began(step.name, entry);
     this.#track(this.#starting, async () => {
       const exists = this.#registrar.resume(wait);
@@ -471,7 +508,10 @@ export class Execution implements Engine {
       return;
     }
     this.#sequencer.waits.delete(step.name);
-    this.#track(this.#starting, () => this.#register(step, this.now()));
+    // An answer that does not count does not extend the time limit.
+    const { until } = wait.entry;
+    const limit = problem === 'void' && until !== undefined ? new Date(until) : step.limit;
+    this.#track(this.#starting, () => this.#register({ ...step, limit }));
   }
 
   #deferWhilePaused(step: Step): void {
@@ -493,7 +533,7 @@ export class Execution implements Engine {
     this.#outside.delete(paused.wait);
     for (const step of paused.steps)
       if (isPaused) this.#deferWhilePaused(step);
-      else this.#start(step, this.now());
+      else this.#start(step);
   }
 
   async #record(entries: readonly StepEntry[]): Promise<void> {
@@ -520,9 +560,10 @@ export class Execution implements Engine {
     this.#host.client.instance.emitter.emit('workflow.step.completed', completed);
   }
 
-  #onDelivered({ at }: StepEntry): void {
-    const monotonic = this.#host.client.instance.ports.clock.monotonic();
-    this.#delivered = at === undefined ? undefined : { at, monotonic };
+  #onDelivered({ kind, at }: StepEntry): void {
+    this.#time.onDelivered(at);
+    const isOutside = kind === 'sleep' || kind === 'event' || kind === 'approval';
+    if (isOutside && this.#running.size > 0) this.#isOutrun = true;
   }
 
   #noteReplayed(): void {
@@ -549,15 +590,12 @@ export class Execution implements Engine {
   async #reopenInbox(): Promise<boolean> {
     const { progress } = this.#history;
     if (progress.unreadCount === 0) return false;
-    const last = [...this.#asked.values()].at(-1)?.step;
-    if (last?.kind !== 'event' || last.inbox === undefined) return false;
-    const { name, kind } = last;
-    const [message] = progress.unread(last.inbox);
-    const recorded = progress.steps.get(name);
-    if (message === undefined || recorded === undefined || recorded.message !== undefined) return false;
-    const { at, end } = ofMessage(message);
-    const received = { kind, name, ...end, at, ms: Math.max(0, (recorded.ms ?? 0) + at - (recorded.at ?? at)) };
-    await this.#history.append([{ kind: 'repeat', names: [name] }, received], { status: 'running', ended: null });
+    const entries = lateMessage(
+      Array.from(this.#asked.values(), ({ step }) => step),
+      progress,
+    );
+    if (entries === undefined) return false;
+    await this.#history.append(entries, { status: 'running', ended: null });
     this.#host.handBack(new Error('A message arrived while the workflow completed'));
     return true;
   }
@@ -610,6 +648,9 @@ export class Execution implements Engine {
     this.#reject(error);
   };
 }
+
+/** Whether the step needs code, an agent or a person to start. */
+const isWork = ({ kind }: Step): boolean => kind !== 'sleep' && kind !== 'event' && kind !== 'update';
 
 /** Resolves when all the sets are empty. */
 async function settled(...sets: readonly ReadonlySet<Promise<unknown>>[]): Promise<void> {

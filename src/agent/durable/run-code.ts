@@ -20,10 +20,10 @@ export async function runWithRetries<T>(
     try {
       return { attempts, value: await throughOutages(instance, signal, act) };
     } catch (error) {
-      if (policy === undefined || signal.aborted || !isWorthRetrying(error, policy, attempts))
-        return { attempts, error };
+      const ms = signal.aborted ? undefined : retryDelayMs(error, policy, attempts, random);
+      if (ms === undefined) return { attempts, error };
       await new Promise<void>((resolve) => {
-        const cancel = clock.after(backoffMs(policy, attempts, random()), () => {
+        const cancel = clock.after(ms, () => {
           off();
           resolve();
         });
@@ -40,7 +40,15 @@ export async function runWithRetries<T>(
 /** Whether the task as a whole waits after this error, such as for an open breaker, without using up an attempt. */
 export const defersTask = (error: unknown): boolean => PUTS_OFF.includes(propertyOf(error, 'code'));
 
-function isWorthRetrying(error: unknown, policy: RetryPolicy, attempts: number): boolean {
-  if (attempts >= (policy.max_attempts ?? DEFAULT_RETRY.max_attempts) || defersTask(error)) return false;
-  return shouldRetry({ error: errorRecord(error), retryable: propertyOf(error, 'retryable') !== false }, policy);
+/** How long to wait before the code runs again, after it has failed `attempts` times. undefined: it is not retried. */
+export function retryDelayMs(
+  error: unknown,
+  policy: RetryPolicy | undefined,
+  attempts: number,
+  random: () => number,
+): number | undefined {
+  if (policy === undefined || attempts >= (policy.max_attempts ?? DEFAULT_RETRY.max_attempts) || defersTask(error))
+    return undefined;
+  const failure = { error: errorRecord(error), retryable: propertyOf(error, 'retryable') !== false };
+  return shouldRetry(failure, policy) ? backoffMs(policy, attempts, random()) : undefined;
 }

@@ -14,9 +14,9 @@ const IMMEDIATELY_MS = 10;
 const REPLAYS = 50;
 const MAX_SOON_MS = 60_000;
 
-/** A wait that is not in the history: for the end of a pause, or for the answer to a handoff. */
+/** A wait that is not a step: for the end of a pause, the answer to a handoff, or the retry of a step. */
 export interface OutsideWait {
-  readonly target: string;
+  readonly target?: string;
   /** By the clock of the task store. */
   readonly until?: number | undefined;
 }
@@ -104,7 +104,8 @@ export class Suspender {
 
   #lingerMs(): number {
     const { host, isWorkflow, waits, outside, now } = this.#deps;
-    if (this.#isCrowded || host.stopping.aborted || (outside.size > 0 && waits.size === 0)) return IMMEDIATELY_MS;
+    const isOnlyOutside = waits.size === 0 && [...outside].every(({ target }) => target !== undefined);
+    if (this.#isCrowded || host.stopping.aborted || isOnlyOutside) return IMMEDIATELY_MS;
     const soon = now() + SOON_MS;
     const isShort = ({ step, entry }: OpenWait): boolean => step.kind === 'sleep' && entry.until! <= soon;
     if (this.#waitsForWork() || [...waits.values()].some(isShort))
@@ -133,7 +134,7 @@ export class Suspender {
     const groups = new Set(waits.map(({ step }) => (step.kind === 'task' && step.group) || step));
     return {
       kind: 'suspended',
-      for: [...new Set([...waits.flatMap(targetOf), ...[...outside].map(({ target }) => target)])],
+      for: [...new Set([...waits.flatMap(targetOf), ...[...outside].flatMap(({ target }) => target ?? [])])],
       // The timeline of a workflow shows each task of a group when it ends. A handler runs again only after the last.
       any: isWorkflow || groups.size + outside.size > 1,
       keepsLocks: isWorkflow,

@@ -9,6 +9,7 @@ import { MOST_EFFECTS } from '../../features/tasks/model/model.js';
 import type { VoteOptions } from '../../features/votes/client.js';
 import type { Vote } from '../../features/votes/contract.js';
 import type { StateData } from '../../features/workflows/contract.js';
+import type { EncodedValue } from '../../features/workflows/history.js';
 import { checkedState } from '../../features/workflows/state.js';
 import type { Context } from '../context.js';
 import { submission } from '../durable/context-steps.js';
@@ -37,6 +38,8 @@ export class RunningFlow implements Flow {
   readonly #names = new Set<string>();
   /** By inbox: how often the code has waited for a message. */
   readonly #received = new Map<string, number>();
+  /** The inboxes for which it is waiting. */
+  readonly #receiving = new Set<string>();
   #undoable = 0;
   /** The step whose code is being called. */
   #calling: string | undefined;
@@ -125,10 +128,22 @@ export class RunningFlow implements Flow {
       beginExposed(this.#engine, () => {
         checkOptions('inbox.receive', options, { expiresMs: true });
         if (options.expiresMs !== 0) checkExpiry('The time to wait for a message', options.expiresMs);
+        // A receive() that has lost a race would take the next message, and nothing would read it.
+        if (this.#receiving.has(inbox))
+          throw InvalidInput(
+            `Inbox '${inbox}'`,
+            'an earlier receive() still waits. To limit the time, use receive({ expiresMs }). In a loop around Promise.race, keep the promise until it has won',
+          );
         const number = (this.#received.get(inbox) ?? 0) + 1;
         this.#received.set(inbox, number);
-        const read = decodeValue as () => T;
-        return this.#unique({ kind: 'event', name: `${inbox} #${number}`, inbox, limit: options.expiresMs, read });
+        const read = (entry: EncodedValue): T => {
+          this.#receiving.delete(inbox);
+          return decodeValue(entry) as T;
+        };
+        const step = { kind: 'event', name: `${inbox} #${number}`, inbox, limit: options.expiresMs, read } as const;
+        this.#unique(step);
+        this.#receiving.add(inbox);
+        return step;
       });
     return {
       receive,

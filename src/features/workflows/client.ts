@@ -258,7 +258,9 @@ export class Workflows {
     const stored = await this.#find(id);
     const { status } = await this.#view(stored);
     if (isOver(status)) throw WorkflowEnded(id, status);
-    return this.#write(id, { set: { isPaused } });
+    const isResumed = stored.hasTask && stored.isPaused && !isPaused;
+    const entries = isResumed ? [JSON.stringify({ kind: 'resume' } satisfies Entry)] : [];
+    return this.#write(id, { entries, set: { isPaused } });
   }
 
   async #view(stored: StoredWorkflow): Promise<WorkflowState> {

@@ -82,6 +82,15 @@ export interface AnswerEntry {
   readonly text: string;
 }
 
+/** The code of a step has failed `attempts` times since `at`, and runs again at `until`. */
+export interface RetryEntry {
+  readonly kind: 'retry';
+  readonly step: string;
+  readonly attempts: number;
+  readonly at: number;
+  readonly until: number;
+}
+
 export type Entry =
   | StepEntry
   | WaitEntry
@@ -89,6 +98,9 @@ export type Entry =
   | AnswerEntry
   /** The code has acted on the failures of these steps, so they are not repeated. */
   | { readonly kind: 'final'; readonly steps: readonly string[] }
+  | RetryEntry
+  /** An operator has ended a pause. */
+  | { readonly kind: 'resume' }
   /** Format 1: when a wait ends, under a key such as '#sleep:<name>'. */
   | { readonly kind: 'begun'; readonly name: string; readonly output: unknown }
   /** The steps in `names` no longer count: their effect was undone. With `error`: the attempt to undo steps failed. */
@@ -131,12 +143,17 @@ export const isInternal = (name: string): boolean => name.startsWith('#');
 /** The name of the step that ends the section which a lock step begins. */
 export const unlockStepOf = (lockStep: string): string => `#un${lockStep.slice(1)}`;
 
+/** Steps whose start times differ by no more than this began together. */
+const ALONGSIDE_MS = 1000;
+
 /** What counts at present. */
 export class Progress {
   /** Steps that ended, by name, in the order of the history. */
   readonly steps = new Map<string, Numbered<StepEntry>>();
   /** Steps that have begun and not ended, by name. */
   readonly waits = new Map<string, Numbered<WaitEntry>>();
+  /** The latest retry of each step that has not ended, by name. */
+  readonly retries = new Map<string, RetryEntry>();
   /** By name. */
   readonly events = new Map<string, Numbered<MessageEntry>>();
   /** The latest of each approval, by key. */
@@ -151,8 +168,8 @@ export class Progress {
   undone = 0;
   /** The steps that were undone the last time. */
   lastUndone: readonly string[] = [];
-  /** When an earlier step was last restored, by the clock of the history's store. */
-  restoredAt = 0;
+  /** When an operator last restored an earlier step or ended a pause, by the clock of the history's store. */
+  continuedAt = 0;
   /** Whether the workflow has ever asked for a lock of its own. */
   hasLocks = false;
   /** How many entries were read. */
@@ -205,11 +222,18 @@ export class Progress {
         this.undone += 1;
         this.lastUndone = entry.names;
         if (this.hasLocks) this.#dropSections(entry.names);
-        for (const name of entry.names) this.#drop(name);
+        for (const name of [...this.timersAlongside(entry.names), ...entry.names]) this.#drop(name);
         return undefined;
       case 'restore':
         this.#restore(entry);
-        this.restoredAt = storedAt;
+        this.continuedAt = storedAt;
+        return undefined;
+      case 'resume':
+        this.continuedAt = storedAt;
+        return undefined;
+      case 'retry':
+        this.waits.delete(entry.step);
+        this.retries.set(entry.step, entry);
         return undefined;
       case 'checkpoint':
       case 'change':
@@ -254,6 +278,21 @@ export class Progress {
     return this.#final;
   }
 
+  /**
+   * The sleeps that began together with one of these steps, and were still running when it ended. They may limit its time,
+   * so they start again when it does.
+   */
+  timersAlongside(names: readonly string[]): string[] {
+    const steps = names.flatMap((name) => this.steps.get(name) ?? []);
+    const timers = [...this.waits.values(), ...this.#timers.values()].filter((wait) => wait.for === 'sleep');
+    const isAlongside = (timer: Numbered<WaitEntry>, { at, ms = 0, number }: Numbered<StepEntry>): boolean =>
+      at !== undefined &&
+      Math.abs(timer.at - (at - ms)) <= ALONGSIDE_MS &&
+      timer.number < number &&
+      number < (this.steps.get(timer.step)?.number ?? Infinity);
+    return timers.filter((timer) => steps.some((step) => isAlongside(timer, step))).map(({ step }) => step);
+  }
+
   /** The steps that ended after an entry. */
   after(entry: number): Numbered<StepEntry>[] {
     return [...this.steps.values()].filter(({ number }) => number > entry);
@@ -263,6 +302,7 @@ export class Progress {
     const wait = this.waits.get(step.name);
     if (wait?.for === 'sleep') this.#timers.set(step.name, wait);
     this.waits.delete(step.name);
+    this.retries.delete(step.name);
     this.steps.delete(step.name);
     this.steps.set(step.name, step);
     const message = this.#posted.get(step.message ?? 0);
@@ -290,6 +330,7 @@ export class Progress {
     const timers = [...this.waits.values(), ...dropped.flatMap(({ name }) => this.#timers.get(name) ?? [])];
     for (const { name } of dropped) this.#drop(name);
     this.waits.clear();
+    this.retries.clear();
     for (const wait of timers) if (wait.for === 'sleep' && wait.number <= to) this.waits.set(wait.step, wait);
     for (const [key, { number }] of this.begun) if (number > to) this.begun.delete(key);
     for (const name of events) this.events.delete(name);

@@ -160,6 +160,8 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
     case 'message':
     case 'answer':
     case 'final':
+    case 'retry':
+    case 'resume':
       return undefined;
     case 'repeat':
     case 'undo': {

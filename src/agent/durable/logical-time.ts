@@ -1,0 +1,34 @@
+// The time at which the code of a workflow would have reached its present point without interruption. Timers count from
+// it, so that a workflow which no agent ran for a while decides its races as if one had.
+import type { Clock } from '../../base/clock.js';
+import type { Progress } from '../../features/workflows/history.js';
+
+export class LogicalTime {
+  readonly #clock: Clock;
+  readonly #progress: Progress;
+  /** When the last delivered step ended, and when it was delivered by the monotonic clock. */
+  #delivered: { readonly at: number; readonly monotonic: number } | undefined;
+  #workBeganAt = 0;
+
+  constructor(clock: Clock, progress: Progress) {
+    this.#clock = clock;
+    this.#progress = progress;
+  }
+
+  /** `at`: when the step ended. Format 1 does not have it. */
+  onDelivered(at: number | undefined): void {
+    this.#delivered = at === undefined ? undefined : { at, monotonic: this.#clock.monotonic() };
+  }
+
+  /** Code, agents and people cannot start in the past, so neither may a timer that limits their time. */
+  onWorkBegan(at: number): void {
+    this.#workBeganAt = Math.max(this.#workBeganAt, at);
+  }
+
+  /** `now`: by the clock of the task store. */
+  read(now: number): number {
+    if (this.#delivered === undefined) return now;
+    const elapsed = Math.floor(this.#clock.monotonic() - this.#delivered.monotonic);
+    return Math.min(now, Math.max(this.#delivered.at + elapsed, this.#workBeganAt, this.#progress.continuedAt));
+  }
+}
