@@ -112,7 +112,13 @@ export class RecordedAsks {
     const known = this.#runs.get(node);
     if (known !== undefined) return known;
     const failed = (node.nodeAttempt ?? 1) > 1 ? this.#current.get(node.taskId) : undefined;
-    const run = { signal, counts: new Map(), called: new Set<string>(), received: [], ready: failed && this.#drop(failed) };
+    const run = {
+      signal,
+      counts: new Map(),
+      called: new Set<string>(),
+      received: [],
+      ready: failed && this.#drop(failed),
+    };
     this.#runs.set(node, run);
     this.#current.set(node.taskId, run);
     return run;

@@ -35,8 +35,10 @@ async function start(name: string, input: unknown = {}, options = {}): Promise<s
 }
 const result = (id: string) => world.until(world.client.result(id));
 const outcome = (id: string) => world.until(world.client.outcome(id));
-const after = (ms: number) => new Promise<void>((resolve) => world.clock.after(ms, resolve));
+const delay = (ms: number) => new Promise<void>((resolve) => world.clock.after(ms, resolve));
 const final = (message: string) => Object.assign(new Error(message), { retryable: false });
+const replay = async (task: string) =>
+  world.until((await world.until(DeadLetters.of(world.client.instance))).replay({ filter: { task } }));
 const questions = async () =>
   (await world.client.approvals()).flatMap(({ questions = {} }) => Object.values(questions));
 
@@ -171,6 +173,28 @@ describe('conversations', () => {
     expect(await result(id)).toEqual(['first', 'second']);
   });
 
+  it('lose no message if several waits have expired', async () => {
+    const both = workflow('both', (_, flow) =>
+      Promise.all(['a', 'b'].map((name) => flow.inbox(name).receive({ expiresMs: HOUR }))),
+    );
+    await offer(both);
+    const id = await start('both');
+    await stopAgents();
+    await world.advance(2 * HOUR);
+    await world.client.workflows.post(id, 'a', 'late');
+    await offer(both);
+    expect(await result(id)).toEqual(['late', null]);
+  });
+
+  it('refuse a receive while an earlier one would take its message', async () => {
+    await offer(
+      workflow('poll', async (_, flow) => {
+        for (const n of [1, 2]) await Promise.race([flow.inbox('said').receive(), flow.sleep(`tick ${n}`, HOUR)]);
+      }),
+    );
+    expect((await outcome(await start('poll'))).error?.message).toContain('an earlier receive() still waits');
+  });
+
   it('read no more of a long history for each turn than of a short one', async () => {
     const store = world.client.instance.ports.workflows;
     const log = jest.spyOn(store, 'log');
@@ -220,6 +244,108 @@ describe('versions', () => {
   });
 });
 
+describe('time limits', () => {
+  const limited = (flow: Flow, work: Promise<unknown>) =>
+    Promise.race([work, flow.sleep('limit', 60_000).then(() => 'timed out')]);
+
+  it.each(['an outage', 'a pause'])('leave work its whole time after %s', async (how) => {
+    const order = workflow('order', (_, flow) => flow.event('go').then(() => limited(flow, flow.task('pay', 'pay'))));
+    const offers = [order, capability('pay').handle(() => delay(100).then(() => 'paid'))];
+    await offer(...offers);
+    const id = await start('order');
+    await (how === 'a pause' ? world.client.workflows.pause(id) : stopAgents());
+    await world.client.workflows.send(id, 'go');
+    await world.advance(HOUR);
+    await (how === 'a pause' ? world.client.workflows.resume(id) : offer(...offers));
+    expect(await result(id)).toBe('paid');
+  });
+
+  it('do not count the pause before their wait began', async () => {
+    await offer(
+      workflow('order', async (_, flow) => {
+        await flow.step('quote', () => delay(6000));
+        return flow.event('paid', { expiresMs: 60_000 });
+      }),
+    );
+    const id = await start('order');
+    await world.client.workflows.pause(id);
+    await world.advance(HOUR);
+    await world.client.workflows.resume(id);
+    await world.advance(5000);
+    await world.client.workflows.send(id, 'paid', 'in time');
+    expect(await result(id)).toBe('in time');
+  });
+
+  it.each(['failed', 'was undone'])('start again with a step that %s', async (how) => {
+    let isBroken = true;
+    const act = (breaks: boolean) => () => (isBroken && breaks ? Promise.reject(final('no')) : 'room');
+    await offer(
+      workflow('trip', async (_, flow) => {
+        const room = await limited(flow, flow.step('book', act(how === 'failed'), { undo: () => undefined }));
+        await flow.step('pay', act(true));
+        return room;
+      }),
+    );
+    const id = await start('trip');
+    await world.advance(HOUR);
+    isBroken = false;
+    await replay(id);
+    expect(await result(id)).toBe('room');
+  });
+
+  it('end a workflow whose step hangs', async () => {
+    await offer(
+      workflow('call', async (_, flow) => {
+        const hung = flow.step('call', () => new Promise(() => undefined));
+        throw final(String(await limited(flow, hung)));
+      }),
+    );
+    expect(await outcome(await start('call'))).toMatchObject({ status: 'dead', error: { message: 'timed out' } });
+  });
+
+  it('are not extended by an answer that does not count', async () => {
+    const schema = z.number().refine((n) => n % 7 === 0);
+    await offer(workflow('ask', (_, flow) => flow.decision('weeks', { schema, expiresMs: 60_000 })));
+    const id = await start('ask');
+    await world.advance(50_000);
+    await world.client.approve(id, { data: 1 });
+    await world.advance(10_000);
+    expect(await world.client.task(id)).toMatchObject({ status: 'completed', result: { outcome: 'expired' } });
+  });
+});
+
+describe('the retries of a step', () => {
+  let calls: number;
+  beforeEach(() => {
+    calls = 0;
+  });
+  const busy = (flow: Flow) =>
+    flow.step('call', () => Promise.reject(new Error(`busy ${++calls}`)), {
+      retry: { max_attempts: 3, base_ms: DAY, cap_ms: DAY },
+    });
+
+  it('suspend the workflow, and are counted across agents', async () => {
+    const call = workflow('call', (_, flow) => busy(flow));
+    await offer(call);
+    const id = await start('call');
+    for (let restarts = 0; restarts < 4; restarts++) {
+      await stopAgents();
+      await offer(call);
+      await world.advance(5000);
+    }
+    expect([calls, (await world.client.task(id))?.status]).toEqual([1, 'suspended']);
+    await world.advance(3 * DAY);
+    expect(calls).toBe(3);
+  });
+
+  it('end with the workflow', async () => {
+    await offer(workflow('call', (_, flow) => Promise.race([busy(flow), flow.sleep('limit', 100)])));
+    await result(await start('call'));
+    await world.advance(3 * DAY);
+    expect(calls).toBe(1);
+  });
+});
+
 describe('failures', () => {
   it('are retried in place, and then not again by the task', async () => {
     const keys: string[] = [];
@@ -233,7 +359,7 @@ describe('failures', () => {
       }),
     );
     const id = await start('pay');
-    expect(await outcome(id)).toMatchObject({ status: 'dead', attempt: 1, error: { message: 'busy' } });
+    expect(await outcome(id)).toMatchObject({ status: 'dead', error: { message: 'busy' } });
     expect(keys).toEqual([...Array(3).fill(`${id}/first`), ...Array(2).fill(`${id}/second`)]);
   });
 
@@ -308,7 +434,7 @@ describe('compensation', () => {
   it.each(['step', 'task'])(
     'waits for a %s that finishes after the cancellation, and undoes it first',
     async (kind) => {
-      const pay = () => after(20_000).then(() => 'payment');
+      const pay = () => delay(20_000).then(() => 'payment');
       await offer(
         capability('pay').handle(pay),
         workflow('trip', async (_, flow) => {
@@ -356,8 +482,7 @@ describe('compensation', () => {
     expect((await world.client.workflows.steps(id)).at(-1)).toMatchObject({ kind: 'undo', error });
     expect(undone).toEqual(['money']);
     isBroken = false;
-    const letters = await world.until(DeadLetters.of(world.client.instance));
-    await world.until(letters.replay({ filter: { task: `${id}.undo-1` } }));
+    await replay(`${id}.undo-1`);
     await result(`${id}.undo-1`);
     expect(undone).toEqual(['money', 'room']);
   });
@@ -435,7 +560,7 @@ it('runs no more tasks of a list at a time than its concurrency, and returns the
   await offer(
     double.handle(async (n) => {
       most = Math.max(most, ++active);
-      await after(1000 * (10 - n));
+      await delay(1000 * (10 - n));
       active -= 1;
       return 2 * n;
     }),
@@ -458,7 +583,7 @@ it('reports the phase of a workflow, and announces a cancellation immediately', 
   await world.until(world.client.subscribe('workflow.ended', (event) => void ended.push(event)));
   await offer(
     workflow('ship', async (_, flow) => {
-      await flow.step('build', () => after(10_000));
+      await flow.step('build', () => delay(10_000));
       await flow.approval('release');
     }),
   );

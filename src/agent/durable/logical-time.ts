@@ -8,6 +8,7 @@ export class LogicalTime {
   readonly #progress: Progress;
   /** When the last delivered step ended, and when it was delivered by the monotonic clock. */
   #delivered: { readonly at: number; readonly monotonic: number } | undefined;
+  /** Of the work that the code has begun since then. */
   #workBeganAt = 0;
 
   constructor(clock: Clock, progress: Progress) {
@@ -18,9 +19,10 @@ export class LogicalTime {
   /** `at`: when the step ended. Format 1 does not have it. */
   onDelivered(at: number | undefined): void {
     this.#delivered = at === undefined ? undefined : { at, monotonic: this.#clock.monotonic() };
+    this.#workBeganAt = 0;
   }
 
-  /** Code, agents and people cannot start in the past, so neither may a timer that limits their time. */
+  /** Code, agents and people cannot start in the past, so neither may a timer that begins with them. */
   onWorkBegan(at: number): void {
     this.#workBeganAt = Math.max(this.#workBeganAt, at);
   }

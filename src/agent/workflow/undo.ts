@@ -122,7 +122,8 @@ class Compensation {
     const target = wait.target!;
     if (wait.for === 'step') {
       const agent = await this.#call(() => ports.agents.find(agentOf(target)));
-      if (agent?.instance === target && agent.status !== 'offline' && sinceMs < MAX_RUNNING_MS) return { isRunning: true };
+      if (agent?.instance === target && agent.status !== 'offline' && sinceMs < MAX_RUNNING_MS)
+        return { isRunning: true };
       await this.#runAgain(wait);
       return undefined;
     }

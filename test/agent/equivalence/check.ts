@@ -1,7 +1,7 @@
 // Compares a run on Muster with the plain interpreter.
 import { resultOf, show } from './execute.js';
 import { type Expected, interpret, type Timing } from './interpreter.js';
-import type { Recording } from './offers.js';
+import type { Recording, WorkRun } from './offers.js';
 import { type Scenario, type Simulated, simulate, type Tamper } from './simulate.js';
 
 export interface Violation {
@@ -81,12 +81,17 @@ export function* compareEffects(
   for (const [name, { calls }] of expected.effects) {
     const runs = recording.work.filter((run) => run.name === name);
     if (runs.length === 0 && !isCancelled) yield { rule: 'effect', text: `${name} never ran` };
-    const repeated = runs.slice(name.startsWith('flaky') ? 1 : 0, -1);
-    if (repeated.some(({ process }) => !process.isInterrupted) || runs.some(({ wasSeen }) => wasSeen))
+    const transient = name.startsWith('flaky') ? 1 : 0;
+    const repeated = runs.slice(transient, -1);
+    // The workflow may be suspended between two calls of a step.
+    const isRepeat = ({ process, isDeclined }: WorkRun) => !process.isInterrupted && !(isDeclined && calls > 1);
+    if (repeated.some(isRepeat) || runs.some(({ wasSeen }) => wasSeen))
       yield { rule: 'effect', text: `${name} ran ${runs.length} times` };
     // Retries end with the workflow.
     const isComplete = recording.seen.has(name);
-    if (runs.some(({ keys }) => keys.length > calls) || (isComplete && runs.every(({ keys }) => keys.length < calls)))
+    const callsOf = (some: readonly WorkRun[]): number => some.flatMap(({ keys }) => keys).length;
+    const interrupted = runs.filter(({ process }) => process.isInterrupted).length;
+    if (callsOf(runs) > calls + interrupted + transient || (isComplete && callsOf(runs) < calls))
       yield { rule: 'effect', text: `${name} was called ${runs.map(({ keys }) => keys.length)} times, not ${calls}` };
     const keys = new Set(runs.flatMap((run) => run.keys));
     if (keys.size > 1) yield { rule: 'key', text: `${name} had the keys ${[...keys].join(' and ')}` };
@@ -98,7 +103,8 @@ function* compareUndos({ work, undos }: Recording, { effects }: Expected, hasFai
   const order = undos.map(({ name }) => name);
   for (const [name, effect] of effects) {
     // A call that was interrupted may have taken effect.
-    const tookEffect = effect.succeeds && work.some((run) => run.name === name && run.keys.length === effect.calls);
+    const tookEffect =
+      effect.succeeds && work.some((run) => run.name === name && run.keys.length > 0 && !run.isDeclined);
     const isDue = hasFailed && tookEffect && effect.work.undo === true;
     const own = undos.filter((undo) => undo.name === name);
     if (isDue !== own.length > 0) yield { rule: 'undo', text: `${name} was ${isDue ? 'not ' : ''}undone` };

@@ -71,6 +71,8 @@ class Interpreter {
   readonly #completed: string[] = [];
   readonly #read = new Set<string>();
   #now = 0;
+  /** What the code has begun in reaction to the last completion. */
+  #reaction = { hasWork: false };
 
   constructor(program: Program, timing: Timing) {
     this.#program = program;
@@ -94,6 +96,7 @@ class Interpreter {
       const next = this.#next();
       if (expected.outcome !== undefined || next === undefined) return expected;
       this.#now = next.at;
+      this.#reaction = { hasWork: false };
       this.#pending.delete(next.pending);
       this.#completed.push(next.pending.name);
       next.pending.settle(next.result);
@@ -126,18 +129,18 @@ class Interpreter {
       case 'fanOut':
         return this.#fanOut(operation, total);
       case 'sleep': {
-        const at = this.#timerStart(name) + operation.ms;
-        return this.#wait(name, () => ({ at, result: () => undefined }));
+        const start = this.#timerStart(name);
+        return this.#wait(name, () => ({ at: start() + operation.ms, result: () => undefined }));
       }
       case 'event': {
         const start = this.#timerStart(name);
-        const until = start + (operation.expiresMs ?? NEVER);
         const sent = this.#timing.answered(name, now) ?? NEVER;
-        return this.#wait(name, () =>
-          this.#isInTime(sent, until)
-            ? { at: Math.max(sent, start), happenedAt: sent, result: () => dataOf(name) }
-            : { at: until, result: () => undefined },
-        );
+        return this.#wait(name, () => {
+          const until = start() + (operation.expiresMs ?? NEVER);
+          return this.#isInTime(sent, until)
+            ? { at: Math.max(sent, start()), happenedAt: sent, result: () => dataOf(name) }
+            : { at: until, result: () => undefined };
+        });
       }
       case 'receive':
         return this.#receive(operation);
@@ -146,11 +149,14 @@ class Interpreter {
     }
   }
 
-  /** In a workflow, timers count from the completion that the code reacts to, even if no agent ran at that time. */
-  #timerStart(name: string): number {
-    const now = this.#now;
-    if (this.#program.runsAs === 'workflow' && this.#completed.length > 0) return now;
-    return Math.max(now, this.#timing.registered(name, now) ?? NEVER);
+  /**
+   * In a workflow, timers count from the completion that the code reacts to, even if no agent ran at that time. If the code
+   * begins work together with them, they count from when they really began, as the work does.
+   */
+  #timerStart(name: string): () => number {
+    const [now, reaction] = [this.#now, this.#reaction];
+    const isLogical = this.#program.runsAs === 'workflow' && this.#completed.length > 0;
+    return () => (isLogical && !reaction.hasWork ? now : Math.max(now, this.#timing.registered(name, now) ?? NEVER));
   }
 
   #isInTime(at: number, until: number): boolean {
@@ -169,6 +175,7 @@ class Interpreter {
 
   #work(name: string, work: Work, total: number, attempts: number, errorOf: () => Error): Promise<unknown> {
     const { failures = 0 } = work;
+    this.#reaction.hasWork = true;
     const succeeds = failures < attempts;
     const calls = Math.min(failures + 1, attempts);
     this.#expected.effects.set(name, { work, total, at: this.#now, calls, succeeds, after: [...this.#completed] });
@@ -201,8 +208,8 @@ class Interpreter {
 
   #receive({ name, inbox, expiresMs = NEVER }: Named & { kind: 'receive' }): Promise<unknown> {
     const start = this.#timerStart(name);
-    const until = start + expiresMs;
     return this.#wait(name, (unread) => {
+      const until = start() + expiresMs;
       const message = unread.find((each) => each.inbox === inbox);
       if (message === undefined || !this.#isInTime(message.at, until)) return { at: until, result: () => undefined };
       unread.splice(unread.indexOf(message), 1);
@@ -210,12 +217,13 @@ class Interpreter {
         this.#read.add(message.name);
         return dataOf(message.name);
       };
-      return { at: Math.max(message.at, start), happenedAt: message.at, result };
+      return { at: Math.max(message.at, start()), happenedAt: message.at, result };
     });
   }
 
   /** A person gets the whole time, from when the question was really asked. */
   #approval({ name, kind, isRefused, expiresMs = NEVER }: Named & { kind: 'approval' | 'decision' }): Promise<unknown> {
+    this.#reaction.hasWork = true;
     const until = Math.max(this.#now, this.#timing.registered(name, this.#now) ?? NEVER) + expiresMs;
     const answered = this.#timing.answered(name, this.#now) ?? NEVER;
     const isAnswered = this.#isInTime(answered, until);

@@ -19,7 +19,7 @@ export interface Process {
   point(label: string): void;
 }
 
-/** One run of a task, or of a step with all its retries. */
+/** One run of a task, or the calls of a step in one run of the workflow's code. */
 export interface WorkRun {
   readonly name: string;
   readonly total: number;
@@ -29,6 +29,8 @@ export interface WorkRun {
   readonly keys: string[];
   /** Whether the code had seen the result of an earlier run. */
   readonly wasSeen: boolean;
+  /** Whether its last call fails. */
+  isDeclined?: boolean;
   endedAt?: number | undefined;
 }
 
@@ -132,17 +134,23 @@ function performWithFlow(flow: Flow, subject: number, recording: Recording, proc
     return work.undo ? { undo } : {};
   };
 
-  const codeOf = ({ kind, name, ms, failures = 0 }: Named & Work, total: number) => {
+  const codeOf = (
+    { kind, name, ms, failures = 0, attempts = 1 }: Named & Work & { attempts?: number },
+    total: number,
+  ) => {
     let run: WorkRun | undefined;
     return async (key: string): Promise<unknown> => {
       run ??= beginWork(recording, process, name, total);
       run.endedAt = undefined;
-      const call = run.keys.push(key);
+      run.keys.push(key);
+      const calls = recording.work.flatMap((each) => (each.name === name ? each.keys : [])).length;
+      // A call that is interrupted is repeated, which must not turn a step that fails into one that succeeds.
+      run.isDeclined = failures >= attempts || calls <= failures;
       process.point(`in the code of ${name}`);
       if (ms > 0) await process.sleep(ms);
       if (!process.isDead) run.endedAt = process.now();
       if (kind === 'flaky' && recording.work.find((each) => each.name === name) === run) throw new Transient();
-      if (call <= failures) throw new Declined(name, total);
+      if (run.isDeclined) throw new Declined(name, total);
       return resultOf(name, total);
     };
   };
