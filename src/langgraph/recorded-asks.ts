@@ -80,7 +80,7 @@ export class RecordedAsks {
   }
 
   async #ask(call: AskCall): Promise<unknown> {
-    const { named, input, options, node, signal } = call;
+    const { named, input, options, signal } = call;
     signal?.throwIfAborted();
     checkJson(input, `The input of '${named.name}'`);
     const run = this.#runOf(call);
