@@ -38,3 +38,10 @@ it('accepts a task when the clock is at a fraction of a millisecond', async () =
     expect(await result((await world.client.submit('job', {})).id)).toBe('ok');
   }
 });
+
+it('restores the initial state at position 0', async () => {
+  const { workflows } = world.client;
+  const { workflow_id: id } = await workflows.createWorkflow('migration', { state: { table: 1 } });
+  await workflows.updateState(id, { table: 2 });
+  expect((await workflows.restoreCheckpoint(id, 0)).state).toEqual({ table: 1 });
+});

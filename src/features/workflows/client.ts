@@ -87,7 +87,9 @@ export class Workflows {
     const { ports } = this.#instance;
     const { id = ports.names.runId(), state = {}, agents = [this.#identity] } = options;
     const creates = { type: validate(nameSchema, type, 'The type'), hasTask: false, ifExists: 'refuse' } as const;
-    return this.#view(await this.#write(idOf(id), { creates, set: { state: checkedState(state), agents } }));
+    const initialState = checkedState(state);
+    const set = { state: initialState, agents, ...(Object.keys(initialState).length > 0 && { initialState }) };
+    return this.#view(await this.#write(idOf(id), { creates, set }));
   }
 
   /** The state of a workflow; undefined: there is none, or its task has not started yet. */

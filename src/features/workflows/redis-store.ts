@@ -164,6 +164,7 @@ const DETAIL_FIELDS = {
   isUnread: 'unread',
   isSaved: 'saved',
   isApproved: 'approved',
+  initialState: 'initial_state',
 } as const satisfies Record<keyof Details, keyof typeof WORKFLOW>;
 
 /** The fields that write.lua only stores: name and value of each, where '' deletes the field. */

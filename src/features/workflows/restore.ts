@@ -80,11 +80,11 @@ export async function restore(instance: Instance, { workflow, step, by, write }:
 /** The position after which everything is dropped, the state at that time, and the whole history. */
 async function findStep(
   { ports }: Instance,
-  { id, entries }: StoredWorkflow,
+  { id, entries, initialState = {} }: StoredWorkflow,
   step: string | number,
 ): Promise<{ readonly to: number; readonly state: StateData; readonly progress: Progress }> {
   const progress = new Progress();
-  const states: [number, StateData][] = [[0, {}]];
+  const states: [number, StateData][] = [[0, initialState]];
   const checkpoints = new Map<string, number>();
   while (progress.length < entries) {
     const some = await ports.workflows.log(id, progress.length, READ_BATCH);

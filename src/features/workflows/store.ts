@@ -32,6 +32,8 @@ export interface Details {
   readonly isSaved?: true;
   /** The approval that its task needs before it runs was given. */
   readonly isApproved?: true;
+  /** The state that createWorkflow() was given, unless it was empty. A restore to the beginning returns to it. */
+  readonly initialState?: StateData;
 }
 export const DETAILS = [
   'owner',
@@ -42,6 +44,7 @@ export const DETAILS = [
   'isUnread',
   'isSaved',
   'isApproved',
+  'initialState',
 ] as const;
 
 /** Times are ms since 1970, by the clock of the store. */
