@@ -45,3 +45,38 @@ it('restores the initial state at position 0', async () => {
   await workflows.updateState(id, { table: 2 });
   expect((await workflows.restoreCheckpoint(id, 0)).state).toEqual({ table: 1 });
 });
+
+describe('a checkpoint that precedes a restore', () => {
+  it('is refused if that restore dropped a step before it, so that no update applies twice', async () => {
+    await offer(
+      workflow('count', async (_, flow) => {
+        await flow.step('first', () => 1);
+        const state = await flow.update('add', ({ n = 0 }) => ({ n: Number(n) + 1 }));
+        await flow.event('go');
+        return state;
+      }),
+    );
+    const { workflows } = world.client;
+    const id = await start('count');
+    const restore = async (to: string | number) => {
+      await world.until(workflows.restoreCheckpoint(id, to));
+      await world.advance(5000);
+    };
+    const { steps: position } = await workflows.checkpoint(id, 'saved');
+    await restore('first');
+    for (const to of ['saved', position]) await expect(restore(to)).rejects.toThrow(/an earlier restore dropped/);
+    await workflows.checkpoint(id, 'saved');
+    await restore('saved');
+    await workflows.send(id, 'go');
+    expect(await result(id)).toEqual({ n: 1 });
+  });
+
+  it('can be restored in a workflow without code', async () => {
+    const { workflows } = world.client;
+    const { workflow_id: id } = await workflows.createWorkflow('migration');
+    await workflows.updateState(id, { table: 2 });
+    await workflows.checkpoint(id, 'copied');
+    await workflows.restoreCheckpoint(id, 0);
+    expect((await workflows.restoreCheckpoint(id, 'copied')).state).toEqual({ table: 2 });
+  });
+});

@@ -1,5 +1,5 @@
 // Restores a workflow to an earlier step or checkpoint, and makes its code run again from there.
-import { NotSupported } from '../../base/errors.js';
+import { InvalidInput, NotSupported } from '../../base/errors.js';
 import type { Instance } from '../instance.js';
 import { APPROVAL, EVENT, REFUSAL } from '../tasks/model/model.js';
 import { runIdOfKey } from '../tasks/prepare.js';
@@ -86,11 +86,15 @@ async function findStep(
   const progress = new Progress();
   const states: [number, StateData][] = [[0, initialState]];
   const checkpoints = new Map<string, number>();
+  /** Positions whose state includes the work of a step that a restore has dropped since. */
+  const abandoned: { readonly from: number; readonly until: number }[] = [];
   while (progress.length < entries) {
     const some = await ports.workflows.log(id, progress.length, READ_BATCH);
     if (some.length === 0) break;
     for (const { number, text } of some) {
       const entry = JSON.parse(text) as Entry;
+      const [dropped] = entry.kind === 'restore' ? progress.after(entry.to) : [];
+      if (dropped !== undefined) abandoned.push({ from: dropped.number, until: number });
       progress.add(entry);
       if ('state' in entry && entry.state !== undefined) states.push([number, entry.state]);
       if (entry.kind === 'checkpoint') checkpoints.set(entry.name!, number);
@@ -98,6 +102,11 @@ async function findStep(
   }
   const to = typeof step === 'number' ? step : (progress.steps.get(step)?.number ?? checkpoints.get(step) ?? -1);
   if (!Number.isInteger(to) || to < 0 || to > entries) throw StepNotFound(id, String(step));
+  if (abandoned.some(({ from, until }) => from <= to && to < until))
+    throw InvalidInput(
+      `The restore point '${step}'`,
+      `an earlier restore dropped steps that led to it. Choose another from 'muster workflow steps ${id}'`,
+    );
   return { to, state: states.findLast(([number]) => number <= to)![1], progress };
 }
 
