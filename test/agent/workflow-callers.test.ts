@@ -80,3 +80,34 @@ describe('a checkpoint that precedes a restore', () => {
     expect((await workflows.restoreCheckpoint(id, 'copied')).state).toEqual({ table: 2 });
   });
 });
+
+describe('a dead workflow whose input does not fit the newest schema', () => {
+  const ship = capability('ship', { input: z.object({ to: z.string() }) });
+  const replay = async (task: string) =>
+    world.until((await world.until(DeadLetters.of(world.client.instance))).replay({ filter: { task } }));
+
+  it('is replayed on the version that started it', async () => {
+    let isBroken = true;
+    const v1 = workflow(capability('ship', { input: z.object({}) }), (_, flow) =>
+      flow.step('pack', () => {
+        if (isBroken) throw Object.assign(new Error('no boxes'), { retryable: false });
+        return 'v1';
+      }),
+    );
+    await offer(v1);
+    const id = await start('ship');
+    await stopAgents();
+    await offer(workflow(ship, () => 'v2', { version: '2', previous: [v1] }));
+    await world.advance(60_000);
+    isBroken = false;
+    expect((await replay(id)).refused).toEqual([]);
+    expect(await result(id)).toBe('v1');
+  });
+
+  it('is refused if no version has accepted that input', async () => {
+    const id = await start('ship');
+    await offer(workflow(ship, () => 'shipped'));
+    await world.advance(60_000);
+    expect((await replay(id)).refused).toMatchObject([{ why: expect.stringContaining('does not fit the schema') }]);
+  });
+});

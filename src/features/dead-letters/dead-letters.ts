@@ -56,11 +56,12 @@ export class DeadLetters {
 
   static async of(instance: Instance, actor = currentActor(instance.config)): Promise<DeadLetters> {
     const { ports, taskCommands, outcomes, emitter, config } = instance;
-    const { bus, tasks, agents, letters, journal, clock, random, names } = ports;
+    const { bus, tasks, agents, workflows, letters, journal, clock, random, names } = ports;
     const common = { bus, tasks, agents, clock, random, emitter, taskCommands, prefix: config.MUSTER_PREFIX };
     const reports = await reportsOf(instance);
     const maxPayload = config.MUSTER_MAX_PAYLOAD;
-    return new DeadLetters(instance, { ...common, letters, names, journal, outcomes, reports, maxPayload, actor });
+    const parts = { ...common, workflows, letters, names, journal, outcomes, reports, maxPayload, actor };
+    return new DeadLetters(instance, parts);
   }
 
   /** How many letters the last selection could not wait for: their tasks died, but no running manager publishes or indexes them. */

@@ -5,6 +5,7 @@ import type { Clock, Names, Random } from '../../base/clock.js';
 import { InvalidInput } from '../../base/errors.js';
 import type { Emitter } from '../../telemetry/emitter.js';
 import type { Journal, NewJournalEntry } from '../journal/store.js';
+import type { WorkflowStore } from '../workflows/store.js';
 import type { AgentStore } from '../registry/store.js';
 import type { TaskCommands } from '../tasks/commands.js';
 import type { Outcomes } from '../tasks/outcomes.js';
@@ -20,6 +21,7 @@ export interface LetterParts {
   readonly bus: Bus;
   readonly tasks: TaskStore;
   readonly agents: AgentStore;
+  readonly workflows: WorkflowStore;
   readonly letters: DeadLetterStore;
   readonly journal: Journal;
   readonly clock: Clock;

@@ -78,12 +78,16 @@ export function createPlanner(parts: LetterParts, agents: readonly AgentRecord[]
         const { body, isEdited, message } = opened.get(letter.id)!;
         const capability = options.to?.capability ?? letter.capability;
         const payload = letter.task === undefined ? undefined : parametersOf(body);
+        const problems = payload === undefined ? [] : check(capability, payload.parameters ?? {});
+        const isUnchanged = !isEdited && capability === letter.capability;
+        // Agents register only the schema of the newest version, and a workflow continues on the one that accepted its input.
+        const isAccepted = problems.length > 0 && isUnchanged && (await hasBegunWorkflow(parts, letter.task!));
         const plan = planLetter({
           letter: { ...letter, capability },
           task,
           hasBody: body !== undefined,
           isEdited,
-          problems: payload === undefined ? [] : check(capability, payload.parameters ?? {}),
+          problems: isAccepted ? [] : problems,
           isForced: options.force === true,
           offering: offering(capability),
           revives: options.countRevived === true && task !== undefined ? await revived(task) : undefined,
@@ -93,6 +97,13 @@ export function createPlanner(parts: LetterParts, agents: readonly AgentRecord[]
       }),
     );
   };
+}
+
+async function hasBegunWorkflow({ workflows }: LetterParts, id: string): Promise<boolean> {
+  const history = await workflows.find(id);
+  if (history === undefined || history.isHidden === true) return false;
+  // Format 1 records no version.
+  return history.codeVersion !== undefined || Object.keys(history.doing).length > 0;
 }
 
 /** The message of a task, with its parameters. undefined: the body is not a JSON object. */
