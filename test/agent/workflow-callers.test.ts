@@ -111,3 +111,54 @@ describe('a dead workflow whose input does not fit the newest schema', () => {
     expect((await replay(id)).refused).toMatchObject([{ why: expect.stringContaining('does not fit the schema') }]);
   });
 });
+
+describe('a message that arrives just after one that makes a completing workflow continue', () => {
+  const chat = workflow('chat', async (_, flow) => {
+    const inbox = flow.inbox('said');
+    const received: unknown[] = [];
+    for (;;) {
+      const message = await inbox.receive({ expiresMs: 60_000 });
+      if (message === undefined) return received;
+      received.push(message);
+    }
+  });
+  const say = (text: string) => world.client.workflows.postOrStart({ workflow: chat, key: 'ann' }, 'said', text);
+
+  /** Posts 'before' just before the write that completes the history, and calls `after` just after it. */
+  async function converse(after: (id: string) => Promise<unknown>): Promise<unknown> {
+    await offer(chat);
+    const id = await world.until(say('first'));
+    const store = world.client.instance.ports.workflows;
+    const write = store.write.bind(store);
+    store.write = async (at, change) => {
+      if (change.set?.ended?.as !== 'completed') return write(at, change);
+      store.write = write;
+      await world.client.workflows.post(id, 'said', 'before');
+      const written = await write(at, change);
+      await after(id);
+      return written;
+    };
+    return result(id);
+  }
+
+  it('is not received if post() was refused', async () => {
+    let refusal: unknown;
+    const received = await converse((id) =>
+      world.client.workflows.post(id, 'said', 'after').catch((error) => {
+        refusal = error;
+      }),
+    );
+    expect(refusal).toMatchObject({ code: 'WORKFLOW_ENDED' });
+    expect(received).toEqual(['first', 'before']);
+  });
+
+  it('is received once by the same workflow with postOrStart()', async () => {
+    let posted: Promise<string> | undefined;
+    const received = await converse(async () => {
+      posted = say('after');
+      await new Promise<void>((resolve) => world.clock.after(1, resolve));
+    });
+    expect(received).toEqual(['first', 'before', 'after']);
+    expect(await result(await world.until(posted!))).toEqual(received);
+  });
+});

@@ -1,4 +1,5 @@
 // client.workflows: the state and the timeline of workflows, and changes from outside.
+import { sleep } from '../../base/clock.js';
 import { errorRecord } from '../../base/error-record.js';
 import { InvalidInput } from '../../base/errors.js';
 import { name as nameSchema, taskId } from '../../base/names.js';
@@ -65,6 +66,7 @@ const idOf = (workflow: WorkflowRef): string =>
   validate(taskId, typeof workflow === 'string' ? workflow : workflow?.id, 'The workflow');
 
 const TRIES = 100;
+const MAX_RETRY_MS = 1000;
 
 export class Workflows {
   readonly #instance: Instance;
@@ -251,7 +253,8 @@ export class Workflows {
       } catch (error) {
         // It ended between the two calls. If this call started it, another one would end as early.
         if (errorRecord(error).code !== 'WORKFLOW_ENDED' || !task.deduplicated || tries === TRIES) throw error;
-        await this.#instance.outcomes.wait(task.id);
+        // Its task need not end: a message that arrived just before this one can make the workflow continue.
+        await sleep(this.#instance.ports.clock, Math.min(2 ** tries, MAX_RETRY_MS));
       }
     }
   }

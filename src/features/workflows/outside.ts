@@ -49,16 +49,16 @@ export async function sendMessage(instance: Instance, id: string, { key, ...mess
   if (task.values[0] !== undefined) return false;
   const entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
   const once = to === 'event' ? eventKey(topic) : key && digestOf(['inbox', topic, key]);
-  const written = await writeOwn(instance, id, task, {
+  const { outcome } = await writeOwn(instance, id, task, {
     creates: { type: task.capability, hasTask: true, ifExists: 'write', isHidden: true },
     entries: [JSON.stringify(entry)],
     set: { isUnread: true },
     lookInMs: WAKE_MS,
+    unlessCompleted: true,
     ...(once && { once }),
   });
-  const { outcome } = written;
   // Its code has returned, and its task is about to end.
-  if (outcome === 'written' && written.workflow.ended?.as === 'completed') throw WorkflowEnded(id, 'completed');
+  if (outcome === 'completed') throw WorkflowEnded(id, 'completed');
   if (outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
   if (outcome === 'stale') throw WorkflowNotFound(id);
   // Also for a repeat: the first call may have failed before this point.

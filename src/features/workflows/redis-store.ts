@@ -69,7 +69,7 @@ export class RedisWorkflowStore implements WorkflowStore {
       ...[id, creates?.ifExists ?? '', creates?.type ?? '', flagOf(creates?.hasTask), flagOf(creates?.isHidden)],
       ...[owner, token, batch, flagOf(isFence), version, once, lookInMs, MAX_ENTRIES, MAX_BYTES],
       ...[state === undefined ? '' : jsonForLua(state), status, isPaused === undefined ? '' : flagOf(isPaused)],
-      ...[fields.length, forgets.length, ...fields, ...forgets, ...entries],
+      ...[flagOf(change.unlessCompleted), fields.length, forgets.length, ...fields, ...forgets, ...entries],
     ])) as [Written['outcome'], string[]];
     return outcome === 'written' ? { outcome, workflow: toWorkflow(id, recordOf(hash)) } : { outcome };
   }

@@ -61,6 +61,7 @@ export function applyChange(
   // Before the version: the first call may have changed it, and its answer was lost.
   if (batch !== undefined && batch <= lastBatch) return { answer: { outcome: 'written', workflow: old } };
   if (isRepeated) return { answer: { outcome: 'repeated' } };
+  if (change.unlessCompleted === true && old.status === 'completed') return { answer: { outcome: 'completed' } };
   if (version !== undefined && version !== old.version) return { answer: { outcome: 'changed' } };
   const entries = change.entries ?? [];
   const bytes = entries.reduce((sum, entry) => sum + Buffer.byteLength(entry), old.bytes);

@@ -91,6 +91,8 @@ export interface Change {
   readonly owner?: number;
   /** Only if no earlier change of this workflow had this key ('repeated' otherwise). */
   readonly once?: string;
+  /** Only if the status is not 'completed' ('completed' otherwise). */
+  readonly unlessCompleted?: boolean;
   /** Keys of `once` that may be used again. */
   readonly forgets?: readonly string[];
   /** A manager checks the workflow after this time at the latest. */
@@ -122,7 +124,7 @@ export interface Change {
 export type Written =
   | { readonly outcome: 'written'; readonly workflow: StoredWorkflow }
   /** Nothing was written. changed: the state has another version. full: the log may not grow further. */
-  | { readonly outcome: 'stale' | 'changed' | 'exists' | 'unknown' | 'full' | 'foreign' | 'repeated' };
+  | { readonly outcome: 'stale' | 'changed' | 'exists' | 'unknown' | 'full' | 'foreign' | 'repeated' | 'completed' };
 
 export interface StoredEntry {
   /** From 1. */

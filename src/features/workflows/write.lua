@@ -13,11 +13,12 @@
 --   look_in: ms within which a manager checks it | ''
 --   max_entries, max_bytes of the log
 --   state, status, paused: new values | '' unchanged
+--   unless_completed: 1: its status must not be "completed"
 --   how many values are fields, how many are keys of `once` to forget, and then these
 --     a field: its name, and its value | '' to delete it
 --   entries: JSON of each
 -- Reply, per change: "written", the fields of the workflow | "stale" | "changed" | "exists" | "unknown" | "full"
---   | "foreign" | "repeated"
+--   | "foreign" | "repeated" | "completed"
 
 -- Lua passes no more than 8,000 values at once.
 local MAX_PUSHED = 1000
@@ -25,8 +26,9 @@ local MAX_PUSHED = 1000
 -- `given`: the values of one change. -> its reply
 local function write(given)
   local id, if_exists, type, has_task, hidden, owner, token, batch, fence, version = unpack(given, 1, 10)
-  local once, look_in, max_entries, max_bytes, state, status, paused, field_values, forgotten = unpack(given, 11, 19)
-  local first_field = 20
+  local once, look_in, max_entries, max_bytes, state, status, paused, unless_completed = unpack(given, 11, 18)
+  local field_values, forgotten = unpack(given, 19, 20)
+  local first_field = 21
   local first_forgotten = first_field + tonumber(field_values)
   local first = first_forgotten + tonumber(forgotten)
   local key = workflow_key(id)
@@ -43,6 +45,7 @@ local function write(given)
   -- Before the version: the first call may have changed it, and its answer was lost.
   if batch ~= '' and tonumber(batch) <= last_batch then return { 'written', redis.call('HGETALL', key) } end
   if once ~= '' and redis.call('SISMEMBER', once_key(id), once) == 1 then return { 'repeated' } end
+  if unless_completed == '1' and workflow.status == 'completed' then return { 'completed' } end
   if version ~= '' and tonumber(version) ~= tonumber(workflow.version or 0) then return { 'changed' } end
 
   local was_hidden = workflow.hidden or (is_new and hidden == '1')

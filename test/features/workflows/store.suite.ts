@@ -70,6 +70,20 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
     expect(await store.find('both')).toMatchObject({ version: 2, pauses: 2, isPaused: true });
   });
 
+  it('stores nothing of a change that requires a workflow which has not completed', async () => {
+    const { store } = world;
+    const creates = { type: 'chat', hasTask: true, ifExists: 'write' } as const;
+    const post = async (once: string) =>
+      (await store.write('chat', { once, entries: [once], unlessCompleted: true })).outcome;
+    await store.write('chat', { creates });
+    expect(await post('a')).toBe('written');
+    await store.write('chat', { set: { status: 'completed' } });
+    expect([await post('a'), await post('b')]).toEqual(['repeated', 'completed']);
+    await store.write('chat', { set: { status: 'running' } });
+    expect(await post('b')).toBe('written');
+    expect((await store.log('chat', 0, 10)).map(({ text }) => text)).toEqual(['a', 'b']);
+  });
+
   it('changes the state once, also if the call is sent again', async () => {
     await store.write('again', writing({ token: 1, set: { state: { n: 1 } } }));
     const change = { token: 1, batch: 1, version: 1, entries: ['1'], set: { state: { n: 2 } } };
@@ -145,6 +159,7 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
         ...{ token: small, batch: fc.integer({ min: 1, max: 3 }), version: small, isFence: fc.boolean() },
         owner: fc.constantFrom(5, 5, 5, 6),
         once: fc.constantFrom('a', 'b'),
+        unlessCompleted: fc.boolean(),
         forgets: fc.subarray(['a', 'b']),
         entries: fc.array(fc.constantFrom('1', '"ü"'), { maxLength: 2 }),
         set: fc.record(
