@@ -162,3 +162,57 @@ describe('a message that arrives just after one that makes a completing workflow
     expect(await result(await world.until(posted!))).toEqual(received);
   });
 });
+
+describe('postOrStart() with an idempotency key', () => {
+  const DAY = 86_400_000;
+  let handled: unknown[];
+  const pay = workflow('pay', async (_, flow) => {
+    const message = await flow.inbox('said').receive();
+    await flow.step('handle', () => void handled.push(message));
+    if (message === 'slow') await flow.sleep('wait', 3 * DAY);
+  });
+  const post = (text: string, key = 'ann') =>
+    world.client.workflows.postOrStart({ workflow: pay, key }, 'said', text, { idempotencyKey: text });
+  async function say(text: string, key?: string): Promise<string> {
+    const id = await world.until(post(text, key));
+    await world.advance(5000);
+    return id;
+  }
+  beforeEach(async () => {
+    handled = [];
+    await offer(pay);
+  });
+
+  it('takes effect once in a conversation, whichever of its workflows has the message', async () => {
+    const ids = [await say('a'), await say('b')];
+    expect([await say('a'), await say('b')]).toEqual(ids);
+    await say('a', 'bob');
+    expect(handled).toEqual(['a', 'b', 'a']);
+    expect(await world.client.workflows.list()).toHaveLength(3);
+  });
+
+  it('takes effect once for concurrent callers', async () => {
+    const ids = await world.until(Promise.all([post('a'), post('a'), post('a')]));
+    await world.advance(5000);
+    expect([new Set(ids).size, handled]).toEqual([1, ['a']]);
+  });
+
+  it('posts to the next workflow if the first call failed before its message was stored', async () => {
+    const tooLarge = 'x'.repeat(world.client.instance.config.MUSTER_MAX_PAYLOAD + 1);
+    const failed = world.client.workflows.postOrStart({ workflow: pay, key: 'ann' }, 'said', tooLarge, {
+      idempotencyKey: 'a',
+    });
+    await expect(world.until(failed)).rejects.toMatchObject({ code: 'PAYLOAD_TOO_LARGE' });
+    for (const text of ['b', 'a', 'a']) await say(text);
+    expect(handled).toEqual(['b', 'a']);
+  });
+
+  it('remembers the key for as long as the workflow is retained', async () => {
+    const retention = world.client.instance.config.MUSTER_RETENTION_MS;
+    const id = await say('slow');
+    await world.advance(3 * DAY + retention / 2);
+    expect(await say('slow')).toBe(id);
+    await world.advance(2 * retention);
+    expect(await say('slow')).not.toBe(id);
+  });
+});

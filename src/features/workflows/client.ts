@@ -12,7 +12,8 @@ import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.
 import { conversationKey, messageKey, STATUSES, stepName } from './contract.js';
 import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
 import type { Entry } from './history.js';
-import { sendMessage } from './outside.js';
+import { hasAccepted, sendMessage } from './outside.js';
+import { readReceipt, writeReceipt } from './receipts.js';
 import { restore } from './restore.js';
 import { isOver, resumeTarget } from './rules.js';
 import { checkedState } from './state.js';
@@ -245,14 +246,26 @@ export class Workflows {
     const { workflow, key, input, ...submitOptions } = conversation;
     checkedTopic(inbox, 'The inbox');
     const unique = { key: `conversation ${validate(conversationKey, key, 'The key of the conversation')}` };
+    const once = validate(messageKey.optional(), options?.idempotencyKey, 'The idempotency key');
+    const type = validate(nameSchema, typeof workflow === 'string' ? workflow : workflow?.name, 'The workflow');
+    const store = this.#instance.ports.workflows;
+    const hasMessage = (id: string): Promise<boolean> => hasAccepted(this.#instance, id, inbox, once!);
     for (let tries = 1; ; tries++) {
+      const receipt = once === undefined ? undefined : await readReceipt(store, [type, key, inbox, once]);
+      const earlier = receipt?.workflow;
+      if (earlier !== undefined && (await hasMessage(earlier))) return earlier;
       const task = await this.#submit(workflow as string, input, { ...submitOptions, unique });
+      if (receipt !== undefined && earlier !== task.id) {
+        // A concurrent call may have posted it before the earlier workflow ended.
+        if (earlier !== undefined && (await hasMessage(earlier))) return earlier;
+        if (!(await writeReceipt(store, receipt, task.id))) continue;
+      }
       try {
         await this.post(task, inbox, data, options);
         return task.id;
       } catch (error) {
         // It ended between the two calls. If this call started it, another one would end as early.
-        if (errorRecord(error).code !== 'WORKFLOW_ENDED' || !task.deduplicated || tries === TRIES) throw error;
+        if (errorRecord(error).code !== 'WORKFLOW_ENDED' || !task.deduplicated || tries >= TRIES) throw error;
         // Its task need not end: a message that arrived just before this one can make the workflow continue.
         await sleep(this.#instance.ports.clock, Math.min(2 ** tries, MAX_RETRY_MS));
       }

@@ -8,6 +8,7 @@ import { APPROVAL, EVENT, INBOX } from '../tasks/model/model.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import { recordEnd, recordEndOf } from './outside.js';
 import { canOutliveTask } from './ownership.js';
+import { workflowOfReceipt } from './receipts.js';
 import { completeRecovery, isUnfinished, recover } from './recovery.js';
 import { isOver } from './rules.js';
 import type { StoredWorkflow } from './store.js';
@@ -81,6 +82,9 @@ async function check(instance: Instance, workflow: StoredWorkflow): Promise<void
   const now = ports.clock.now();
   const keep = (ms: number): Promise<void> => ports.workflows.lookAgain(id, now + ms);
   const retention = config.MUSTER_RETENTION_MS;
+  const receiver = workflowOfReceipt(workflow);
+  if (receiver !== undefined && (await ports.workflows.find(receiver)) !== undefined)
+    return keep(Math.max(MIN_LOOK_MS, retention));
   const task = hasTask ? await ports.tasks.find(id) : undefined;
   if (task === undefined) {
     if (isUnfinished(workflow) && (await recover(instance, id, { onlyUnfinished: true }))) return keep(MIN_LOOK_MS);

@@ -27,6 +27,19 @@ export interface NewMessage extends Pick<MessageEntry, 'to' | 'topic' | 'data' |
 /** The `once` key of an event. A digest, since PostgreSQL cannot store every character of a name. */
 export const eventKey = (name: string): string => digestOf(['event', name]);
 
+const inboxKey = (inbox: string, key: string): string => digestOf(['inbox', inbox, key]);
+
+/** Whether an inbox has accepted the message with this key, also if the workflow has ended since. */
+export async function hasAccepted(instance: Instance, id: string, inbox: string, key: string): Promise<boolean> {
+  const { ports, taskCommands } = instance;
+  // No state has this version, so nothing is written. The store checks the key first.
+  const { outcome } = await ports.workflows.write(id, { once: inboxKey(inbox, key), version: -1 });
+  if (outcome !== 'repeated') return false;
+  // The call that posted it may have failed before it woke the task.
+  taskCommands.release(await ports.tasks.wake(id, `${INBOX}:${inbox}`));
+  return true;
+}
+
 /** Resolves to false if the workflow had received it before. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED. */
 export async function sendMessage(instance: Instance, id: string, { key, ...message }: NewMessage): Promise<boolean> {
   const { ports, taskCommands, config } = instance;
@@ -48,7 +61,7 @@ export async function sendMessage(instance: Instance, id: string, { key, ...mess
   if (isFinalState(task.state)) throw WorkflowEnded(id, task.state);
   if (task.values[0] !== undefined) return false;
   const entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
-  const once = to === 'event' ? eventKey(topic) : key && digestOf(['inbox', topic, key]);
+  const once = to === 'event' ? eventKey(topic) : key && inboxKey(topic, key);
   const { outcome } = await writeOwn(instance, id, task, {
     creates: { type: task.capability, hasTask: true, ifExists: 'write', isHidden: true },
     entries: [JSON.stringify(entry)],

@@ -89,7 +89,7 @@ export interface Change {
   };
   /** Only if the workflow has this owner ('foreign' otherwise). A workflow that is created gets it. */
   readonly owner?: number;
-  /** Only if no earlier change of this workflow had this key ('repeated' otherwise). */
+  /** Only if no earlier change of this workflow had this key ('repeated' otherwise). Checked before `version`. */
   readonly once?: string;
   /** Only if the status is not 'completed' ('completed' otherwise). */
   readonly unlessCompleted?: boolean;
