@@ -1,5 +1,6 @@
 // What every WorkflowStore promises, in the same sentences for memory, Redis and PostgreSQL.
 import fc from 'fast-check';
+import { readReceipt, writeReceipt } from '../../../src/features/workflows/receipts.js';
 import { applyChange, type KeptWorkflow } from '../../../src/features/workflows/rules.js';
 import { type Change, MAX_BYTES, type WorkflowStore } from '../../../src/features/workflows/store.js';
 
@@ -82,6 +83,21 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
     await store.write('chat', { set: { status: 'running' } });
     expect(await post('b')).toBe('written');
     expect((await store.log('chat', 0, 10)).map(({ text }) => text)).toEqual(['a', 'b']);
+  });
+
+  it('keeps the receipt of a message for one of two callers, and does not list it', async () => {
+    const { store } = world;
+    const unused = await readReceipt(store, ['message']);
+    expect([await writeReceipt(store, unused, 'a'), await writeReceipt(store, unused, 'b')]).toEqual([true, false]);
+    expect((await readReceipt(store, ['message'])).workflow).toBe('a');
+    expect([(await store.list({ limit: 10 })).found, (await store.underway()).size]).toEqual([[], 0]);
+  });
+
+  it('shows whether a key was used without using it, if the version differs', async () => {
+    const { store } = world;
+    await store.write('chat', { creates: { type: 'chat', hasTask: true, ifExists: 'write' }, once: 'a' });
+    const probe = async (once: string) => (await store.write('chat', { once, version: -1 })).outcome;
+    expect([await probe('a'), await probe('b'), await probe('b')]).toEqual(['repeated', 'changed', 'changed']);
   });
 
   it('changes the state once, also if the call is sent again', async () => {
