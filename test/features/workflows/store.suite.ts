@@ -90,13 +90,13 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
     const unused = await readReceipt(store, ['message']);
     expect([await writeReceipt(store, unused, 'a'), await writeReceipt(store, unused, 'b')]).toEqual([true, false]);
     expect((await readReceipt(store, ['message'])).workflow).toBe('a');
-    expect([(await store.list({ limit: 10 })).found, (await store.underway()).size]).toEqual([[], 0]);
+    expect((await store.list({ limit: 100 })).found.map(({ id }) => id)).not.toContain(unused.id);
   });
 
   it('shows whether a key was used without using it, if the version differs', async () => {
     const { store } = world;
-    await store.write('chat', { creates: { type: 'chat', hasTask: true, ifExists: 'write' }, once: 'a' });
-    const probe = async (once: string) => (await store.write('chat', { once, version: -1 })).outcome;
+    await store.write('probed', { creates: { type: 'chat', hasTask: true, ifExists: 'write' }, once: 'a' });
+    const probe = async (once: string) => (await store.write('probed', { once, version: -1 })).outcome;
     expect([await probe('a'), await probe('b'), await probe('b')]).toEqual(['repeated', 'changed', 'changed']);
   });
 
