@@ -10,6 +10,7 @@ import type { TaskCommands } from '../tasks/commands.js';
 import type { Outcomes } from '../tasks/outcomes.js';
 import type { Reports } from '../tasks/reports.js';
 import type { TaskStore } from '../tasks/store.js';
+import type { WorkflowStore } from '../workflows/store.js';
 import type { DeadLetter } from './contract.js';
 import { containsText, type LetterFilter, matches } from './rules/filter.js';
 import { nameOf, scanQueue } from './scan-queue.js';
@@ -20,6 +21,7 @@ export interface LetterParts {
   readonly bus: Bus;
   readonly tasks: TaskStore;
   readonly agents: AgentStore;
+  readonly workflows: WorkflowStore;
   readonly letters: DeadLetterStore;
   readonly journal: Journal;
   readonly clock: Clock;

@@ -1,4 +1,5 @@
 // client.workflows: the state and the timeline of workflows, and changes from outside.
+import { sleep } from '../../base/clock.js';
 import { errorRecord } from '../../base/error-record.js';
 import { InvalidInput } from '../../base/errors.js';
 import { name as nameSchema, taskId } from '../../base/names.js';
@@ -11,7 +12,8 @@ import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.
 import { conversationKey, messageKey, STATUSES, stepName } from './contract.js';
 import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
 import type { Entry } from './history.js';
-import { sendMessage } from './outside.js';
+import { hasAccepted, sendMessage } from './outside.js';
+import { readReceipt, writeReceipt } from './receipts.js';
 import { restore } from './restore.js';
 import { isOver, resumeTarget } from './rules.js';
 import { checkedState } from './state.js';
@@ -65,6 +67,7 @@ const idOf = (workflow: WorkflowRef): string =>
   validate(taskId, typeof workflow === 'string' ? workflow : workflow?.id, 'The workflow');
 
 const TRIES = 100;
+const MAX_RETRY_MS = 1000;
 
 export class Workflows {
   readonly #instance: Instance;
@@ -87,7 +90,9 @@ export class Workflows {
     const { ports } = this.#instance;
     const { id = ports.names.runId(), state = {}, agents = [this.#identity] } = options;
     const creates = { type: validate(nameSchema, type, 'The type'), hasTask: false, ifExists: 'refuse' } as const;
-    return this.#view(await this.#write(idOf(id), { creates, set: { state: checkedState(state), agents } }));
+    const initialState = checkedState(state);
+    const set = { state: initialState, agents, ...(Object.keys(initialState).length > 0 && { initialState }) };
+    return this.#view(await this.#write(idOf(id), { creates, set }));
   }
 
   /** The state of a workflow; undefined: there is none, or its task has not started yet. */
@@ -241,15 +246,28 @@ export class Workflows {
     const { workflow, key, input, ...submitOptions } = conversation;
     checkedTopic(inbox, 'The inbox');
     const unique = { key: `conversation ${validate(conversationKey, key, 'The key of the conversation')}` };
+    const once = validate(messageKey.optional(), options?.idempotencyKey, 'The idempotency key');
+    const type = validate(nameSchema, typeof workflow === 'string' ? workflow : workflow?.name, 'The workflow');
+    const store = this.#instance.ports.workflows;
+    const hasMessage = (id: string): Promise<boolean> => hasAccepted(this.#instance, id, inbox, once!);
     for (let tries = 1; ; tries++) {
+      const receipt = once === undefined ? undefined : await readReceipt(store, [type, key, inbox, once]);
+      const earlier = receipt?.workflow;
+      if (earlier !== undefined && (await hasMessage(earlier))) return earlier;
       const task = await this.#submit(workflow as string, input, { ...submitOptions, unique });
+      if (receipt !== undefined && earlier !== task.id) {
+        // A concurrent call may have posted it before the earlier workflow ended.
+        if (earlier !== undefined && (await hasMessage(earlier))) return earlier;
+        if (!(await writeReceipt(store, receipt, task.id))) continue;
+      }
       try {
         await this.post(task, inbox, data, options);
         return task.id;
       } catch (error) {
         // It ended between the two calls. If this call started it, another one would end as early.
-        if (errorRecord(error).code !== 'WORKFLOW_ENDED' || !task.deduplicated || tries === TRIES) throw error;
-        await this.#instance.outcomes.wait(task.id);
+        if (errorRecord(error).code !== 'WORKFLOW_ENDED' || !task.deduplicated || tries >= TRIES) throw error;
+        // Its task need not end: a message that arrived just before this one can make the workflow continue.
+        await sleep(this.#instance.ports.clock, Math.min(2 ** tries, MAX_RETRY_MS));
       }
     }
   }

@@ -69,7 +69,7 @@ export class RedisWorkflowStore implements WorkflowStore {
       ...[id, creates?.ifExists ?? '', creates?.type ?? '', flagOf(creates?.hasTask), flagOf(creates?.isHidden)],
       ...[owner, token, batch, flagOf(isFence), version, once, lookInMs, MAX_ENTRIES, MAX_BYTES],
       ...[state === undefined ? '' : jsonForLua(state), status, isPaused === undefined ? '' : flagOf(isPaused)],
-      ...[fields.length, forgets.length, ...fields, ...forgets, ...entries],
+      ...[flagOf(change.unlessCompleted), fields.length, forgets.length, ...fields, ...forgets, ...entries],
     ])) as [Written['outcome'], string[]];
     return outcome === 'written' ? { outcome, workflow: toWorkflow(id, recordOf(hash)) } : { outcome };
   }
@@ -164,6 +164,7 @@ const DETAIL_FIELDS = {
   isUnread: 'unread',
   isSaved: 'saved',
   isApproved: 'approved',
+  initialState: 'initial_state',
 } as const satisfies Record<keyof Details, keyof typeof WORKFLOW>;
 
 /** The fields that write.lua only stores: name and value of each, where '' deletes the field. */

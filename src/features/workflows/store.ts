@@ -32,6 +32,8 @@ export interface Details {
   readonly isSaved?: true;
   /** The approval that its task needs before it runs was given. */
   readonly isApproved?: true;
+  /** The state that createWorkflow() was given, unless it was empty. A restore to the beginning returns to it. */
+  readonly initialState?: StateData;
 }
 export const DETAILS = [
   'owner',
@@ -42,6 +44,7 @@ export const DETAILS = [
   'isUnread',
   'isSaved',
   'isApproved',
+  'initialState',
 ] as const;
 
 /** Times are ms since 1970, by the clock of the store. */
@@ -86,8 +89,10 @@ export interface Change {
   };
   /** Only if the workflow has this owner ('foreign' otherwise). A workflow that is created gets it. */
   readonly owner?: number;
-  /** Only if no earlier change of this workflow had this key ('repeated' otherwise). */
+  /** Only if no earlier change of this workflow had this key ('repeated' otherwise). Checked before `version`. */
   readonly once?: string;
+  /** Only if the status is not 'completed' ('completed' otherwise). */
+  readonly unlessCompleted?: boolean;
   /** Keys of `once` that may be used again. */
   readonly forgets?: readonly string[];
   /** A manager checks the workflow after this time at the latest. */
@@ -119,7 +124,7 @@ export interface Change {
 export type Written =
   | { readonly outcome: 'written'; readonly workflow: StoredWorkflow }
   /** Nothing was written. changed: the state has another version. full: the log may not grow further. */
-  | { readonly outcome: 'stale' | 'changed' | 'exists' | 'unknown' | 'full' | 'foreign' | 'repeated' };
+  | { readonly outcome: 'stale' | 'changed' | 'exists' | 'unknown' | 'full' | 'foreign' | 'repeated' | 'completed' };
 
 export interface StoredEntry {
   /** From 1. */

@@ -1,5 +1,6 @@
 // What every WorkflowStore promises, in the same sentences for memory, Redis and PostgreSQL.
 import fc from 'fast-check';
+import { readReceipt, writeReceipt } from '../../../src/features/workflows/receipts.js';
 import { applyChange, type KeptWorkflow } from '../../../src/features/workflows/rules.js';
 import { type Change, MAX_BYTES, type WorkflowStore } from '../../../src/features/workflows/store.js';
 
@@ -68,6 +69,35 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
     expect((await Promise.all(changes)).map(({ outcome }) => outcome).sort()).toEqual(['changed', 'written']);
     for (const isPaused of [true, true, false, true]) await store.write('both', { set: { isPaused } });
     expect(await store.find('both')).toMatchObject({ version: 2, pauses: 2, isPaused: true });
+  });
+
+  it('stores nothing of a change that requires a workflow which has not completed', async () => {
+    const { store } = world;
+    const creates = { type: 'chat', hasTask: true, ifExists: 'write' } as const;
+    const post = async (once: string) =>
+      (await store.write('chat', { once, entries: [once], unlessCompleted: true })).outcome;
+    await store.write('chat', { creates });
+    expect(await post('a')).toBe('written');
+    await store.write('chat', { set: { status: 'completed' } });
+    expect([await post('a'), await post('b')]).toEqual(['repeated', 'completed']);
+    await store.write('chat', { set: { status: 'running' } });
+    expect(await post('b')).toBe('written');
+    expect((await store.log('chat', 0, 10)).map(({ text }) => text)).toEqual(['a', 'b']);
+  });
+
+  it('keeps the receipt of a message for one of two callers, and does not list it', async () => {
+    const { store } = world;
+    const unused = await readReceipt(store, ['message']);
+    expect([await writeReceipt(store, unused, 'a'), await writeReceipt(store, unused, 'b')]).toEqual([true, false]);
+    expect((await readReceipt(store, ['message'])).workflow).toBe('a');
+    expect((await store.list({ limit: 100 })).found.map(({ id }) => id)).not.toContain(unused.id);
+  });
+
+  it('shows whether a key was used without using it, if the version differs', async () => {
+    const { store } = world;
+    await store.write('probed', { creates: { type: 'chat', hasTask: true, ifExists: 'write' }, once: 'a' });
+    const probe = async (once: string) => (await store.write('probed', { once, version: -1 })).outcome;
+    expect([await probe('a'), await probe('b'), await probe('b')]).toEqual(['repeated', 'changed', 'changed']);
   });
 
   it('changes the state once, also if the call is sent again', async () => {
@@ -145,6 +175,7 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
         ...{ token: small, batch: fc.integer({ min: 1, max: 3 }), version: small, isFence: fc.boolean() },
         owner: fc.constantFrom(5, 5, 5, 6),
         once: fc.constantFrom('a', 'b'),
+        unlessCompleted: fc.boolean(),
         forgets: fc.subarray(['a', 'b']),
         entries: fc.array(fc.constantFrom('1', '"ü"'), { maxLength: 2 }),
         set: fc.record(
