@@ -14,7 +14,7 @@ import type { WorkflowCode } from './workflow.js';
 
 /** How long the code may await something that is not a step. */
 const AWAIT_MS = 10_000;
-/** How often the code is moved past steps that it did not have when the workflow ran. */
+/** How often in a row the code is moved past steps that it did not have when the workflow ran. */
 const MAX_SKIPS = 100;
 
 export interface UndoReplay {
@@ -54,6 +54,8 @@ class Replayer implements Engine {
   readonly #asked = new Map<string, Promise<StepEntry>>();
   /** Steps that have not ended. */
   readonly #blocked: ((standIn: never) => void)[] = [];
+  /** Since the code last reached a step of the history. Those are finite, so an endless loop still ends the replay. */
+  #skips = 0;
   #onActivity: () => void = () => undefined;
 
   constructor(replay: UndoReplay, found: Map<string, Step>) {
@@ -70,6 +72,8 @@ class Replayer implements Engine {
     const isSame = (recorded?.kind ?? progress.waits.get(name)?.for) === kind;
     if (isSame && step.undo !== undefined && !this.#found.has(name)) this.#found.set(name, step);
     if (!this.#asked.has(name)) {
+      // A step that failed and is to run again has no entry any more.
+      if (isSame || progress.isRepeated(name)) this.#skips = 0;
       this.#asked.set(name, this.#deliveries.ask(name));
       if (recorded !== undefined && isSame) this.#deliveries.offer(recorded);
     }
@@ -94,11 +98,11 @@ class Replayer implements Engine {
       hasEnded = true;
       this.#onActivity();
     });
-    for (let skips = 0; skips < MAX_SKIPS; ) {
+    while (this.#skips < MAX_SKIPS) {
       await this.#deliveries.caughtUp();
       if (isComplete()) break;
       if (this.#blocked.length > 0) {
-        skips += 1;
+        this.#skips += 1;
         this.hasSkipped = true;
         for (const resolve of this.#blocked.splice(0)) resolve(standIn as never);
       } else if (hasEnded || !(await this.#activity())) break;

@@ -1,0 +1,38 @@
+// What the code and the `undo` functions of a workflow get for results and errors, in the first run and in replays.
+import { agent, capability, type Offer, workflow } from 'muster';
+import { ManualWorld } from 'muster/testing';
+
+let world: ManualWorld;
+let running: { stop(): Promise<unknown> };
+beforeEach(async () => {
+  world = await ManualWorld.open();
+});
+afterEach(async () => {
+  await world.until(running.stop());
+  await world.close();
+});
+
+/** Runs the workflow 'main' to its end. */
+async function run(...offers: Offer[]) {
+  running = await agent('runner', offers, { concurrency: 20 }).start(world.client);
+  const { id } = await world.client.submit('main', {});
+  return { id, ...(await world.until(world.client.outcome(id))) };
+}
+const undoResult = (id: string) => world.until(world.client.result(`${id}.undo-1`));
+
+it('undoes the tasks of flow.all that follow a long series of failures', async () => {
+  const undone: unknown[] = [];
+  const undo = (result: unknown) => void undone.push(result);
+  const job = capability('job').handle((input) => {
+    const { n } = input as { n: number };
+    if (n > 0 && n < 120) throw Object.assign(new Error('no'), { retryable: false });
+    return n;
+  });
+  const tasks = Array.from({ length: 122 }, (_, n) => ['job', { n }, { undo }] as const);
+  const { id } = await run(
+    job,
+    workflow('main', (_, flow) => flow.all('job', tasks, { concurrency: 1 })),
+  );
+  await undoResult(id);
+  expect(undone).toEqual([121, 120, 0]);
+}, 60_000);
