@@ -87,6 +87,30 @@ describe('an error', () => {
     expect({ ...elsewhere(error) }).toEqual({ response: { status: 503 } });
   });
 
+  it('keeps the values of getters that read private fields', () => {
+    class Limited extends Declined {
+      readonly #limits: Record<string, number> = { daily: 5 };
+      get daily() {
+        return this.#limits.daily;
+      }
+      get weekly() {
+        return this.#limits.weekly;
+      }
+    }
+    for (const declared of [[], [Limited]]) {
+      const copy = elsewhere(new Limited('no'), declared) as Limited;
+      expect([copy.daily, copy.weekly, Object.keys(copy)]).toEqual([5, undefined, ['status']]);
+    }
+  });
+
+  it('keeps headers, URLs and the status of a response', () => {
+    const response = new Response(null, { status: 429, headers: { 'Retry-After': '5' } });
+    const error = Object.assign(new Error('no'), { response, headers: response.headers, url: new URL('a://b/c') });
+    const copy = elsewhere(error) as unknown as typeof error;
+    expect([copy.headers.get('retry-after'), copy.response.headers.get('retry-after')]).toEqual(['5', '5']);
+    expect([copy.response.status, copy.response.ok, copy.url.pathname]).toEqual([429, false, '/c']);
+  });
+
   it.each(['a string', 7, null, undefined, { code: 5 }])('may be %p', (thrown) => {
     expect(elsewhere(thrown)).toEqual(thrown);
   });

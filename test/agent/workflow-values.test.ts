@@ -36,3 +36,30 @@ it('undoes the tasks of flow.all that follow a long series of failures', async (
   await undoResult(id);
   expect(undone).toEqual([121, 120, 0]);
 }, 60_000);
+
+it('takes the same branch in every run for an error whose class does not extend Error', async () => {
+  class Refusal {
+    readonly #reason = 'limit';
+    get reason(): string {
+      return this.#reason;
+    }
+  }
+  const seen: unknown[] = [];
+  const main = workflow(
+    'main',
+    async (_, flow) => {
+      const thrown = await flow.step('thrown', () => Promise.reject(new Refusal())).catch((error) => error);
+      const { cause } = await flow
+        .step('cause', () => Promise.reject(new Error('no', { cause: new Refusal() })))
+        .catch((error) => error);
+      seen.push([thrown, cause].map((each) => each instanceof Refusal && !(each instanceof Error) && each.reason));
+      await flow.sleep('wait', 10_000);
+    },
+    { errors: [Refusal] },
+  );
+  await run(main);
+  expect(seen).toEqual([
+    ['limit', 'limit'],
+    ['limit', 'limit'],
+  ]);
+});

@@ -59,23 +59,28 @@ export class ErrorClasses {
   /** The names of the classes of an error, the most specific first. */
   learn(error: object): string[] {
     const names: string[] = [];
-    for (let at = Object.getPrototypeOf(error); at !== null; at = Object.getPrototypeOf(at)) {
-      const name = propertyOf(propertyOf(at, 'constructor'), 'name');
-      if (typeof name !== 'string' || name === 'Object') continue;
+    for (const at of prototypesOf(error)) {
+      const name = classNameOf(at);
+      if (name === undefined) continue;
       names.push(name);
       this.#seen.set(name, at);
     }
     return names;
   }
 
-  prototypeOf(names: readonly string[]): object {
-    return names.map((name) => this.#declared.get(name) ?? this.#seen.get(name)).find(Boolean) ?? Error.prototype;
+  prototypeOf(names: readonly string[]): object | undefined {
+    return names.map((name) => this.#declared.get(name) ?? this.#seen.get(name)).find(Boolean);
+  }
+
+  /** Whether the value is an instance of a declared class. */
+  isDeclared(value: object): boolean {
+    return prototypesOf(value).some((at) => this.#declared.get(classNameOf(at) ?? '') === at);
   }
 
   /** Warns once of each class that another process could not restore. */
   warnIfUndeclared(error: unknown, log: Log): void {
-    const name = isError(error) ? propertyOf(propertyOf(error, 'constructor'), 'name') : undefined;
-    if (typeof name !== 'string' || this.#declared.has(name) || this.#warned.has(name)) return;
+    const name = typeof error === 'object' && !Array.isArray(error) ? classNameOf(error) : undefined;
+    if (name === undefined || this.#declared.has(name) || this.#warned.has(name)) return;
     this.#warned.add(name);
     log.warn(
       `The workflow caught a ${name}. If it tests for that class with instanceof, add it to the option 'errors' of workflow(): another agent could not restore it`,
@@ -84,6 +89,24 @@ export class ErrorClasses {
 }
 
 const isError = (value: unknown): value is Error => is.isNativeError(value) || value instanceof Error;
+/** Unlike `instanceof`, this recognizes the classes of other fetch implementations, and does not load that of Node. */
+const hasTag = (value: object, tag: string): boolean => Reflect.get(value, Symbol.toStringTag) === tag;
+
+function classNameOf(value: unknown): string | undefined {
+  const name = propertyOf(propertyOf(value, 'constructor'), 'name');
+  return typeof name === 'string' && name !== 'Object' ? name : undefined;
+}
+
+/** The nearest first, without Object.prototype. */
+function prototypesOf(value: object): object[] {
+  const at: object | null = Object.getPrototypeOf(value);
+  return at === null || Object.getPrototypeOf(at) === null ? [] : [at, ...prototypesOf(at)];
+}
+
+const gettersOf = (value: object): string[] =>
+  prototypesOf(value).flatMap((at) =>
+    Object.entries(Object.getOwnPropertyDescriptors(at)).flatMap(([name, { get }]) => (get ? [name] : [])),
+  );
 
 /** Throws RESULT_NOT_JSON for a value that contains itself. `what`: begins that message. */
 export function encodeValue(value: unknown, what: string): EncodedValue {
@@ -128,14 +151,26 @@ class Encoder {
       return undefined;
     }
     this.#ancestors.add(value);
-    const encoded = this.#object(value, path);
-    this.#ancestors.delete(value);
-    return encoded;
+    const typed = this.#types.length;
+    try {
+      return this.#object(value, path);
+    } catch (error) {
+      if (this.#onCycle !== undefined) throw error;
+      this.#types.length = typed;
+      return undefined;
+    } finally {
+      this.#ancestors.delete(value);
+    }
   }
 
   #object(value: object, path: Path): unknown {
     if (this.#classes !== undefined) {
-      if (isError(value)) return this.#typed(path, 'error', this.#error(value, path, this.#classes));
+      if (isError(value)) return this.#typed(path, 'error', this.#instance(value, path, this.#classes));
+      if (this.#classes.isDeclared(value) || hasTag(value, 'Response'))
+        return this.#typed(path, 'instance', this.#instance(value, path, this.#classes));
+      if (hasTag(value, 'Headers') && Symbol.iterator in value)
+        return this.#typed(path, 'headers', [...new Headers([...(value as Headers)])]);
+      if (value instanceof URL) return this.#typed(path, 'url', value.href);
       if (is.isDate(value)) return this.#typed(path, 'date', String(value.getTime()));
       // A socket or stream.
       if (value instanceof EventEmitter) return undefined;
@@ -143,15 +178,11 @@ class Encoder {
     if (is.isMap(value)) return this.#typed(path, 'map', this.#items([...value], path));
     if (is.isSet(value)) return this.#typed(path, 'set', this.#items([...value], path));
     if (Array.isArray(value)) return this.#items(value, path);
+    if (this.#classes !== undefined && path.length === 0 && prototypesOf(value).length > 0)
+      return this.#typed(path, 'instance', this.#instance(value, path, this.#classes));
     const toJSON = propertyOf(value, 'toJSON');
-    if (typeof toJSON !== 'function') return this.#fields(value, Object.keys(value), path);
-    try {
-      const converted: unknown = toJSON.call(value);
-      return converted === value ? this.#fields(value, Object.keys(value), path) : this.#value(converted, path);
-    } catch (error) {
-      if (this.#classes === undefined) throw error;
-      return undefined;
-    }
+    const converted: unknown = typeof toJSON === 'function' ? toJSON.call(value) : value;
+    return converted === value ? this.#fields(value, Object.keys(value), path) : this.#value(converted, path);
   }
 
   #items(items: readonly unknown[], path: Path): unknown[] {
@@ -161,18 +192,24 @@ class Encoder {
   #fields(value: object, names: readonly string[], path: Path, budget?: number): object {
     const fields = names.map((name) => {
       this.#budget = budget ?? this.#budget;
-      return [name, this.#value(propertyOf(value, name), [...path, name])] as const;
+      const field = propertyOf(value, name);
+      // A getter may have created this promise for the encoder alone, and its rejection would end the process.
+      if (is.isPromise(field) && !Object.hasOwn(value, name)) field.catch(() => undefined);
+      return [name, this.#value(field, [...path, name])] as const;
     });
     return Object.fromEntries(fields.filter(([, field]) => field !== undefined));
   }
 
-  #error(error: Error, path: Path, classes: ErrorClasses): StoredError {
+  /** The copy has no private fields, so the value of each getter becomes a property that hides the getter. */
+  #instance(error: object, path: Path, classes: ErrorClasses): StoredError {
     const visible = Object.keys(error);
-    const hidden = [...new Set([...Object.getOwnPropertyNames(error), ...INHERITED])];
+    const getters = gettersOf(error);
+    const hidden = [...new Set([...Object.getOwnPropertyNames(error), ...INHERITED, ...getters])];
     const budget = path.length === 0 ? MAX_FIELD_VALUES : undefined;
     const others = hidden.filter((name) => !visible.includes(name));
     return {
       classes: classes.learn(error),
+      ...(getters.length > 0 && { getters }),
       hidden: this.#fields(error, others, [...path, 'hidden'], budget),
       visible: this.#fields(error, visible, [...path, 'visible'], budget),
     };
@@ -186,6 +223,8 @@ class Encoder {
 
 interface StoredError {
   readonly classes: readonly string[];
+  /** Those that are not among the properties were undefined, or could not be stored. */
+  readonly getters?: readonly string[];
   /** Its enumerable properties, and the others. */
   readonly visible: object;
   readonly hidden: object;
@@ -216,14 +255,21 @@ function decoded(type: string, value: never, classes: ErrorClasses | undefined):
       return new Map((value as unknown[]).filter(Array.isArray) as [unknown, unknown][]);
     case 'set':
       return new Set(value);
+    case 'headers':
+      return new Headers(value);
+    case 'url':
+      return new URL(value);
+    case 'instance':
+      return restored({}, value, classes);
     default:
-      return decodedError(value, classes ?? new ErrorClasses());
+      return restored(new Error(), value, classes);
   }
 }
 
-function decodedError(stored: StoredError, classes: ErrorClasses): Error {
-  const error: Error = Object.setPrototypeOf(new Error(), classes.prototypeOf(stored.classes));
-  for (const fields of [stored.hidden, stored.visible])
+function restored(error: object, stored: StoredError, classes = new ErrorClasses()): object {
+  Object.setPrototypeOf(error, classes.prototypeOf(stored.classes) ?? Object.getPrototypeOf(error));
+  const getters = Object.fromEntries((stored.getters ?? []).map((name) => [name, undefined]));
+  for (const fields of [getters, stored.hidden, stored.visible])
     for (const [name, value] of Object.entries(fields)) {
       const enumerable = fields === stored.visible;
       Object.defineProperty(error, name, { value, enumerable, writable: true, configurable: true });
