@@ -8,6 +8,7 @@ import { MOST_EFFECTS } from '../features/tasks/model/model.js';
 import type { TaskStore } from '../features/tasks/store.js';
 import type { OnceAnswer } from '../features/tasks/store-types.js';
 import type { Emitter } from '../telemetry/emitter.js';
+import { jsonLoss } from '../base/json-loss.js';
 import { decodeValue, encodeValue, type Stored } from './durable/values.js';
 
 /** The longest JSON of one result, in bytes. */
@@ -98,7 +99,10 @@ const TYPED = ' ';
 
 function encode(value: unknown, what: string): string {
   const encoded = encodeValue(value, what);
-  return encoded.types === undefined ? JSON.stringify(encoded.output ?? null) : TYPED + JSON.stringify(encoded);
+  if (encoded.types === undefined) return JSON.stringify(encoded.output ?? null);
+  const typed = TYPED + JSON.stringify(encoded);
+  // The effect is done, so a result that fits only as plain JSON is recorded as that rather than refused.
+  return Buffer.byteLength(typed) > MOST_BYTES && jsonLoss(value, false) === undefined ? JSON.stringify(value) : typed;
 }
 
 function decode<T>(text: string): T {

@@ -7,10 +7,12 @@ const stored = <T>(value: T): T => JSON.parse(JSON.stringify(value));
 const { value: anyValue } = fc.letrec((tie) => ({
   value: fc.oneof(
     { maxDepth: 4 },
-    fc.constantFrom(null, true, Number.NaN, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY),
+    fc.constantFrom(null, undefined, true, Number.NaN, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY),
     fc.integer(),
     fc.string(),
     fc.bigInt(),
+    fc.uint8Array().map((bytes) => bytes.subarray(1)),
+    fc.float64Array(),
     fc.array(tie('value'), { maxLength: 3 }),
     fc.array(tie('value'), { maxLength: 3 }).map((items) => new Set(items)),
     fc.array(fc.tuple(tie('value'), tie('value')), { maxLength: 3 }).map((pairs) => new Map(pairs)),
@@ -42,6 +44,25 @@ it('converts dates to strings, and refuses a result that contains itself', () =>
   const cycle: Record<string, unknown> = {};
   cycle.self = cycle;
   expect(() => encodeValue(cycle, 'The result')).toThrow(/The result .*holds itself/);
+});
+
+it('keeps the data of an error in a result, even if its cause contains itself', () => {
+  const cause: Record<string, unknown> = { at: new Date(0) };
+  cause.self = cause;
+  const error = Object.assign(new TypeError('no', { cause }), { status: 503 });
+  const [copy] = decodeValue(stored(encodeValue([error], 'The result'))) as [typeof error];
+  expect(copy).toBeInstanceOf(TypeError);
+  expect([copy.message, copy.cause, { ...copy }]).toEqual(['no', { at: new Date(0).toISOString() }, { status: 503 }]);
+});
+
+it.each<[string, unknown]>([
+  ['a Buffer', Buffer.from('ab')],
+  ['boxed primitives', [Object('a'), Object(1)]],
+  ['a map with toJSON', Object.assign(new Map(), { toJSON: () => 'map' })],
+  ['an error with toJSON', Object.assign(new Error('no'), { toJSON: () => 'error' })],
+  ['a deeply nested value', Array.from({ length: 1000 }).reduce((inner) => ({ inner }), 1)],
+])('stores %s as JSON does', (_, value) => {
+  expect(JSON.stringify(decodeValue(encodeValue(value, 'The result')))).toBe(JSON.stringify(value));
 });
 
 describe('an error', () => {

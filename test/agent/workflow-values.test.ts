@@ -63,3 +63,23 @@ it('takes the same branch in every run for an error whose class does not extend 
     ['limit', 'limit'],
   ]);
 });
+
+it('gives the code the values that the type of a result promises', async () => {
+  const main = workflow('main', async (_, flow) => {
+    const { list, map, error, bytes } = await flow.step('make', () => ({
+      list: [undefined],
+      map: new Map([['key', undefined]]),
+      error: new Error('no'),
+      bytes: new Uint8Array([1, 2]),
+    }));
+    return [typeof list[0], typeof map.get('key'), error.message, bytes.join()];
+  });
+  expect((await run(main)).output).toEqual(['undefined', 'undefined', 'no', '1,2']);
+});
+
+it('records an effect whose result fits the size limit only as plain JSON', async () => {
+  const main = capability('main').handle(
+    async (_, { once }) => (await once('many', () => Array.from({ length: 10_000 }))).length,
+  );
+  expect((await run(main)).output).toBe(10_000);
+});

@@ -1,18 +1,16 @@
 // Encodes the results and errors of steps as JSON, and decodes a new copy each time.
 import { EventEmitter } from 'node:events';
 import { types as is } from 'node:util';
-import { encodeResult } from '../../base/encode-json.js';
-import { propertyOf } from '../../base/error-record.js';
+import { errorMessage, propertyOf } from '../../base/error-record.js';
 import { ResultNotJson } from '../../base/errors.js';
 import type { Json } from '../../base/json.js';
-import { jsonLoss } from '../../base/json-loss.js';
 import { MusterError } from '../../base/muster-error.js';
 import type { EncodedValue } from '../../features/workflows/history.js';
 import type { Log } from '../context.js';
 
 /**
- * A value after it was stored. Maps, sets, BigInts, NaN and Infinity are preserved. A value with `toJSON`, such as a
- * Date, becomes what that returns, and an instance of a class keeps only its data.
+ * A value after it was stored. Maps, sets, typed arrays, BigInts, undefined, NaN and Infinity are preserved. A value
+ * with `toJSON`, such as a Date or Buffer, becomes what that returns. An error or other instance keeps only its data.
  */
 export type Stored<T> = unknown extends T
   ? T
@@ -23,18 +21,23 @@ export type Stored<T> = unknown extends T
       ? Stored<Converted>
       : T extends AnyFunction | symbol
         ? undefined
-        : T extends ReadonlyMap<infer Key, infer Value>
-          ? Map<Stored<Key>, Stored<Value>>
-          : T extends ReadonlySet<infer Item>
-            ? Set<Stored<Item>>
-            : T extends readonly unknown[]
-              ? { [Index in keyof T]: Stored<T[Index]> }
-              : { [Name in keyof T as T[Name] extends AnyFunction ? never : Name]: Stored<T[Name]> };
+        : T extends NodeJS.TypedArray
+          ? T
+          : T extends RegExp | ArrayBufferLike | DataView | Promise<unknown>
+            ? Record<string, never>
+            : T extends ReadonlyMap<infer Key, infer Value>
+              ? Map<Stored<Key>, Stored<Value>>
+              : T extends ReadonlySet<infer Item>
+                ? Set<Stored<Item>>
+                : T extends readonly unknown[]
+                  ? { [Index in keyof T]: Stored<T[Index]> }
+                  : { [Name in keyof T as T[Name] extends AnyFunction ? never : Name]: Stored<T[Name]> };
 type AnyFunction = (...args: never[]) => unknown;
 
 export type ErrorClass = abstract new (...args: never[]) => object;
 
-const MAX_DEPTH = 64;
+/** Deeper parts of a result are stored as plain JSON, which needs less of the call stack. */
+const MAX_DEPTH = 256;
 /** Errors of HTTP clients refer to large object graphs. Each field of an error keeps this many values, to this depth. */
 const MAX_FIELD_VALUES = 10_000;
 const MAX_ERROR_DEPTH = 24;
@@ -43,6 +46,7 @@ const INHERITED = ['name', 'message', 'code', 'status', 'retryable'];
 const BUILT_IN = [Error, TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError, AggregateError];
 
 type Path = readonly (string | number)[];
+type Collection = unknown[] | Map<unknown, unknown> | Set<unknown> | NodeJS.TypedArray;
 
 /** The error classes of a workflow by name, so that `instanceof` holds for a decoded error. */
 export class ErrorClasses {
@@ -92,6 +96,15 @@ const isError = (value: unknown): value is Error => is.isNativeError(value) || v
 /** Unlike `instanceof`, this recognizes the classes of other fetch implementations, and does not load that of Node. */
 const hasTag = (value: object, tag: string): boolean => Reflect.get(value, Symbol.toStringTag) === tag;
 
+const isCollection = (value: object): value is Collection =>
+  Array.isArray(value) || is.isMap(value) || is.isSet(value) || is.isTypedArray(value);
+
+/** Calls `toJSON` as JSON.stringify does. */
+function convert(value: object, path: Path): unknown {
+  const toJSON = propertyOf(value, 'toJSON');
+  return typeof toJSON === 'function' ? toJSON.call(value, String(path.at(-1) ?? '')) : value;
+}
+
 function classNameOf(value: unknown): string | undefined {
   const name = propertyOf(propertyOf(value, 'constructor'), 'name');
   return typeof name === 'string' && name !== 'Object' ? name : undefined;
@@ -108,31 +121,53 @@ const gettersOf = (value: object): string[] =>
     Object.entries(Object.getOwnPropertyDescriptors(at)).flatMap(([name, { get }]) => (get ? [name] : [])),
   );
 
-/** Throws RESULT_NOT_JSON for a value that contains itself. `what`: begins that message. */
+/** Throws RESULT_NOT_JSON for a value that contains itself, or whose `toJSON` throws. `what`: begins that message. */
 export function encodeValue(value: unknown, what: string): EncodedValue {
   if (value === undefined) return {};
-  const loss = jsonLoss(value);
-  if (loss === undefined) return { output: JSON.parse(encodeResult(value, what)) };
-  return new Encoder({ onCycle: () => ResultNotJson(what, loss) }).encode(value);
+  try {
+    return isPlainJson(value, 0) ? { output: asJson(value) } : new Encoder({ isStrict: true }).encode(value);
+  } catch (error) {
+    throw ResultNotJson(what, error instanceof Cycle ? error.message : errorMessage(error), { cause: error });
+  }
 }
 
-/** Never throws: what cannot be stored is left out. Unlike a result, an error also keeps its dates. */
+/** Never throws: what cannot be stored is left out. Unlike a result, an error also keeps its dates and classes. */
 export function encodeError(thrown: unknown, classes: ErrorClasses): EncodedValue {
-  return new Encoder({ classes }).encode(thrown);
+  return new Encoder({ isStrict: false, classes }).encode(thrown);
+}
+
+const asJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
+
+/** Nearly all results are, and JSON.stringify is much faster than the encoder. */
+function isPlainJson(value: unknown, depth: number): boolean {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
+  if (typeof value !== 'object') return Number.isFinite(value);
+  if (depth > MAX_DEPTH || 'toJSON' in value) return false;
+  if (Array.isArray(value)) return value.findIndex((item) => !isPlainJson(item, depth + 1)) < 0;
+  if (prototypesOf(value).length > 0) return false;
+  return Object.values(value).every((field) => field === undefined || isPlainJson(field, depth + 1));
+}
+
+class Cycle extends Error {
+  constructor(path: Path) {
+    super(`${path.join('.')}: it holds itself`);
+  }
 }
 
 class Encoder {
+  /** Set: the value was thrown. */
   readonly #classes: ErrorClasses | undefined;
-  readonly #onCycle: (() => Error) | undefined;
   /** Inner values come first, so that they are decoded before their containers. */
   readonly #types: [Path, string][] = [];
   readonly #ancestors = new Set<object>();
-  #budget = Number.POSITIVE_INFINITY;
+  /** Whether what cannot be stored is an error. Otherwise it is left out, and so is what exceeds the budget. */
+  #isStrict: boolean;
+  #budget: number;
 
-  constructor({ classes, onCycle }: { readonly classes?: ErrorClasses; readonly onCycle?: () => Error }) {
+  constructor({ isStrict, classes }: { readonly isStrict: boolean; readonly classes?: ErrorClasses }) {
     this.#classes = classes;
-    this.#onCycle = onCycle;
-    if (classes !== undefined) this.#budget = MAX_FIELD_VALUES;
+    this.#isStrict = isStrict;
+    this.#budget = isStrict ? Number.POSITIVE_INFINITY : MAX_FIELD_VALUES;
   }
 
   encode(value: unknown): EncodedValue {
@@ -146,16 +181,16 @@ class Encoder {
     if (typeof value === 'bigint') return this.#typed(path, 'bigint', String(value));
     if (typeof value === 'number' && !Number.isFinite(value)) return this.#typed(path, 'number', String(value));
     if (typeof value !== 'object' || value === null) return value;
-    if (this.#ancestors.has(value) || path.length > (this.#classes === undefined ? MAX_DEPTH : MAX_ERROR_DEPTH)) {
-      if (this.#onCycle !== undefined) throw this.#onCycle();
-      return undefined;
-    }
+    if (this.#isStrict) {
+      if (this.#ancestors.has(value)) throw new Cycle(path);
+      if (path.length > MAX_DEPTH) return asJson(value);
+    } else if (this.#ancestors.has(value) || path.length > MAX_ERROR_DEPTH) return undefined;
     this.#ancestors.add(value);
     const typed = this.#types.length;
     try {
-      return this.#object(value, path);
+      return this.#classes === undefined ? this.#returned(value, path) : this.#thrown(value, path, this.#classes);
     } catch (error) {
-      if (this.#onCycle !== undefined) throw error;
+      if (this.#isStrict) throw error;
       this.#types.length = typed;
       return undefined;
     } finally {
@@ -163,36 +198,70 @@ class Encoder {
     }
   }
 
-  #object(value: object, path: Path): unknown {
-    if (this.#classes !== undefined) {
-      if (isError(value)) return this.#typed(path, 'error', this.#instance(value, path, this.#classes));
-      if (this.#classes.isDeclared(value) || hasTag(value, 'Response'))
-        return this.#typed(path, 'instance', this.#instance(value, path, this.#classes));
-      if (hasTag(value, 'Headers') && Symbol.iterator in value)
-        return this.#typed(path, 'headers', [...new Headers([...(value as Headers)])]);
-      if (value instanceof URL) return this.#typed(path, 'url', value.href);
-      if (is.isDate(value)) return this.#typed(path, 'date', String(value.getTime()));
-      // A socket or stream.
-      if (value instanceof EventEmitter) return undefined;
-    }
+  /** An object in a result. The order of the cases is that of `Stored`. */
+  #returned(value: object, path: Path): unknown {
+    const converted = convert(value, path);
+    if (converted !== value) return this.#value(converted, path);
+    if (isError(value)) return this.#typed(path, 'error', this.#returnedError(value, path));
+    if (is.isBoxedPrimitive(value)) return this.#value(value.valueOf(), path);
+    return isCollection(value) ? this.#collection(value, path) : this.#data(value, path);
+  }
+
+  /** An object in an error. */
+  #thrown(value: object, path: Path, classes: ErrorClasses): unknown {
+    if (isError(value)) return this.#typed(path, 'error', this.#instance(value, path, classes));
+    if (is.isDate(value)) return this.#typed(path, 'date', String(value.getTime()));
+    if (value instanceof URL) return this.#typed(path, 'url', value.href);
+    if (hasTag(value, 'Headers')) return this.#typed(path, 'headers', [...new Headers([...(value as Headers)])]);
+    if (isCollection(value)) return this.#collection(value, path);
+    if (classes.isDeclared(value) || hasTag(value, 'Response') || (path.length === 0 && prototypesOf(value).length > 0))
+      return this.#typed(path, 'instance', this.#instance(value, path, classes));
+    const converted = convert(value, path);
+    return converted === value ? this.#data(value, path) : this.#value(converted, path);
+  }
+
+  #data(value: object, path: Path): unknown {
+    if (this.#isStrict) return this.#fields(value, Object.keys(value), path);
+    // A socket or stream.
+    if (value instanceof EventEmitter && path.length > 0) return undefined;
+    return this.#fields(value, Object.keys(value), path, path.length === 0 ? MAX_FIELD_VALUES : undefined);
+  }
+
+  #collection(value: Collection, path: Path): unknown {
     if (is.isMap(value)) return this.#typed(path, 'map', this.#items([...value], path));
     if (is.isSet(value)) return this.#typed(path, 'set', this.#items([...value], path));
-    if (Array.isArray(value)) return this.#items(value, path);
-    if (this.#classes !== undefined && path.length === 0 && prototypesOf(value).length > 0)
-      return this.#typed(path, 'instance', this.#instance(value, path, this.#classes));
-    const toJSON = propertyOf(value, 'toJSON');
-    const converted: unknown = typeof toJSON === 'function' ? toJSON.call(value) : value;
-    return converted === value ? this.#fields(value, Object.keys(value), path) : this.#value(converted, path);
+    if (!is.isTypedArray(value)) return this.#items(value as unknown[], path);
+    this.#budget -= value.length;
+    if (this.#budget < 0) return undefined;
+    const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64');
+    return this.#typed(path, 'binary', [Buffer.isBuffer(value) ? 'Buffer' : value[Symbol.toStringTag], bytes]);
   }
 
   #items(items: readonly unknown[], path: Path): unknown[] {
-    return Array.from(items, (item, i) => this.#value(item, [...path, i]) ?? null);
+    return Array.from(items, (item, i) => {
+      const encoded = this.#value(item, [...path, i]);
+      if (encoded !== undefined) return encoded;
+      return this.#budget < 0 ? null : this.#typed([...path, i], 'undefined', null);
+    });
+  }
+
+  /** Without its stack, since results are shown in the timeline. Its cause never makes the step fail. */
+  #returnedError(error: Error, path: Path): StoredError {
+    const keys = Object.keys(error);
+    const visible = this.#fields(error, keys, [...path, 'visible']);
+    const others = [...INHERITED, 'cause', 'errors'].filter((name) => !keys.includes(name));
+    const [isStrict, budget] = [this.#isStrict, this.#budget];
+    this.#isStrict = false;
+    const hidden = this.#fields(error, others, [...path, 'hidden'], isStrict ? MAX_FIELD_VALUES : undefined);
+    this.#isStrict = isStrict;
+    if (isStrict) this.#budget = budget;
+    return { classes: prototypesOf(error).flatMap((at) => classNameOf(at) ?? []), hidden, visible };
   }
 
   #fields(value: object, names: readonly string[], path: Path, budget?: number): object {
     const fields = names.map((name) => {
       this.#budget = budget ?? this.#budget;
-      const field = propertyOf(value, name);
+      const field: unknown = this.#isStrict ? Reflect.get(value, name) : propertyOf(value, name);
       // A getter may have created this promise for the encoder alone, and its rejection would end the process.
       if (is.isPromise(field) && !Object.hasOwn(value, name)) field.catch(() => undefined);
       return [name, this.#value(field, [...path, name])] as const;
@@ -255,6 +324,10 @@ function decoded(type: string, value: never, classes: ErrorClasses | undefined):
       return new Map((value as unknown[]).filter(Array.isArray) as [unknown, unknown][]);
     case 'set':
       return new Set(value);
+    case 'undefined':
+      return undefined;
+    case 'binary':
+      return decodedBinary(value);
     case 'headers':
       return new Headers(value);
     case 'url':
@@ -266,8 +339,16 @@ function decoded(type: string, value: never, classes: ErrorClasses | undefined):
   }
 }
 
+function decodedBinary([type, base64]: [string, string]): unknown {
+  const bytes = Buffer.from(base64, 'base64');
+  // A copy, since a small Buffer shares its memory with others.
+  return type === 'Buffer' ? bytes : new (Reflect.get(globalThis, type))(new Uint8Array(bytes).buffer);
+}
+
 function restored(error: object, stored: StoredError, classes = new ErrorClasses()): object {
   Object.setPrototypeOf(error, classes.prototypeOf(stored.classes) ?? Object.getPrototypeOf(error));
+  // The stack of the decoder would differ between runs.
+  Reflect.deleteProperty(error, 'stack');
   const getters = Object.fromEntries((stored.getters ?? []).map((name) => [name, undefined]));
   for (const fields of [getters, stored.hidden, stored.visible])
     for (const [name, value] of Object.entries(fields)) {
