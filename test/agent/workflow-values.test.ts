@@ -1,6 +1,7 @@
 // What the code and the `undo` functions of a workflow get for results and errors, in the first run and in replays.
 import { agent, capability, type Offer, workflow } from 'muster';
 import { ManualWorld } from 'muster/testing';
+import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
 
 let world: ManualWorld;
 let running: { stop(): Promise<unknown> };
@@ -82,4 +83,35 @@ it('records an effect whose result fits the size limit only as plain JSON', asyn
     async (_, { once }) => (await once('many', () => Array.from({ length: 10_000 }))).length,
   );
   expect((await run(main)).output).toBe(10_000);
+});
+
+describe('a step whose result contains itself', () => {
+  const booking = () => {
+    const result: Record<string, unknown> = {};
+    return Object.assign(result, { self: result, seat: 7 });
+  };
+
+  it.each(['uncaught', 'caught'])('is undone with the rest of its result if the failure is %s', async (how) => {
+    const undone: unknown[] = [];
+    const main = workflow('main', async (_, flow) => {
+      const booked = flow.step('book', booking, { undo: (result) => void undone.push(result) });
+      await (how === 'caught' ? booked.catch(() => flow.sleep('wait', 10_000)) : booked);
+      throw Object.assign(new Error('no'), { retryable: false, code: 'LATER' });
+    });
+    const { id, error } = await run(main);
+    expect(error?.code).toBe(how === 'caught' ? 'LATER' : 'RESULT_NOT_JSON');
+    expect(await undoResult(id)).toEqual({ undone: ['book'] });
+    expect(undone).toEqual([{ seat: 7 }]);
+  });
+
+  it('runs again if the workflow is replayed after it was undone', async () => {
+    const results = [booking(), { seat: 8 }];
+    const { id } = await run(
+      workflow('main', (_, flow) => flow.step('book', () => results.shift(), { undo: () => undefined })),
+    );
+    await undoResult(id);
+    const deadLetters = await world.until(DeadLetters.of(world.client.instance));
+    await world.until(deadLetters.replay({ filter: { task: id } }));
+    expect(await world.until(world.client.result(id))).toEqual({ seat: 8 });
+  });
 });

@@ -28,7 +28,7 @@ import { Sequencer } from './sequencer.js';
 import type { CodeStep, Engine, Step, StepEnd, UpdateStep, WaitStep } from './step.js';
 import { type OutsideWait, Suspender } from './suspender.js';
 import { TaskView } from './task-view.js';
-import { ErrorClasses, encodeValue } from './values.js';
+import { ErrorClasses, encodePartially, encodeValue } from './values.js';
 
 /** What sets a workflow apart from a plain handler that waits. */
 export interface WorkflowTraits {
@@ -375,6 +375,11 @@ export class Execution implements Engine {
       end = { ...encodeValue(ran.value, `The result of step '${name}'`), ...(undo !== undefined && { undo: true }) };
     } catch (error) {
       end = this.#failure(name, error);
+      if ('value' in ran && undo !== undefined) {
+        // The step took effect. Only a final failure stays in the history, where compensation finds it.
+        end = { ...end, ...encodePartially(ran.value), undo: true };
+        await this.#history.append([{ kind: 'final', steps: [name] }]);
+      }
     }
     await this.#finish(step, { ...end, ...about }, beganAt);
   }

@@ -131,6 +131,11 @@ export function encodeValue(value: unknown, what: string): EncodedValue {
   }
 }
 
+/** What can be stored of a result that encodeValue() refuses, for the `undo` of its step. Never throws. */
+export function encodePartially(value: unknown): EncodedValue {
+  return new Encoder({ isStrict: false }).encode(value);
+}
+
 /** Never throws: what cannot be stored is left out. Unlike a result, an error also keeps its dates and classes. */
 export function encodeError(thrown: unknown, classes: ErrorClasses): EncodedValue {
   return new Encoder({ isStrict: false, classes }).encode(thrown);

@@ -18,7 +18,7 @@ import { History } from '../durable/history.js';
 import { throughOutages } from '../durable/outage.js';
 import { defersTask, runWithRetries } from '../durable/run-code.js';
 import type { CodeStep, Step, StepEnd } from '../durable/step.js';
-import { encodeValue } from '../durable/values.js';
+import { encodePartially, encodeValue } from '../durable/values.js';
 import { taskEnd } from '../durable/waits.js';
 import { findSteps } from './undo-replay.js';
 import { undoTaskOf } from './undo-task.js';
@@ -122,7 +122,8 @@ class Compensation {
     const target = wait.target!;
     if (wait.for === 'step') {
       const agent = await this.#call(() => ports.agents.find(agentOf(target)));
-      if (agent?.instance === target && agent.status !== 'offline' && sinceMs < MAX_RUNNING_MS) return { isRunning: true };
+      if (agent?.instance === target && agent.status !== 'offline' && sinceMs < MAX_RUNNING_MS)
+        return { isRunning: true };
       await this.#runAgain(wait);
       return undefined;
     }
@@ -150,14 +151,11 @@ class Compensation {
     if (step === undefined) return void this.#missing.add(name);
     const key = keyOfStep(this.#task.id, name, this.#history.progress.effectNumber(name));
     const ran = await runWithRetries(this.#attempt, step.retry, async () =>
-      encodeValue(
-        await this.#attempt.calls.replaying(this.#task.id, key, () => step.act(key)),
-        `The result of step '${name}'`,
-      ),
+      this.#attempt.calls.replaying(this.#task.id, key, () => step.act(key)),
     );
     this.#attempt.signal.throwIfAborted();
     const { agent } = this.#attempt;
-    await this.#record(wait, { agent, ...('value' in ran ? { ...ran.value, undo: true } : failedWith(ran.error)) });
+    await this.#record(wait, { agent, ...('value' in ran ? undoableEnd(name, ran.value) : failedWith(ran.error)) });
   }
 
   async #record(wait: WaitEntry, end: StepEnd): Promise<void> {
@@ -218,6 +216,15 @@ class Compensation {
 
   #call<T>(call: () => Promise<T>): Promise<T> {
     return throughOutages(this.#attempt.client.instance, this.#attempt.signal, call);
+  }
+}
+
+/** A step whose result cannot be stored has failed, but it has taken effect too. */
+function undoableEnd(name: string, result: unknown): StepEnd {
+  try {
+    return { ...encodeValue(result, `The result of step '${name}'`), undo: true };
+  } catch (error) {
+    return { ...failedWith(error), ...encodePartially(result), undo: true };
   }
 }
 
