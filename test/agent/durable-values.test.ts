@@ -18,7 +18,8 @@ const { value: anyValue } = fc.letrec((tie) => ({
     fc.array(fc.tuple(tie('value'), tie('value')), { maxLength: 3 }).map((pairs) => new Map(pairs)),
     fc
       .array(fc.tuple(fc.constantFrom('a', 'output', '__proto__', ''), tie('value')), { maxLength: 3 })
-      .map((pairs) => Object.fromEntries(pairs)),
+      // A field that is undefined is left out, as in JSON.
+      .map((pairs) => Object.fromEntries(pairs.filter(([, field]) => field !== undefined))),
   ),
 }));
 
