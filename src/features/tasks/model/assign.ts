@@ -75,7 +75,7 @@ function findFree(model: TaskModel, capability: string, priority: PriorityClass)
   const queuedUntil = model.queued.get(capability) ?? 0;
   if (queuedUntil >= model.now + CROWDED_MS / 2) return undefined;
   // Each time another one is first, so that idle agents take turns.
-  const turn = (model.now * 1000) % 1_000_000;
+  const turn = Math.floor(model.now * 1000) % 1_000_000;
   // An agent that takes none now may have an open breaker. To try again it needs a task that waits in a queue.
   const isAnyShut = openings.some(({ urgent }) => urgent === 0);
   let best: Opening | undefined;
