@@ -1,6 +1,6 @@
 // The client that is measured: everything it does is the public SDK, but for the registry's 10,000 cards.
 const { actor } = require('../actor.cjs');
-const { drive, median, now, payload, percentile } = require('../measure.cjs');
+const { drive, inWindow, median, now, payload, percentile } = require('../measure.cjs');
 const { connect } = require('../../dist/index.js');
 const { submitting } = require('../marks.cjs');
 const { shapes } = require('../shapes.cjs');
@@ -10,13 +10,11 @@ let client;
 /** Tasks and requests that were sent to be echoed. */
 let asked = 0;
 
-/** Runs `count` calls with at most `window` under way. */
-async function inWindow(count, window, once) {
-  let left = count;
-  const lane = async () => {
-    while (left-- > 0) await once();
-  };
-  await Promise.all(Array.from({ length: window }, lane));
+async function suspended(id) {
+  for (let task = await client.task(id); task.status !== 'suspended'; task = await client.task(id)) {
+    if (task.finished_at !== undefined) throw new Error(`workflow ${id} is ${task.status}: ${task.error?.message}`);
+    await new Promise((resolve) => setTimeout(resolve, 5));
+  }
 }
 
 actor({
@@ -82,6 +80,27 @@ actor({
     const run = async () => client.result(await client.submit('bench-steps', { steps }));
     await Promise.all(Array.from({ length: count }, run));
     return now() - began;
+  },
+
+  trivial: (count, window, steps) =>
+    inWindow(count, window, async () => {
+      const sum = await client.result(await client.submit('bench-trivial', { steps }));
+      if (sum !== steps) throw new Error(`the result is ${sum}`);
+    }),
+
+  /** With a timeout, a workflow that waits is suspended immediately instead of after a second. */
+  async startChat() {
+    const { id } = await client.submit('bench-chat', {}, { timeoutMs: 60_000 });
+    await suspended(id);
+    return id;
+  },
+
+  /** Posts messages of 1 KiB, each after the workflow was suspended. */
+  async chat(id, turns) {
+    for (let i = 0; i < turns; i++) {
+      await client.workflows.post(id, 'chat', body);
+      await suspended(id);
+    }
   },
 
   /** Stores so many workflows. */

@@ -1,4 +1,5 @@
 // The interface of the store of workflows. The tasks that run them are stored with all others, in Redis.
+import type { TaskReason } from '../tasks/contract.js';
 import type { StateData, Status, StepKind } from './contract.js';
 
 export interface ShownWait {
@@ -17,13 +18,31 @@ export interface Details {
   /** The version of the code that started the workflow. */
   readonly codeVersion?: string;
   /** How and when its task ended. Unset again if the task is replayed. */
-  readonly ended?: { readonly as: 'completed' | 'failed' | 'cancelled'; readonly at: number };
+  readonly ended?: {
+    readonly as: 'completed' | 'failed' | 'cancelled';
+    readonly at: number;
+    readonly reason?: TaskReason;
+    readonly error?: { readonly code: string; readonly message: string };
+  };
   /** What the steps in `doing` wait for. */
   readonly waits?: Readonly<Record<string, ShownWait>>;
   /** A caller has added an entry that no attempt may have read yet. */
   readonly isUnread?: true;
+  /** The store has the submission of its task. */
+  readonly isSaved?: true;
+  /** The approval that its task needs before it runs was given. */
+  readonly isApproved?: true;
 }
-export const DETAILS = ['owner', 'firstOwner', 'codeVersion', 'ended', 'waits', 'isUnread'] as const;
+export const DETAILS = [
+  'owner',
+  'firstOwner',
+  'codeVersion',
+  'ended',
+  'waits',
+  'isUnread',
+  'isSaved',
+  'isApproved',
+] as const;
 
 /** Times are ms since 1970, by the clock of the store. */
 export interface StoredWorkflow extends Details {
@@ -62,7 +81,7 @@ export interface Change {
     readonly type: string;
     readonly hasTask: boolean;
     readonly ifExists: 'write' | 'refuse';
-    /** Without it, a hidden workflow is listed from now on, with this type. */
+    /** Without it, a hidden workflow is listed from now on, with this type, and starts now. */
     readonly isHidden?: boolean;
   };
   /** Only if the workflow has this owner ('foreign' otherwise). A workflow that is created gets it. */
@@ -83,6 +102,8 @@ export interface Change {
   readonly version?: number;
   /** JSON of each, see history.ts. */
   readonly entries?: readonly string[];
+  /** What is needed to store its task again, see backup.ts. Only for a store that has `submissions`. */
+  readonly submission?: { readonly text: string; readonly unique?: string | undefined };
   /** null removes a detail. */
   readonly set?: {
     readonly doing?: Readonly<Record<string, number>>;
@@ -121,8 +142,20 @@ export const MAX_HISTORY = `${MAX_ENTRIES} entries, or ${MAX_BYTES / 1024 / 1024
 /** When a manager first checks a new workflow. */
 export const FIRST_LOOK_MS = 60_000;
 
+/** Reads what is needed after Redis has lost the tasks of workflows. */
+export interface SubmissionStore {
+  /** The text of `Change.submission`. */
+  find(id: string): Promise<string | undefined>;
+  /** The latest workflow that was submitted with this digest of a unique key. */
+  holder(unique: string): Promise<string | undefined>;
+  /** Ids in order, including all hidden and listed workflows that have not ended or may have steps to undo. */
+  unfinished(after: string, limit: number, prefix?: string): Promise<readonly string[]>;
+}
+
 /** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown; repeating the call is safe. */
 export interface WorkflowStore {
+  /** Only a store that survives the loss of Redis has it. */
+  readonly submissions?: SubmissionStore;
   write(id: string, change: Change): Promise<Written>;
   find(id: string): Promise<StoredWorkflow | undefined>;
   /** A part of the log, in order: up to `limit` entries after that number. It ends early at about 1 MiB; empty: there are no more. */
