@@ -71,6 +71,7 @@ export class Fleet {
   readonly #broken = new Set<Member>();
   readonly #gone = new Set<string>();
   #brokerAway = false;
+  #suffixes = 0;
   #ended = false;
 
   constructor(parts: FleetParts) {
@@ -101,7 +102,9 @@ export class Fleet {
     const { world, seed, latency } = this.#parts;
     const incarnation = (this.#starts.get(name) ?? 0) + 1;
     this.#starts.set(name, incarnation);
-    const process = new SimulatedProcess(name, incarnation, world.time, Chance.of(seed, `${name}#${incarnation}`));
+    const chance = Chance.of(seed, `${name}#${incarnation}`);
+    const newSuffix = (): string => (++this.#suffixes).toString(36).padStart(6, '0');
+    const process = new SimulatedProcess(name, incarnation, world.time, chance, newSuffix);
     const bus = world.memory.broker.connect(String(process));
     const busLink = new BusLink(process, world, latency, bus);
     const storeLink = new StoreLink(process, world, latency, world.stores());

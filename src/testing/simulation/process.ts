@@ -22,7 +22,8 @@ export class SimulatedProcess {
   readonly #time: VirtualTime;
   #onDeath: (() => void)[] = [];
 
-  constructor(name: string, incarnation: number, time: VirtualTime, chance: Chance) {
+  /** `newSuffix`: returns six characters that are unique in the simulation. */
+  constructor(name: string, incarnation: number, time: VirtualTime, chance: Chance, newSuffix: () => string) {
     this.name = name;
     this.incarnation = incarnation;
     this.chance = chance;
@@ -35,7 +36,11 @@ export class SimulatedProcess {
     let made = 0;
     const label = `${name.replaceAll(/[^a-z0-9]/g, '')}x${incarnation}`;
     this.names = {
-      name: () => `${label}x${made++}`,
+      name: (length) => {
+        const labeled = `${label}x${made++}`;
+        // agentOf() finds the agent of an instance by removing exactly six characters.
+        return length === 6 ? newSuffix() : labeled;
+      },
       runId: () => `${label}n${made++}`,
     };
   }

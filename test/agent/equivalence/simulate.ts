@@ -83,7 +83,6 @@ class Simulation {
     const chance = new Chance(1);
     const subjects = () => ({ program: scenario.program, recording: this.#recording });
     const options = { concurrency: 100 };
-    let named = 0;
     this.#scenario = scenario;
     this.#world = new SimulatedWorld(() => chance.next());
     this.#fleet = new Fleet({
@@ -96,11 +95,7 @@ class Simulation {
         { id: 'runner', options, offers: (self) => programOffers(subjects, this.#processOf(self)) },
         { id: 'worker', options, offers: (self) => [workerOffer(subjects, this.#processOf(self))] },
       ],
-      tamper: (given, { name, process }) => {
-        // Compensation finds the agent of an instance by removing six characters, as real names have.
-        const ports = { ...given, names: { ...given.names, name: () => String(++named).padStart(6, '0') } };
-        return name === AGENT ? this.#withPoints(tamper(ports), process) : ports;
-      },
+      tamper: (ports, { name, process }) => (name === AGENT ? this.#withPoints(tamper(ports), process) : ports),
     });
   }
 
