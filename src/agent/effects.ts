@@ -2,13 +2,13 @@
 
 import type { Clock } from '../base/clock.js';
 import { InvalidInput, NotSupported } from '../base/errors.js';
+import { jsonLoss } from '../base/json-loss.js';
 import { untilStored } from '../base/until-stored.js';
 import { LeaseLost } from '../features/tasks/errors.js';
 import { MOST_EFFECTS } from '../features/tasks/model/model.js';
 import type { TaskStore } from '../features/tasks/store.js';
 import type { OnceAnswer } from '../features/tasks/store-types.js';
 import type { Emitter } from '../telemetry/emitter.js';
-import { jsonLoss } from '../base/json-loss.js';
 import { decodeValue, encodeValue, type Stored } from './durable/values.js';
 
 /** The longest JSON of one result, in bytes. */

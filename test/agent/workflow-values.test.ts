@@ -17,7 +17,7 @@ afterEach(async () => {
 async function run(...offers: Offer[]) {
   running = await agent('runner', offers, { concurrency: 20 }).start(world.client);
   const { id } = await world.client.submit('main', {});
-  return { id, ...(await world.until(world.client.outcome(id))) };
+  return world.until(world.client.outcome(id));
 }
 const undoResult = (id: string) => world.until(world.client.result(`${id}.undo-1`));
 
