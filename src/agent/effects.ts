@@ -2,6 +2,7 @@
 
 import type { Clock } from '../base/clock.js';
 import { InvalidInput, NotSupported } from '../base/errors.js';
+import { jsonLoss } from '../base/json-loss.js';
 import { untilStored } from '../base/until-stored.js';
 import { LeaseLost } from '../features/tasks/errors.js';
 import { MOST_EFFECTS } from '../features/tasks/model/model.js';
@@ -98,7 +99,10 @@ const TYPED = ' ';
 
 function encode(value: unknown, what: string): string {
   const encoded = encodeValue(value, what);
-  return encoded.types === undefined ? JSON.stringify(encoded.output ?? null) : TYPED + JSON.stringify(encoded);
+  if (encoded.types === undefined) return JSON.stringify(encoded.output ?? null);
+  const typed = TYPED + JSON.stringify(encoded);
+  // The effect is done, so a result that fits only as plain JSON is recorded as that rather than refused.
+  return Buffer.byteLength(typed) > MOST_BYTES && jsonLoss(value, false) === undefined ? JSON.stringify(value) : typed;
 }
 
 function decode<T>(text: string): T {
