@@ -13,9 +13,10 @@ import {
   type StepEntry,
   type WaitEntry,
 } from '../../features/workflows/history.js';
-import { keyOfStep, resumeTarget } from '../../features/workflows/rules.js';
+import { resumeTarget } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
 import { Activity } from './activity.js';
+import { CodeRunner } from './code-runner.js';
 import { isSameRequest, lateMessage, type OpenWait } from './completions.js';
 import { afterMicrotasks, Deliveries } from './deliveries.js';
 import { errorOf, Failures, failedWith } from './failures.js';
@@ -25,12 +26,12 @@ import { LogicalTime } from './logical-time.js';
 import { reinstateLostFailure, tagOfFailure } from './lost-failure.js';
 import { Observer } from './observer.js';
 import { Registrar } from './registrar.js';
-import { defersTask, retryDelayMs, runWithRetries } from './run-code.js';
+import { defersTask } from './run-code.js';
 import { Sequencer } from './sequencer.js';
 import type { CodeStep, Engine, Step, StepEnd, UpdateStep, WaitStep } from './step.js';
 import { type OutsideWait, Suspender } from './suspender.js';
 import { TaskView } from './task-view.js';
-import { ErrorClasses, encodePartially, encodeValue } from './values.js';
+import { ErrorClasses } from './values.js';
 
 /** What sets a workflow apart from a plain handler that waits. */
 export interface WorkflowTraits {
@@ -61,8 +62,6 @@ export async function openHistory(host: Host, isWorkflow: boolean): Promise<Open
 
 /** A new promise each time, since a promise keeps all that waits for it in memory. */
 const never = (): Promise<never> => new Promise(() => undefined);
-/** How long an attempt that fails waits for the code of a step that may have lost a race. */
-const OUTRUN_MS = 10_000;
 const NO_CLASSES = new ErrorClasses();
 
 export class Execution implements Engine {
@@ -79,12 +78,12 @@ export class Execution implements Engine {
   readonly #suspender: Suspender;
   readonly #activity: Activity;
   readonly #time: LogicalTime;
+  readonly #code: CodeRunner;
   readonly #asked = new Map<string, { readonly step: Step; readonly ended: Promise<StepEntry> }>();
   /** What the code of steps threw in this attempt. The code gets the original, which may have more than was stored. */
   readonly #thrown = new Map<string, unknown>();
-  /** Steps that are being registered, created or started, and code that runs. */
+  /** Steps that are being registered, created or started. */
   readonly #starting = new Set<Promise<void>>();
-  readonly #running = new Set<Promise<void>>();
   /** The part of `#starting` before a wait is known to the sequencer. */
   readonly #registering = new Set<Promise<unknown>>();
   /** Waits whose task or vote is being created. */
@@ -94,8 +93,6 @@ export class Execution implements Engine {
   readonly #offs: Cancel[] = [];
   /** Steps that begin when the pause ends. */
   #paused: { readonly wait: OutsideWait; readonly steps: Step[] } | undefined;
-  /** A timer, event or approval ended while the code of a step ran. That step may have lost a race, and may never end. */
-  #isOutrun = false;
   #beganAt: number | undefined;
   #hasProgressed = false;
   /** The code has returned or thrown, or was interrupted. */
@@ -117,6 +114,17 @@ export class Execution implements Engine {
     this.#deliveries = new Deliveries(history.progress, instance.ports.clock, (entry) => this.#onDelivered(entry));
     this.#time = new LogicalTime(instance.ports.clock, history.progress);
     this.#activity = new Activity(instance, history, this.#interrupt);
+    this.#code = new CodeRunner({
+      host,
+      history,
+      activity: this.#activity,
+      now: () => view.now(),
+      beforeUndoable: () => workflow!.beforeUndoable(),
+      track: (set, work) => this.#track(set, work),
+      at: (time, next) => this.#at(time, next),
+      failure: (name, error) => this.#failure(name, error),
+      finish: (step, end, at) => this.#finish(step, end, at),
+    });
     const observer = new Observer(host, history, view);
     this.#sequencer = new Sequencer({
       host,
@@ -137,7 +145,7 @@ export class Execution implements Engine {
       waits: this.#sequencer.waits,
       outside: this.#outside,
       closings: observer.closings,
-      isWorking: (isCrowded) => this.#starting.size + this.#running.size > 0 || this.#isHeld(isCrowded),
+      isWorking: (isCrowded) => this.#starting.size + this.#code.running.size > 0 || this.#isHeld(isCrowded),
       isBusy: () => this.#isBusy(),
       suspend: (end) => this.#suspend(end),
     });
@@ -273,7 +281,8 @@ export class Execution implements Engine {
   async threw(error: unknown): Promise<unknown> {
     this.end();
     if (this.#host.signal.aborted) return error;
-    await this.#stepsInProgress();
+    await settled(this.#starting);
+    await this.#code.drain();
     if (this.#host.signal.aborted) return error;
     const { progress } = this.#history;
     const causes = this.#failures.stepsIn(error);
@@ -300,17 +309,6 @@ export class Execution implements Engine {
     // Another attempt would fail in the same way, or multiply the retries of the step.
     if (final !== undefined || (causes.some(hasOwnRetries) && !defersTask(error))) return withoutRetry(error);
     return error;
-  }
-
-  /** Waits until their results are stored, so that the next attempt does not repeat them. */
-  async #stepsInProgress(): Promise<void> {
-    await settled(this.#starting);
-    let cancel: Cancel | undefined;
-    await new Promise<void>((resolve) => {
-      if (this.#isOutrun) cancel = this.#host.client.instance.ports.clock.after(OUTRUN_MS, resolve);
-      void settled(this.#running).then(resolve);
-    });
-    cancel?.();
   }
 
   get #classes(): ErrorClasses {
@@ -353,77 +351,25 @@ export class Execution implements Engine {
     const start = (): Promise<void> => {
       const refusal = step.refusal?.();
       if (refusal !== undefined) return this.#finish(step, this.#failure(step.name, refusal), this.now());
-      if (step.kind === 'step') return this.#startCode(step);
+      if (step.kind === 'step') return this.#code.start(step);
       if (step.kind === 'update') return this.#update(step);
       return this.#register(step);
     };
     this.#track(this.#starting, start);
   }
 
-  async #startCode(step: CodeStep<unknown>): Promise<void> {
-    const { name } = step;
-    const retry = this.progress.retries.get(name);
-    const at = retry?.at ?? this.now();
-    this.#activity.began(name, at);
-    if (retry !== undefined && retry.until > this.now()) return this.#backOff(step, retry.until);
-    if (this.#running.size === 0) this.#isOutrun = false;
-    if (step.undo !== undefined) {
-      await this.#workflow!.beforeUndoable();
-      // If the workflow ends while the code runs, compensation must know that the step may have taken effect.
-      const target = this.#host.client.instance.id;
-      await this.#history.append([{ kind: 'wait', step: name, for: 'step', at, target, undo: true }]);
-      if (this.#host.signal.aborted) return this.#withdraw(name);
-    }
-    this.#track(this.#running, () => this.#runCode(step, at));
-  }
-
-  async #runCode(step: CodeStep<unknown>, beganAt: number): Promise<void> {
-    const { name, undo, retry } = step;
-    const key = keyOfStep(this.#host.id, name, this.#history.progress.effectNumber(name));
-    const ran = await runWithRetries(this.#host, undefined, () => this.#host.calls.within(key, () => step.act(key)));
-    // After the attempt has ended, an error is most likely caused by its signal.
-    if ('error' in ran && this.#host.signal.aborted) return undo === undefined ? undefined : this.#withdraw(name);
-    const attempts = (this.progress.retries.get(name)?.attempts ?? 0) + 1;
-    const { random } = this.#host.client.instance.ports;
-    const delayMs = 'error' in ran ? retryDelayMs(ran.error, retry, attempts, random) : undefined;
-    if (delayMs !== undefined) {
-      const until = Math.ceil(this.now() + delayMs);
-      await this.#history.append([{ kind: 'retry', step: name, attempts, at: beganAt, until }]);
-      return this.#backOff(step, until);
-    }
-    const about = { agent: this.#host.agent, ...(retry !== undefined && { attempts }) };
-    let end: StepEnd;
-    try {
-      if ('error' in ran) throw ran.error;
-      end = { ...encodeValue(ran.value, `The result of step '${name}'`), ...(undo !== undefined && { undo: true }) };
-    } catch (error) {
-      end = this.#failure(name, error);
-      if ('value' in ran && undo !== undefined) {
-        // The step took effect. Only a final failure stays in the history, where compensation finds it.
-        end = { ...end, ...encodePartially(ran.value), undo: true };
-        await this.#history.append([{ kind: 'final', steps: [name] }]);
-      }
-    }
-    await this.#finish(step, { ...end, ...about }, beganAt);
-  }
-
-  /** Starts the code of a step again at `until`. The task may be suspended meanwhile. */
-  #backOff(step: CodeStep<unknown>, until: number): void {
+  /** The task may be suspended meanwhile. */
+  #at(time: number, next: () => Promise<void>): void {
     if (this.#isOver) return;
-    const wait = { until };
-    const again = async (): Promise<void> => {
+    const wait = { until: time };
+    const resume = async (): Promise<void> => {
       this.#outside.delete(wait);
       await this.#suspender.reclaim();
-      if (!this.#isOver) await this.#startCode(step);
+      if (!this.#isOver) await next();
     };
     this.#outside.add(wait);
     const { clock } = this.#host.client.instance.ports;
-    this.#offs.push(clock.after(Math.max(1, until - this.now()), () => this.#track(this.#starting, again)));
-  }
-
-  /** A step with `undo` has not taken effect. */
-  #withdraw(name: string): Promise<void> {
-    return this.#history.append([{ kind: 'repeat', names: [name], keepsKeys: true }]);
+    this.#offs.push(clock.after(Math.max(1, time - this.now()), () => this.#track(this.#starting, resume)));
   }
 
   async #update(step: UpdateStep<unknown>): Promise<void> {
@@ -573,8 +519,7 @@ export class Execution implements Engine {
 
   #onDelivered({ kind, at }: StepEntry): void {
     this.#time.onDelivered(at);
-    const isOutside = kind === 'sleep' || kind === 'event' || kind === 'approval';
-    if (isOutside && this.#running.size > 0) this.#isOutrun = true;
+    if (kind === 'sleep' || kind === 'event' || kind === 'approval') this.#code.onOutrun();
   }
 
   #noteReplayed(): void {
@@ -663,9 +608,9 @@ export class Execution implements Engine {
 /** Whether the step needs code, an agent or a person to start. */
 const isWork = ({ kind }: Step): boolean => kind !== 'sleep' && kind !== 'event' && kind !== 'update';
 
-/** Resolves when all the sets are empty. */
-async function settled(...sets: readonly ReadonlySet<Promise<unknown>>[]): Promise<void> {
-  while (sets.some(({ size }) => size > 0)) await Promise.allSettled(sets.flatMap((set) => [...set]));
+/** Resolves when the set is empty. */
+async function settled(set: ReadonlySet<Promise<unknown>>): Promise<void> {
+  while (set.size > 0) await Promise.allSettled(set);
 }
 
 function withoutRetry(error: unknown): unknown {

@@ -1,0 +1,116 @@
+// Runs the code of steps, and retries it by the policy of its step. Retries are recorded, so that they count across
+// attempts and the task can be suspended between them.
+import type { Cancel } from '../../base/clock.js';
+import { keyOfStep } from '../../features/workflows/rules.js';
+import type { Activity } from './activity.js';
+import type { History } from './history.js';
+import type { Host } from './host.js';
+import { throughOutages } from './outage.js';
+import { retryDelayMs } from './run-code.js';
+import type { CodeStep, StepEnd } from './step.js';
+import { encodePartially, encodeValue } from './values.js';
+
+/** How long an attempt that fails waits for code that may have lost a race. */
+const OUTRUN_MS = 10_000;
+
+export interface CodeRunnerDeps {
+  readonly host: Host;
+  readonly history: History;
+  readonly activity: Activity;
+  /** By the clock of the task store. */
+  readonly now: () => number;
+  readonly beforeUndoable: () => Promise<void>;
+  /** Keeps the promise of the work in the set until it is settled, and interrupts the attempt if it rejects. */
+  readonly track: (set: Set<Promise<void>>, work: () => Promise<void>) => void;
+  /** Calls `next` at that time, unless the attempt has ended or was suspended. */
+  readonly at: (time: number, next: () => Promise<void>) => void;
+  readonly failure: (name: string, error: unknown) => StepEnd;
+  readonly finish: (step: CodeStep<unknown>, end: StepEnd, beganAt: number) => Promise<void>;
+}
+
+export class CodeRunner {
+  readonly running = new Set<Promise<void>>();
+  readonly #deps: CodeRunnerDeps;
+  #isOutrun = false;
+
+  constructor(deps: CodeRunnerDeps) {
+    this.#deps = deps;
+  }
+
+  /** Resolves when the code has started, or waits for its next retry. */
+  async start(step: CodeStep<unknown>): Promise<void> {
+    const { host, history, activity, now } = this.#deps;
+    const { name } = step;
+    const retry = history.progress.retries.get(name);
+    const at = retry?.at ?? now();
+    activity.began(name, at);
+    if (retry !== undefined && retry.until > now()) return this.#deps.at(retry.until, () => this.start(step));
+    if (this.running.size === 0) this.#isOutrun = false;
+    if (step.undo !== undefined) {
+      await this.#deps.beforeUndoable();
+      // If the workflow ends while the code runs, compensation must know that the step may have taken effect.
+      const target = host.client.instance.id;
+      await history.append([{ kind: 'wait', step: name, for: 'step', at, target, undo: true }]);
+      if (host.signal.aborted) return this.#withdraw(step);
+    }
+    this.#deps.track(this.running, () => this.#run(step, at));
+  }
+
+  /** A timer, event or approval has ended. Code that is running may have lost a race against it, and may never end. */
+  onOutrun(): void {
+    if (this.running.size > 0) this.#isOutrun = true;
+  }
+
+  /** Waits until the results of running code are stored, so that the next attempt does not repeat it. */
+  async drain(): Promise<void> {
+    let cancel: Cancel | undefined;
+    await new Promise<unknown>((resolve) => {
+      if (this.#isOutrun) cancel = this.#deps.host.client.instance.ports.clock.after(OUTRUN_MS, () => resolve(null));
+      void Promise.allSettled(this.running).then(resolve);
+    });
+    cancel?.();
+  }
+
+  async #run(step: CodeStep<unknown>, beganAt: number): Promise<void> {
+    const { host, history, now } = this.#deps;
+    const { instance } = host.client;
+    const { name, retry } = step;
+    const key = keyOfStep(host.id, name, history.progress.effectNumber(name));
+    const attempts = (history.progress.retries.get(name)?.attempts ?? 0) + 1;
+    const about = { agent: host.agent, ...(retry !== undefined && { attempts }) };
+    let value: unknown;
+    try {
+      value = await throughOutages(instance, host.signal, () => host.calls.within(key, () => step.act(key)));
+    } catch (error) {
+      // After the attempt has ended, an error is most likely caused by its signal.
+      if (host.signal.aborted) return this.#withdraw(step);
+      const delayMs = retryDelayMs(error, retry, attempts, instance.ports.random);
+      if (delayMs === undefined)
+        return this.#deps.finish(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
+      const until = Math.ceil(now() + delayMs);
+      await history.append([{ kind: 'retry', step: name, attempts, at: beganAt, until }]);
+      return this.#deps.at(until, () => this.start(step));
+    }
+    const end = this.#endWith(step, value);
+    // The step took effect. Only a final failure stays in the history, where compensation finds it.
+    if (end.error !== undefined && end.undo) await history.append([{ kind: 'final', steps: [name] }]);
+    await this.#deps.finish(step, { ...end, ...about }, beganAt);
+  }
+
+  /** The step fails if its result cannot be stored. */
+  #endWith({ name, undo }: CodeStep<unknown>, value: unknown): StepEnd {
+    try {
+      return { ...encodeValue(value, `The result of step '${name}'`), ...(undo !== undefined && { undo: true }) };
+    } catch (error) {
+      return {
+        ...this.#deps.failure(name, error),
+        ...(undo !== undefined && { ...encodePartially(value), undo: true }),
+      };
+    }
+  }
+
+  /** Records that a step with `undo` has not taken effect. */
+  async #withdraw({ name, undo }: CodeStep<unknown>): Promise<void> {
+    if (undo !== undefined) await this.#deps.history.append([{ kind: 'repeat', names: [name], keepsKeys: true }]);
+  }
+}
