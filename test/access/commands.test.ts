@@ -19,6 +19,7 @@ const OTHERS = new Set([
   'digest',
   'discard',
   'restore',
+  'save',
 ]);
 const WITHOUT = /^(access|local|reference|testing|cli\/commands\/access)\//;
 

@@ -52,7 +52,7 @@ it('gives the same samples in both forms, one after the other and at once', asyn
   expect(plain).toEqual(first);
   expect(plain.contentType).toBe(PLAIN);
   expect(plain.text).toContain(
-    '# HELP muster_tasks_completed_total Tasks completed.\n# TYPE muster_tasks_completed_total counter\nmuster_tasks_completed_total{capability="c"} 1',
+    '# HELP muster_tasks_completed_total Tasks completed, except those that undo the steps of a workflow.\n# TYPE muster_tasks_completed_total counter\nmuster_tasks_completed_total{capability="c"} 1',
   );
   const samples = (text: string) => text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
   expect(samples(plain.text)).toEqual(samples(open.text));

@@ -100,7 +100,8 @@ it('an approval after its time allows nothing', async () => {
     () => alone.client.instance.ports.schedules.now(),
     (now) => now > Date.parse(waiting!.since) + 200,
   );
-  expect(await alone.client.approve(task)).toBe(true);
+  expect(await alone.client.approve(task)).toBe(false);
+  await alone.manager();
   expect(await alone.client.result(task)).toBe(false);
   await alone.close();
 });
