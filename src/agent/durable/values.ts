@@ -21,7 +21,7 @@ export type Stored<T> = unknown extends T
       ? Stored<Converted>
       : T extends AnyFunction | symbol
         ? undefined
-        : T extends NodeJS.TypedArray
+        : T extends TypedArray
           ? T
           : T extends RegExp | ArrayBufferLike | DataView | Promise<unknown>
             ? Record<string, never>
@@ -32,6 +32,7 @@ export type Stored<T> = unknown extends T
                 : T extends readonly unknown[]
                   ? { [Index in keyof T]: Stored<T[Index]> }
                   : { [Name in keyof T as T[Name] extends AnyFunction ? never : Name]: Stored<T[Name]> };
+type TypedArray = ArrayBufferView & { readonly BYTES_PER_ELEMENT: number };
 type AnyFunction = (...args: never[]) => unknown;
 
 export type ErrorClass = abstract new (...args: never[]) => object;
