@@ -2,7 +2,10 @@
 import { agent, capability, connect, workflow } from 'muster';
 
 const review = capability('review').handle(({ pr }) => ({ risk: pr > 40 ? 0.6 : 0.1 }));
-const test = capability('test').handle(({ suite }) => `${suite}: passed`);
+const test = capability('test').handle(async ({ suite }) => {
+  if (suite === 'browser') await new Promise((resolve) => setTimeout(resolve, 500));
+  return `${suite}: passed`;
+});
 
 const book = () => {
   console.log('booked server-7');
