@@ -1,4 +1,4 @@
-// The timeline of a workflow: what each step did, what is under way, and the way back to an earlier step.
+// The timeline of a workflow: what each step did, what is in progress, and the way back to an earlier step.
 import { useRef, useState } from 'preact/hooks';
 import type { WorkflowState, WorkflowStep } from '../features/workflows/contract.js';
 import { decisionText } from '../features/workflows/decision-text.js';
@@ -229,8 +229,8 @@ function whatCame({ kind, output, error, state, decision }: WorkflowStep): strin
 }
 
 const WAITS = {
-  step: 'under way',
-  update: 'under way',
+  step: 'in progress',
+  update: 'in progress',
   task: 'waits for its task',
   approval: 'waits for approval',
   event: 'waits for this event',
