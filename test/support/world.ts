@@ -300,7 +300,10 @@ export class World {
     await Promise.all([...this.#clients].map((client) => (client === this.#client ? undefined : client.close())));
     const { prefix, redis } = this;
     const isBrokerShared = this.amqpUrl === process.env.MUSTER_TEST_AMQP_URL;
-    const names = [...this.#names, ...(await namesWithQueues(redis, prefix))];
+    // If the slot of a cluster has moved, the first command fails and makes the connection follow it.
+    const read = () => namesWithQueues(redis, prefix);
+    const stored = await read().catch((error) => (/^MOVED/.test(error.message) ? read() : Promise.reject(error)));
+    const names = [...this.#names, ...stored];
     const queues = [...queuesOf(prefix, names), ...this.#durable];
     if (!isBrokerShared) await Promise.all(queues.map((queue) => bus.removeQueue(queue)));
     await this.client.close();
