@@ -186,6 +186,19 @@ describe('conversations', () => {
     expect(await result(id)).toEqual(['late', null]);
   });
 
+  it('do not give a message to a wait that expired long before the workflow ends', async () => {
+    await offer(
+      workflow('ask', async (_, flow) => {
+        const owner = await flow.inbox('owner').receive({ expiresMs: 60_000 });
+        return owner ?? (await flow.inbox('deputy').receive({ expiresMs: DAY })) ?? 'nobody';
+      }),
+    );
+    const id = await start('ask');
+    await world.advance(HOUR);
+    await world.client.workflows.post(id, 'owner', 'too late');
+    expect(await result(id)).toBe('nobody');
+  });
+
   it('refuse a receive while an earlier one would take its message', async () => {
     await offer(
       workflow('poll', async (_, flow) => {
@@ -448,6 +461,16 @@ describe('compensation', () => {
       expect(undone).toEqual(['payment', 'room']);
     },
   );
+
+  it('covers a task whose result does not fit its schema', async () => {
+    const book = capability('book', { output: z.string() });
+    await offer(
+      capability('book').handle(() => 7),
+      workflow('trip', (_, flow) => flow.task('book', book, {}, { undo })),
+    );
+    await result(`${await start('trip')}.undo-1`);
+    expect(undone).toEqual([7]);
+  });
 
   it('does not hold earlier steps back for a task that waits for days', async () => {
     await offer(

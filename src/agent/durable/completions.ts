@@ -47,11 +47,15 @@ export function ofMessage(message: Numbered<MessageEntry>): Completion {
   return { at, position: number, end: { output: data, ...(to === 'inbox' && { message: number }) } };
 }
 
+/** Waits that end within this time end together. */
+const SAME_MOMENT_MS = 1000;
+
 /**
  * The entries that give an unread message to an expired wait for it, among the waits for messages with which the code
  * ended. `steps`: in the order in which the code began them.
  */
 export function lateMessage(steps: readonly Step[], progress: Progress): Entry[] | undefined {
+  const lastAt = [...progress.steps.values()].at(-1)?.at ?? 0;
   for (const step of steps.toReversed()) {
     if (step.kind !== 'event' || step.inbox === undefined) break;
     const { kind, name } = step;
@@ -59,6 +63,8 @@ export function lateMessage(steps: readonly Step[], progress: Progress): Entry[]
     const [message] = progress.unread(step.inbox);
     if (recorded?.message !== undefined) break;
     if (recorded === undefined || message === undefined) continue;
+    // The workflow continued to wait after this expiry, so the message is simply late.
+    if (lastAt - (recorded.at ?? 0) > SAME_MOMENT_MS) continue;
     const { at, end } = ofMessage(message);
     const ms = Math.max(0, (recorded.ms ?? 0) + at - (recorded.at ?? at));
     return [

@@ -291,7 +291,8 @@ export class Execution implements Engine {
       this.#workflow === undefined
         ? // A handler waits for the same task again, so a repeat has no effect of its own.
           causes.includes(name) || (!progress.isFinal(name) && progress.steps.get(name)!.task !== undefined)
-        : !progress.isFinal(name);
+        : // A task whose result does not fit has taken effect, and compensation must find it.
+          !progress.isFinal(name) && progress.steps.get(name)!.undo !== true;
     // A failure may have become final in a write that is still in progress.
     if (failed.length > 0) await this.#history.append([]);
     const names = failed.filter(repeats);
