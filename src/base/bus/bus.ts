@@ -175,7 +175,13 @@ export async function openBus(options: BusOptions): Promise<Bus> {
     onReturn: (listener) => sender.onReturn(listener),
     async consume(queue: string, how: ConsumeOptions, onDelivery: (delivery: Delivery) => void) {
       const consumer = new Consumer(context, queue, how, onDelivery);
-      await consuming.attempt(() => consumer.start());
+      try {
+        await consuming.attempt(() => consumer.start());
+      } catch (error) {
+        // A refusal closes the channel, which has scheduled a restart. The caller gets no subscription with which to cancel it.
+        consumer.abandon();
+        throw error;
+      }
       consumers.add(consumer);
       return {
         cancel() {

@@ -81,7 +81,7 @@ export class Consumer implements Subscription {
     }
   }
 
-  /** Stops for good without telling the broker, since the bus is closing. Later deliveries return to their queue when the channel closes. */
+  /** Stops permanently without telling the broker: the start failed, or the bus is closing. Later deliveries return to their queue when the channel closes. */
   abandon(): void {
     this.#isAbandoned = true;
     this.#isCancelled = true;

@@ -10,6 +10,8 @@ import type { PulledDelivery } from './port.js';
 
 // The number of channels. AMQP answers the gets of one channel one after the other.
 const LANES = 4;
+// Bounds the memory of an API process, which reads the inboxes of agents that come and go.
+const MAX_READABLE = 10_000;
 
 interface SharedLane {
   lane: Promise<Lane>;
@@ -21,6 +23,8 @@ export class Getter {
   readonly #declarer: Declarer;
   readonly #lanes: LanePool;
   #shared: SharedLane[] = [];
+  /** Queues that this connection has read. A refusal closes the channel, so any other queue is first read on a channel of its own. */
+  readonly #readable = new Set<string>();
 
   constructor(connection: Connection, declarer: Declarer, lanes: LanePool) {
     this.#connection = connection;
@@ -38,10 +42,12 @@ export class Getter {
   /** Forgets the channels of a lost connection. */
   lost(): void {
     this.#shared = [];
+    this.#readable.clear();
   }
 
   async #getNow(queue: string): Promise<PulledDelivery | undefined> {
-    const shared = this.#leastBusy();
+    const isShared = this.#readable.has(queue);
+    const shared = isShared ? this.#leastBusy() : { lane: this.#lanes.take(), busy: 0 };
     shared.busy += 1;
     let answer: ReturnType<Lane['channel']['get']> | undefined;
     try {
@@ -49,10 +55,18 @@ export class Getter {
       if (!lane.isOpen) throw BrokerUnavailable(this.#connection.where, 'the channel was closed');
       answer = lane.channel.get(queue);
       const raw = await this.#connection.rpc('basic.get', answer);
-      if (raw === false) return undefined;
-      const { deliveryTag, messageCount } = raw.fields;
-      return new AmqpPulledDelivery(fromAmqp(raw, queue), lane, deliveryTag, messageCount);
+      const delivery =
+        raw === false
+          ? undefined
+          : new AmqpPulledDelivery(fromAmqp(raw, queue), lane, raw.fields.deliveryTag, raw.fields.messageCount);
+      if (!isShared) {
+        if (this.#readable.size >= MAX_READABLE) this.#readable.clear();
+        this.#readable.add(queue);
+        this.#lanes.giveBack(lane);
+      }
+      return delivery;
     } catch (error) {
+      this.#readable.delete(queue);
       // A late answer must not be taken for the next one: the channel is closed once its other deliveries are settled.
       this.#drop(shared);
       const lane = await shared.lane.catch(() => undefined);
