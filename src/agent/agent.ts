@@ -22,6 +22,7 @@ import type { AttemptParts } from './attempt.js';
 import { Attempts } from './attempts.js';
 import type { Offer } from './capability.js';
 import { Draining } from './draining.js';
+import { QueueAccess } from './intake/queue-access.js';
 import { Intake } from './intake.js';
 import { Lease } from './lease.js';
 import { LentSlots } from './lent-slots.js';
@@ -83,7 +84,25 @@ export class RunningAgent {
     this.client = new Client(instance, () => this.stop());
     const { ports, config, emitter } = instance;
     const prefix = config.MUSTER_PREFIX;
-    this.#gates = new OpenCapabilities({ instance, agentId: id, offers: this.#offers, intake: () => this.#intake });
+    const sources = sourcesOf(prefix, id, [...this.#offers.keys()]);
+    const queues: QueueAccess = new QueueAccess({
+      queues: instance.taskQueues,
+      sources,
+      clock: ports.clock,
+      emitter,
+      agentId: id,
+      onChange: () => {
+        instance.refusals = queues.explanations;
+        this.#assigned.refresh();
+      },
+    });
+    this.#gates = new OpenCapabilities({
+      instance,
+      agentId: id,
+      offers: this.#offers,
+      queues,
+      intake: () => this.#intake,
+    });
     const parts: AttemptParts = {
       agentId: id,
       instance: instance.id,
@@ -105,6 +124,7 @@ export class RunningAgent {
     this.#assigned = new AssignedTasks({
       ...{ instance, agentId: id, capabilities: [...this.#offers.keys()], capacity: this.#capacity, reserveP0 },
       intake: () => this.#intake,
+      isRefused: (capability) => queues.isRefused(capability),
       onWaiting: () => this.#lent.changed(),
     });
     this.#attempts = new Attempts({
@@ -117,10 +137,10 @@ export class RunningAgent {
       ackAfterMs: options.ackAfterMs,
     });
     this.#intake = new Intake({
-      queues: instance.taskQueues,
+      queues,
       clock: ports.clock,
       emitter,
-      sources: sourcesOf(prefix, id, [...this.#offers.keys()]),
+      sources,
       capacity: this.#capacity,
       reserveP0,
       drain: options.drain ?? 'auto',

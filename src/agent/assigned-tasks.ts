@@ -29,6 +29,7 @@ export interface AssignedTasksParts {
   readonly capacity: number;
   readonly reserveP0: number;
   readonly intake: () => Intake;
+  readonly isRefused: (capability: string) => boolean;
   /** Called whenever `waiting` may have changed. */
   readonly onWaiting: () => void;
 }
@@ -297,7 +298,7 @@ export class AssignedTasks {
     const intake = this.#parts.intake();
     const isOpen = this.#state === 'open' && instance.ports.bus.state === 'ready' && !intake.isStopped;
     return capabilities.map((name) => {
-      const takes = isOpen && !intake.isPaused(name);
+      const takes = isOpen && !intake.isPaused(name) && !this.#parts.isRefused(name);
       const slots = capacity + this.#lent;
       const openings = { name, slots: takes ? slots - reserveP0 : 0, urgent: takes ? slots : 0 };
       return takes && intake.prefetch.assigned > 0 ? { ...openings, prefetch: intake.prefetch.assigned } : openings;

@@ -11,6 +11,7 @@ import type { Probe } from '../features/breakers/store.js';
 import type { Instance } from '../features/instance.js';
 import { CapabilityPaused } from '../features/registry/errors.js';
 import type { RegistryChange } from '../features/registry/store.js';
+import type { TaskQueues } from '../features/tasks/packs/unpacker.js';
 import { breakerResult } from '../features/tasks/rules/attempt-result.js';
 import { undoneBy } from '../features/tasks/rules/of-workflow.js';
 import type { AttemptEnd } from '../features/tasks/rules/verdict.js';
@@ -30,6 +31,7 @@ export interface OpenCapabilitiesParts {
   readonly instance: Instance;
   readonly agentId: string;
   readonly offers: ReadonlyMap<string, Offer>;
+  readonly queues: TaskQueues;
   readonly intake: () => Intake;
 }
 
@@ -138,7 +140,7 @@ export class OpenCapabilities {
   async #try(gate: Gate): Promise<void> {
     const intake = this.#parts.intake();
     const { name } = gate.offer;
-    const { taskQueues } = this.#parts.instance;
+    const { queues: taskQueues } = this.#parts;
     if (gate.trying || gate.probe !== undefined || gate.paused || this.#stopped) return;
     gate.trying = true;
     try {

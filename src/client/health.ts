@@ -48,6 +48,7 @@ function refusal(tasks: TaskStore, clock: Clock): Promise<string | undefined> {
 interface Process {
   readonly id: string;
   readonly closed: boolean;
+  readonly refusals: readonly string[];
   readonly ports: Parameters<typeof missingServers>[0];
 }
 
@@ -60,7 +61,8 @@ export function probesOf(instance: Process): Probes {
       body: { status: instance.closed ? 'closed' : 'ok', instance: instance.id },
     }),
     async ready() {
-      const lacks = await missingServers(instance.ports);
+      const refused = instance.refusals.map((why): Missing => ({ what: 'broker', why }));
+      const lacks = [...(await missingServers(instance.ports)), ...refused];
       const ok = lacks.length === 0 && !instance.closed;
       const status = ok ? 'ready' : instance.closed ? 'closed' : 'not_ready';
       return { ok, body: { status, instance: instance.id, broker: instance.ports.bus.state, missing: lacks } };

@@ -92,6 +92,8 @@ export class Instance {
   readonly breakers: Breakers;
   /** The agent that runs on this instance; undefined for clients and managers. */
   agentId: string | undefined;
+  /** Why RabbitMQ refuses queues of that agent. The process is not ready while there are any. */
+  refusals: readonly string[] = [];
   /** True in the one manager of a fleet that emits events about changes in the registry. */
   announces = false;
   /** Warns of submitted tasks that no agent can take; undefined if the log level hides warnings. */

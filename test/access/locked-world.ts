@@ -116,6 +116,11 @@ export class LockedWorld {
     );
   }
 
+  /** Replaces the roster that apply() reads. */
+  writeRoster(roster: object): void {
+    writeFileSync(this.#roster, JSON.stringify(roster));
+  }
+
   render(...more: string[]): string[] {
     return ['access', 'render', '--agents', this.#roster, '--secrets', this.#secrets, ...more];
   }

@@ -18,6 +18,7 @@ import './apply.suite.js';
 import './broker-only.suite.js';
 import './doctor.suite.js';
 import './doctor-queues.suite.js';
+import './refused-queue.suite.js';
 import './tls.suite.js';
 
 jest.setTimeout(300_000);
