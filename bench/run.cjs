@@ -18,6 +18,7 @@ const figures = {
   ...require('./figures/round-trips.cjs'),
   ...require('./figures/jobs.cjs'),
   ...require('./figures/arrivals.cjs'),
+  ...require('./figures/slots.cjs'),
   ...require('./figures/graphs.cjs'),
   ...require('./figures/standing.cjs'),
   ...require('./figures/doors.cjs'),
