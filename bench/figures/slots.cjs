@@ -28,7 +28,9 @@ function backlogFor({ agents, slots, durations }, spanMs) {
 async function slotsBusy(world, figure, load) {
   const spanMs = world.quick ? 6000 : 12_000;
   const stage = world.stage();
-  const direct = { settings: world.settings(`bench-${figure}`), redisUrl: world.redisUrl };
+  // No manager runs: it would remove the queues while no agent needs them. The client would warn that no agent is online.
+  const settings = { ...world.settings(`bench-${figure}`), MUSTER_LOG_LEVEL: 'error' };
+  const direct = { settings, redisUrl: world.redisUrl };
   let servers = direct;
   if (load.latencyMs > 0) {
     const proxy = await stage.start('latency', 'latency.cjs');
@@ -37,7 +39,6 @@ async function slotsBusy(world, figure, load) {
     );
     servers = { settings: { ...direct.settings, AMQP_URL: amqpUrl, REDIS_URL: redisUrl }, redisUrl };
   }
-  await stage.start('manager', 'muster/manager.cjs', direct.settings);
 
   async function side(name, file) {
     const client = await stage.start(`${name}-client`, file, direct);
