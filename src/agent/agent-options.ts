@@ -2,7 +2,7 @@
 
 import type { NamesOf } from '../base/options.js';
 import type { AgentCard } from '../features/registry/contract.js';
-import type { DrainMode } from './intake.js';
+import type { DrainMode } from './intake/pace.js';
 
 export interface AgentOptions {
   /** A name for people. Default: the id. */
@@ -22,7 +22,7 @@ export interface AgentOptions {
   /** How many of these slots only P0 tasks may use. Default: 0. */
   readonly reserveP0?: number;
   /**
-   * How tasks are fetched. 'push': the broker sends them ahead, for short tasks; 'pull': one at a time, in strict priority; 'auto'
+   * How tasks are fetched. 'push': the broker sends them ahead, for short tasks; 'pull': one for each free slot, in strict priority; 'auto'
    * (default): chosen by how long the tasks take.
    */
   readonly drain?: DrainMode;

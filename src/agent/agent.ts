@@ -12,22 +12,15 @@ import { endOnSignal } from '../client/signals.js';
 import { noteSuccesses } from '../features/dead-letters/last-success.js';
 import type { Instance } from '../features/instance.js';
 import type { RegistryChange } from '../features/registry/store.js';
-import { LeaseLost, TaskCancelled } from '../features/tasks/errors.js';
+import { TaskCancelled } from '../features/tasks/errors.js';
 import { rescueAll } from '../features/tasks/rescuer.js';
 import { createHandlerLog } from '../telemetry/handler-log.js';
 import { type AgentOptions, cardOf } from './agent-options.js';
 import { bindReturns, declareAgentQueues, leaveAgentQueues, waitForAgentQueues } from './agent-queues.js';
-import { AssignedTasks } from './assigned-tasks.js';
-import type { AttemptParts } from './attempt.js';
-import { Attempts } from './attempts.js';
 import type { Offer } from './capability.js';
 import { Draining } from './draining.js';
-import { QueueAccess } from './intake/queue-access.js';
-import { Intake } from './intake.js';
+import { Intake } from './intake/intake.js';
 import { Lease } from './lease.js';
-import { LentSlots } from './lent-slots.js';
-import { OpenCapabilities } from './open-capabilities.js';
-import { sourcesOf } from './queue-turns.js';
 import { Responder } from './responder.js';
 
 const RETRY_MS = 500;
@@ -44,13 +37,9 @@ export class RunningAgent {
   readonly #offers: ReadonlyMap<string, Offer>;
   readonly #options: AgentOptions;
   readonly #intake: Intake;
-  readonly #gates: OpenCapabilities;
   readonly #lease: Lease;
   readonly #responder: Responder;
   readonly #draining: Draining;
-  readonly #attempts: Attempts;
-  readonly #lent: LentSlots;
-  readonly #assigned: AssignedTasks;
   readonly #closePorts: () => Promise<void>;
   #offs: Cancel[] = [];
   #offSignals: Cancel = () => undefined;
@@ -84,82 +73,34 @@ export class RunningAgent {
     this.client = new Client(instance, () => this.stop());
     const { ports, config, emitter } = instance;
     const prefix = config.MUSTER_PREFIX;
-    const sources = sourcesOf(prefix, id, [...this.#offers.keys()]);
-    const queues: QueueAccess = new QueueAccess({
-      queues: instance.taskQueues,
-      sources,
-      clock: ports.clock,
-      emitter,
-      agentId: id,
-      onChange: () => {
-        instance.refusals = queues.explanations;
-        this.#assigned.refresh();
-      },
-    });
-    this.#gates = new OpenCapabilities({
-      instance,
-      agentId: id,
-      offers: this.#offers,
-      queues,
-      intake: () => this.#intake,
-    });
-    const parts: AttemptParts = {
-      agentId: id,
-      instance: instance.id,
-      tasks: ports.tasks,
-      clock: ports.clock,
-      random: ports.random,
-      emitter,
-      workspaceRoot: config.WORKSPACE_DIR,
-      maxPayload: config.MUSTER_MAX_PAYLOAD,
-      log: createHandlerLog(config.MUSTER_LOG_LEVEL, { component: 'handler', agent_id: id }, ports.logSink),
-      onEnded: (attempt, end) => this.#gates.ended(attempt, end),
-      mostWaiting: options.waiting ?? MOST_WAITING,
-      stopping: this.#begunToStop.signal,
-      waiting: () => this.#intake.slots.lent,
-      assigns: () => instance.dispatcher.assigns,
-      clientFor: (...about) => this.client.onBehalfOf(...about),
-    };
-    const reserveP0 = Math.min(options.reserveP0 ?? 0, this.#capacity - 1);
-    this.#assigned = new AssignedTasks({
-      ...{ instance, agentId: id, capabilities: [...this.#offers.keys()], capacity: this.#capacity, reserveP0 },
-      intake: () => this.#intake,
-      isRefused: (capability) => queues.isRefused(capability),
-      onWaiting: () => this.#lent.changed(),
-    });
-    this.#attempts = new Attempts({
-      instance,
-      gates: this.#gates,
-      agentName: options.name ?? id,
-      attempt: parts,
-      intake: () => this.#intake,
-      assigned: this.#assigned,
-      ackAfterMs: options.ackAfterMs,
-    });
+    const log = createHandlerLog(config.MUSTER_LOG_LEVEL, { component: 'handler', agent_id: id }, ports.logSink);
     this.#intake = new Intake({
-      queues,
-      clock: ports.clock,
-      emitter,
-      sources,
+      instance,
+      agentId: id,
+      agentName: options.name ?? id,
+      offers: this.#offers,
       capacity: this.#capacity,
-      reserveP0,
+      reserveP0: Math.min(options.reserveP0 ?? 0, this.#capacity - 1),
       drain: options.drain ?? 'auto',
-      start: (delivery, slot, onNext) => this.#attempts.handle(delivery, slot, onNext),
-      claimEarly: (delivery) => this.#attempts.claimEarly(delivery),
-      onBusy: (busy) => this.#onBusy?.(busy),
-      onLent: () => {
-        this.#lent.changed();
-        this.#assigned.lentChanged();
+      ackAfterMs: options.ackAfterMs,
+      attempt: {
+        agentId: id,
+        instance: instance.id,
+        tasks: ports.tasks,
+        clock: ports.clock,
+        random: ports.random,
+        emitter,
+        workspaceRoot: config.WORKSPACE_DIR,
+        maxPayload: config.MUSTER_MAX_PAYLOAD,
+        log,
+        mostWaiting: options.waiting ?? MOST_WAITING,
+        stopping: this.#begunToStop.signal,
+        assigns: () => instance.dispatcher.assigns,
+        clientFor: (...about) => this.client.onBehalfOf(...about),
       },
-      onOpen: () => this.#assigned.refresh(),
+      onBusy: (busy) => this.#onBusy?.(busy),
     });
-    this.#lent = new LentSlots({
-      ...ports,
-      emitter,
-      instance: instance.id,
-      lent: () => this.#intake.slots.lent + this.#assigned.waiting,
-    });
-    this.#draining = new Draining(id, { instance, attempts: this.#attempts, intake: this.#intake });
+    this.#draining = new Draining(id, { instance, intake: this.#intake });
     this.#lease = new Lease({
       agents: ports.agents,
       clock: ports.clock,
@@ -178,7 +119,7 @@ export class RunningAgent {
       offers: this.#offers,
       most: options.requests ?? Math.max(16, this.#capacity),
       workspaceRoot: config.WORKSPACE_DIR,
-      log: parts.log,
+      log,
       client: this.client,
       isDraining: () => this.#draining.on,
     });
@@ -215,9 +156,9 @@ export class RunningAgent {
     const { ports, outcomes, mailbox, config } = this.#instance;
     const names = [...this.#offers.keys()];
     await declareAgentQueues(this.#instance, this.id, names);
-    this.#offs.push(outcomes.onCancel((id, reason) => this.#attempts.abandon(id, TaskCancelled(id, reason))));
+    this.#offs.push(outcomes.onCancel((id, reason) => this.#intake.runner.abandon(id, TaskCancelled(id, reason))));
     mailbox.add({ onRequest: (event, message) => this.#responder.answer(event, message) });
-    await waitForAll([this.#gates.start(), this.#join()]);
+    await waitForAll([this.#intake.gates.start(), this.#join()]);
     // After joining, not beside it: until Redis answers, the news of this agent has time to reach the clients of this process, so that a
     // request right after start() finds it.
     this.#offs.push(
@@ -240,10 +181,7 @@ export class RunningAgent {
     this.#offSignals = endOnSignal({ kind: 'agent', config, stop: () => this.stop(), busy: () => this.busy });
     await this.#intake.start();
     // A signal may have stopped it already.
-    if (this.#stopping === undefined) {
-      this.#attempts.watch();
-      this.#assigned.start();
-    }
+    if (this.#stopping === undefined) this.#intake.open();
     bindReturns(this.#instance, this.id, names);
   }
 
@@ -253,8 +191,7 @@ export class RunningAgent {
     const card = cardOf(this.id, this.#options, capabilities, this.#capacity);
     const { updated_at } = await ports.agents.join(card, this.#instance.id, 'full', config.MUSTER_LEASE_MS);
     this.#joinedAt = Date.parse(updated_at);
-    this.#lent.joined();
-    this.#assigned.refresh('again');
+    this.#intake.joined();
     emitter.emit('agent.joined', {
       agent: this.id,
       instance: this.#instance.id,
@@ -271,8 +208,7 @@ export class RunningAgent {
     this.#rejoining = true;
     const { emitter, ports, taskCommands, id } = this.#instance;
     emitter.emit('agent.left', { agent: this.id, instance: this.#instance.id, reason: 'lease_expired' });
-    const resume = this.#attempts.hold();
-    this.#attempts.abandonAll((id) => LeaseLost(id));
+    const resume = this.#intake.runner.leaseLost();
     for (let waitMs = REAPED_MS; this.#stopping === undefined; waitMs = RETRY_MS) {
       await sleep(ports.clock, waitMs);
       if (this.#stopping !== undefined) break;
@@ -313,7 +249,7 @@ export class RunningAgent {
     // A change that has come meanwhile may be newer than what was read.
     if (seen !== this.#changes) return this.#catchUp();
     if (this.#stopping !== undefined) return;
-    this.#gates.follow(paused);
+    this.#intake.gates.follow(paused);
     // With its lease the registry forgets a drain: #rejoin() stores it again.
     if (record?.instance === this.#instance.id && record.status !== 'offline') this.#draining.catchUp(record.draining);
   }
@@ -330,7 +266,7 @@ export class RunningAgent {
     ) {
       void this.#rejoin('the registry dropped it');
     }
-    this.#gates.onChange(change);
+    this.#intake.gates.onChange(change);
   }
 
   /** Calls the listener with the number of running tasks whenever it changes, for the agent's utilisation. */
@@ -388,19 +324,13 @@ export class RunningAgent {
     const step = (loop: string, action: () => Promise<unknown>): Promise<unknown> =>
       action().catch((error) => reportFailure(emitter, loop, error));
     this.#responder.stop();
-    this.#gates.stop();
-    this.#attempts.leaving();
+    const closed = step('stop intake', () => this.#intake.close());
     this.#begunToStop.abort();
-    await Promise.all([
-      step('stop intake', () => this.#intake.stop()),
-      step('close openings', () => this.#assigned.close()),
-    ]);
+    await closed;
     await this.#settled(drainMs);
-    this.#attempts.handBackAll(new Error(`Agent '${this.id}' is stopping.`));
+    this.#intake.runner.handBackAll(new Error(`Agent '${this.id}' is stopping.`));
     await this.#settled(6000);
-    this.#attempts.stop();
-    if (this.#joinedAt !== 0) await step('give back', () => this.#assigned.giveBackRest());
-    this.#lent.stop();
+    await step('give back', () => this.#intake.release(this.#joinedAt !== 0));
     for (const off of this.#offs) off();
     await step('stop lease', () => this.#lease.stop());
     // Redis may be unavailable: the lease expires by itself then.

@@ -1,5 +1,5 @@
 // Runs the handler for one attempt at a task, and settles the attempt in Redis. If Redis is unavailable, it tries again until the result is
-// stored, or another agent has the task. Only then does attempts.ts acknowledge the message.
+// stored, or another agent has the task. Only then does the task runner acknowledge the message.
 
 import type { Calls } from '../base/calls.js';
 import type { Cancel, Clock, Random } from '../base/clock.js';

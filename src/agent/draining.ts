@@ -1,17 +1,16 @@
 // Draining: the agent takes nothing new and notes that in the registry, so that callers and dispatchers stop choosing it.
 import { reportFailure } from '../base/service.js';
 import type { Instance } from '../features/instance.js';
-import type { Attempts } from './attempts.js';
-import type { Intake } from './intake.js';
+import type { Intake } from './intake/intake.js';
 
 export class Draining {
   readonly #agent: string;
-  readonly #parts: { readonly instance: Instance; readonly attempts: Attempts; readonly intake: Intake };
+  readonly #parts: { readonly instance: Instance; readonly intake: Intake };
   #on = false;
   /** The registry does not have it yet. */
   #isUnstored = false;
 
-  constructor(agent: string, parts: { instance: Instance; attempts: Attempts; intake: Intake }) {
+  constructor(agent: string, parts: { instance: Instance; intake: Intake }) {
     this.#agent = agent;
     this.#parts = parts;
   }
@@ -35,9 +34,8 @@ export class Draining {
   /** Follows a change that was made in the registry. false: the agent was in that state already. */
   follow(on: boolean): boolean {
     if (this.#on === on) return false;
-    const { instance, attempts, intake } = this.#parts;
+    const { instance, intake } = this.#parts;
     this.#on = on;
-    attempts.leaving(on);
     if (on) {
       instance.emitter.emit('agent.draining', { agent: this.#agent });
       void intake.stop();

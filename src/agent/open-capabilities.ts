@@ -17,7 +17,9 @@ import { undoneBy } from '../features/tasks/rules/of-workflow.js';
 import type { AttemptEnd } from '../features/tasks/rules/verdict.js';
 import type { EndedAttempt } from '../features/tasks/settle.js';
 import type { Offer } from './capability.js';
-import type { Intake } from './intake.js';
+import { Work } from './intake/local-tasks.js';
+import type { Scheduler } from './intake/scheduler.js';
+import { classOf, QueueTurns, type Source } from './queue-turns.js';
 
 /** If no task waits that could be the probe, look again after this time. */
 const LOOK_MS = 1000;
@@ -32,7 +34,8 @@ export interface OpenCapabilitiesParts {
   readonly agentId: string;
   readonly offers: ReadonlyMap<string, Offer>;
   readonly queues: TaskQueues;
-  readonly intake: () => Intake;
+  readonly sources: readonly Source[];
+  readonly scheduler: Scheduler;
 }
 
 interface Gate {
@@ -51,20 +54,18 @@ interface Gate {
 export class OpenCapabilities {
   readonly #parts: OpenCapabilitiesParts;
   readonly #gates = new Map<string, Gate>();
+  readonly #turns: QueueTurns;
   #off: Cancel | undefined;
   #stopped = false;
 
   constructor(parts: OpenCapabilitiesParts) {
     this.#parts = parts;
+    this.#turns = new QueueTurns(parts.sources);
     for (const [name, offer] of parts.offers) {
       const [fleet, own] = namesOf({ capability: name, agent: parts.agentId });
       const idle = { paused: false, off: false, trying: false, timer: undefined, probe: undefined };
       this.#gates.set(name, { offer, fleet, own, failures: new Repeats(parts.instance.ports.clock), ...idle });
     }
-  }
-
-  get capabilities(): IterableIterator<string> {
-    return this.#gates.keys();
   }
 
   /** Reads which capabilities are paused and which breakers are open, and follows changes. */
@@ -73,9 +74,9 @@ export class OpenCapabilities {
     const [paused] = await Promise.all([ports.agents.paused(), breakers.start()]);
     for (const name of paused) if (this.#gates.has(name)) this.#gates.get(name)!.paused = true;
     this.#off = breakers.known.onChange((name) => {
-      for (const gate of this.#gates.values()) if (gate.fleet === name || gate.own === name) void this.#set(gate);
+      for (const gate of this.#gates.values()) if (gate.fleet === name || gate.own === name) this.#set(gate);
     });
-    for (const gate of this.#gates.values()) await this.#set(gate);
+    for (const gate of this.#gates.values()) this.#set(gate);
   }
 
   /** Follows a list of all paused capabilities. */
@@ -83,7 +84,7 @@ export class OpenCapabilities {
     for (const [name, gate] of this.#gates) {
       if (gate.paused === paused.includes(name)) continue;
       gate.paused = !gate.paused;
-      void this.#set(gate);
+      this.#set(gate);
     }
   }
 
@@ -92,7 +93,7 @@ export class OpenCapabilities {
     const gate = this.#gates.get(change.capability);
     if (gate === undefined) return;
     gate.paused = change.kind === 'paused';
-    void this.#set(gate);
+    this.#set(gate);
   }
 
   #openOf(gate: Gate): readonly string[] {
@@ -104,8 +105,8 @@ export class OpenCapabilities {
   }
 
   /** Starts or stops taking tasks of the capability, and schedules the probe. */
-  async #set(gate: Gate): Promise<void> {
-    const { breakers, ports, emitter } = this.#parts.instance;
+  #set(gate: Gate): void {
+    const { breakers, ports } = this.#parts.instance;
     const open = this.#openOf(gate);
     const off = gate.paused || open.length > 0;
     gate.timer?.();
@@ -118,11 +119,7 @@ export class OpenCapabilities {
     }
     if (off === gate.off) return;
     gate.off = off;
-    try {
-      await this.#parts.intake().setPaused(gate.offer.name, off);
-    } catch (error) {
-      reportFailure(emitter, 'pause', error);
-    }
+    this.#parts.scheduler.setPaused(gate.offer.name, off);
   }
 
   #later(gate: Gate, ms: number): void {
@@ -138,21 +135,22 @@ export class OpenCapabilities {
 
   /** Takes one task as the probe, if there is one and no other agent is probing. */
   async #try(gate: Gate): Promise<void> {
-    const intake = this.#parts.intake();
     const { name } = gate.offer;
-    const { queues: taskQueues } = this.#parts;
+    const { queues, scheduler } = this.#parts;
     if (gate.trying || gate.probe !== undefined || gate.paused || this.#stopped) return;
     gate.trying = true;
     try {
       // Reserve the probe only if a task waits: a reserved probe that is given back blocks other agents for a second.
-      const probes =
-        !intake.full && (await intake.turns.waits(taskQueues, name)) ? await this.#probes(gate) : undefined;
-      const delivery = probes === undefined ? undefined : await intake.turns.one(taskQueues, name);
+      const hasSlot = !scheduler.isStopped && !scheduler.slots.isFull;
+      const probes = hasSlot && (await this.#turns.waits(queues, name)) ? await this.#probes(gate) : undefined;
+      const delivery = probes === undefined ? undefined : await this.#turns.one(queues, name);
       if (probes !== undefined && delivery === undefined) for (const probe of probes) await probe.end('released');
       if (probes !== undefined && delivery !== undefined) {
         gate.probe = { probes, delivery };
         // Ended without an attempt, since the message was a duplicate or unreadable.
-        void intake.run(delivery).then(() => this.#finish(gate, delivery, 'released'));
+        void scheduler
+          .addProbe(Work.ofMessage(delivery, classOf(delivery), name))
+          .then(() => this.#finish(gate, delivery, 'released'));
       }
     } finally {
       gate.trying = false;
@@ -224,7 +222,7 @@ export class OpenCapabilities {
     if (probe === undefined || probe.delivery !== delivery) return;
     gate.probe = undefined;
     for (const each of probe.probes) await each.end(result, error);
-    await this.#set(gate);
+    this.#set(gate);
   }
 
   /** Starts no more probes. Running ones end with their attempts. */

@@ -1,5 +1,5 @@
-// Decides from which queue the next task comes: the class by features/tasks/rules/class-order.ts, and within a class the capabilities in
-// turn.
+// Reads an agent's queues one message at a time, for agents over HTTP and for the probes of circuit breakers. Classes follow
+// features/tasks/rules/class-order.ts, and within a class the capabilities take turns.
 
 import type { Delivery } from '../base/bus/port.js';
 import { inboxQueue, taskQueue } from '../base/bus/topology.js';
@@ -22,14 +22,6 @@ export class QueueTurns {
 
   constructor(sources: readonly Source[]) {
     this.#sources = sources;
-  }
-
-  /** The class to serve now; it counts as served. `waiting`: which classes have tasks. */
-  take(waiting: readonly boolean[]): PriorityClass | undefined {
-    const next = nextClass(this.#drain, waiting);
-    if (next === undefined) return undefined;
-    this.#drain = next.state;
-    return next.class;
   }
 
   /** Whether a queue of the capability has messages. */

@@ -1,5 +1,5 @@
 // How many tasks an agent takes before it has slots for them.
-import { Prefetch } from '../../src/agent/prefetch.js';
+import { Prefetch } from '../../src/agent/intake/prefetch.js';
 import { ManualClock } from '../../src/base/manual-clock.js';
 
 let clock: ManualClock;

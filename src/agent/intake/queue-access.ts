@@ -5,7 +5,7 @@ import { causeCode, reason } from '../../base/bus/amqp-errors.js';
 import type { ConsumeOptions, Delivery, Subscription } from '../../base/bus/port.js';
 import type { Cancel, Clock } from '../../base/clock.js';
 import { type FailureEmitter, reportFailure } from '../../base/service.js';
-import type { TaskQueues } from '../../features/tasks/packs/unpacker.js';
+import type { Batch, TaskQueues } from '../../features/tasks/packs/unpacker.js';
 import type { Source } from '../queue-turns.js';
 
 const ACCESS_REFUSED = 403;
@@ -52,6 +52,11 @@ export class QueueAccess implements TaskQueues {
 
   get(queue: string): Promise<Delivery | undefined> {
     return this.#unlessRefused(queue, () => this.#deps.queues.get(queue));
+  }
+
+  async take(queue: string, max: number): Promise<Batch> {
+    const batch = await this.#unlessRefused(queue, () => this.#deps.queues.take(queue, max));
+    return batch ?? { deliveries: [], remaining: 0 };
   }
 
   async inspect(queue: string): ReturnType<TaskQueues['inspect']> {

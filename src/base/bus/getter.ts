@@ -1,4 +1,4 @@
-// Gets single messages from queues over a few shared channels, so that a slow get does not hold up all others.
+// Gets single messages from queues over shared channels, so that a slow get does not hold up all others.
 import { BrokerUnavailable, InvalidConfig } from '../errors.js';
 import { amqpCode } from './amqp-errors.js';
 import { fromAmqp } from './codec.js';
@@ -8,8 +8,8 @@ import { AmqpPulledDelivery } from './delivery.js';
 import type { Lane, LanePool } from './lane.js';
 import type { PulledDelivery } from './port.js';
 
-// The number of channels. AMQP answers the gets of one channel one after the other.
-const LANES = 4;
+// AMQP answers the gets of one channel in sequence, so this many can be in progress. Channels are opened on demand.
+const LANES = 32;
 // Bounds the memory of an API process, which reads the inboxes of agents that come and go.
 const MAX_READABLE = 10_000;
 

@@ -1,6 +1,6 @@
 // Detects that Redis lost its latest writes: it came back with an older state (a crashed host, a failover, a restored backup), or as a new
 // process that may have lost its last second. Tasks whose messages were claimed, but whose claim Redis lost, are then dispatched again.
-// Two other cases are handled elsewhere: an agent hands back tasks that Redis lists as running there but are not (agent/lost-claims.ts),
+// Two other cases are handled elsewhere: an agent hands back tasks that Redis lists as running there but are not (agent/intake/lost-claims.ts),
 // and a task that Redis does not know at all is stored again when its message is claimed.
 
 import { sleep } from '../../base/clock.js';

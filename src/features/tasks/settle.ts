@@ -92,7 +92,7 @@ export async function settleAttempt(
       reportFailure(emitter, 'settle', error);
       await sleep(clock, RETRY_MS);
       if (!attempt.asksAgain(tries)) throw error;
-      // The store may have granted a next task in the lost answer. Do not ask for another one; agent/lost-claims.ts finds the first.
+      // The store may have granted a next task in the lost answer. Do not ask for another one; agent/intake/lost-claims.ts finds the first.
       settlement = { id, token, holder, verdict };
     }
   }

@@ -2,7 +2,7 @@
 // go wrong with it:
 //   the agent is gone, or the broker refuses it   it comes back, and the task is declined: it is ready again, and goes through its queue
 //   it is lost on its way                         the agent finds a task that it should run and does not know, and hands it back
-//                                                 (agent/lost-claims.ts); if the agent is gone, a manager does
+//                                                 (agent/intake/lost-claims.ts); if the agent is gone, a manager does
 //   Redis loses the task with its latest changes  there is no message in a queue from which it could be stored again, so this process
 //                                                 keeps the task until it is safe, and stores it again if it is missing
 import { AsyncLocalStorage } from 'node:async_hooks';

@@ -21,9 +21,18 @@ import { Packer } from './packer.js';
 
 const RETRY_MS = 500;
 
+export interface Batch {
+  /** In queue order. */
+  readonly deliveries: readonly Delivery[];
+  /** An estimate of the tasks left in the queue; 0 only if it was found empty. */
+  readonly remaining: number;
+}
+
 /** What agents need of the bus to take tasks. */
 export interface TaskQueues extends Pick<Bus, 'consume' | 'inspect'> {
   get(queue: string): Promise<Delivery | undefined>;
+  /** Fetches up to `max` tasks concurrently. Each request costs the broker a write, so ask for one if the queue may be empty. */
+  take(queue: string, max: number): Promise<Batch>;
 }
 
 export interface UnpackerParts {
@@ -38,6 +47,8 @@ export class Unpacker implements TaskQueues {
   readonly #packer: Packer;
   /** By queue. */
   readonly #lines = new Map<string, PackLine>();
+  /** For queues that recently held packs: the number of tasks to expect in a message. */
+  readonly #packSizes = new Map<string, number>();
   readonly #republishing = new Set<Promise<void>>();
   /** True once the broker has refused this user the exchange of tasks. Tasks then go back as retries do, with the shortest delay. */
   #usesDelay = false;
@@ -55,6 +66,41 @@ export class Unpacker implements TaskQueues {
       const delivery = await this.#parts.bus.get(queue);
       if (delivery === undefined || !this.#open(delivery)) return delivery;
     }
+  }
+
+  async take(queue: string, max: number): Promise<Batch> {
+    const deliveries: Delivery[] = [];
+    const unpacked = (): number => this.#lines.get(queue)?.size ?? 0;
+    const takeUnpacked = (): void => {
+      while (deliveries.length < max) {
+        const task = this.#lines.get(queue)?.next();
+        if (task === undefined) return;
+        deliveries.push(task);
+      }
+    };
+    takeUnpacked();
+    // The broker was not asked, so it may have more.
+    if (deliveries.length > 0) return { deliveries, remaining: unpacked() + 1 };
+
+    const expectedSize = this.#packSizes.get(queue) ?? 1;
+    const gets = Array.from({ length: Math.ceil(max / expectedSize) }, () => this.#parts.bus.get(queue));
+    const results = await Promise.allSettled(gets);
+    const messages = results.flatMap((result) => (result.status === 'fulfilled' ? (result.value ?? []) : []));
+    const failure = results.find((result) => result.status === 'rejected');
+    // Messages that arrived must reach the caller. A lasting failure then shows in its next call.
+    if (failure !== undefined && messages.length === 0) throw failure.reason;
+    messages.sort((a, b) => b.behind - a.behind);
+    // Halved instead of reset, because retries travel alone between packs.
+    let size = Math.floor(expectedSize / 2);
+    for (const message of messages) {
+      const before = unpacked();
+      if (this.#open(message)) size = Math.max(size, unpacked() - before);
+      else deliveries.push(message);
+    }
+    if (size > 1) this.#packSizes.set(queue, size);
+    else this.#packSizes.delete(queue);
+    takeUnpacked();
+    return { deliveries, remaining: (messages.at(-1)?.behind ?? 0) + unpacked() };
   }
 
   async consume(

@@ -1,0 +1,61 @@
+// Decides whether a task that was claimed before it had a slot may still start. Asks the store only if there is reason to doubt the claim.
+
+import { sleep } from '../../base/clock.js';
+import { reportFailure } from '../../base/service.js';
+import type { Instance } from '../../features/instance.js';
+import type { Grant } from '../../features/tasks/store-types.js';
+
+const RETRY_MS = 500;
+/** After a lost lease, messages of earlier assignments may arrive for this long. */
+const DOUBT_ALL_MS = 30_000;
+const MAX_DOUBTED = 10_000;
+/** A manager may have timed out the attempt of a task that has waited here for longer. */
+const TRUST_MS = 1000;
+
+export class ClaimVerifier {
+  readonly #instance: Instance;
+  readonly #doubted = new Set<string>();
+  #doubtAllUntil = 0;
+  #isClosed = false;
+
+  constructor(instance: Instance) {
+    this.#instance = instance;
+  }
+
+  /** The task was cancelled or handed back, and its message may still arrive. */
+  doubt(id: string): void {
+    this.#doubted.add(id);
+    if (this.#doubted.size > MAX_DOUBTED) this.#doubted.delete(this.#doubted.values().next().value as string);
+  }
+
+  /** The lease was lost, and all claims with it. */
+  doubtAll(): void {
+    this.#doubtAllUntil = this.#instance.ports.clock.monotonic() + DOUBT_ALL_MS;
+  }
+
+  /** Stops retrying while Redis is unavailable. The agent declines such tasks before it leaves, or a manager rescues them. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** false: the task was cancelled, belongs to another agent, or has passed its deadline. `receivedAt` is on the monotonic clock. */
+  async mayStart(grant: Grant, receivedAt: number): Promise<boolean> {
+    const { ports, id: holder, emitter } = this.#instance;
+    const { clock } = ports;
+    // The token holds the store's time of the grant, in us. The wall clock of this machine may be wrong.
+    const leftMs = (grant.deadlineAt ?? Number.POSITIVE_INFINITY) - grant.token / 1000;
+    const isLate = (): boolean => clock.monotonic() - receivedAt >= leftMs;
+    const now = clock.monotonic();
+    const isDoubted = this.#doubted.delete(grant.id) || now < this.#doubtAllUntil || now - receivedAt >= TRUST_MS;
+    if (!isDoubted) return !isLate();
+    for (;;) {
+      try {
+        return (await ports.tasks.token(grant.id, holder)) === grant.token && !isLate();
+      } catch (error) {
+        reportFailure(emitter, 'assigned tasks', error);
+        if (this.#isClosed) return false;
+        await sleep(clock, RETRY_MS);
+      }
+    }
+  }
+}

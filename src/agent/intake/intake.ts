@@ -1,0 +1,192 @@
+// How tasks reach an agent's handlers. Sources produce work, the scheduler decides what gets a slot, and the runner runs it. This file
+// connects them; docs/architecture.md has the diagram.
+
+import { inBackground } from '../../base/service.js';
+import type { Instance } from '../../features/instance.js';
+import type { AttemptParts } from '../attempt.js';
+import type { Offer } from '../capability.js';
+import { OpenCapabilities } from '../open-capabilities.js';
+import { sourcesOf } from '../queue-turns.js';
+import { AssignedSource } from './assigned-source.js';
+import { ClaimVerifier } from './claim-verifier.js';
+import { decline, declineAll } from './decline.js';
+import { LentSlots } from './lent-slots.js';
+import { LocalTasks, type Work } from './local-tasks.js';
+import type { DrainMode } from './pace.js';
+import { QueueAccess } from './queue-access.js';
+import { QueueSource } from './queue-source.js';
+import { Scheduler } from './scheduler.js';
+import { TaskRunner } from './task-runner.js';
+
+export interface IntakeOptions {
+  readonly instance: Instance;
+  readonly agentId: string;
+  readonly agentName: string;
+  readonly offers: ReadonlyMap<string, Offer>;
+  /** How many tasks may run concurrently, and how many of these slots are reserved for P0. */
+  readonly capacity: number;
+  readonly reserveP0: number;
+  readonly drain: DrainMode;
+  readonly ackAfterMs: number | undefined;
+  readonly attempt: Omit<AttemptParts, 'onEnded' | 'waiting'>;
+  /** Called with the number of occupied slots whenever it changes. */
+  readonly onBusy: (busy: number) => void;
+}
+
+export class Intake {
+  readonly gates: OpenCapabilities;
+  readonly runner: TaskRunner;
+  readonly #instance: Instance;
+  readonly #tasks = new LocalTasks();
+  readonly #scheduler: Scheduler;
+  readonly #queues: QueueSource;
+  readonly #assigned: AssignedSource;
+  readonly #verifier: ClaimVerifier;
+  readonly #lent: LentSlots;
+  #isUpdating = false;
+  #needsUpdate = false;
+
+  constructor(options: IntakeOptions) {
+    const { instance, agentId, agentName, offers, capacity, reserveP0, drain, ackAfterMs } = options;
+    const { ports, emitter, config } = instance;
+    const { clock } = ports;
+    const tasks = this.#tasks;
+    const capabilities = [...offers.keys()];
+    const sources = sourcesOf(config.MUSTER_PREFIX, agentId, capabilities);
+    const scheduler = new Scheduler({ clock, tasks, capabilities, capacity, reserveP0, drain });
+    const queues: QueueAccess = new QueueAccess({
+      queues: instance.taskQueues,
+      sources,
+      clock,
+      emitter,
+      agentId,
+      onChange: () => {
+        instance.refusals = queues.explanations;
+        scheduler.setRefused(capabilities.filter((name) => queues.isRefused(name)));
+      },
+    });
+    const onWork = (work: Work): void => {
+      if (scheduler.shouldPrefetch(work)) void this.runner.prefetch(work);
+      else scheduler.add(work);
+    };
+    const update = (): void => this.#update();
+    const gates = new OpenCapabilities({ instance, agentId, offers, queues, sources, scheduler });
+    const verifier = new ClaimVerifier(instance);
+    const attempt: AttemptParts = {
+      ...options.attempt,
+      onEnded: (ended, end) => gates.ended(ended, end),
+      waiting: () => scheduler.slots.lent,
+    };
+    this.#instance = instance;
+    this.#scheduler = scheduler;
+    this.#verifier = verifier;
+    this.gates = gates;
+    this.runner = new TaskRunner({ instance, tasks, scheduler, verifier, gates, agentName, attempt, ackAfterMs });
+    this.#queues = new QueueSource({ queues, sources, scheduler, clock, emitter, onWork, onChange: update });
+    this.#assigned = new AssignedSource({ instance, agentId, capabilities, scheduler, onWork });
+    this.#lent = new LentSlots({
+      agents: ports.agents,
+      clock,
+      emitter,
+      instance: instance.id,
+      lent: () => scheduler.slots.lent + tasks.count('prefetched'),
+    });
+    scheduler.on('work', update);
+    scheduler.on('busy', options.onBusy);
+    scheduler.on('settings', () => {
+      this.#queues.configure();
+      this.#assigned.updateOpenings();
+      update();
+    });
+    scheduler.on('lent', () => {
+      this.#lent.changed();
+      this.#assigned.lentChanged();
+    });
+  }
+
+  /** Carries out the scheduler's decisions. A change that happens meanwhile causes another pass instead of a nested call. */
+  #update(): void {
+    this.#needsUpdate = true;
+    if (this.#isUpdating) return;
+    this.#isUpdating = true;
+    try {
+      while (this.#needsUpdate) {
+        this.#needsUpdate = false;
+        for (let work = this.#scheduler.next(); work !== undefined; work = this.#scheduler.next()) void this.#run(work);
+        this.#queues.update();
+        for (const work of this.#scheduler.takeSurplus())
+          inBackground(this.#instance.emitter, 'decline', this.#giveBack(work));
+      }
+    } finally {
+      this.#isUpdating = false;
+    }
+    this.#lent.changed();
+  }
+
+  async #run(work: Work): Promise<void> {
+    const slot = this.#scheduler.slots.take();
+    await this.runner.run(work, slot);
+    this.#scheduler.taskEnded();
+    slot.free();
+    work.onEnd?.();
+  }
+
+  async #giveBack(work: Work): Promise<void> {
+    const { task, delivery } = work;
+    this.#tasks.remove(work);
+    if (delivery !== undefined) await this.#queues.prepareReturn(delivery);
+    if (task === undefined) delivery?.requeue();
+    else await decline(this.#instance, task.grant, delivery);
+  }
+
+  /** Tasks that have not ended: running, or waiting for other tasks. */
+  get running(): number {
+    return this.#scheduler.slots.busy + this.#scheduler.slots.lent;
+  }
+
+  /** Begins to read the queues. */
+  start(): Promise<void> {
+    return this.#queues.start();
+  }
+
+  /** Begins to accept assigned tasks, and starts the runner's background checks. */
+  open(): void {
+    this.runner.start();
+    this.#assigned.start();
+  }
+
+  /** Call it after each join: the registry has forgotten the agent's openings and lent slots. */
+  joined(): void {
+    this.#lent.joined();
+    this.#assigned.rewriteOpenings();
+  }
+
+  /** Stops taking tasks and gives back those that have not started. Running tasks continue. Never rejects. */
+  stop(): Promise<void> {
+    this.#scheduler.setStopped(true);
+    return this.#queues.settled();
+  }
+
+  /** Takes tasks again after stop(). */
+  resume(): void {
+    this.#scheduler.setStopped(false);
+  }
+
+  /** Stops permanently. Resolves once the store assigns no more tasks. */
+  async close(): Promise<void> {
+    this.gates.stop();
+    this.#verifier.close();
+    await Promise.all([this.stop(), this.#assigned.close()]);
+  }
+
+  /** Call it after the last attempt. `hasJoined`: the store may still list tasks for this agent, which are declined. */
+  async release(hasJoined: boolean): Promise<void> {
+    this.runner.stop();
+    this.#assigned.disconnect();
+    try {
+      if (hasJoined) await declineAll(this.#instance);
+    } finally {
+      this.#lent.stop();
+    }
+  }
+}

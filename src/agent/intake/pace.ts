@@ -1,0 +1,79 @@
+// Measures how long tasks occupy a slot, and chooses between pull and push from that.
+
+import type { Clock } from '../../base/clock.js';
+
+export type DrainMode = 'pull' | 'push' | 'auto';
+
+/** The mean durations at which 'auto' switches. The gap between them prevents flapping. */
+const PUSH_BELOW_MS = 100;
+const PULL_ABOVE_MS = 400;
+const MIN_SAMPLES = 4;
+const MIN_WINDOW = 20;
+/** Turnover is fast if a full agent frees a slot at least this often on average. */
+const FAST_TURNOVER_MS = 100;
+
+export class Pace {
+  readonly #clock: Clock;
+  readonly #capacity: number;
+  readonly #isAuto: boolean;
+  #mode: 'pull' | 'push';
+  #meanMs = 0;
+  #samples = 0;
+  #busy = 0;
+  #changedAt = 0;
+  /** Slot time used by all tasks since the last one ended. */
+  #busyMs = 0;
+
+  constructor(clock: Clock, capacity: number, drain: DrainMode) {
+    this.#clock = clock;
+    this.#capacity = capacity;
+    this.#isAuto = drain === 'auto';
+    this.#mode = drain === 'push' ? 'push' : 'pull';
+  }
+
+  get mode(): 'pull' | 'push' {
+    return this.#mode;
+  }
+
+  /**
+   * Slot time per ended task, including the time of tasks that still run (Little's law). The mean of ended tasks alone would take a mixed
+   * load for short at first, since its short tasks end first.
+   */
+  get meanMs(): number {
+    return this.#meanMs;
+  }
+
+  get hasFastTurnover(): boolean {
+    return this.#samples >= MIN_SAMPLES && this.#meanMs <= FAST_TURNOVER_MS * this.#capacity;
+  }
+
+  /** The time since a task last started or ended. */
+  get quietMs(): number {
+    return this.#clock.monotonic() - this.#changedAt;
+  }
+
+  setBusy(busy: number): void {
+    const now = this.#clock.monotonic();
+    this.#busyMs += this.#busy * (now - this.#changedAt);
+    this.#changedAt = now;
+    this.#busy = busy;
+  }
+
+  taskEnded(): void {
+    this.setBusy(this.#busy);
+    this.#samples += 1;
+    // Tasks that start together end together, and the first of them carries the slot time of all. The window spans two such waves.
+    const window = Math.max(MIN_WINDOW, 2 * this.#capacity);
+    this.#meanMs += (this.#busyMs - this.#meanMs) / Math.min(this.#samples, window);
+    this.#busyMs = 0;
+    if (!this.#isAuto || this.#samples < MIN_SAMPLES) return;
+    // Early on, long tasks have had no time to raise the mean. Wait until most of the tasks that started have ended.
+    if (this.#meanMs < PUSH_BELOW_MS && this.#samples >= 2 * this.#busy) this.#mode = 'push';
+    else if (this.#meanMs > PULL_ABOVE_MS) this.#mode = 'pull';
+  }
+
+  /** Long tasks block the slots. The mean would show that only after they end. */
+  stalled(): void {
+    if (this.#isAuto) this.#mode = 'pull';
+  }
+}

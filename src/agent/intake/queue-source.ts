@@ -1,0 +1,247 @@
+// Produces work from the agent's queues in RabbitMQ (docs/adr/0018).
+//   pull  Fetches one message for each free slot, all concurrently. An empty queue is watched by a consumer instead of being polled.
+//   push  Consumes from every queue with a prefetch. For short tasks, where a round trip for each would cost too much.
+
+import type { Delivery } from '../../base/bus/port.js';
+import type { Cancel, Clock } from '../../base/clock.js';
+import type { PriorityClass } from '../../base/priority.js';
+import { type FailureEmitter, reportFailure } from '../../base/service.js';
+import { waitForAll } from '../../base/wait-for-all.js';
+import type { TaskQueues } from '../../features/tasks/packs/unpacker.js';
+import { classOf, type Source } from '../queue-turns.js';
+import { Work } from './local-tasks.js';
+import { QueueConsumer } from './queue-consumer.js';
+import type { Scheduler } from './scheduler.js';
+
+/** Limits a fetch, so that its first tasks start early, and so that an urgent task does not wait for the whole of a large one. */
+const MAX_FETCH = 64;
+/** While slots are being filled, an empty poll is trusted for this long. Then the queue is watched. */
+const TRUST_EMPTY_MS = 100;
+const MAX_PUSH_SURPLUS = 500;
+const RETRY_MS = 1000;
+
+export interface QueueSourceDeps {
+  readonly queues: TaskQueues;
+  readonly sources: readonly Source[];
+  readonly scheduler: Scheduler;
+  readonly clock: Clock;
+  readonly emitter: FailureEmitter;
+  readonly onWork: (work: Work) => void;
+  /** Called when update() has something to do, although the scheduler has not changed. */
+  readonly onChange: () => void;
+}
+
+type QueueState =
+  /** Must be polled. */
+  | 'unknown'
+  /** Held `depth` messages when last read. */
+  | 'backlog'
+  /** Held none at `readAt`. */
+  | 'empty'
+  /** A consumer receives its next message. */
+  | 'consumed'
+  /** Was empty before the agent became full. Must be polled, but is probably still empty. */
+  | 'stale'
+  /** Paused or stopped. */
+  | 'off'
+  /** Skipped until the next retry. */
+  | 'failed';
+
+interface Queue extends Source {
+  readonly consumer: QueueConsumer;
+  state: QueueState;
+  depth: number;
+  readAt: number;
+}
+
+export class QueueSource {
+  readonly #deps: QueueSourceDeps;
+  readonly #all: readonly Queue[];
+  readonly #byClass: readonly (readonly Queue[])[];
+  /** By class: the index of the queue whose turn is next. */
+  readonly #turns = [0, 0, 0, 0];
+  /** undefined until start(). */
+  #mode: 'pull' | 'push' | undefined;
+  #isFetching = false;
+  #cancelRetry: Cancel | undefined;
+
+  constructor(deps: QueueSourceDeps) {
+    this.#deps = deps;
+    this.#all = deps.sources.map((source) => {
+      const consumer = new QueueConsumer(deps.queues, source.queue, (delivery) => this.#onDelivery(queue, delivery));
+      const queue: Queue = { ...source, consumer, state: 'off', depth: 0, readAt: 0 };
+      return queue;
+    });
+    this.#byClass = [0, 1, 2, 3].map((priority) => this.#all.filter((queue) => queue.priority === priority));
+  }
+
+  /** In push mode, rejects if the broker does not accept the consumers. */
+  async start(): Promise<void> {
+    this.#mode = this.#deps.scheduler.mode;
+    await waitForAll(this.configure());
+  }
+
+  /** Resolves once all consumers that were cancelled have stopped. */
+  async settled(): Promise<void> {
+    await Promise.all(this.#all.map(({ consumer }) => consumer.settled));
+  }
+
+  /** Follows the scheduler's mode and accepted capabilities. Returns the changes in progress, whose failures are handled here. */
+  configure(): Promise<void>[] {
+    if (this.#mode === undefined) return [];
+    const { scheduler } = this.#deps;
+    const hasSwitched = this.#mode !== scheduler.mode;
+    this.#mode = scheduler.mode;
+    // The surplus has the next message here when a slot becomes free. Its limit bounds what is withheld from idle agents.
+    const prefetch = Math.max(4, scheduler.capacity + Math.min(scheduler.capacity, MAX_PUSH_SURPLUS));
+    const changes = this.#all.flatMap((queue) => {
+      if (!scheduler.accepts(queue.capability)) return this.#set(queue, 'off') ?? [];
+      if (queue.state === 'failed') return [];
+      if (this.#mode === 'push') return this.#set(queue, 'consumed', prefetch) ?? [];
+      return (hasSwitched || queue.state === 'off' ? this.#set(queue, 'unknown') : undefined) ?? [];
+    });
+    if (scheduler.isStopped) {
+      this.#cancelRetry?.();
+      this.#cancelRetry = undefined;
+    }
+    this.#reportBacklog();
+    return changes;
+  }
+
+  /** In pull mode, fetches for the free slots and decides which queues to watch. Call it after the scheduler has filled the slots. */
+  update(): void {
+    if (this.#mode !== 'pull') return;
+    const { scheduler } = this.#deps;
+    const { openClasses, expectsFreeSlot } = scheduler;
+    for (const queue of this.#all) {
+      if (queue.state !== 'empty' && queue.state !== 'consumed') continue;
+      if (expectsFreeSlot) this.#watch(queue);
+      // A consumer would take a message that this agent cannot start.
+      else if (!openClasses[queue.priority]) this.#set(queue, 'stale');
+    }
+    // A changed backlog may let buffered work start. update() is called again after that.
+    if (this.#reportBacklog() || this.#isFetching) return;
+    const plan = this.#plan();
+    if (plan.size > 0) void this.#fetch(plan);
+    else for (const queue of this.#all) if (queue.state === 'empty') this.#watch(queue);
+  }
+
+  /** Resolves once the message can be returned to its queue without coming straight back. */
+  prepareReturn({ message }: Delivery): Promise<void> {
+    const queue = this.#all.find((one) => one.queue === message.queue)!;
+    if (this.#mode === 'pull' && queue.state !== 'off' && queue.state !== 'failed') {
+      queue.depth = queue.state === 'backlog' ? queue.depth + 1 : 1;
+      this.#set(queue, 'backlog');
+      this.#reportBacklog();
+    }
+    return queue.consumer.settled;
+  }
+
+  #set(queue: Queue, state: QueueState, prefetch = 0): Promise<void> | undefined {
+    queue.state = state;
+    const change = queue.consumer.setPrefetch(prefetch);
+    change?.catch((error) => this.#fail(queue, error));
+    return change;
+  }
+
+  #watch(queue: Queue): void {
+    this.#set(queue, 'consumed', 1);
+  }
+
+  #reportBacklog(): boolean {
+    return this.#deps.scheduler.setBacklog(this.#byClass.map((queues) => queues.some(mayHaveMessages)));
+  }
+
+  #onDelivery(queue: Queue, delivery: Delivery): void {
+    if (this.#mode === 'pull' && queue.state === 'consumed') this.#set(queue, 'unknown');
+    this.#emit(queue, delivery);
+  }
+
+  #emit(queue: Queue, delivery: Delivery): void {
+    // The inbox holds all classes but is fetched in the turn of one. A less urgent message must still get the slot that it was fetched for.
+    const priority = this.#mode === 'pull' ? Math.min(classOf(delivery), queue.priority) : classOf(delivery);
+    this.#deps.onWork(Work.ofMessage(delivery, priority as PriorityClass, queue.capability));
+  }
+
+  /**
+   * How many messages to fetch from each queue; never more in total than there are free slots. A plan stops at the first class that has a
+   * queue of unknown depth, because that class may need all remaining slots.
+   */
+  #plan(): Map<Queue, number> {
+    const plan = new Map<Queue, number>();
+    let total = 0;
+    let probed: PriorityClass | undefined;
+    for (const priority of this.#deps.scheduler.demand()) {
+      const queue = this.#nextInTurn(probed ?? priority, (one) => {
+        const planned = plan.get(one) ?? 0;
+        // A stale queue may also be polled in the turn of another class: a surplus is unlikely, and one poll for each round trip is slow.
+        if (one.state === 'stale') return planned === 0;
+        return (
+          one.priority === priority && planned < (one.state === 'backlog' ? one.depth : Number(one.state === 'unknown'))
+        );
+      });
+      if (queue === undefined) break;
+      if (queue.state !== 'backlog') probed = queue.priority;
+      plan.set(queue, (plan.get(queue) ?? 0) + 1);
+      if (++total === MAX_FETCH) break;
+    }
+    return plan;
+  }
+
+  /** Within a class, capabilities take turns. */
+  #nextInTurn(priority: PriorityClass, isEligible: (queue: Queue) => boolean): Queue | undefined {
+    const queues = this.#byClass[priority]!;
+    for (let i = 0; i < queues.length; i++) {
+      const index = (this.#turns[priority]! + i) % queues.length;
+      if (!isEligible(queues[index]!)) continue;
+      this.#turns[priority] = index + 1;
+      return queues[index];
+    }
+    return undefined;
+  }
+
+  /** Never rejects. */
+  async #fetch(plan: ReadonlyMap<Queue, number>): Promise<void> {
+    const { queues, clock, onChange } = this.#deps;
+    this.#isFetching = true;
+    const results = await Promise.all(
+      [...plan].map(async ([queue, count]) => {
+        const batch = await queues.take(queue.queue, count).catch((error) => this.#fail(queue, error));
+        return { queue, deliveries: batch?.deliveries ?? [], remaining: batch?.remaining ?? 0 };
+      }),
+    );
+    // The messages go first: once the scheduler learns that their class has no backlog, it gives their slots to other classes.
+    for (const { queue, deliveries } of results) for (const delivery of deliveries) this.#emit(queue, delivery);
+    const now = clock.monotonic();
+    for (const { queue, remaining } of results) {
+      if (!mayHaveMessages(queue)) continue;
+      queue.state = remaining > 0 ? 'backlog' : 'empty';
+      queue.depth = remaining;
+      queue.readAt = now;
+    }
+    if (results.some(({ deliveries }) => deliveries.length > 0)) {
+      for (const queue of this.#all)
+        if (queue.state === 'empty' && now - queue.readAt > TRUST_EMPTY_MS) this.#watch(queue);
+    }
+    this.#isFetching = false;
+    onChange();
+  }
+
+  /** A failing queue does not hold up the others. An outage fails all of them, so only the first failure before each retry is reported. */
+  #fail(queue: Queue, error: unknown): void {
+    const { emitter, clock, onChange } = this.#deps;
+    if (queue.state === 'off') return;
+    this.#set(queue, 'failed');
+    this.#reportBacklog();
+    if (this.#cancelRetry !== undefined) return;
+    reportFailure(emitter, 'intake', error);
+    this.#cancelRetry = clock.after(RETRY_MS, () => {
+      this.#cancelRetry = undefined;
+      for (const failed of this.#all) if (failed.state === 'failed') failed.state = 'off';
+      this.configure();
+      onChange();
+    });
+  }
+}
+
+const mayHaveMessages = ({ state }: Queue): boolean => state === 'unknown' || state === 'backlog' || state === 'stale';

@@ -1,0 +1,320 @@
+// Decides which work gets the next free slot, how much to fetch, and what to give back. It performs no I/O and calls neither the sources nor
+// the runner: they read its decisions, and its events tell them when to read again.
+
+import { EventEmitter } from 'node:events';
+import { COPY_HEADER } from '../../base/bus/names.js';
+import type { Cancel, Clock } from '../../base/clock.js';
+import type { PriorityClass } from '../../base/priority.js';
+import { type ClassOrder, NEW_CLASS_ORDER, nextClass } from '../../features/tasks/rules/class-order.js';
+import type { WaitingWanted } from '../../features/tasks/store-types.js';
+import { Slots } from '../slots.js';
+import type { LocalTasks, Work } from './local-tasks.js';
+import { type DrainMode, Pace } from './pace.js';
+import { LONG_MS, Prefetch } from './prefetch.js';
+
+const CLASSES = [0, 1, 2, 3] as const;
+const ALL_CLASSES = [true, true, true, true];
+/** In pull mode, work that has waited this long for a slot is given back, since another agent may be idle. */
+const HOLD_MS = 500;
+const CHECK_MS = 250;
+/** Up to RabbitMQ 4.2, each return counts towards the delivery limit of 20. A message returned this often waits for the next slot here. */
+const MAX_RETURNS = 10;
+/** Every 16th settlement asks the store for no successor, so that the agent polls its queues and queued tasks cannot starve. */
+const POLL_EVERY = 16;
+
+export interface SchedulerDeps {
+  readonly clock: Clock;
+  readonly tasks: LocalTasks;
+  readonly capabilities: readonly string[];
+  readonly capacity: number;
+  readonly reserveP0: number;
+  readonly drain: DrainMode;
+}
+
+interface SchedulerEvents {
+  /** next(), demand() or takeSurplus() may have a new result. */
+  work: [];
+  /** The mode, the prefetch or the accepted capabilities have changed. */
+  settings: [];
+  busy: [slots: number];
+  lent: [];
+}
+
+export class Scheduler extends EventEmitter<SchedulerEvents> {
+  readonly slots: Slots;
+  readonly prefetch: Prefetch;
+  readonly capacity: number;
+  readonly reserveP0: number;
+  readonly #deps: SchedulerDeps;
+  readonly #pace: Pace;
+  /** Work that waits for a slot, by class, oldest first. */
+  readonly #buffers: Work[][] = [[], [], [], []];
+  readonly #probes: Work[] = [];
+  readonly #surplus: Work[] = [];
+  readonly #paused = new Set<string>();
+  #refused: readonly string[] = [];
+  #grantable: readonly string[];
+  /** By class: whether the queues may hold messages that have not been fetched. */
+  #backlog: readonly boolean[] = [false, false, false, false];
+  #order: ClassOrder = NEW_CLASS_ORDER;
+  #isStopped = false;
+  #settlements = 0;
+  #cancelCheck: Cancel | undefined;
+
+  constructor(deps: SchedulerDeps) {
+    super();
+    const { clock, capacity, reserveP0, drain } = deps;
+    this.#deps = deps;
+    this.capacity = capacity;
+    this.reserveP0 = reserveP0;
+    this.#grantable = deps.capabilities;
+    this.#pace = new Pace(clock, capacity, drain);
+    this.prefetch = new Prefetch({ clock, capacity, onChange: () => this.emit('settings') });
+    this.slots = new Slots({
+      capacity,
+      reserveP0,
+      onBusy: (busy) => {
+        this.#pace.setBusy(busy);
+        this.emit('busy', busy);
+      },
+      onLent: () => this.emit('lent'),
+      onFree: () => this.emit('work'),
+    });
+  }
+
+  // ---------------------------------------------------------------- what the agent accepts
+
+  get mode(): 'pull' | 'push' {
+    return this.#pace.mode;
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /** `capability`: undefined for the inbox. */
+  accepts(capability: string | undefined): boolean {
+    return !this.#isStopped && (capability === undefined || !this.#paused.has(capability));
+  }
+
+  /** The capabilities of which the store may grant tasks without a message. */
+  get grantable(): readonly string[] {
+    return this.#grantable;
+  }
+
+  setStopped(isStopped: boolean): void {
+    this.#isStopped = isStopped;
+    this.#cancelCheck?.();
+    this.#cancelCheck = undefined;
+    this.#settingsChanged();
+  }
+
+  setPaused(capability: string, isPaused: boolean): void {
+    if (isPaused) this.#paused.add(capability);
+    else this.#paused.delete(capability);
+    this.#settingsChanged();
+  }
+
+  /** The capabilities whose queues the agent may not read. */
+  setRefused(capabilities: readonly string[]): void {
+    this.#refused = capabilities;
+    this.#settingsChanged();
+  }
+
+  #settingsChanged(): void {
+    this.#grantable = this.#deps.capabilities.filter((name) => this.accepts(name) && !this.#refused.includes(name));
+    this.#evict((work) => !this.accepts(work.capability));
+    this.emit('settings');
+  }
+
+  // ---------------------------------------------------------------- input
+
+  add(work: Work): void {
+    this.#deps.tasks.set(work, work.task === undefined ? 'waiting' : 'prefetched');
+    work.queuedAt = this.#deps.clock.monotonic();
+    if (this.accepts(work.capability) && !this.#wouldOvertake(work)) this.#buffers[work.priority]!.push(work);
+    else this.#surplus.push(work);
+    this.emit('work');
+  }
+
+  /** An assigned task may wait behind tasks from queues only while the agent prefetches. */
+  #wouldOvertake({ delivery, priority }: Work): boolean {
+    if (delivery !== undefined || this.prefetch.assigned > 0) return false;
+    return this.#buffers.some((buffer, other) => other <= priority && buffer.some(isFromQueue));
+  }
+
+  /** The probe of a circuit breaker starts immediately, although its capability is paused. Resolves when its slot is free again. */
+  addProbe(work: Work): Promise<void> {
+    return new Promise((resolve) => {
+      work.onEnd = resolve;
+      this.#deps.tasks.set(work, 'waiting');
+      this.#probes.push(work);
+      this.emit('work');
+    });
+  }
+
+  /** Returns whether it has changed. */
+  setBacklog(backlog: readonly boolean[]): boolean {
+    if (CLASSES.every((priority) => backlog[priority] === this.#backlog[priority])) return false;
+    this.#backlog = backlog;
+    this.emit('work');
+    return true;
+  }
+
+  taskEnded(): void {
+    const { mode } = this;
+    this.#pace.taskEnded();
+    this.prefetch.ended(this.mode === 'push' ? this.#pace.meanMs : undefined);
+    if (this.mode !== mode) this.emit('settings');
+  }
+
+  // ---------------------------------------------------------------- decisions
+
+  /** Removes the work for the next free slot. undefined: no slot is free, nothing waits, or it is the turn of a task that is not fetched yet. */
+  next(): Work | undefined {
+    if (this.#probes.length > 0) return this.#probes.shift();
+    if (this.slots.isFull) return undefined;
+    const waiting = this.#buffers.map((buffer, priority) => buffer.length > 0 || this.#backlog[priority]!);
+    const choice = nextClass(this.#order, this.slots.open(waiting));
+    if (choice === undefined) return undefined;
+    const buffer = this.#buffers[choice.class]!;
+    // In pull mode an assigned task is newer than any in the queues, so those go first.
+    const queued = this.mode === 'pull' ? buffer.findIndex(isFromQueue) : -1;
+    if (queued < 0 && this.#backlog[choice.class]) return undefined;
+    this.#order = choice.state;
+    return queued > 0 ? buffer.splice(queued, 1)[0] : buffer.shift();
+  }
+
+  /** One class for each free slot that needs a task from the queues, in the order in which next() will fill the slots. */
+  *demand(): Iterable<PriorityClass> {
+    const backlog = this.#backlog;
+    const buffered = this.#buffers.map(
+      (buffer, priority) => (backlog[priority] ? buffer.filter(isFromQueue) : buffer).length,
+    );
+    let order = this.#order;
+    for (let free = this.capacity - this.slots.busy; free > 0; free--) {
+      const isOpen = (priority: PriorityClass): boolean => priority === 0 || free > this.reserveP0;
+      const waiting = CLASSES.map((priority) => isOpen(priority) && (buffered[priority]! > 0 || backlog[priority]!));
+      const choice = nextClass(order, waiting);
+      if (choice === undefined) return;
+      order = choice.state;
+      if (buffered[choice.class]! > 0) buffered[choice.class]! -= 1;
+      else yield choice.class;
+    }
+  }
+
+  /** By class: whether a slot is free for it. */
+  get openClasses(): readonly boolean[] {
+    return this.slots.open(ALL_CLASSES);
+  }
+
+  /** Whether slots turn over so quickly that a message may wait for one here instead of in its queue. */
+  get expectsFreeSlot(): boolean {
+    return this.#pace.hasFastTurnover && this.#pace.quietMs < HOLD_MS;
+  }
+
+  /**
+   * Whether to claim a task before it has a slot. Only first attempts qualify: if a task kills its agents, the tasks behind it must not be
+   * lost with it each time.
+   */
+  shouldPrefetch({ delivery, capability }: Work): boolean {
+    if (this.mode !== 'push' || !this.slots.isFull || delivery === undefined || !this.accepts(capability)) return false;
+    const { redelivered, headers } = delivery.message;
+    const isFirst = !redelivered && headers['x-muster-attempt'] === undefined && headers[COPY_HEADER] === undefined;
+    return isFirst && this.#buffered + this.#deps.tasks.count('prefetching') < this.prefetch.count;
+  }
+
+  /** Removes the work that must be given back. Call it after next() has filled the slots. */
+  takeSurplus(): Work[] {
+    if (this.mode === 'pull' && this.#buffered > 0) {
+      const { openClasses, expectsFreeSlot } = this;
+      const mayWait = (work: Work): boolean => work.task === undefined && (expectsFreeSlot || !isReturnable(work));
+      this.#evict((work) => !openClasses[work.priority] && !mayWait(work));
+    }
+    if (this.#cancelCheck === undefined && this.#needsCheck())
+      this.#cancelCheck = this.#deps.clock.after(CHECK_MS, () => this.#check());
+    return this.#surplus.splice(0);
+  }
+
+  /** The capabilities of which a dependent of the settling task may take over its slot; undefined if that would overtake other tasks. */
+  dependentsWanted(): readonly string[] | undefined {
+    const isIdle = this.#buffered === 0 && !this.#backlog.includes(true);
+    return isIdle && !this.#isStopped && !this.#isSlotReserved ? this.#grantable : undefined;
+  }
+
+  /**
+   * Which of the tasks that wait for the least loaded agent may take over the slot of the settling task. Tasks from queues get every second
+   * slot, and precede less urgent ones.
+   */
+  waitingWanted(): WaitingWanted | undefined {
+    const capabilities = this.#grantable;
+    if (capabilities.length === 0 || this.slots.busy > this.capacity) return undefined;
+    this.#settlements = (this.#settlements + 1) % POLL_EVERY;
+    if (this.#settlements === 0) return undefined;
+    const isTurnOfQueues = this.#settlements % 2 === 0;
+    const buffered = this.#buffers.findIndex((buffer) => buffer.length > 0);
+    // Most tasks that are being prefetched have the default class.
+    const first = buffered < 0 && this.#deps.tasks.count('prefetching') > 0 ? 2 : buffered;
+    const least = Math.min(this.#isSlotReserved ? 0 : 3, first < 0 ? 3 : first - (isTurnOfQueues ? 1 : 0));
+    // In push mode the buffers show what waits in the queues. In pull mode the store has to check.
+    const yields = this.mode === 'pull' && isTurnOfQueues;
+    return least < 0 ? undefined : { capabilities, least: least as PriorityClass, yields };
+  }
+
+  /** Whether the slot of a task that is about to end is reserved for P0. */
+  get #isSlotReserved(): boolean {
+    return this.capacity - this.slots.busy < this.reserveP0;
+  }
+
+  get #buffered(): number {
+    return this.#buffers.reduce((sum, buffer) => sum + buffer.length, 0);
+  }
+
+  // ---------------------------------------------------------------- work that waits too long
+
+  /** Whether the passing of time alone can change a decision. */
+  #needsCheck(): boolean {
+    if (this.#isStopped) return false;
+    if (this.mode === 'push')
+      return this.#deps.drain === 'auto' ? this.#buffered > 0 : this.#deps.tasks.count('prefetched') > 0;
+    const isAwaitingSlot = !this.openClasses[3] && this.expectsFreeSlot;
+    return isAwaitingSlot || this.#buffers.some((buffer) => buffer.some(isReturnable));
+  }
+
+  #check(): void {
+    this.#cancelCheck = undefined;
+    const now = this.#deps.clock.monotonic();
+    if (this.mode === 'pull') this.#evict((work) => isReturnable(work) && now - work.queuedAt >= HOLD_MS);
+    else if (this.#isStalled(now)) {
+      this.#evict(isClaimed);
+      this.#pace.stalled();
+      this.prefetch.waited(LONG_MS, 'here');
+      this.emit('settings');
+    }
+    this.emit('work');
+  }
+
+  /** In push mode: whether tasks that are not short after all have taken the slots. */
+  #isStalled(now: number): boolean {
+    const isLate = (work: Work): boolean =>
+      now - work.queuedAt >= LONG_MS && (isClaimed(work) || this.#pace.quietMs >= LONG_MS);
+    return this.#buffers.some((buffer) => buffer.some(isLate));
+  }
+
+  /** The newest go first: RabbitMQ puts each returned message at the front of its queue. */
+  #evict(isSurplus: (work: Work) => boolean): void {
+    for (const buffer of this.#buffers) {
+      for (let i = buffer.length - 1; i >= 0; i--)
+        if (isSurplus(buffer[i]!)) this.#surplus.push(...buffer.splice(i, 1));
+    }
+  }
+}
+
+const isFromQueue = (work: Work): boolean => work.delivery !== undefined;
+const isClaimed = (work: Work): boolean => work.task !== undefined;
+
+/** A duplicate of a running task is not worth returning: no other agent could start it either. */
+function isReturnable({ task, delivery, duplicateSince }: Work): boolean {
+  if (task !== undefined) return true;
+  return duplicateSince === undefined && !(Number(delivery?.message.headers['x-delivery-count']) >= MAX_RETURNS);
+}

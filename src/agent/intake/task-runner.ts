@@ -1,0 +1,324 @@
+// Runs work in a slot: claims the task, performs the attempt, and acknowledges the message after the result is stored.
+
+import type { Delivery } from '../../base/bus/port.js';
+import { exchangeName } from '../../base/bus/topology.js';
+import { sleep } from '../../base/clock.js';
+import { toClass } from '../../base/priority.js';
+import { inBackground, repeat, reportFailure, type Service } from '../../base/service.js';
+import { untilStored } from '../../base/until-stored.js';
+import type { Instance } from '../../features/instance.js';
+import {
+  type ClaimedTask,
+  type Claimer,
+  claimTask,
+  handedOver,
+  readTask,
+  type TaskToClaim,
+} from '../../features/tasks/claim.js';
+import { LeaseLost } from '../../features/tasks/errors.js';
+import { follow } from '../../features/tasks/settle.js';
+import { type ProcessPlace, processSpan } from '../../telemetry/spans.js';
+import { Attempt, type AttemptParts } from '../attempt.js';
+import type { OpenCapabilities } from '../open-capabilities.js';
+import type { Slot } from '../slots.js';
+import type { ClaimVerifier } from './claim-verifier.js';
+import { decline } from './decline.js';
+import { type LocalTasks, Work } from './local-tasks.js';
+import { lostClaims } from './lost-claims.js';
+import type { Scheduler } from './scheduler.js';
+
+/** The delay before a message is handled again, if another agent runs its task or Muster itself failed. */
+const RETRY_MS = 500;
+const ACK_AFTER_MS = 600_000;
+
+export interface TaskRunnerDeps {
+  readonly instance: Instance;
+  readonly tasks: LocalTasks;
+  readonly scheduler: Scheduler;
+  readonly verifier: ClaimVerifier;
+  readonly gates: OpenCapabilities;
+  /** Shown in traces. */
+  readonly agentName: string;
+  readonly attempt: AttemptParts;
+  readonly ackAfterMs: number | undefined;
+}
+
+export class TaskRunner {
+  readonly #deps: TaskRunnerDeps;
+  readonly #ackAfterMs: number;
+  readonly #handover: ProcessPlace;
+  readonly #services: readonly Service[];
+  #isStopped = false;
+  /** Set while the lease is lost: Redis would take claimed tasks back immediately. */
+  #leaseRestored: Promise<void> | undefined;
+
+  constructor(deps: TaskRunnerDeps) {
+    const { instance, tasks, verifier } = deps;
+    const { ports, emitter, config } = instance;
+    this.#deps = deps;
+    this.#ackAfterMs = deps.ackAfterMs ?? ACK_AFTER_MS;
+    this.#handover = { exchange: exchangeName(config.MUSTER_PREFIX, 'task'), routingKey: '', queue: 'handover' };
+    const everyMs = Math.min(30_000, this.#ackAfterMs / 2);
+    this.#services = [
+      lostClaims(instance, { isOurs: (id) => tasks.has(id), onHandedBack: (id) => verifier.doubt(id) }),
+      repeat('acks', async () => this.#ackLongTasks(), { clock: ports.clock, emitter, everyMs, startsWithWait: true }),
+    ];
+  }
+
+  start(): void {
+    for (const service of this.#services) void service.start();
+  }
+
+  /** Runs the work, and each task that the store grants as its successor. Resolves when the slot can be freed. Never rejects. */
+  async run(first: Work, slot: Slot): Promise<void> {
+    const { instance, tasks, scheduler } = this.#deps;
+    let work: Work | undefined = first;
+    let successor: Work | undefined;
+    try {
+      if (!(await (first.task === undefined ? this.#claim(first, 'claiming') : this.#verify(first)))) return;
+      while (work !== undefined) {
+        const { answer, slotFree } = await this.#perform(work, slot);
+        if (answer !== 'abandoned') {
+          if (answer.next !== undefined) {
+            const task = handedOver(answer.next);
+            successor = Work.ofTask(task, toClass(task.message.priority), this.#handover);
+            tasks.set(successor, 'granted');
+            scheduler.taskEnded();
+          }
+          if (answer.ready.length > 0 || answer.ended.length > 0 || answer.more || answer.delayed !== undefined)
+            await follow(instance, answer);
+        }
+        if (slotFree !== undefined) await slotFree;
+        tasks.remove(work);
+        work = successor;
+        successor = undefined;
+      }
+    } catch (error) {
+      await this.#returnFailed(first.delivery, error);
+    } finally {
+      if (work !== undefined) tasks.remove(work);
+      if (successor !== undefined) tasks.remove(successor);
+    }
+  }
+
+  /** Claims a task before it has a slot, and passes it to the scheduler. Never rejects. */
+  async prefetch(work: Work): Promise<void> {
+    const { tasks, scheduler } = this.#deps;
+    try {
+      if (await this.#claim(work, 'prefetching')) return scheduler.add(work);
+    } catch (error) {
+      await this.#returnFailed(work.delivery, error);
+    }
+    tasks.remove(work);
+  }
+
+  /** After an error of Muster, not of the handler: the message returns to its queue, as often as the delivery limit allows. */
+  async #returnFailed(delivery: Delivery | undefined, error: unknown): Promise<void> {
+    const { emitter, ports } = this.#deps.instance;
+    reportFailure(emitter, 'attempt', error);
+    await sleep(ports.clock, RETRY_MS);
+    delivery?.requeue('failed');
+  }
+
+  /** false: there is nothing to run, and the message is taken care of. */
+  async #claim(work: Work, state: 'claiming' | 'prefetching'): Promise<boolean> {
+    const { instance, tasks, scheduler } = this.#deps;
+    const delivery = work.delivery!;
+    const claimer = new WorkClaimer(this, this.#deps, work);
+    tasks.set(work, state);
+    const task = await readTask(instance, delivery, claimer);
+    if (task === undefined) return false;
+    // The claim would release the unique key, so it waits until the task has a slot.
+    if (state === 'prefetching' && task.message.unique?.for === 'until_started') return true;
+    tasks.identify(work, task.id);
+    work.task = await claimTask(instance, task, delivery, claimer);
+    if (work.task === undefined) return false;
+    tasks.identify(work, work.task.grant.id);
+    scheduler.prefetch.waited(work.task.grant.waitedMs, 'queue');
+    return true;
+  }
+
+  /** Whether a task that was claimed earlier may still start. If not, it is given back. */
+  async #verify(work: Work): Promise<boolean> {
+    const { instance, tasks, scheduler, verifier } = this.#deps;
+    const { grant } = work.task!;
+    tasks.set(work, 'verifying');
+    const mayClaim = this.mayClaim();
+    if (mayClaim !== undefined && !(await mayClaim)) {
+      inBackground(instance.emitter, 'decline', decline(instance, grant, work.delivery));
+      return false;
+    }
+    scheduler.prefetch.waited(instance.ports.clock.monotonic() - work.queuedAt, 'here');
+    if (await verifier.mayStart(grant, work.queuedAt)) return true;
+    // The next receiver of the message asks the store what to do with it.
+    work.delivery?.requeue();
+    return false;
+  }
+
+  /** undefined: yes. While the lease is lost, resolves once it is restored; to false if another process has replaced this agent. */
+  mayClaim(): Promise<boolean> | undefined {
+    return this.#leaseRestored?.then(() => !this.#deps.scheduler.isStopped);
+  }
+
+  /** The task of a message already runs: in another process, or here from an earlier message. */
+  handleDuplicate(work: Work, task: TaskToClaim, holder: string): void {
+    const { instance, tasks, scheduler } = this.#deps;
+    const { clock } = instance.ports;
+    const { capability } = task.message;
+    const delivery = work.delivery!;
+    const running = holder === instance.id ? tasks.running(task.id) : undefined;
+    if (running !== undefined) {
+      // After a lost channel RabbitMQ delivers the message again, and the new delivery replaces the lost one.
+      if (running.delivery?.lost === true) running.delivery = delivery;
+      else delivery.ack();
+      return;
+    }
+    const duplicate = Work.ofMessage(delivery, work.priority, work.capability);
+    duplicate.duplicateSince = work.duplicateSince ?? clock.monotonic();
+    // RabbitMQ closes the channel if a message stays unacknowledged for too long. If the other agent dies, a manager dispatches the task again.
+    if (clock.monotonic() - duplicate.duplicateSince > this.#ackAfterMs) {
+      instance.emitter.emit('task.duplicate', { task: task.id, capability, state: 'running' });
+      delivery.ack();
+      return;
+    }
+    clock.after(RETRY_MS, () => {
+      if (delivery.lost) return;
+      // Returned to its queue it would be first, and an open circuit breaker would pick it as the probe each time.
+      if (!scheduler.isStopped && !scheduler.accepts(capability)) this.handleDuplicate(duplicate, task, holder);
+      else scheduler.add(duplicate);
+    });
+  }
+
+  async #perform(work: Work, slot: Slot): ReturnType<Attempt['perform']> {
+    const { tasks, scheduler, gates, agentName, attempt: attemptDeps } = this.#deps;
+    const task = work.task!;
+    const offer = await gates.offer(task.message.capability, task.grant.id, work.delivery);
+    // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the queue.
+    const attempt = new Attempt(attemptDeps, task, offer, slot, () => work.acknowledge());
+    attempt.mayTakeNext = this.#dependentsWanted;
+    // The lookup would slow down every short task, so in push mode only a routed task makes it.
+    if (task.message.route === 'least-connections' || scheduler.mode === 'pull')
+      attempt.waitingWanted = this.#waitingWanted;
+    work.attempt = attempt;
+    tasks.set(work, 'running');
+    const traced = {
+      id: attempt.id,
+      capability: attempt.capability,
+      priority: attempt.priority,
+      attempt: attempt.attempt,
+      traceparent: task.traceparent,
+      workflowType: task.message.workflow_type,
+    };
+    try {
+      const agent = { id: attemptDeps.agentId, name: agentName };
+      const ended = await processSpan(traced, work.place, agent, () => attempt.perform());
+      const isUnknown = ended.answer !== 'abandoned' && ended.answer.outcome === 'unknown';
+      if (isUnknown || (attempt.isForgotten && work.delivery === undefined))
+        attempt.isForgotten = !(await this.#storeAgain(task, attempt.durationMs));
+      return ended;
+    } finally {
+      tasks.set(work, 'finished');
+      // Only after the result is stored. After a crash in between, the message is redelivered and the claim finds the task finished.
+      if (attempt.isForgotten) work.delivery?.requeue();
+      else work.acknowledge();
+    }
+  }
+
+  readonly #dependentsWanted = () => this.#deps.scheduler.dependentsWanted();
+  readonly #waitingWanted = () => this.#deps.scheduler.waitingWanted();
+
+  /**
+   * Redis has lost the task with its latest changes. This process may have the only copy: the submitter may have exited, and an assigned
+   * task has no message in a queue. false: the agent stopped before the task was stored.
+   */
+  async #storeAgain({ grant: { id }, message, ...origin }: ClaimedTask, durationMs: number): Promise<boolean> {
+    const { taskCommands, config, emitter, ports } = this.#deps.instance;
+    // It was cancelled or replaced so long ago that Redis has deleted it.
+    if (durationMs >= config.MUSTER_RETENTION_MS) return true;
+    const options = { what: 'store again', clock: ports.clock, emitter, isOver: () => this.#isStopped };
+    try {
+      await untilStored(options, () => taskCommands.storeAgain({ id, body: JSON.stringify(message), ...origin }));
+      return true;
+    } catch (error) {
+      reportFailure(emitter, 'store again', error);
+      return false;
+    }
+  }
+
+  /** RabbitMQ closes a channel on which a message stays unacknowledged for 30 minutes. */
+  #ackLongTasks(): void {
+    for (const work of this.#deps.tasks.allRunning())
+      if (work.attempt!.durationMs > this.#ackAfterMs) work.acknowledge();
+  }
+
+  /** Ends the attempt of a task that was cancelled, or that another agent may have. */
+  abandon(id: string, why: Error): void {
+    const running = this.#deps.tasks.running(id);
+    if (running === undefined) this.#deps.verifier.doubt(id);
+    else running.attempt!.abandon(why);
+  }
+
+  #abandonAll(): void {
+    this.#deps.verifier.doubtAll();
+    for (const { attempt } of this.#deps.tasks.allRunning()) attempt!.abandon(LeaseLost(attempt!.id));
+  }
+
+  /** Abandons all attempts, and claims nothing until the returned function is called. */
+  leaseLost(): () => void {
+    let restore: () => void = () => undefined;
+    this.#leaseRestored = new Promise((resolve) => {
+      restore = () => {
+        this.#leaseRestored = undefined;
+        resolve();
+      };
+    });
+    this.#abandonAll();
+    return restore;
+  }
+
+  /** Gives all running tasks back because the agent stops. No attempt counts as failed. */
+  handBackAll(why: Error): void {
+    for (const { attempt } of this.#deps.tasks.allRunning()) attempt!.handBack(why);
+  }
+
+  /** Called after draining. Results that could not be stored by now are given up, or the process might never exit. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const service of this.#services) void service.stop();
+    this.#abandonAll();
+  }
+}
+
+/** The agent's side of claimTask(), for one message. */
+class WorkClaimer implements Claimer {
+  readonly #runner: TaskRunner;
+  readonly #deps: TaskRunnerDeps;
+  readonly #work: Work;
+
+  constructor(runner: TaskRunner, deps: TaskRunnerDeps, work: Work) {
+    this.#runner = runner;
+    this.#deps = deps;
+    this.#work = work;
+  }
+
+  get holder(): string {
+    return this.#deps.instance.id;
+  }
+
+  /** A message with a slot keeps it until Redis responds. A stopping agent does not wait for prefetches. */
+  get isOver(): boolean {
+    return this.#work.state === 'prefetching' && this.#deps.scheduler.isStopped;
+  }
+
+  ready(): Promise<boolean> | undefined {
+    return this.#runner.mayClaim();
+  }
+
+  knows(id: string): boolean {
+    return this.#deps.tasks.has(id, this.#work);
+  }
+
+  onHeld(task: TaskToClaim, holder: string): void {
+    this.#runner.handleDuplicate(this.#work, task, holder);
+  }
+}

@@ -1,0 +1,238 @@
+// Task intake with long tasks, in memory and on virtual time. Every request to the broker takes LATENCY_MS.
+import fc from 'fast-check';
+import { RunningAgent } from '../../src/agent/agent.js';
+import type { AgentOptions } from '../../src/agent/agent-options.js';
+import { capability } from '../../src/agent/capability.js';
+import { sleep } from '../../src/base/clock.js';
+import { loadConfig } from '../../src/base/config.js';
+import { BrokerUnavailable } from '../../src/base/errors.js';
+import { ManualClock } from '../../src/base/manual-clock.js';
+import { Client } from '../../src/client/client.js';
+import { Instance } from '../../src/features/instance.js';
+import { MemoryWorld, portsOf } from '../../src/features/memory.js';
+import { NEW_CLASS_ORDER, nextClass } from '../../src/features/tasks/rules/class-order.js';
+
+const LATENCY_MS = 5;
+const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'intake' }, '/');
+const PRIORITIES = ['P0', 'P1', 'P2', 'P3'] as const;
+
+interface Job {
+  readonly ms: number;
+  readonly capability?: number;
+  readonly priority?: number;
+}
+
+async function turns(): Promise<void> {
+  for (let i = 0; i < 3; i++) await new Promise(setImmediate);
+}
+
+class Fleet {
+  readonly clock = new ManualClock();
+  readonly world = new MemoryWorld({ clock: this.clock });
+  readonly started: { id: string; agent: string; priority: string; at: number; ms: number }[] = [];
+  readonly failures: string[] = [];
+  gets = 0;
+  /** Requests for this queue fail. */
+  broken: string | undefined;
+  readonly #capabilities: number;
+  #client: Client | undefined;
+
+  constructor(capabilities = 1) {
+    this.#capabilities = capabilities;
+  }
+
+  /** Declares the queues, and connects the client. */
+  async open(): Promise<this> {
+    this.#client = new Client(await Instance.open(portsOf(this.world), config, 'client'), async () => undefined);
+    await this.until((await this.join('declarer', { concurrency: 1 })).stop());
+    this.gets = 0;
+    return this;
+  }
+
+  async join(id: string, options: AgentOptions): Promise<RunningAgent> {
+    const { clock } = this;
+    const ports = portsOf(this.world, (emitter) =>
+      emitter.on((record) => void (record.event === 'loop.failed' && this.failures.push(record.error))),
+    );
+    const { bus } = ports;
+    const [get, consume] = [bus.get.bind(bus), bus.consume.bind(bus)];
+    const travel = async (queue: string): Promise<void> => {
+      await sleep(clock, LATENCY_MS);
+      if (queue === this.broken) throw BrokerUnavailable('memory', 'the queue has no leader');
+    };
+    bus.get = (queue) => {
+      this.gets += 1;
+      return travel(queue).then(() => get(queue));
+    };
+    bus.consume = (queue, ...rest) => travel(queue).then(() => consume(queue, ...rest));
+    const offers = Array.from({ length: this.#capabilities }, (_, i) =>
+      capability(`c${i}`).handle((input, { id: task, agent, priority }) => {
+        const { ms } = input as unknown as Job;
+        this.started.push({ id: task, agent, priority, at: clock.monotonic(), ms });
+        return sleep(clock, ms);
+      }),
+    );
+    const instance = await this.until(Instance.open(ports, config, id));
+    return this.until(RunningAgent.start(id, offers, options, instance, async () => undefined));
+  }
+
+  async submit(jobs: readonly Job[]): Promise<string[]> {
+    const submitted = jobs.map(({ ms, capability = 0, priority = 2 }) =>
+      this.#client!.submit(`c${capability}`, { ms }, { priority: PRIORITIES[priority]! }),
+    );
+    const ids = (await this.until(Promise.all(submitted))).map(({ id }) => id);
+    await this.until(this.#client!.instance.dispatcher.flushed());
+    return ids;
+  }
+
+  async #step(maxMs: number): Promise<void> {
+    await turns();
+    this.clock.advance(Math.min(maxMs, this.clock.nextTimerAt - this.clock.now()));
+    await turns();
+  }
+
+  /** `check` is called after each step. */
+  async advance(ms: number, check?: () => void): Promise<void> {
+    for (const end = this.clock.monotonic() + ms; this.clock.monotonic() < end; check?.())
+      await this.#step(end - this.clock.monotonic());
+  }
+
+  async until<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    const settle = (): void => {
+      isSettled = true;
+    };
+    promise.then(settle, settle);
+    for (let steps = 0; !isSettled && steps < 10_000; steps++) await this.#step(1);
+    return promise;
+  }
+
+  /** The task messages that agents hold. */
+  get unacknowledged(): number {
+    const queues = this.world.broker.depths().filter(({ queue }) => queue.startsWith('intake.task.'));
+    return queues.reduce((sum, { unsettled }) => sum + unsettled, 0);
+  }
+
+  /** The share of slots that ran a handler during the `ms` after `from`. */
+  utilisation(slots: number, from: number, ms: number): number {
+    const busyMs = this.started.reduce((sum, task) => sum + Math.max(0, Math.min(task.ms, from + ms - task.at)), 0);
+    return busyMs / (slots * ms);
+  }
+}
+
+const times = (count: number, job: Job): Job[] => Array.from({ length: count }, () => job);
+
+it('keeps 1,000 slots busy, and does not poll the empty queues of 20 capabilities for each task', async () => {
+  const fleet = await new Fleet(20).open();
+  await fleet.submit(times(4000, { ms: 2000 }));
+  await fleet.join('ann', { concurrency: 1000 });
+  const from = fleet.clock.monotonic();
+  await fleet.advance(6000);
+  expect(fleet.utilisation(1000, from, 6000)).toBeGreaterThan(0.95);
+  expect(fleet.gets).toBeLessThan(fleet.started.length * 1.2);
+});
+
+it('does not take a mixed load for short because its short tasks end first', async () => {
+  const fleet = await new Fleet().open();
+  await fleet.submit(Array.from({ length: 600 }, (_, i) => ({ ms: [10, 20, 3000, 30_000][i % 4]! })));
+  await fleet.join('ann', { concurrency: 100 });
+  await fleet.advance(4000, () => expect(fleet.unacknowledged).toBeLessThanOrEqual(100));
+  expect(fleet.unacknowledged).toBe(100);
+});
+
+it('starts a backlog in the order of the class rule, and never fetches more than it has slots', async () => {
+  const job = fc.record({
+    ms: fc.constantFrom(1000, 1007, 1100),
+    capability: fc.nat(2),
+    priority: fc.constantFrom(0, 0, 1, 1, 2, 3),
+  });
+  const backlog = fc.array(job, { minLength: 1, maxLength: 90, size: 'max' });
+  const property = fc.asyncProperty(backlog, fc.constantFrom(3, 8, 40, 200), async (jobs, concurrency) => {
+    const fleet = await new Fleet(3).open();
+    await fleet.submit(jobs);
+    await fleet.join('ann', { concurrency });
+    await fleet.advance(1300 * Math.ceil(jobs.length / concurrency), () =>
+      expect(fleet.unacknowledged).toBeLessThanOrEqual(concurrency),
+    );
+
+    const left = PRIORITIES.map((_, priority) => jobs.filter((one) => one.priority === priority).length);
+    let order = NEW_CLASS_ORDER;
+    const expected = jobs.map(() => {
+      const choice = nextClass(
+        order,
+        left.map((count) => count > 0),
+      )!;
+      order = choice.state;
+      left[choice.class]! -= 1;
+      return PRIORITIES[choice.class];
+    });
+    expect(fleet.started.map(({ priority }) => priority)).toEqual(expected);
+  });
+  await fc.assert(property, { numRuns: 15, endOnFailure: true });
+});
+
+describe('an agent whose slots turn over quickly', () => {
+  /** Its 20 slots are taken, and one becomes free every 25 ms for about two seconds. Then long tasks take all of them. */
+  async function busyFleet(options: AgentOptions = {}): Promise<Fleet> {
+    const fleet = await new Fleet().open();
+    const staggered = Array.from({ length: 20 }, (_, i) => ({ ms: 500 + 25 * i }));
+    await fleet.submit([...staggered, ...times(60, { ms: 500 }), ...times(40, { ms: 60_000 })]);
+    await fleet.join('ann', { concurrency: 20, ...options });
+    await fleet.advance(1200);
+    return fleet;
+  }
+
+  it('gives its next slot to an urgent task', async () => {
+    const fleet = await busyFleet();
+    const before = fleet.started.length;
+    const [urgent] = await fleet.submit([{ ms: 10, priority: 0 }]);
+    await fleet.advance(100);
+    expect(fleet.started[before]?.id).toBe(urgent);
+  });
+
+  it('keeps a reserved slot for P0', async () => {
+    const fleet = await busyFleet({ reserveP0: 2 });
+    await fleet.advance(3000, () => expect(fleet.unacknowledged).toBeLessThanOrEqual(18));
+    const [urgent] = await fleet.submit([{ ms: 10, priority: 0 }]);
+    await fleet.advance(50);
+    expect(fleet.started.at(-1)?.id).toBe(urgent);
+  });
+
+  it('returns a waiting message within a second when the slots stop turning over', async () => {
+    const fleet = await busyFleet();
+    while (fleet.started.length < 100) await fleet.advance(5);
+    await fleet.submit([{ ms: 10, priority: 0 }]);
+    await fleet.advance(10);
+    expect(fleet.unacknowledged).toBe(21);
+    await fleet.advance(1000);
+    expect(fleet.unacknowledged).toBe(20);
+    expect(fleet.world.broker.messagesIn('intake.task.c0.p0')).toHaveLength(1);
+  });
+});
+
+it('does not pass a task among full agents until it reaches the delivery limit', async () => {
+  const fleet = await new Fleet().open();
+  for (let i = 0; i < 30; i++) await fleet.join(`agent-${i}`, { concurrency: 1 });
+  await fleet.advance(200);
+  await fleet.submit(times(30, { ms: 5000 }));
+  await fleet.advance(200);
+  const [last] = await fleet.submit([{ ms: 10 }]);
+  await fleet.advance(2000);
+  expect(fleet.world.broker.messagesIn('intake.task.c0.p2')).toHaveLength(1);
+  await fleet.advance(3500);
+  expect(fleet.started.at(-1)?.id).toBe(last);
+});
+
+it('serves its other queues while one fails, and that one once it recovers', async () => {
+  const fleet = await new Fleet(2).open();
+  const [blocked] = await fleet.submit([{ ms: 500, capability: 1, priority: 0 }]);
+  await fleet.submit(times(8, { ms: 500 }));
+  fleet.broken = 'intake.task.c1.p0';
+  await fleet.join('ann', { concurrency: 2 });
+  await fleet.advance(2500);
+  expect(fleet.started).toHaveLength(8);
+  expect(fleet.failures).toEqual(Array(3).fill(expect.stringContaining('the queue has no leader')));
+  fleet.broken = undefined;
+  await fleet.advance(1100);
+  expect(fleet.started.at(-1)?.id).toBe(blocked);
+});
