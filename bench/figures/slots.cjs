@@ -28,6 +28,7 @@ function backlogFor({ agents, slots, durations }, spanMs) {
 async function slotsBusy(world, figure, load) {
   const spanMs = world.quick ? 6000 : 12_000;
   const stage = world.stage();
+  const runId = Date.now().toString(36);
   // No manager runs: it would remove the queues while no agent needs them. The client would warn that no agent is online.
   const settings = { ...world.settings(`bench-${figure}`), MUSTER_LOG_LEVEL: 'error' };
   const direct = { settings, redisUrl: world.redisUrl };
@@ -48,7 +49,7 @@ async function slotsBusy(world, figure, load) {
     return async () => {
       // Each round has its own queues, since it leaves part of its backlog behind.
       round += 1;
-      const names = Array.from({ length: load.capabilities }, (_, i) => `${figure}-${round}-${i}`);
+      const names = Array.from({ length: load.capabilities }, (_, i) => `long-${runId}-${round}-${i}`);
       await client.ask('fill', names, backlogFor(load, spanMs), load.durations);
       const busyMs = await Promise.all(
         agents.map(async (agent, i) => {

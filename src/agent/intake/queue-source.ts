@@ -114,10 +114,10 @@ export class QueueSource {
     const { scheduler } = this.#deps;
     const { openClasses, expectsFreeSlot } = scheduler;
     for (const queue of this.#all) {
-      if (queue.state !== 'empty' && queue.state !== 'consumed') continue;
+      if (openClasses[queue.priority] || (queue.state !== 'empty' && queue.state !== 'consumed')) continue;
       if (expectsFreeSlot) this.#watch(queue);
-      // A consumer would take a message that this agent cannot start.
-      else if (!openClasses[queue.priority]) this.#set(queue, 'stale');
+      // A consumer would take a message that this agent cannot start soon.
+      else this.#set(queue, 'stale');
     }
     // A changed backlog may let buffered work start. update() is called again after that.
     if (this.#reportBacklog() || this.#isFetching) return;

@@ -102,7 +102,8 @@ function tagged(deliveryTag: number): Message {
   return { fields: { deliveryTag } } as Message;
 }
 
-const MAX_IDLE = 8;
+// An agent watches four queues for each capability, each on its own channel. Reopening a channel costs three times as much as the watch.
+const MAX_IDLE = 128;
 // Acks are sent this often. The broker buffers a channel's acks for a quorum queue while 32 others are being committed, and drops the buffer
 // when the channel closes.
 const ACK_MS = 50;
