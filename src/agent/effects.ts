@@ -99,7 +99,8 @@ const TYPED = ' ';
 
 function encode(value: unknown, what: string): string {
   const encoded = encodeValue(value, what);
-  if (encoded.types === undefined) return JSON.stringify(encoded.output ?? null);
+  // Undefined fields are common, and agents of the first release must be able to read such a result.
+  if (encoded.types?.every(([, type]) => type === 'fields') ?? true) return JSON.stringify(encoded.output ?? null);
   const typed = TYPED + JSON.stringify(encoded);
   // The effect is done, so a result that fits only as plain JSON is recorded as that rather than refused.
   return Buffer.byteLength(typed) > MOST_BYTES && jsonLoss(value, false) === undefined ? JSON.stringify(value) : typed;

@@ -1,34 +1,10 @@
 // What callers of a workflow are told is true: posts, conversations, restores and replays.
-import { agent, capability, type Offer, workflow } from 'muster';
-import { ManualWorld } from 'muster/testing';
+import { capability, workflow } from 'muster';
 import { z } from 'zod';
 import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import { offer, result, start, stopAgents, useManualWorld, world } from './manual-workflows.js';
 
-let world: ManualWorld;
-let running: { stop(): Promise<unknown> }[] = [];
-beforeEach(async () => {
-  world = await ManualWorld.open();
-});
-afterEach(async () => {
-  await stopAgents();
-  await world.close();
-});
-
-let agents = 0;
-async function offer(...offers: Offer[]): Promise<void> {
-  running.push(await agent(`agent-${++agents}`, offers, { concurrency: 20 }).start(world.client));
-}
-async function stopAgents(): Promise<void> {
-  for (const each of running) await world.until(each.stop());
-  running = [];
-}
-/** Submits a task, and lets it run until it is suspended or has ended. */
-async function start(name: string): Promise<string> {
-  const { id } = await world.client.submit(name, {});
-  await world.advance(5000);
-  return id;
-}
-const result = (id: string) => world.until(world.client.result(id));
+useManualWorld();
 
 it('accepts a task when the clock is at a fraction of a millisecond', async () => {
   await offer(capability('job').handle(() => 'ok'));

@@ -1,44 +1,25 @@
 // The rules of workflows that generated programs do not cover, in memory and on a manual clock: approvals, conversations,
 // versions, compensation, retention and the values of steps.
-import { agent, capability, type Flow, type Offer, workflow } from 'muster';
-import { ManualWorld } from 'muster/testing';
+import { capability, type Flow, type Offer, workflow } from 'muster';
 import { z } from 'zod';
 import { StoreUnavailable } from '../../src/base/errors.js';
 import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import {
+  DAY,
+  delay,
+  final,
+  HOUR,
+  offer,
+  outcome,
+  replay,
+  result,
+  start,
+  stopAgents,
+  useManualWorld,
+  world,
+} from './manual-workflows.js';
 
-const HOUR = 3_600_000;
-const DAY = 24 * HOUR;
-
-let world: ManualWorld;
-let running: { stop(): Promise<unknown> }[] = [];
-beforeEach(async () => {
-  world = await ManualWorld.open();
-});
-afterEach(async () => {
-  await stopAgents();
-  await world.close();
-});
-
-let agents = 0;
-async function offer(...offers: Offer[]): Promise<void> {
-  running.push(await agent(`agent-${++agents}`, offers, { concurrency: 20 }).start(world.client));
-}
-async function stopAgents(): Promise<void> {
-  for (const each of running) await world.until(each.stop());
-  running = [];
-}
-/** Submits a task, and lets it run until it is suspended or has ended. */
-async function start(name: string, input: unknown = {}, options = {}): Promise<string> {
-  const { id } = await world.client.submit(name, input, options);
-  await world.advance(5000);
-  return id;
-}
-const result = (id: string) => world.until(world.client.result(id));
-const outcome = (id: string) => world.until(world.client.outcome(id));
-const delay = (ms: number) => new Promise<void>((resolve) => world.clock.after(ms, resolve));
-const final = (message: string) => Object.assign(new Error(message), { retryable: false });
-const replay = async (task: string) =>
-  world.until((await world.until(DeadLetters.of(world.client.instance))).replay({ filter: { task } }));
+useManualWorld();
 const questions = async () =>
   (await world.client.approvals()).flatMap(({ questions = {} }) => Object.values(questions));
 

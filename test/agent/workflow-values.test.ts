@@ -1,23 +1,15 @@
 // What the code and the `undo` functions of a workflow get for results and errors, in the first run and in replays.
-import { agent, capability, type Offer, workflow } from 'muster';
-import { ManualWorld } from 'muster/testing';
+import { inspect } from 'node:util';
+import { capability, type Offer, workflow } from 'muster';
 import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import { offer, outcome, useManualWorld, world } from './manual-workflows.js';
 
-let world: ManualWorld;
-let running: { stop(): Promise<unknown> };
-beforeEach(async () => {
-  world = await ManualWorld.open();
-});
-afterEach(async () => {
-  await world.until(running.stop());
-  await world.close();
-});
+useManualWorld();
 
 /** Runs the workflow 'main' to its end. */
 async function run(...offers: Offer[]) {
-  running = await agent('runner', offers, { concurrency: 20 }).start(world.client);
-  const { id } = await world.client.submit('main', {});
-  return world.until(world.client.outcome(id));
+  await offer(...offers);
+  return outcome((await world.client.submit('main', {})).id);
 }
 const undoResult = (id: string) => world.until(world.client.result(`${id}.undo-1`));
 
@@ -114,4 +106,16 @@ describe('a step whose result contains itself', () => {
     await world.until(deadLetters.replay({ filter: { task: id } }));
     expect(await world.until(world.client.result(id))).toEqual({ seat: 8 });
   });
+});
+
+it('keeps undefined fields in their places', async () => {
+  const value = { a: undefined, b: { c: 1n, d: undefined }, e: [{ f: undefined, g: 1 }] };
+  const main = workflow('main', async (_, flow) => {
+    const stored = await flow.step('value', () => value);
+    await flow.sleep('replay', 60_000);
+    return inspect(stored, { depth: null });
+  });
+  const { id, output } = await run(main);
+  expect(output).toBe(inspect(value, { depth: null }));
+  expect((await world.client.workflows.steps(id))[0]!.output).toStrictEqual({ b: { c: '1' }, e: [{ g: 1 }] });
 });

@@ -26,6 +26,7 @@ import { LogicalTime } from './logical-time.js';
 import { reinstateLostFailure, tagOfFailure } from './lost-failure.js';
 import { Observer } from './observer.js';
 import { Registrar } from './registrar.js';
+import { canOutrun, repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { defersTask } from './run-code.js';
 import { Sequencer } from './sequencer.js';
 import type { CodeStep, Engine, Step, StepEnd, UpdateStep, WaitStep } from './step.js';
@@ -82,6 +83,10 @@ export class Execution implements Engine {
   readonly #asked = new Map<string, { readonly step: Step; readonly ended: Promise<StepEntry> }>();
   /** What the code of steps threw in this attempt. The code gets the original, which may have more than was stored. */
   readonly #thrown = new Map<string, unknown>();
+  /** The sleeps, events and approvals that the code has received since it last began a step. */
+  readonly #delivered: string[] = [];
+  /** Those that it received earlier, and sleeps until a date: a retry cannot move their end. */
+  readonly #fixed = new Set<string>();
   /** Steps that are being registered, created or started. */
   readonly #starting = new Set<Promise<void>>();
   /** The part of `#starting` before a wait is known to the sequencer. */
@@ -287,20 +292,16 @@ export class Execution implements Engine {
     const { progress } = this.#history;
     const causes = this.#failures.stepsIn(error);
     const failed = [...this.#asked.keys()].filter((name) => progress.steps.get(name)?.error !== undefined);
-    const repeats = (name: string): boolean =>
-      this.#workflow === undefined
-        ? // A handler waits for the same task again, so a repeat has no effect of its own.
-          causes.includes(name) || (!progress.isFinal(name) && progress.steps.get(name)!.task !== undefined)
-        : // A task whose result does not fit has taken effect, and compensation must find it.
-          !progress.isFinal(name) && progress.steps.get(name)!.undo !== true;
     // A failure may have become final in a write that is still in progress.
     if (failed.length > 0) await this.#history.append([]);
-    const names = failed.filter(repeats);
-    const timers = this.#workflow === undefined ? [] : progress.timersAlongside(names);
-    const again = [...names, ...timers.filter((name) => progress.waits.has(name))];
+    const { names, stops } =
+      this.#workflow === undefined
+        ? repeatsOfHandler(progress, failed, causes)
+        : repeatsOfWorkflow(progress, failed, causes, this.#fixed);
     if (names.length > 0) {
       const tag = await tagOfFailure(this.#host, this.#view, error);
-      await this.#history.append([{ kind: 'repeat', names: again, keepsKeys: true, ...tag }]);
+      const again = { names: [...names, ...stops.map(([name]) => name)], ...(stops.length > 0 && { stops }) };
+      await this.#history.append([{ kind: 'repeat', ...again, keepsKeys: true, ...tag }]);
     }
     const final = causes.find((name) => !names.includes(name));
     if (final !== undefined && ((await this.#view.call(() => this.#host.client.task(this.#host.id)))?.deaths ?? 0) > 0)
@@ -326,6 +327,8 @@ export class Execution implements Engine {
       return never();
     }
     if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures();
+    for (const delivered of this.#delivered.splice(0)) this.#fixed.add(delivered);
+    if (step.kind === 'sleep' && step.limit instanceof Date) this.#fixed.add(step.name);
     const ended = this.#deliveries.ask(step.name);
     this.#asked.set(step.name, { step, ended });
     const isCurrent =
@@ -407,7 +410,8 @@ export class Execution implements Engine {
     const wait = await this.#open(async () => {
       if (step.undo !== undefined) await this.#workflow!.beforeUndoable();
       // A plain handler may repeat effects between its steps, so its timers count from the present.
-      const isLogical = this.#workflow !== undefined && !isWork(step);
+      // So does a timer that was stopped or dropped, since the workflow had failed in between.
+      const isLogical = this.#workflow !== undefined && !isWork(step) && !this.progress.isRepeated(step.name);
       // The code may begin work together with this timer.
       if (isLogical) await new Promise<void>(afterMicrotasks);
       const at = isLogical ? this.#time.read(this.now()) : this.now();
@@ -518,9 +522,11 @@ export class Execution implements Engine {
     this.#host.client.instance.emitter.emit('workflow.step.completed', completed);
   }
 
-  #onDelivered({ kind, at }: StepEntry): void {
+  #onDelivered({ kind, name, at }: StepEntry): void {
     this.#time.onDelivered(at);
-    if (kind === 'sleep' || kind === 'event' || kind === 'approval') this.#code.onOutrun();
+    if (!canOutrun(kind)) return;
+    this.#delivered.push(name);
+    this.#code.onOutrun();
   }
 
   #noteReplayed(): void {

@@ -10,6 +10,7 @@ export class LogicalTime {
   #delivered: { readonly at: number; readonly monotonic: number } | undefined;
   /** Of the work that the code has begun since then. */
   #workBeganAt = 0;
+  #latest = 0;
 
   constructor(clock: Clock, progress: Progress) {
     this.#clock = clock;
@@ -18,7 +19,9 @@ export class LogicalTime {
 
   /** `at`: when the step ended. Format 1 does not have it. */
   onDelivered(at: number | undefined): void {
-    this.#delivered = at === undefined ? undefined : { at, monotonic: this.#clock.monotonic() };
+    // A step that kept its result may follow one that was repeated.
+    this.#latest = Math.max(this.#latest, at ?? 0);
+    this.#delivered = at === undefined ? undefined : { at: this.#latest, monotonic: this.#clock.monotonic() };
     this.#workBeganAt = 0;
   }
 

@@ -48,12 +48,14 @@ export class Registrar {
       this.#termsOf(step, replaces),
       replaces ? undefined : this.#format1Until(step),
     ]);
-    const until = format1 ?? (limit instanceof Date ? limit.getTime() : limit === undefined ? limit : at + limit);
+    const stopped = history.progress.stopped.get(name);
+    const until =
+      format1 ?? (typeof limit === 'number' ? at + Math.min(limit, stopped?.leftMs ?? limit) : limit?.getTime());
     const wait: WaitEntry = {
       kind: 'wait',
       step: name,
       for: step.kind,
-      at,
+      at: stopped?.timer.at ?? at,
       ...(until !== undefined && { until: Math.ceil(until) }),
       ...terms,
       ...(step.undo !== undefined && { undo: true }),

@@ -5,7 +5,7 @@ import { errorMessage, propertyOf } from '../../base/error-record.js';
 import { ResultNotJson } from '../../base/errors.js';
 import type { Json } from '../../base/json.js';
 import { MusterError } from '../../base/muster-error.js';
-import type { EncodedValue } from '../../features/workflows/history.js';
+import type { EncodedValue, TypedPart } from '../../features/workflows/history.js';
 import type { Log } from '../context.js';
 
 /**
@@ -151,7 +151,7 @@ function isPlainJson(value: unknown, depth: number): boolean {
   if (depth > MAX_DEPTH || 'toJSON' in value) return false;
   if (Array.isArray(value)) return value.findIndex((item) => !isPlainJson(item, depth + 1)) < 0;
   if (prototypesOf(value).length > 0) return false;
-  return Object.values(value).every((field) => field === undefined || isPlainJson(field, depth + 1));
+  return Object.values(value).every((field) => isPlainJson(field, depth + 1));
 }
 
 class Cycle extends Error {
@@ -164,7 +164,7 @@ class Encoder {
   /** Set: the value was thrown. */
   readonly #classes: ErrorClasses | undefined;
   /** Inner values come first, so that they are decoded before their containers. */
-  readonly #types: [Path, string][] = [];
+  readonly #types: TypedPart[] = [];
   readonly #ancestors = new Set<object>();
   /** Whether what cannot be stored is an error. Otherwise it is left out, and so is what exceeds the budget. */
   #isStrict: boolean;
@@ -265,14 +265,20 @@ class Encoder {
   }
 
   #fields(value: object, names: readonly string[], path: Path, budget?: number): object {
-    const fields = names.map((name) => {
+    const fields: [string, unknown][] = [];
+    const kept: string[] = [];
+    for (const name of names) {
       this.#budget = budget ?? this.#budget;
       const field: unknown = this.#isStrict ? Reflect.get(value, name) : propertyOf(value, name);
       // A getter may have created this promise for the encoder alone, and its rejection would end the process.
       if (is.isPromise(field) && !Object.hasOwn(value, name)) field.catch(() => undefined);
-      return [name, this.#value(field, [...path, name])] as const;
-    });
-    return Object.fromEntries(fields.filter(([, field]) => field !== undefined));
+      const encoded = this.#value(field, [...path, name]);
+      if (encoded !== undefined) fields.push([name, encoded]);
+      if (encoded !== undefined || (field === undefined && this.#budget >= 0 && Object.hasOwn(value, name)))
+        kept.push(name);
+    }
+    if (kept.length > fields.length) this.#types.push([path, 'fields', kept]);
+    return Object.fromEntries(fields);
   }
 
   /** The copy has no private fields, so the value of each getter becomes a property that hides the getter. */
@@ -307,16 +313,20 @@ interface StoredError {
 
 export function decodeValue({ output, types }: EncodedValue, classes?: ErrorClasses): unknown {
   const root = { value: typeof output === 'object' && output !== null ? JSON.parse(JSON.stringify(output)) : output };
-  for (const [path, type] of types ?? []) {
+  for (const [path, type, names] of types ?? []) {
     const steps = ['value', ...path];
     const name = steps.pop()!;
     let parent = root as Record<string | number, unknown>;
     for (const step of steps) parent = parent[step] as typeof parent;
+    const value = names ? withFields(parent[name] as never, names) : decoded(type, parent[name] as never, classes);
     // Not by assignment, since the name may be '__proto__'.
-    Object.defineProperty(parent, name, { value: decoded(type, parent[name] as never, classes) });
+    Object.defineProperty(parent, name, { value });
   }
   return root.value;
 }
+
+const withFields = (object: Record<string, unknown>, names: readonly string[]): object =>
+  Object.fromEntries(names.map((name) => [name, Object.hasOwn(object, name) ? object[name] : undefined]));
 
 function decoded(type: string, value: never, classes: ErrorClasses | undefined): unknown {
   switch (type) {

@@ -3,7 +3,7 @@
 
 import { sleep } from '../../base/clock.js';
 import { errorMessage, errorRecord } from '../../base/error-record.js';
-import { InvalidInput, NotSupported } from '../../base/errors.js';
+import { InvalidInput } from '../../base/errors.js';
 import { agentOf } from '../../base/instances.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { CannotUndo, UndoIncomplete } from '../../features/workflows/errors.js';
@@ -12,7 +12,6 @@ import { recordEnd } from '../../features/workflows/outside.js';
 import { keyOfStep } from '../../features/workflows/rules.js';
 import { redactError } from '../../telemetry/redact.js';
 import type { Attempt } from '../attempt.js';
-import type { Context } from '../context.js';
 import { failedWith } from '../durable/failures.js';
 import { History } from '../durable/history.js';
 import { throughOutages } from '../durable/outage.js';
@@ -20,6 +19,7 @@ import { defersTask, runWithRetries } from '../durable/run-code.js';
 import type { CodeStep, Step, StepEnd } from '../durable/step.js';
 import { encodePartially, encodeValue } from '../durable/values.js';
 import { taskEnd } from '../durable/waits.js';
+import { undoContext } from './undo-context.js';
 import { findSteps } from './undo-replay.js';
 import { undoTaskOf } from './undo-task.js';
 import type { WorkflowCode } from './workflow.js';
@@ -179,7 +179,7 @@ class Compensation {
     const attempt = this.#attempt;
     const ran = await runWithRetries(attempt, { ...attempt.offered, ...attempt.message.retry }, () =>
       attempt.once(`undo ${step.name}`, async () => {
-        await step.undo!(step.read(entry) as never, withoutAnswers(attempt));
+        await step.undo!(step.read(entry) as never, undoContext(attempt, step.name));
         return null;
       }),
     );
@@ -227,16 +227,3 @@ function undoableEnd(name: string, result: unknown): StepEnd {
     return { ...failedWith(error), ...encodePartially(result), undo: true };
   }
 }
-
-const ANSWERED: readonly unknown[] = ['approval', 'decision', 'handOff'] satisfies (keyof Context)[];
-
-/** The task is not suspended while it undoes a step, so a wait for a person would keep it in memory. */
-const withoutAnswers = (context: Context): Context =>
-  new Proxy(context, {
-    get(target, name) {
-      if (ANSWERED.includes(name))
-        return () => Promise.reject(NotSupported(`'undo' cannot wait for a person`, 'Submit a task that does'));
-      const member = Reflect.get(target, name, target);
-      return typeof member === 'function' ? member.bind(target) : member;
-    },
-  });

@@ -18,8 +18,11 @@ export interface Asked {
 /** A value as JSON, and the paths of its parts that JSON cannot represent, with their types. */
 export interface EncodedValue {
   readonly output?: unknown;
-  readonly types?: readonly (readonly [path: readonly (string | number)[], type: string])[];
+  readonly types?: readonly TypedPart[];
 }
+
+/** The type 'fields' is an object with undefined fields, which `output` lacks. `names`: all its fields, in order. */
+export type TypedPart = readonly [path: readonly (string | number)[], type: string, names?: readonly string[]];
 
 /** A step that ended. Its position in the history is the order in which the code sees it. */
 export interface StepEntry extends EncodedValue {
@@ -122,6 +125,8 @@ export type Entry =
       readonly renewsTasks?: true;
       /** They run again because this attempt is about to be settled as failed. */
       readonly after?: FailingAttempt;
+      /** The timers among `names`, and the ms that each has left when the code reaches it again. */
+      readonly stops?: readonly (readonly [name: string, leftMs: number])[];
     }
   /** The attempt of the last `repeat` with `after` was not settled as failed, so that entry no longer counts. */
   | { readonly kind: 'reinstate' }
@@ -153,8 +158,11 @@ export const isInternal = (name: string): boolean => name.startsWith('#');
 /** The name of the step that ends the section which a lock step begins. */
 export const unlockStepOf = (lockStep: string): string => `#un${lockStep.slice(1)}`;
 
-/** Steps whose start times differ by no more than this began together. */
-const ALONGSIDE_MS = 1000;
+/** A sleep, or a wait for an event that expires. */
+export type Timer = Numbered<WaitEntry> & { readonly until: number };
+
+const isTimer = (wait: Numbered<WaitEntry> | undefined): wait is Timer =>
+  wait?.until !== undefined && (wait.for === 'sleep' || wait.for === 'event');
 
 /** What counts at present. */
 export class Progress {
@@ -164,6 +172,8 @@ export class Progress {
   readonly waits = new Map<string, Numbered<WaitEntry>>();
   /** The latest retry of each step that has not ended, by name. */
   readonly retries = new Map<string, RetryEntry>();
+  /** Timers that do not run until the failed steps beside them are repeated, by name. */
+  readonly stopped = new Map<string, { readonly timer: Timer; readonly leftMs: number }>();
   /** By name. */
   readonly events = new Map<string, Numbered<MessageEntry>>();
   /** The latest of each approval, by key. */
@@ -192,8 +202,8 @@ export class Progress {
   #restores = 0;
   /** How many of these dropped steps that had ended. After the others, code in progress keeps its idempotency key. */
   #restoresThatDropped = 0;
-  /** The waits of sleeps that ended. A restore to a position between the two resumes the timer. */
-  readonly #timers = new Map<string, Numbered<WaitEntry>>();
+  /** Timers whose time ran out. A restore to a position between the beginning and end of a sleep resumes it. */
+  readonly #expired = new Map<string, Timer>();
   readonly #final = new Set<string>();
   readonly #posted = new Map<number, Numbered<MessageEntry>>();
   /** By inbox: the messages that no step has consumed, by position. */
@@ -208,7 +218,10 @@ export class Progress {
     switch (entry.kind) {
       case 'wait':
         this.#changes(entry.step);
-        this.waits.set(entry.step, { ...entry, number });
+        this.steps.delete(entry.step);
+        this.#expired.delete(entry.step);
+        this.waits.set(entry.step, { ...entry, number: this.stopped.get(entry.step)?.timer.number ?? number });
+        this.stopped.delete(entry.step);
         if (entry.for === 'approval') this.requested.add(entry.target!);
         if (entry.for === 'lock') this.hasLocks = true;
         return undefined;
@@ -227,11 +240,14 @@ export class Progress {
       case 'repeat': {
         const { after, names } = entry;
         const revocable = after && { after, names: new Set(names), revoke: this.#save(names) };
+        const stopped = (entry.stops ?? []).map(([name, leftMs]) => ({ timer: this.#timer(name), leftMs }));
         for (const name of entry.names) {
           const { task, output } = this.steps.get(name) ?? {};
           this.#drop(name, entry.keepsKeys === true);
           if (task !== undefined && !(entry.renewsTasks && output !== undefined)) this.failedTasks.set(name, task);
         }
+        for (const { timer, leftMs } of stopped)
+          if (timer !== undefined) this.stopped.set(timer.step, { timer, leftMs });
         if (revocable !== undefined) this.#revocable = revocable;
         return undefined;
       }
@@ -244,7 +260,7 @@ export class Progress {
         this.undone += 1;
         this.lastUndone = entry.names;
         if (this.hasLocks) this.#dropSections(entry.names);
-        for (const name of [...this.timersAlongside(entry.names), ...entry.names]) this.#drop(name);
+        for (const name of [...this.#timersOutlasting(entry.names), ...entry.names]) this.#drop(name);
         return undefined;
       case 'restore':
         this.#revocable = undefined;
@@ -307,19 +323,9 @@ export class Progress {
     return this.#final;
   }
 
-  /**
-   * The sleeps that began together with one of these steps, and were still running when it ended. They may limit its time,
-   * so they start again when it does.
-   */
-  timersAlongside(names: readonly string[]): string[] {
-    const steps = names.flatMap((name) => this.steps.get(name) ?? []);
-    const timers = [...this.waits.values(), ...this.#timers.values()].filter((wait) => wait.for === 'sleep');
-    const isAlongside = (timer: Numbered<WaitEntry>, { at, ms = 0, number }: Numbered<StepEntry>): boolean =>
-      at !== undefined &&
-      Math.abs(timer.at - (at - ms)) <= ALONGSIDE_MS &&
-      timer.number < number &&
-      number < (this.steps.get(timer.step)?.number ?? Infinity);
-    return timers.filter((timer) => steps.some((step) => isAlongside(timer, step))).map(({ step }) => step);
+  /** The timers that are running, or whose time ran out. */
+  get timers(): Timer[] {
+    return [...[...this.waits.values()].filter(isTimer), ...this.#expired.values()];
   }
 
   /** The steps that ended after an entry. */
@@ -330,7 +336,7 @@ export class Progress {
   #end(step: Numbered<StepEntry>): Numbered<StepEntry> {
     this.#changes(step.name);
     const wait = this.waits.get(step.name);
-    if (wait?.for === 'sleep') this.#timers.set(step.name, wait);
+    if (isTimer(wait) && step.output === undefined && step.at! >= wait.until) this.#expired.set(step.name, wait);
     this.waits.delete(step.name);
     this.retries.delete(step.name);
     this.steps.delete(step.name);
@@ -338,6 +344,20 @@ export class Progress {
     const message = this.#posted.get(step.message ?? 0);
     if (message !== undefined) this.#unread.get(message.topic)!.delete(message.number);
     return step;
+  }
+
+  #timer(name: string): Timer | undefined {
+    const wait = this.waits.get(name);
+    return isTimer(wait) ? wait : this.#expired.get(name);
+  }
+
+  /** The timers that were running when one of these steps ended. They may limit its time, so they start again with it. */
+  #timersOutlasting(names: readonly string[]): string[] {
+    const ends = names.flatMap((name) => this.steps.get(name)?.number ?? []);
+    const outlasts = ({ step, number }: Timer): boolean =>
+      ends.some((end) => number < end && end < (this.steps.get(step)?.number ?? Infinity));
+    const timers = [...this.timers, ...Array.from(this.stopped.values(), ({ timer }) => timer)];
+    return timers.filter(outlasts).map(({ step }) => step);
   }
 
   #receive(message: Numbered<MessageEntry>): void {
@@ -357,11 +377,13 @@ export class Progress {
       this.failedTasks.clear();
       if (dropped.length > 0) this.#restoresThatDropped += 1;
     }
-    const timers = [...this.waits.values(), ...dropped.flatMap(({ name }) => this.#timers.get(name) ?? [])];
+    const timers = [...this.waits.values(), ...dropped.flatMap(({ name }) => this.#expired.get(name) ?? [])];
     for (const { name } of dropped) this.#drop(name);
     this.waits.clear();
     this.retries.clear();
     for (const wait of timers) if (wait.for === 'sleep' && wait.number <= to) this.waits.set(wait.step, wait);
+    for (const [name, { timer }] of this.stopped)
+      if (timer.for !== 'sleep' || timer.number > to) this.stopped.delete(name);
     for (const [key, { number }] of this.begun) if (number > to) this.begun.delete(key);
     for (const name of events) this.events.delete(name);
     // The dropped steps receive their messages again.
@@ -387,7 +409,15 @@ export class Progress {
   /** Returns a function that reverses #drop() of these steps. */
   #save(names: readonly string[]): () => void {
     const { steps, waits, failedTasks } = this;
-    const maps: Map<string, unknown>[] = [steps, waits, failedTasks, this.#timers, this.#dropped, this.#renewed];
+    const maps: Map<string, unknown>[] = [
+      steps,
+      waits,
+      failedTasks,
+      this.stopped,
+      this.#expired,
+      this.#dropped,
+      this.#renewed,
+    ];
     const saved = maps.flatMap((map) => names.map((name) => ({ map, name, value: map.get(name) })));
     const final = names.filter((name) => this.#final.has(name));
     return () => {
@@ -408,7 +438,8 @@ export class Progress {
     this.#changes(name);
     this.steps.delete(name);
     this.waits.delete(name);
-    this.#timers.delete(name);
+    this.stopped.delete(name);
+    this.#expired.delete(name);
     this.#final.delete(name);
     this.failedTasks.delete(name);
     this.#dropped.set(name, (this.#dropped.get(name) ?? 0) + 1);

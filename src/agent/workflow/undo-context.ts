@@ -1,0 +1,34 @@
+// The context that the `undo` of one step gets. All `undo` functions of a workflow run in one task, but each has its own
+// keys: in a loop, they all call `subtask('refund', ...)`.
+import { digestOf } from '../../base/digest.js';
+import { NotSupported } from '../../base/errors.js';
+import { markHandled } from '../../base/mark-handled.js';
+import type { Attempt } from '../attempt.js';
+import type { Context } from '../context.js';
+import { checkedKey, shortKey } from '../durable/context-steps.js';
+import { snapshotOf } from '../durable/snapshot.js';
+
+const KEYED: readonly unknown[] = ['once', 'subtask', 'subtasks', 'sleep'] satisfies (keyof Context)[];
+/** The task is not suspended while it undoes a step, so a wait for a person would keep it in memory. */
+const ANSWERED: readonly unknown[] = ['approval', 'decision', 'handOff'] satisfies (keyof Context)[];
+
+export function undoContext(attempt: Attempt, step: string): Context {
+  const scoped = async (key: string): Promise<string> => {
+    // The first step to use keys has them unchanged. An earlier release may have begun to undo it with those.
+    const first = await attempt.steps.with(({ steps }) => steps.once('first undo with keys', async () => step));
+    return first === step ? key : shortKey(`${digestOf(step)}/${key}`);
+  };
+  return new Proxy(attempt, {
+    get(target, name) {
+      if (ANSWERED.includes(name))
+        return () => Promise.reject(NotSupported(`'undo' cannot wait for a person`, 'Submit a task that does'));
+      const member = Reflect.get(target, name, target);
+      if (!KEYED.includes(name)) return typeof member === 'function' ? member.bind(target) : member;
+      const call = async (key: string, ...rest: unknown[]): Promise<unknown> => {
+        const given = snapshotOf(rest) as unknown[];
+        return member(await scoped(name === 'once' ? key : checkedKey(key)), ...given);
+      };
+      return (key: string, ...rest: unknown[]) => markHandled(call(key, ...rest));
+    },
+  });
+}
