@@ -94,7 +94,7 @@ export class CodeRunner {
     const end = this.#endWith(step, value);
     // The step took effect. Only a final failure stays in the history, where compensation finds it.
     if (end.error !== undefined && end.undo) await history.append([{ kind: 'final', steps: [name] }]);
-    await this.#deps.finish(step, { ...end, ...about }, beganAt);
+    await this.#deps.finish(step, Object.assign(about, end), beganAt);
   }
 
   /** The step fails if its result cannot be stored. */

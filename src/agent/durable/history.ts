@@ -123,7 +123,7 @@ export class History {
 
   #enqueue(job: Append | { readonly alone: () => Promise<void> }): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#jobs.push({ ...job, resolve, reject });
+      this.#jobs.push({ resolve, reject, ...job });
       if (this.#isWorking) return;
       this.#isWorking = true;
       // The code may begin more steps before it awaits one.
@@ -158,10 +158,10 @@ export class History {
     const texts = entries.map((entry) => JSON.stringify(entry));
     this.#batch += 1;
     const change: Change = {
+      entries: texts,
+      set: Object.assign({}, this.listener?.fields(), set),
       ...(this.#token !== undefined && { token: this.#token, batch: this.#batch }),
       ...(version !== undefined && { version }),
-      entries: texts,
-      set: { ...this.listener?.fields(), ...set },
     };
     const answer = await this.#call(() => this.#store.write(id, change));
     if (answer.outcome === 'changed') return false;

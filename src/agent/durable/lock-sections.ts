@@ -66,7 +66,7 @@ export class LockSections implements WorkflowLocks {
     const refusal = (): unknown => sections.find(({ holding }) => holding?.signal.aborted)?.holding?.signal.reason;
     if (step.kind !== 'step') return sections.length === 0 ? step : { ...step, refusal };
     const scope = { owner: this, sections, isInStep: true };
-    return { ...step, refusal, act: (key) => scopes.run(scope, step.act, key) };
+    return Object.assign({}, step, { refusal, act: (key: string) => scopes.run(scope, step.act, key) });
   }
 
   get #scope(): Scope {

@@ -279,7 +279,7 @@ export class Progress {
       case 'change':
         return undefined;
       default:
-        return this.#end({ ...entry, number });
+        return this.#end({ number, ...entry });
     }
   }
 

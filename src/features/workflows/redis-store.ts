@@ -51,7 +51,7 @@ export class RedisWorkflowStore implements WorkflowStore {
       async (changes) =>
         (await this.#run(
           'write',
-          changes.flatMap((change) => [change.length, ...change]),
+          ([] as Argument[]).concat(...changes.map((change) => [change.length as Argument].concat(change))),
         )) as Reply[],
     );
   }
@@ -65,13 +65,23 @@ export class RedisWorkflowStore implements WorkflowStore {
     const { token = '', batch = '', isFence, version = '' } = change;
     const { state, status = '', isPaused } = set;
     const fields = plainFields(set);
-    const [outcome, hash] = (await this.#write([
-      ...[id, creates?.ifExists ?? '', creates?.type ?? '', flagOf(creates?.hasTask), flagOf(creates?.isHidden)],
-      ...[owner, token, batch, flagOf(isFence), version, once, lookInMs, MAX_ENTRIES, MAX_BYTES],
-      ...[state === undefined ? '' : jsonForLua(state), status, isPaused === undefined ? '' : flagOf(isPaused)],
-      ...[flagOf(change.unlessCompleted), fields.length, forgets.length, ...fields, ...forgets, ...entries],
-    ])) as [Written['outcome'], string[]];
-    return outcome === 'written' ? { outcome, workflow: toWorkflow(id, recordOf(hash)) } : { outcome };
+    const creation = [
+      id,
+      creates?.ifExists ?? '',
+      creates?.type ?? '',
+      flagOf(creates?.hasTask),
+      flagOf(creates?.isHidden),
+    ];
+    const conditions = [owner, token, batch, flagOf(isFence), version, once, lookInMs, MAX_ENTRIES, MAX_BYTES];
+    const values = [
+      state === undefined ? '' : jsonForLua(state),
+      status,
+      isPaused === undefined ? '' : flagOf(isPaused),
+    ];
+    const rest = [flagOf(change.unlessCompleted), fields.length, forgets.length];
+    const reply = await this.#write(creation.concat(conditions, values, rest, fields, forgets, entries));
+    const [outcome, hash] = reply as [Written['outcome'], string];
+    return outcome === 'written' ? { outcome, workflow: toWorkflow(id, recordOf(JSON.parse(hash))) } : { outcome };
   }
 
   async find(id: string): Promise<StoredWorkflow | undefined> {
@@ -182,12 +192,7 @@ function plainFields(set: NonNullable<Change['set']>): string[] {
 
 function toWorkflow(id: string, hash: Readonly<Record<string, string>>): StoredWorkflow {
   const stored = readHash(WORKFLOW, hash);
-  const { undo } = stored;
-  const details: Record<string, unknown> = {};
-  for (const name of DETAILS) if (DETAIL_FIELDS[name] in stored) details[name] = stored[DETAIL_FIELDS[name]];
-  return {
-    ...(details as Details),
-    ...(stored.hidden === true && { isHidden: true }),
+  const workflow: StoredWorkflow & Record<string, unknown> = {
     id,
     type: stored.type!,
     hasTask: stored.has_task === true,
@@ -201,8 +206,13 @@ function toWorkflow(id: string, hash: Readonly<Record<string, string>>): StoredW
     bytes: stored.bytes ?? 0,
     pauses: stored.pauses ?? 0,
     isPaused: stored.paused === true,
-    ...(undo === undefined ? {} : { undo }),
     startedAt: stored.started_at!,
     updatedAt: stored.updated_at!,
   };
+  // Assigned rather than spread: this runs after every step, and spreading makes it several times slower.
+  const optional: Record<string, unknown> = workflow;
+  for (const name of DETAILS) if (DETAIL_FIELDS[name] in stored) optional[name] = stored[DETAIL_FIELDS[name]];
+  if (stored.hidden === true) optional.isHidden = true;
+  if (stored.undo !== undefined) optional.undo = stored.undo;
+  return workflow;
 }

@@ -17,11 +17,16 @@
 --   how many values are fields, how many are keys of `once` to forget, and then these
 --     a field: its name, and its value | '' to delete it
 --   entries: JSON of each
--- Reply, per change: "written", the fields of the workflow | "stale" | "changed" | "exists" | "unknown" | "full"
+-- Reply, per change: "written", the names and values of its fields as a JSON array | "stale" | "changed" | "exists" | "unknown" | "full"
 --   | "foreign" | "repeated" | "completed"
 
 -- Lua passes no more than 8,000 values at once.
 local MAX_PUSHED = 1000
+
+-- One string is much cheaper to decode than an array of them.
+local function written(key)
+  return { 'written', cjson.encode(redis.call('HGETALL', key)) }
+end
 
 -- `given`: the values of one change. -> its reply
 local function write(given)
@@ -43,7 +48,7 @@ local function write(given)
   if new_token < old_token then return { 'stale' } end
   if new_token > old_token then last_batch = 0 end
   -- Before the version: the first call may have changed it, and its answer was lost.
-  if batch ~= '' and tonumber(batch) <= last_batch then return { 'written', redis.call('HGETALL', key) } end
+  if batch ~= '' and tonumber(batch) <= last_batch then return written(key) end
   if once ~= '' and redis.call('SISMEMBER', once_key(id), once) == 1 then return { 'repeated' } end
   if unless_completed == '1' and workflow.status == 'completed' then return { 'completed' } end
   if version ~= '' and tonumber(version) ~= tonumber(workflow.version or 0) then return { 'changed' } end
@@ -106,7 +111,7 @@ local function write(given)
     redis.call('HINCRBY', key, WORKFLOW.entries, count)
     redis.call('HINCRBY', key, WORKFLOW.bytes, bytes)
   end
-  return { 'written', redis.call('HGETALL', key) }
+  return written(key)
 end
 
 local answers = {}
