@@ -29,6 +29,7 @@ import type { HandlerLog } from '../telemetry/handler-log.js';
 import { AttemptHolder } from './attempt-holder.js';
 import type { Offer } from './capability.js';
 import { type Context, type Log, Workspace } from './context.js';
+import { dependenciesOf } from './dependencies.js';
 import type { Host, Suspension } from './durable/host.js';
 import { snapshotOf } from './durable/snapshot.js';
 import type { OpenSteps, TaskSteps } from './durable/task-steps.js';
@@ -224,13 +225,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     return this.#parts.log.about({ task_id: id, run_id: run, attempt, traceparent });
   }
 
-  readonly dependencies = async (): Promise<Record<string, unknown>> => {
-    const outcomes = await this.#parts.tasks.dependencies(this.id);
-    const results: Record<string, unknown> = Object.create(null);
-    for (const [key, outcome] of Object.entries(outcomes))
-      if (outcome.status === 'completed') results[key] = outcome.output ?? null;
-    return results;
-  };
+  readonly dependencies = (): Promise<Record<string, unknown>> => dependenciesOf(this.#parts.tasks, this.id);
 
   readonly progress = async (fraction: number, note?: string): Promise<void> => {
     if (!(fraction >= 0 && fraction <= 1)) throw InvalidInput('The progress', `${fraction} is not between 0 and 1`);
@@ -252,13 +247,13 @@ export class Attempt implements Context, EndedAttempt, Host {
   };
 
   readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> => {
-    const scoped = (idempotencyKey: string) => this.calls.within(`once ${key}`, () => act(idempotencyKey));
+    const once = (key: string) =>
+      this.effects.once(key, (idempotencyKey) => this.calls.within(`once ${key}`, () => act(idempotencyKey)));
     const workflow = this.#steps?.workflow;
-    if (workflow !== undefined)
-      return workflow.steps.once(key, () => this.effects.once(key, scoped)) as Promise<Stored<T>>;
+    if (workflow !== undefined) return workflow.steps.once(key, once) as Promise<Stored<T>>;
     // The handler caught SUSPENDED, or a part of it goes on. What it does now would be meant for a failure that there is not.
     if (this.#suspended !== undefined) return markHandled(Promise.reject(this.#aborted));
-    return this.effects.once(key, scoped);
+    return once(key);
   };
 
   get effects(): Effects {

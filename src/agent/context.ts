@@ -55,7 +55,8 @@ export interface Context {
   extend(this: void, ms: number): Promise<void>;
   /**
    * Runs a side effect once across the attempts of a task. The first attempt runs `act` and stores its return value with the task, as JSON;
-   * later attempts get that value without running `act`. Both get a copy of the stored value, in which a Date is a string.
+   * later attempts get that value without running `act`. Both get a copy of the stored value, in which a Date is a string,
+   * a result of undefined is null, and undefined fields are left out.
    * The value is stored after the effect. If the process dies or loses its lease in between, the next attempt runs `act` again: at least
    * once in that window, otherwise exactly once. `act` gets a key that is the same in every attempt: pass it as the idempotency key to
    * services that accept one. If `act` throws, nothing is stored.

@@ -1,5 +1,6 @@
-// A step that a retry or replay repeats meets the timers as they were when it first began.
+// Steps that a retry or replay repeats: their places in races, their keys, and how long their history is kept.
 import { capability, type Flow, workflow } from 'muster';
+import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
 import {
   DAY,
   delay,
@@ -64,7 +65,7 @@ describe.each(['retry', 'replay'])('after a %s', (how) => {
       await offer(workflow(slowRetry, code));
       const id = await start('order');
       if (how === 'replay') {
-        await world.advance(DAY);
+        await world.advance(DAY / 2);
         await replay(id);
       }
       expect([await result(id), calls]).toEqual(['charged', ['failed', 'charged']]);
@@ -72,45 +73,61 @@ describe.each(['retry', 'replay'])('after a %s', (how) => {
   });
 });
 
-it('gives a long timer back only the time from the failed attempt of the step to the next', async () => {
+it.each(['ms', 'date'])('does not move a sleep (%s)', async (how) => {
   const { act } = flaky(new Error('busy'));
-  const attempts: number[] = [];
-  const charge = () => {
-    attempts.push(world.clock.now());
-    return act();
-  };
+  const end = world.clock.now() + DAY;
+  const time = how === 'ms' ? DAY : new Date(end);
+  await offer(workflow(slowRetry, (_, flow) => Promise.all([flow.sleep('renew', time), flow.step('charge', act)])));
+  await result(await start('order'));
+  expect((world.clock.now() - end) / MINUTE).toBeCloseTo(0, 1);
+});
+
+it.each(['step', 'task'])('lets a time limit end a repeated %s that takes too long', async (kind) => {
+  const began: number[] = [];
+  const charge = () => (began.push(world.clock.now()) === 1 ? Promise.reject(final('busy')) : delay(10 * MINUTE));
   await offer(
-    workflow(slowRetry, (_, flow) =>
-      Promise.all([flow.sleep('renew', 2 * DAY), flow.sleep('wait', DAY).then(() => flow.step('charge', charge))]),
+    capability('charge').handle(charge),
+    workflow(capability('order', { retry: { max_attempts: 1 } }), (_, flow) =>
+      Promise.race([
+        kind === 'step' ? flow.step('charge', charge) : flow.task('charge', 'charge'),
+        flow.sleep('limit', MINUTE).then(() => 'timed out'),
+      ]),
     ),
   );
-  const began = world.clock.now();
-  await result(await start('order'));
-  expect((world.clock.now() - began - 2 * DAY) / MINUTE).toBeCloseTo((attempts[1]! - attempts[0]!) / MINUTE, 1);
-});
-
-it('does not move a sleep until a date', async () => {
-  const { act } = flaky(new Error('busy'));
-  const date = new Date(world.clock.now() + DAY);
-  await offer(workflow(slowRetry, (_, flow) => Promise.all([flow.sleep('renew', date), flow.step('charge', act)])));
-  await result(await start('order'));
-  expect((world.clock.now() - date.getTime()) / HOUR).toBeCloseTo(0, 1);
-});
-
-it('keeps the order of events that arrive while a timer is stopped', async () => {
-  const { act } = flaky(new Error('busy'));
-  await offer(
-    workflow(slowRetry, async (_, flow) => {
-      const first = Promise.race([flow.event('cancel'), flow.event('paid', { expiresMs: DAY })]);
-      return (await Promise.all([first, flow.step('charge', act)]))[0];
-    }),
-  );
   const id = await start('order');
-  await world.advance(2 * MINUTE);
-  await world.client.workflows.send(id, 'paid', 'paid');
-  await world.advance(MINUTE);
-  await world.client.workflows.send(id, 'cancel', 'cancel');
-  expect(await result(id)).toBe('paid');
+  await world.advance(HOUR);
+  await replay(id);
+  expect(await result(id)).toBe('timed out');
+  expect((world.clock.now() - began[1]!) / MINUTE).toBeCloseTo(1, 1);
+});
+
+it.each([HOUR, 3.5 * HOUR])(
+  'keeps a late bid late, if bids close after %d ms and a task fails after 3 hours',
+  async (ms) => {
+    let calls = 0;
+    await offer(
+      capability('render', { retry: { max_attempts: 1 } }).handle(async (_, context) => {
+        await context.sleep('work', 3 * HOUR);
+        if (++calls === 1) throw new Error('busy');
+      }),
+      workflow(slowRetry, async (_, flow) => {
+        const bid = Promise.race([flow.event('bid'), flow.sleep('close', ms)]);
+        return (await Promise.all([bid, flow.task('render', 'render', {})]))[0] ?? 'no bid';
+      }),
+    );
+    const id = await start('order');
+    world.clock.after(ms + MINUTE, () => void world.client.workflows.send(id, 'bid', 'late'));
+    await world.advance(3 * HOUR + MINUTE);
+    await replay(id);
+    expect(await result(id)).toBe('no bid');
+  },
+);
+
+it('counts the attempts of a step that fails beside a timer', async () => {
+  let calls = 0;
+  const charge = () => delay(3000).then(() => Promise.reject(new Error(`declined ${++calls} times`)));
+  await offer(workflow('order', (_, flow) => Promise.all([flow.sleep('minimum', 2000), flow.step('charge', charge)])));
+  expect(await outcome(await start('order'))).toMatchObject({ error: { message: 'declined 3 times' } });
 });
 
 it('does not repeat a step that failed after the code had acted on its time limit', async () => {
@@ -128,8 +145,8 @@ it('does not repeat a step that failed after the code had acted on its time limi
 
 describe('after compensation', () => {
   const undo = () => undefined;
-  const replayNextDay = async (id: string) => {
-    await world.advance(DAY);
+  const replayLater = async (id: string) => {
+    await world.advance(DAY / 2);
     await replay(id);
     return result(id);
   };
@@ -146,7 +163,44 @@ describe('after compensation', () => {
         return room;
       }),
     );
-    expect(await replayNextDay(await start('order'))).toBe('room');
+    expect(await replayLater(await start('order'))).toBe('room');
+  });
+
+  it('every race has the winner that it had', async () => {
+    const { act } = flaky(final('no'));
+    await offer(
+      workflow('order', async (_, flow) => {
+        const limit = flow.sleep('limit', MINUTE).then(() => 'late');
+        const book = flow.step('book', () => delay(2000).then(() => 'room'), { undo });
+        const room = await Promise.race([book, flow.event('abort')]);
+        const paid = await Promise.race([flow.event('paid'), limit]);
+        await flow.sleep('grace', HOUR);
+        await flow.step('charge', act);
+        await flow.sleep('replay', HOUR);
+        return [room, paid];
+      }),
+    );
+    const id = await start('order');
+    await world.client.workflows.send(id, 'abort', 'aborted');
+    await world.advance(2 * MINUTE);
+    await world.client.workflows.send(id, 'paid', 'paid');
+    expect(await replayLater(id)).toEqual(['room', 'late']);
+  });
+
+  it.each(['once', 'subtask'])('a step repeats its context.%s', async (how) => {
+    const log: string[] = [];
+    const { act } = flaky(final('no'));
+    await offer(
+      capability('pay').handle(() => log.push('pay')),
+      workflow('order', async (_, { context, step }) => {
+        const pay = () =>
+          how === 'once' ? context.once('pay', () => log.push('pay')) : context.subtask('pay', 'pay', {});
+        await step('pay', pay, { undo: () => log.push('refund') });
+        await step('ship', act);
+      }),
+    );
+    await replayLater(await start('order'));
+    expect(log).toEqual(['pay', 'refund', 'pay']);
   });
 
   it('a new timer does not count from a step that kept its old result', async () => {
@@ -160,7 +214,7 @@ describe('after compensation', () => {
       }),
     );
     const id = await start('order');
-    await world.advance(DAY);
+    await world.advance(DAY / 2);
     isBroken = false;
     await replay(id);
     await world.advance(MINUTE);
@@ -169,28 +223,49 @@ describe('after compensation', () => {
   });
 });
 
-it.each(['subtask', 'subtasks', 'once'])('gives each undo its own keys for %s', async (how) => {
-  const refunded: unknown[] = [];
-  let isBroken = true;
-  await offer(
-    capability('refund').handle((input) => refunded.push((input as { n: number }).n)),
-    workflow('order', async (_, flow) => {
-      for (const n of [1, 2, 3])
-        await flow.step(`charge ${n}`, () => n, {
-          undo: async (_charge, context) => {
-            if (how === 'subtask') await context.subtask('refund', 'refund', { n });
-            if (how === 'subtasks') await context.subtasks('refund', 'refund', [{ n }]);
-            if (how === 'once') await context.once('refund', () => refunded.push(n));
-            if (isBroken && n > 1) throw final('the ledger is down');
-          },
-        });
-      throw final('no');
-    }),
-  );
-  const undoTask = `${await start('order')}.undo-1`;
-  expect(await outcome(undoTask)).toMatchObject({ error: { code: 'UNDO_INCOMPLETE' } });
-  isBroken = false;
-  await replay(undoTask);
-  await result(undoTask);
-  expect(refunded).toEqual([3, 2, 1]);
+describe('after its retention, a dead workflow', () => {
+  const log: string[] = [];
+  async function die(beside?: (flow: Flow) => Promise<unknown>): Promise<string> {
+    const { act } = flaky(final('no'));
+    log.length = 0;
+    await offer(
+      capability('pack').handle(() => delay(HOUR).then(() => log.push('pack'))),
+      workflow('order', async (_, flow) => {
+        await flow.step('charge', () => log.push('charge'));
+        await Promise.all([flow.step('ship', act), beside?.(flow)]);
+      }),
+    );
+    const id = await start('order', {}, { idempotencyKey: 'order-1' });
+    await world.advance(3 * DAY);
+    expect(await world.client.task(id)).toBeUndefined();
+    expect(await world.client.workflows.getState(id)).toMatchObject({ status: 'failed' });
+    return id;
+  }
+
+  it('continues where it failed', async () => {
+    const id = await die();
+    expect(await replay(id)).toMatchObject({ refused: [] });
+    await result(id);
+    expect(log).toEqual(['charge']);
+  });
+
+  it('is not continued by a new task with its id', async () => {
+    const id = await die();
+    expect(await start('order', {}, { idempotencyKey: 'order-1' })).toBe(id);
+    await result(id);
+    expect(log).toEqual(['charge', 'charge']);
+  });
+
+  it('is refused if the result of one of its tasks has expired', async () => {
+    const id = await die((flow) => flow.task('pack', 'pack'));
+    expect((await replay(id)).refused).toMatchObject([{ code: 'FORGOTTEN', why: expect.stringContaining("'pack'") }]);
+  });
+
+  it('is deleted with its dead letter', async () => {
+    const id = await die();
+    const letters = await world.until(DeadLetters.of(world.client.instance));
+    await world.until(letters.discard({ task: id }, 'given up'));
+    await world.advance(DAY + HOUR);
+    expect(await world.client.workflows.getState(id)).toBeUndefined();
+  });
 });

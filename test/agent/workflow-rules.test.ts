@@ -180,6 +180,18 @@ describe('conversations', () => {
     expect(await result(id)).toBe('nobody');
   });
 
+  it('receive again after a receive has failed', async () => {
+    await offer(
+      workflow('talk', async (_, flow) => {
+        const inbox = flow.inbox('said');
+        const work = () => flow.sleep('long', HOUR).then(() => inbox.receive());
+        const lost = await flow.context.lock('a:b', work, { ttlMs: 5000 }).catch(({ code }) => code);
+        return [lost, await inbox.receive({ expiresMs: 1000 })];
+      }),
+    );
+    expect(await result(await start('talk'))).toEqual(['LOCK_LOST', null]);
+  });
+
   it('refuse a receive while an earlier one would take its message', async () => {
     await offer(
       workflow('poll', async (_, flow) => {
@@ -230,6 +242,25 @@ describe('versions', () => {
     await offer(second([first]));
     expect(await result(old)).toBe('1 sent');
     expect(await world.client.workflows.getState(old)).toMatchObject({ code_version: '1' });
+  });
+
+  it.each(['handler', 'workflow'])('are those of the receiver if a %s hands its task over', async (from) => {
+    const triage = async (context: Flow['context']) => {
+      await context.sleep('think', 100);
+      await context.handOff('refund', { reason: 'a refund' });
+    };
+    const refund = (version: string) => (_: unknown, flow: Flow) => flow.sleep('wait', HOUR).then(() => version);
+    const second = workflow('refund', refund('2'), { version: '2' });
+    await offer(
+      from === 'handler'
+        ? capability('triage').handle((_, context) => triage(context))
+        : workflow('triage', (_, flow) => triage(flow.context)),
+      second,
+    );
+    const id = await start('triage');
+    await stopAgents();
+    await offer(workflow('refund', refund('3'), { version: '3', previous: [second] }));
+    expect(await result(id)).toBe('2');
   });
 
   it('must differ, and belong to the same workflow', () => {

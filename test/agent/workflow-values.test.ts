@@ -119,3 +119,8 @@ it('keeps undefined fields in their places', async () => {
   expect(output).toBe(inspect(value, { depth: null }));
   expect((await world.client.workflows.steps(id))[0]!.output).toStrictEqual({ b: { c: '1' }, e: [{ g: 1 }] });
 });
+
+it('refuses an async change of the state', async () => {
+  const main = workflow('main', (_, flow) => flow.update('count', (async () => ({ n: 1 })) as never));
+  expect((await run(main)).error).toMatchObject({ code: 'INVALID_INPUT', message: expect.stringContaining('promise') });
+});

@@ -40,6 +40,8 @@ export interface ContextStepsDeps {
   readonly id: string;
   readonly engine: Engine;
   readonly client: Client;
+  /** The key under which a step is recorded. Default: the one that the code gives. */
+  readonly scopedKey?: (key: string) => string;
 }
 
 export class ContextSteps {
@@ -56,7 +58,7 @@ export class ContextSteps {
   }
 
   subtask(key: string, capability: string | Named, input: unknown, options?: SubtaskOptions): Promise<unknown> {
-    return beginExposed(this.#deps.engine, () => this.#subtask(`#task:${checkedKey(key)}`, capability, input, options));
+    return beginExposed(this.#deps.engine, () => this.#subtask(`#task:${this.#key(key)}`, capability, input, options));
   }
 
   async subtasks(
@@ -68,7 +70,7 @@ export class ContextSteps {
     checkInputs(inputs);
     const { engine } = this.#deps;
     const group = {};
-    const steps = inputs.map((input, i) => this.#subtask(`#tasks:${checkedKey(key)}/${i}`, capability, input, options));
+    const steps = inputs.map((input, i) => this.#subtask(`#tasks:${this.#key(key)}/${i}`, capability, input, options));
     const results = Promise.all(steps.map((step) => engine.begin({ ...step, group })));
     return engine.expose(
       results,
@@ -119,16 +121,16 @@ export class ContextSteps {
   sleep(key: string, time: number | Date): Promise<void> {
     const { engine, client } = this.#deps;
     return beginExposed(engine, () =>
-      sleepStep(`#sleep:${checkedKey(key)}`, key, time, client.instance.ports.clock.now()),
+      sleepStep(`#sleep:${this.#key(key)}`, key, time, client.instance.ports.clock.now()),
     );
   }
 
   approval(key: string, options?: ApprovalStepOptions): Promise<boolean> {
-    return beginExposed(this.#deps.engine, () => this.#request(approvalStep('', checkedKey(key), options)));
+    return beginExposed(this.#deps.engine, () => this.#request(approvalStep('', this.#key(key), options)));
   }
 
   decision<Data>(key: string, options?: DecisionOptions<Data>): Promise<Decision<Data>> {
-    return beginExposed(this.#deps.engine, () => this.#request(decisionStep('', checkedKey(key), options)));
+    return beginExposed(this.#deps.engine, () => this.#request(decisionStep('', this.#key(key), options)));
   }
 
   /** Another question or risk under the same key is another step. */
@@ -152,14 +154,25 @@ export class ContextSteps {
   }
 
   /** once() in a workflow: `effect` is its result among the effects of the task, which is kept even after a restore. */
-  once<T>(key: string, effect: () => Promise<T>): Promise<Stored<T>> {
+  once<T>(given: string, effect: (key: string) => Promise<T>): Promise<Stored<T>> {
+    const key = this.#deps.scopedKey?.(given) ?? given;
     const failed = this.#failedEffects.get(key) ?? 0;
     const name = `#once ${failed + 1}:${key}`;
     const { engine } = this.#deps;
-    const result = engine.begin({ kind: 'step', name, act: effect, read: (entry) => decodeValue(entry) as Stored<T> });
+    const result = engine.begin({
+      kind: 'step',
+      name,
+      act: () => effect(key),
+      read: (entry) => decodeValue(entry) as Stored<T>,
+    });
     // The code may call it again after a failure, which is then another step.
     result.catch(() => this.#failedEffects.set(key, failed + 1));
     return engine.expose(result, [name]);
+  }
+
+  #key(key: string): string {
+    checkedKey(key);
+    return this.#deps.scopedKey?.(key) ?? key;
   }
 }
 

@@ -1,7 +1,7 @@
 // Delivers the ends of steps to the code in the order of the history, one at a time. Between two deliveries the code runs
 // until it has to wait. The first run and every replay therefore see the same interleaving, and a race has the same winner.
 import type { Cancel, Clock } from '../../base/clock.js';
-import type { Numbered, Progress, StepEntry } from '../../features/workflows/history.js';
+import { byPlace, type Numbered, type Progress, placeOf, type StepEntry } from '../../features/workflows/history.js';
 
 /**
  * How long to wait for the code to reach the next step of the history. It may be awaiting something that is not a step.
@@ -19,17 +19,25 @@ interface Asked {
 /** Calls `next` once all promises that can continue have done so: Node runs such a tick after the last microtask. */
 export const afterMicrotasks = (next: () => void): void => queueMicrotask(() => process.nextTick(next));
 
+export interface DeliveryListener {
+  /** Completions with a later place are held back. */
+  readonly barrier: () => number;
+  /** The next completion is held back. Call poke() when the barrier may have moved. */
+  readonly onHeld: (step: Numbered<StepEntry>) => void;
+  readonly onDelivered: (step: Numbered<StepEntry>) => void;
+}
+
 export class Deliveries {
   readonly #clock: Clock;
-  readonly #onDelivered: (entry: StepEntry) => void;
+  readonly #listener: DeliveryListener | undefined;
   readonly #asked = new Map<string, Asked>();
-  /** Steps that ended before this attempt and that the code has not asked for, with their positions, in order. */
-  readonly #expected: Map<string, number>;
+  /** Steps that ended before this attempt and that the code has not asked for, in order. */
+  readonly #expected: Map<string, Numbered<StepEntry>>;
   /** Waits that began before this attempt and that the code has not asked for. */
   readonly #expectedWaits: Set<string>;
   /** Iterates over `#expected`. `#next` is its current item. */
-  readonly #cursor: Iterator<[string, number]>;
-  #next: [string, number] | undefined;
+  readonly #cursor: Iterator<Numbered<StepEntry>>;
+  #next: Numbered<StepEntry> | undefined;
   /** Ended and asked for, the latest first. */
   readonly #ready: Numbered<StepEntry>[] = [];
   readonly #onCaughtUp: (() => void)[] = [];
@@ -38,18 +46,19 @@ export class Deliveries {
   #delivered = 0;
   #isStopped = false;
 
-  constructor({ steps, waits }: Progress, clock: Clock, onDelivered: (entry: StepEntry) => void) {
+  constructor({ steps, waits }: Progress, clock: Clock, listener?: DeliveryListener) {
     this.#clock = clock;
-    this.#onDelivered = onDelivered;
-    this.#expected = new Map(Array.from(steps.values(), ({ name, number }) => [name, number]));
+    this.#listener = listener;
+    this.#expected = new Map([...steps.values()].sort(byPlace).map((step) => [step.name, step]));
     this.#expectedWaits = new Set(waits.keys());
-    this.#cursor = this.#expected.entries();
+    this.#cursor = this.#expected.values();
     this.#next = this.#cursor.next().value;
   }
 
   /** Whether the code can continue without anything new happening. */
   get isBusy(): boolean {
-    return this.#isScheduled || this.#ready.length > 0;
+    const step = this.#ready.at(-1);
+    return this.#isScheduled || (step !== undefined && placeOf(step) <= this.#barrier);
   }
 
   /** Resolves when the step has been passed to offer(), and its turn has come. */
@@ -64,7 +73,7 @@ export class Deliveries {
   /** No effect if the code has not asked for the step. */
   offer(step: Numbered<StepEntry>): void {
     if (!this.#asked.has(step.name)) return;
-    const before = this.#ready.findIndex(({ number }) => number < step.number);
+    const before = this.#ready.findIndex((other) => byPlace(other, step) < 0);
     this.#ready.splice(before < 0 ? this.#ready.length : before, 0, step);
     this.#schedule();
   }
@@ -96,6 +105,14 @@ export class Deliveries {
     for (const resolve of this.#onCaughtUp.splice(0)) resolve();
   }
 
+  poke(): void {
+    if (this.#ready.length > 0) this.#schedule();
+  }
+
+  get #barrier(): number {
+    return this.#listener?.barrier() ?? Number.POSITIVE_INFINITY;
+  }
+
   #schedule(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
@@ -106,21 +123,27 @@ export class Deliveries {
   readonly #turn = (): void => {
     this.#isScheduled = false;
     if (this.#isStopped) return;
-    while (this.#next !== undefined && !this.#expected.has(this.#next[0])) this.#next = this.#cursor.next().value;
+    while (this.#next !== undefined && !this.#expected.has(this.#next.name)) this.#next = this.#cursor.next().value;
+    const barrier = this.#barrier;
+    const next = this.#next !== undefined && placeOf(this.#next) <= barrier ? this.#next : undefined;
     const step = this.#ready.at(-1);
-    if (step === undefined) {
-      if (this.#onCaughtUp.length === 0) return;
-      if (this.#next !== undefined || this.#expectedWaits.size > 0) this.#awaitGap();
-      else for (const resolve of this.#onCaughtUp.splice(0)) resolve();
-    } else if (this.#next !== undefined && this.#next[1] < step.number) this.#awaitGap();
-    else this.#deliver(this.#ready.pop()!);
+    if (step !== undefined && placeOf(step) <= barrier) {
+      if (next !== undefined && byPlace(next, step) < 0) this.#awaitGap();
+      else this.#deliver(this.#ready.pop()!);
+      return;
+    }
+    if (step !== undefined) this.#listener!.onHeld(step);
+    if (this.#onCaughtUp.length === 0) return;
+    // The code may reach the other waits only after a repeated step.
+    if (next !== undefined || (this.#expectedWaits.size > 0 && barrier === Number.POSITIVE_INFINITY)) this.#awaitGap();
+    else for (const resolve of this.#onCaughtUp.splice(0)) resolve();
   };
 
-  #deliver(step: StepEntry): void {
+  #deliver(step: Numbered<StepEntry>): void {
     const { resolve } = this.#asked.get(step.name)!;
     this.#asked.delete(step.name);
     this.#delivered += 1;
-    this.#onDelivered(step);
+    this.#listener?.onDelivered(step);
     resolve(step);
     this.#schedule();
   }

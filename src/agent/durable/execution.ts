@@ -13,11 +13,12 @@ import {
   type StepEntry,
   type WaitEntry,
 } from '../../features/workflows/history.js';
-import { resumeTarget } from '../../features/workflows/rules.js';
+import { resumeTarget, versionFields } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
 import { Activity } from './activity.js';
 import { CodeRunner } from './code-runner.js';
 import { isSameRequest, lateMessage, type OpenWait } from './completions.js';
+import { shortKey } from './context-steps.js';
 import { afterMicrotasks, Deliveries } from './deliveries.js';
 import { errorOf, Failures, failedWith } from './failures.js';
 import { History, lose } from './history.js';
@@ -25,8 +26,9 @@ import type { Host, Suspension } from './host.js';
 import { LogicalTime } from './logical-time.js';
 import { reinstateLostFailure, tagOfFailure } from './lost-failure.js';
 import { Observer } from './observer.js';
+import { Overtaking } from './overtaking.js';
 import { Registrar } from './registrar.js';
-import { canOutrun, repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
+import { canOutrun, Received, repeatsOfHandler } from './repeats.js';
 import { defersTask } from './run-code.js';
 import { Sequencer } from './sequencer.js';
 import type { CodeStep, Engine, Step, StepEnd, UpdateStep, WaitStep } from './step.js';
@@ -42,6 +44,8 @@ export interface WorkflowTraits {
   readonly beforeUndoable: () => Promise<void>;
   /** Ties a step to the locks under which the code begins it. */
   readonly scoped: (step: Step) => Step;
+  /** The name of the step whose code is calling. */
+  readonly enclosingStep: () => string | undefined;
 }
 
 /** A history that an attempt has taken over. */
@@ -83,10 +87,8 @@ export class Execution implements Engine {
   readonly #asked = new Map<string, { readonly step: Step; readonly ended: Promise<StepEntry> }>();
   /** What the code of steps threw in this attempt. The code gets the original, which may have more than was stored. */
   readonly #thrown = new Map<string, unknown>();
-  /** The sleeps, events and approvals that the code has received since it last began a step. */
-  readonly #delivered: string[] = [];
-  /** Those that it received earlier, and sleeps until a date: a retry cannot move their end. */
-  readonly #fixed = new Set<string>();
+  readonly #received = new Received();
+  readonly #overtaking: Overtaking;
   /** Steps that are being registered, created or started. */
   readonly #starting = new Set<Promise<void>>();
   /** The part of `#starting` before a wait is known to the sequencer. */
@@ -116,7 +118,12 @@ export class Execution implements Engine {
       this.#reject = reject;
     });
     this.interrupted.catch(() => undefined);
-    this.#deliveries = new Deliveries(history.progress, instance.ports.clock, (entry) => this.#onDelivered(entry));
+    this.#overtaking = new Overtaking({ history, now: () => view.now(), at: (time, next) => this.#at(time, next) });
+    this.#deliveries = new Deliveries(history.progress, instance.ports.clock, {
+      barrier: () => this.#overtaking.barrier,
+      onHeld: (step) => this.#overtaking.onHeld(step),
+      onDelivered: (step) => this.#onDelivered(step),
+    });
     this.#time = new LogicalTime(instance.ports.clock, history.progress);
     this.#activity = new Activity(instance, history, this.#interrupt);
     this.#code = new CodeRunner({
@@ -179,6 +186,7 @@ export class Execution implements Engine {
     return ended.then((entry) => {
       if (entry.error === undefined) return step.read(entry);
       const { name } = entry;
+      step.onFailed?.();
       const error = this.#thrown.has(name) ? this.#thrown.get(name) : errorOf(entry, this.#classes);
       this.#failures.add(name, error);
       throw error;
@@ -205,6 +213,13 @@ export class Execution implements Engine {
 
   get progress(): Progress {
     return this.#history.progress;
+  }
+
+  /** A step that was undone must take effect again, so the keys that its code gives to `context` are new ones too. */
+  scopedKey(key: string): string {
+    const step = this.#workflow?.enclosingStep();
+    const undone = step === undefined ? 0 : this.progress.timesUndone(step);
+    return undone === 0 ? key : shortKey(`${key} after undo ${undone}`);
   }
 
   /** For code that resumes from its own checkpoint: results are delivered without waiting for it to reach older steps. */
@@ -294,14 +309,15 @@ export class Execution implements Engine {
     const failed = [...this.#asked.keys()].filter((name) => progress.steps.get(name)?.error !== undefined);
     // A failure may have become final in a write that is still in progress.
     if (failed.length > 0) await this.#history.append([]);
-    const { names, stops } =
-      this.#workflow === undefined
-        ? repeatsOfHandler(progress, failed, causes)
-        : repeatsOfWorkflow(progress, failed, causes, this.#fixed);
+    const isWorkflow = this.#workflow !== undefined;
+    const names = isWorkflow
+      ? this.#received.repeats(progress, failed, causes)
+      : repeatsOfHandler(progress, failed, causes);
     if (names.length > 0) {
       const tag = await tagOfFailure(this.#host, this.#view, error);
-      const again = { names: [...names, ...stops.map(([name]) => name)], ...(stops.length > 0 && { stops }) };
-      await this.#history.append([{ kind: 'repeat', ...again, keepsKeys: true, ...tag }]);
+      await this.#history.append([
+        { kind: 'repeat', names, keepsKeys: true, ...(isWorkflow && { keepsPlaces: true }), ...tag },
+      ]);
     }
     const final = causes.find((name) => !names.includes(name));
     if (final !== undefined && ((await this.#view.call(() => this.#host.client.task(this.#host.id)))?.deaths ?? 0) > 0)
@@ -327,8 +343,8 @@ export class Execution implements Engine {
       return never();
     }
     if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures();
-    for (const delivered of this.#delivered.splice(0)) this.#fixed.add(delivered);
-    if (step.kind === 'sleep' && step.limit instanceof Date) this.#fixed.add(step.name);
+    this.#received.onAsked();
+    if (progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#interrupt);
     const ended = this.#deliveries.ask(step.name);
     this.#asked.set(step.name, { step, ended });
     const isCurrent =
@@ -351,6 +367,7 @@ export class Execution implements Engine {
 
   #start(step: Step): void {
     this.#noteReplayed();
+    this.#overtaking.onBegan(step.name);
     if (isWork(step)) this.#time.onWorkBegan(this.now());
     const start = (): Promise<void> => {
       const refusal = step.refusal?.();
@@ -363,8 +380,8 @@ export class Execution implements Engine {
   }
 
   /** The task may be suspended meanwhile. */
-  #at(time: number, next: () => Promise<void>): void {
-    if (this.#isOver) return;
+  #at(time: number, next: () => Promise<void>): Cancel {
+    if (this.#isOver) return () => undefined;
     const wait = { until: time };
     const resume = async (): Promise<void> => {
       this.#outside.delete(wait);
@@ -373,7 +390,12 @@ export class Execution implements Engine {
     };
     this.#outside.add(wait);
     const { clock } = this.#host.client.instance.ports;
-    this.#offs.push(clock.after(Math.max(1, time - this.now()), () => this.#track(this.#starting, resume)));
+    const cancel = clock.after(Math.max(1, time - this.now()), () => this.#track(this.#starting, resume));
+    this.#offs.push(cancel);
+    return () => {
+      cancel();
+      this.#outside.delete(wait);
+    };
   }
 
   async #update(step: UpdateStep<unknown>): Promise<void> {
@@ -410,8 +432,7 @@ export class Execution implements Engine {
     const wait = await this.#open(async () => {
       if (step.undo !== undefined) await this.#workflow!.beforeUndoable();
       // A plain handler may repeat effects between its steps, so its timers count from the present.
-      // So does a timer that was stopped or dropped, since the workflow had failed in between.
-      const isLogical = this.#workflow !== undefined && !isWork(step) && !this.progress.isRepeated(step.name);
+      const isLogical = this.#workflow !== undefined && !isWork(step);
       // The code may begin work together with this timer.
       if (isLogical) await new Promise<void>(afterMicrotasks);
       const at = isLogical ? this.#time.read(this.now()) : this.now();
@@ -423,6 +444,7 @@ export class Execution implements Engine {
   #resume(step: WaitStep, entry: Numbered<WaitEntry>): void {
     const wait = { step, entry };
     this.#noteReplayed();
+    this.#overtaking.onBegan(step.name);
     if (isWork(step)) this.#time.onWorkBegan(entry.at);
     this.#activity.began(step.name, entry);
     this.#track(this.#starting, async () => {
@@ -488,6 +510,7 @@ export class Execution implements Engine {
     const { isPaused, ended } = this.#history.workflow;
     // The notice of a cancellation may be late or lost.
     if (ended !== undefined && ended.as !== 'completed') lose(this.#host);
+    if (this.progress.places.size > 0) this.#deliveries.poke();
     const paused = this.#paused;
     if (paused === undefined || this.#isOver) return;
     if (isPaused && paused.wait.target === resumeTarget(this.#history.workflow)) return;
@@ -522,11 +545,11 @@ export class Execution implements Engine {
     this.#host.client.instance.emitter.emit('workflow.step.completed', completed);
   }
 
-  #onDelivered({ kind, name, at }: StepEntry): void {
-    this.#time.onDelivered(at);
-    if (!canOutrun(kind)) return;
-    this.#delivered.push(name);
-    this.#code.onOutrun();
+  #onDelivered(step: Numbered<StepEntry>): void {
+    this.#time.onDelivered(step.at);
+    this.#received.onDelivered(step);
+    this.#overtaking.onDelivered(step);
+    if (canOutrun(step.kind)) this.#code.onOutrun();
   }
 
   #noteReplayed(): void {
@@ -538,11 +561,11 @@ export class Execution implements Engine {
   }
 
   #fields(): NonNullable<Change['set']> {
-    const { codeVersion, isUnread } = this.#history.workflow;
+    const { workflow } = this.#history;
     return {
       ...this.#activity.fields(),
-      ...(codeVersion === undefined && this.#workflow !== undefined && { codeVersion: this.#workflow.version }),
-      ...(isUnread === true && { isUnread: null }),
+      ...(this.#workflow !== undefined && versionFields(workflow, this.#host.capability, this.#workflow.version)),
+      ...(workflow.isUnread === true && { isUnread: null }),
     };
   }
 

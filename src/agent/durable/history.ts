@@ -40,6 +40,8 @@ export class History {
   /** As of the last response of the store. */
   workflow: StoredWorkflow;
   listener: HistoryListener | undefined;
+  /** This is the first attempt after a replay. */
+  wasDead = false;
   readonly #host: Host;
   readonly #store: WorkflowStore;
   /** undefined: it is the history of another task, whose attempts are not fenced. */
@@ -61,9 +63,11 @@ export class History {
     const { id, token, capability, signal, client } = host;
     const { instance } = client;
     const creates = { type: capability, hasTask: true, ifExists: 'write', isHidden: !isWorkflow } as const;
+    let wasDead = false;
     const opened = await throughOutages(instance, signal, async () => {
       const taken = await writeOwn(instance, id, task, { creates, token });
       if (taken.outcome !== 'written' || taken.workflow.status === 'running') return taken;
+      wasDead = taken.workflow.status === 'failed';
       if (!isCancelledByCaller(taken.workflow))
         return writeOwn(instance, id, task, { creates, token, set: { status: 'running', ended: null } });
       // Redis has lost the cancellation.
@@ -72,6 +76,7 @@ export class History {
     });
     if (opened.outcome !== 'written') throw lose(host);
     const history = new History(host, opened.workflow, token);
+    history.wasDead = wasDead;
     await history.#useCache();
     await history.#readNew();
     return history;

@@ -23,6 +23,7 @@ interface Scope {
   /** The outermost first. */
   readonly sections: readonly Section[];
   readonly isInStep: boolean;
+  readonly step?: string;
 }
 
 const scopes = new AsyncLocalStorage<Scope>();
@@ -56,6 +57,11 @@ export class LockSections implements WorkflowLocks {
     return this.#scope.sections.map(({ ticket }) => ticket);
   }
 
+  /** The name of the step whose code is calling. */
+  get enclosingStep(): string | undefined {
+    return this.#scope.step;
+  }
+
   hold(): Cancel {
     return this.#tickets?.hold() ?? (() => undefined);
   }
@@ -65,7 +71,7 @@ export class LockSections implements WorkflowLocks {
     const { sections } = this.#scope;
     const refusal = (): unknown => sections.find(({ holding }) => holding?.signal.aborted)?.holding?.signal.reason;
     if (step.kind !== 'step') return sections.length === 0 ? step : { ...step, refusal };
-    const scope = { owner: this, sections, isInStep: true };
+    const scope = { owner: this, sections, isInStep: true, step: step.name };
     return Object.assign({}, step, { refusal, act: (key: string) => scopes.run(scope, step.act, key) });
   }
 

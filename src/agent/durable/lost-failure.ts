@@ -17,7 +17,8 @@ export async function tagOfFailure(host: Host, view: TaskView, error: unknown): 
 /** Call it before the code runs. */
 export async function reinstateLostFailure(host: Host, view: TaskView, history: History): Promise<void> {
   const failing = history.progress.failingAttempt;
-  if (failing === undefined) return;
+  // A task that was stored again has no record of its earlier attempts and deaths.
+  if (failing === undefined || history.wasDead) return;
   // Not `failed_attempts`, which is reset when a workflow makes progress.
   const past = await view.call(() => host.client.instance.ports.tasks.history(host.id));
   if (past.some(({ attempt, error }) => attempt >= failing.attempt && error.code !== 'AGENT_LOST')) return;

@@ -48,14 +48,12 @@ export class Registrar {
       this.#termsOf(step, replaces),
       replaces ? undefined : this.#format1Until(step),
     ]);
-    const stopped = history.progress.stopped.get(name);
-    const until =
-      format1 ?? (typeof limit === 'number' ? at + Math.min(limit, stopped?.leftMs ?? limit) : limit?.getTime());
+    const until = format1 ?? (limit instanceof Date ? limit.getTime() : limit === undefined ? limit : at + limit);
     const wait: WaitEntry = {
       kind: 'wait',
       step: name,
       for: step.kind,
-      at: stopped?.timer.at ?? at,
+      at,
       ...(until !== undefined && { until: Math.ceil(until) }),
       ...terms,
       ...(step.undo !== undefined && { undo: true }),

@@ -16,6 +16,8 @@ interface BaseStep<T> {
   readonly name: string;
   /** Converts the entry of a step that succeeded to the value that the code gets. Each call returns a new copy. */
   read(entry: StepEntry): T;
+  /** Called instead of read() if the step failed. */
+  readonly onFailed?: () => void;
   readonly undo?: ((result: never, context: Context) => unknown) | undefined;
   /** If this returns an error when the step is to start, the step fails with it instead. */
   readonly refusal?: () => unknown;

@@ -68,7 +68,7 @@ export class TaskSteps {
   #adopt(execution: Execution): OpenSteps {
     const { id, client } = this.host;
     if (this.#skipsReplay) execution.skipReplay();
-    const steps = new ContextSteps({ id, engine: execution, client });
+    const steps = new ContextSteps({ id, engine: execution, client, scopedKey: (key) => execution.scopedKey(key) });
     this.#open = { execution, steps, handOffs: new HandOffs(this.host, execution) };
     return this.#open;
   }

@@ -2,6 +2,7 @@
 import { Memoized } from '../../base/memoized.js';
 import { undoneBy } from '../../features/tasks/rules/of-workflow.js';
 import { VersionUnavailable } from '../../features/workflows/errors.js';
+import { versionOf } from '../../features/workflows/rules.js';
 import type { Attempt } from '../attempt.js';
 import { Execution, type Opened, openHistory } from '../durable/execution.js';
 import type { History } from '../durable/history.js';
@@ -16,7 +17,7 @@ import { FIRST_VERSION, type Versions, type WorkflowCode } from './workflow.js';
 const OFFER_AGAIN_MS = 1000;
 
 export async function runTask(versions: Versions, input: unknown, attempt: Attempt): Promise<unknown> {
-  const codeOf = (history: History): WorkflowCode => codeFor(versions, history, attempt.agent);
+  const codeOf = (history: History): WorkflowCode => codeFor(versions, history, attempt);
   const undone = undoneBy(input);
   if (undone !== undefined) return undoSteps(undone, attempt, codeOf);
 
@@ -54,6 +55,7 @@ async function runCode(
     errors,
     beforeUndoable: () => undoTask.get(),
     scoped: (step) => sections.scoped(step),
+    enclosingStep: () => sections.enclosingStep,
   });
   const sections = new LockSections(execution, tickets);
   tickets.hold = () => execution.hold();
@@ -67,10 +69,14 @@ async function runCode(
   }
 }
 
-function codeFor(versions: Versions, { workflow, progress }: History, agent: string): WorkflowCode {
-  const hasBegun = progress.steps.size + progress.begun.size + Object.keys(workflow.doing).length > 0;
-  const version = workflow.codeVersion ?? (hasBegun ? FIRST_VERSION : versions[0].version);
+function codeFor(versions: Versions, { workflow, progress }: History, { agent, capability }: Attempt): WorkflowCode {
+  // Format 1 records no version. The steps of a handler that handed the task over have times, and belong to no version.
+  const hasBegun = (): boolean =>
+    capability === workflow.type &&
+    (progress.begun.size + Object.keys(workflow.doing).length > 0 ||
+      [...progress.steps.values()].some(({ at }) => at === undefined));
+  const version = versionOf(workflow, capability) ?? (hasBegun() ? FIRST_VERSION : versions[0].version);
   const code = versions.find((each) => each.version === version);
   if (code !== undefined) return code;
-  throw VersionUnavailable(workflow.type, version, agent, { details: { retry_after_ms: OFFER_AGAIN_MS } });
+  throw VersionUnavailable(capability, version, agent, { details: { retry_after_ms: OFFER_AGAIN_MS } });
 }

@@ -1,4 +1,5 @@
 // `flow`: checks the arguments of a workflow's steps, and passes them to the engine.
+import { isPromise } from 'node:util/types';
 import { encodeResult } from '../../base/encode-json.js';
 import { InvalidInput } from '../../base/errors.js';
 import { show } from '../../base/names.js';
@@ -143,7 +144,7 @@ export class RunningFlow implements Flow {
         const step = { kind: 'event', name: `${inbox} #${number}`, inbox, limit: options.expiresMs, read } as const;
         this.#unique(step);
         this.#receiving.add(inbox);
-        return step;
+        return { ...step, onFailed: () => this.#receiving.delete(inbox) };
       });
     return {
       receive,
@@ -162,7 +163,15 @@ export class RunningFlow implements Flow {
     this.#begin(() => ({
       kind: 'update',
       name,
-      change: (before) => checkedState(JSON.parse(encodeResult(change(before), 'The state of a workflow'))),
+      change: (before) => {
+        const after: unknown = change(before);
+        if (isPromise(after))
+          throw InvalidInput(
+            `Step '${name}'`,
+            'its change returned a promise. Await in a flow.step, and pass the result to a synchronous change',
+          );
+        return checkedState(JSON.parse(encodeResult(after, 'The state of a workflow')));
+      },
       read: ({ state }) => decodeValue({ output: state }) as StateData,
     }))) as Flow['update'];
 

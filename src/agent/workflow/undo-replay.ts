@@ -1,9 +1,12 @@
 // Finds the `undo` functions of a workflow by running its code once more. Steps that ended return their results, and no
 // step begins.
 import type { Clock } from '../../base/clock.js';
+import { NotSupported } from '../../base/errors.js';
+import { splitTaskId } from '../../base/names.js';
 import type { Progress, StepEntry } from '../../features/workflows/history.js';
 import type { Attempt } from '../attempt.js';
 import type { Context } from '../context.js';
+import { dependenciesOf } from '../dependencies.js';
 import { ContextSteps } from '../durable/context-steps.js';
 import { Deliveries } from '../durable/deliveries.js';
 import { errorOf, Failures } from '../durable/failures.js';
@@ -56,16 +59,18 @@ class Replayer implements Engine {
   readonly #blocked: ((standIn: never) => void)[] = [];
   /** Since the code last reached a step of the history. Those are finite, so an endless loop still ends the replay. */
   #skips = 0;
+  #isOver = false;
   #onActivity: () => void = () => undefined;
 
   constructor(replay: UndoReplay, found: Map<string, Step>) {
     this.#replay = replay;
     this.#found = found;
     this.#clock = replay.context.client.instance.ports.clock;
-    this.#deliveries = new Deliveries(replay.progress, this.#clock, () => undefined);
+    this.#deliveries = new Deliveries(replay.progress, this.#clock);
   }
 
   begin<T>(step: Step<T>): Promise<T> {
+    if (this.#isOver) return this.#block();
     const { progress, code } = this.#replay;
     const { name, kind } = step;
     const recorded = progress.steps.get(name);
@@ -80,8 +85,9 @@ class Replayer implements Engine {
     this.#onActivity();
     if (recorded === undefined || !isSame) return this.#block();
     return this.#asked.get(name)!.then((entry) => {
-      if (entry.error !== undefined) throw errorOf(entry, code.errors);
-      return step.read(entry);
+      if (entry.error === undefined) return step.read(entry);
+      step.onFailed?.();
+      throw errorOf(entry, code.errors);
     });
   }
 
@@ -108,6 +114,7 @@ class Replayer implements Engine {
       } else if (hasEnded || !(await this.#activity())) break;
     }
     this.#deliveries.stop();
+    this.#isOver = true;
     // The `undo` functions take real locks.
     context.lockHolder.workflow = undefined;
   }
@@ -124,7 +131,9 @@ class Replayer implements Engine {
   }
 
   #block<T>(): Promise<T> {
-    return new Promise((resolve) => this.#blocked.push(resolve));
+    if (!this.#isOver) return new Promise((resolve) => this.#blocked.push(resolve));
+    const next = "Use the context that it gets: undo: (result, context) => context.subtask('refund', ...)";
+    return Promise.reject(NotSupported("'undo' cannot begin a step of the workflow, which has ended", next));
   }
 
   /** The context of the task that undoes, with the steps of the workflow, and without effects. */
@@ -138,6 +147,9 @@ class Replayer implements Engine {
       handOff: () => this.#block(),
       spend: () => this.#block(),
       id,
+      key: splitTaskId(id).key,
+      dependencies: () => dependenciesOf(context.client.instance.ports.tasks, id),
+      handoffs: () => context.client.handoffs.list(id),
     };
     return new Proxy(context, { get: (target, name) => replaced[name] ?? Reflect.get(target, name, target) });
   }

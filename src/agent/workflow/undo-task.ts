@@ -24,8 +24,8 @@ export async function submitUndoTask(attempt: Attempt, history: History): Promis
   await history.append([], { undo });
 }
 
-async function submit({ id, capability, priority, client, signal }: Attempt, key: string): Promise<void> {
-  const options = { after: [id], onFailure: 'continue', key, priority } as const;
+async function submit({ id, capability, priority, client, signal, message }: Attempt, key: string): Promise<void> {
+  const options = { after: [id], onFailure: 'continue', key, priority, retry: message.retry } as const;
   try {
     await throughOutages(client.instance, signal, () => client.submit(capability, { $undo: id }, options));
   } catch (error) {

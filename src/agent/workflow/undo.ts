@@ -62,7 +62,7 @@ export async function undoSteps(
   }
   const undone = await new Compensation(attempt, history, task, () => codeOf(history)).run();
   // Also without names: if the workflow is replayed and fails again, the next task that undoes has another key.
-  await history.append([{ kind: 'undo', names: undone }], { undo: '' });
+  await history.append([{ kind: 'undo', names: undone, keepsPlaces: true }], { undo: '' });
   return { undone };
 }
 
@@ -194,7 +194,9 @@ class Compensation {
     const missing = [...this.#missing].map((name) => `'${name}'`).join(', ');
     const failures = [...this.#failed].map(([name, error]) => `'${name}' (${errorMessage(error).slice(0, 300)})`);
     if (missing !== '') failures.push(`${missing} (no longer in the code)`);
-    const [cause] = this.#failed.values();
+    // A replay of this task waits again for each subtask whose error is among the causes.
+    const causes = [...this.#failed.values()];
+    const cause = causes.length > 1 ? new AggregateError(causes, errorMessage(causes[0])) : causes[0];
     const error =
       this.#failed.size === 0
         ? CannotUndo(this.#history.workflow.type, missing)

@@ -38,7 +38,7 @@ export const plannedJson = ({ letter, deed, refusal, says, notes, revives }: Pla
 
 export interface PlanOptions {
   readonly to?: Destination;
-  /** Send payloads that do not fit their schema. */
+  /** Send payloads that do not fit their schema, and workflows whose steps may take effect twice. */
   readonly force?: boolean;
   /** Count the tasks that come back with each task. This reads its run. */
   readonly countRevived?: boolean;
@@ -88,6 +88,7 @@ export function createPlanner(parts: LetterParts, agents: readonly AgentRecord[]
           hasBody: body !== undefined,
           isEdited,
           problems: isAccepted ? [] : problems,
+          forgotten: task === undefined && letter.task !== undefined ? await forgottenSteps(parts, letter.task) : [],
           isForced: options.force === true,
           offering: offering(capability),
           revives: options.countRevived === true && task !== undefined ? await revived(task) : undefined,
@@ -104,6 +105,16 @@ async function hasBegunWorkflow({ workflows }: LetterParts, id: string): Promise
   if (history === undefined || history.isHidden === true) return false;
   // Format 1 records no version.
   return history.codeVersion !== undefined || Object.keys(history.doing).length > 0;
+}
+
+/** The steps of an expired workflow whose ends are in neither its history nor the task store. */
+async function forgottenSteps({ workflows, tasks }: LetterParts, id: string): Promise<string[]> {
+  const { waits = {}, undo } = (await workflows.find(id)) ?? {};
+  const steps = new Map<string, string>(
+    Object.entries(waits).flatMap(([name, { task }]) => (task ? [[task, `'${name}'`] as const] : [])),
+  );
+  if (undo !== undefined) steps.set(undo, 'its unfinished compensation');
+  return steps.size === 0 ? [] : (await tasks.missing([...steps.keys()])).map((task) => steps.get(task)!);
 }
 
 /** The message of a task, with its parameters. undefined: the body is not a JSON object. */

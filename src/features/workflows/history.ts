@@ -100,6 +100,11 @@ export interface FailingAttempt {
   readonly deaths: number;
 }
 
+interface KeepsPlaces {
+  /** When these steps end again, they have the places of their first ends in the order of completions. */
+  readonly keepsPlaces?: true;
+}
+
 export type Entry =
   | StepEntry
   | WaitEntry
@@ -113,21 +118,21 @@ export type Entry =
   /** Format 1: when a wait ends, under a key such as '#sleep:<name>'. */
   | { readonly kind: 'begun'; readonly name: string; readonly output: unknown }
   /** The steps in `names` no longer count: their effect was undone. With `error`: the attempt to undo steps failed. */
-  | { readonly kind: 'undo'; readonly names: readonly string[]; readonly error?: ErrorRecord }
+  | ({ readonly kind: 'undo'; readonly names: readonly string[]; readonly error?: ErrorRecord } & KeepsPlaces)
+  /** Repeated steps that have not ended come after this place at the earliest. */
+  | { readonly kind: 'overtake'; readonly place: number }
   /**
    * These run again, since they failed or were interrupted. `keepsKeys`: their code has the same idempotency key then.
    * Entries of the first release lack it. `renewsTasks`: a step whose task completed gets a new task.
    */
-  | {
+  | (KeepsPlaces & {
       readonly kind: 'repeat';
       readonly names: readonly string[];
       readonly keepsKeys?: true;
       readonly renewsTasks?: true;
       /** They run again because this attempt is about to be settled as failed. */
       readonly after?: FailingAttempt;
-      /** The timers among `names`, and the ms that each has left when the code reaches it again. */
-      readonly stops?: readonly (readonly [name: string, leftMs: number])[];
-    }
+    })
   /** The attempt of the last `repeat` with `after` was not settled as failed, so that entry no longer counts. */
   | { readonly kind: 'reinstate' }
   /** No step after the entry `to` counts. */
@@ -149,20 +154,21 @@ export type Entry =
       readonly state: StateData;
     };
 
-/** An entry with its position in the history, from 1. */
-export type Numbered<T> = T & { readonly number: number };
+/** An entry with its position in the history, from 1. `place`: see placeOf(). */
+export type Numbered<T> = T & { readonly number: number; readonly place?: number };
+
+/** The position at which the code sees a completion. For a repeated step it is earlier than that of its entry. */
+export const placeOf = ({ number, place }: Numbered<StepEntry>): number => place ?? number;
+
+/** Sorts completions into the order in which the code sees them. */
+export const byPlace = (a: Numbered<StepEntry>, b: Numbered<StepEntry>): number =>
+  placeOf(a) - placeOf(b) || a.number - b.number;
 
 /** Steps with such a name belong to `context`. The timeline does not show them. */
 export const isInternal = (name: string): boolean => name.startsWith('#');
 
 /** The name of the step that ends the section which a lock step begins. */
 export const unlockStepOf = (lockStep: string): string => `#un${lockStep.slice(1)}`;
-
-/** A sleep, or a wait for an event that expires. */
-export type Timer = Numbered<WaitEntry> & { readonly until: number };
-
-const isTimer = (wait: Numbered<WaitEntry> | undefined): wait is Timer =>
-  wait?.until !== undefined && (wait.for === 'sleep' || wait.for === 'event');
 
 /** What counts at present. */
 export class Progress {
@@ -172,8 +178,8 @@ export class Progress {
   readonly waits = new Map<string, Numbered<WaitEntry>>();
   /** The latest retry of each step that has not ended, by name. */
   readonly retries = new Map<string, RetryEntry>();
-  /** Timers that do not run until the failed steps beside them are repeated, by name. */
-  readonly stopped = new Map<string, { readonly timer: Timer; readonly leftMs: number }>();
+  /** Steps that are repeated and have not ended again, by name: their places, and when they began the first time. */
+  readonly places = new Map<string, { readonly place: number; readonly beganAt: number }>();
   /** By name. */
   readonly events = new Map<string, Numbered<MessageEntry>>();
   /** The latest of each approval, by key. */
@@ -198,12 +204,16 @@ export class Progress {
   readonly #dropped = new Map<string, number>();
   /** How often it was dropped although it had not failed. Code that fails and runs again keeps its idempotency key. */
   readonly #renewed = new Map<string, number>();
+  /** How often it was undone. */
+  readonly #undos = new Map<string, number>();
+  /** When a step that has ended again began the first time. */
+  readonly #firstBeganAt = new Map<string, number>();
   /** How often an earlier step was restored. Tasks that begin afterwards are new ones. */
   #restores = 0;
   /** How many of these dropped steps that had ended. After the others, code in progress keeps its idempotency key. */
   #restoresThatDropped = 0;
-  /** Timers whose time ran out. A restore to a position between the beginning and end of a sleep resumes it. */
-  readonly #expired = new Map<string, Timer>();
+  /** The waits of sleeps that ended. A restore to a position between the two resumes the timer. */
+  readonly #timers = new Map<string, Numbered<WaitEntry>>();
   readonly #final = new Set<string>();
   readonly #posted = new Map<number, Numbered<MessageEntry>>();
   /** By inbox: the messages that no step has consumed, by position. */
@@ -219,9 +229,7 @@ export class Progress {
       case 'wait':
         this.#changes(entry.step);
         this.steps.delete(entry.step);
-        this.#expired.delete(entry.step);
-        this.waits.set(entry.step, { ...entry, number: this.stopped.get(entry.step)?.timer.number ?? number });
-        this.stopped.delete(entry.step);
+        this.waits.set(entry.step, { ...entry, number });
         if (entry.for === 'approval') this.requested.add(entry.target!);
         if (entry.for === 'lock') this.hasLocks = true;
         return undefined;
@@ -240,14 +248,12 @@ export class Progress {
       case 'repeat': {
         const { after, names } = entry;
         const revocable = after && { after, names: new Set(names), revoke: this.#save(names) };
-        const stopped = (entry.stops ?? []).map(([name, leftMs]) => ({ timer: this.#timer(name), leftMs }));
         for (const name of entry.names) {
           const { task, output } = this.steps.get(name) ?? {};
+          if (entry.keepsPlaces) this.#keepPlace(name);
           this.#drop(name, entry.keepsKeys === true);
           if (task !== undefined && !(entry.renewsTasks && output !== undefined)) this.failedTasks.set(name, task);
         }
-        for (const { timer, leftMs } of stopped)
-          if (timer !== undefined) this.stopped.set(timer.step, { timer, leftMs });
         if (revocable !== undefined) this.#revocable = revocable;
         return undefined;
       }
@@ -259,8 +265,15 @@ export class Progress {
         this.#revocable = undefined;
         this.undone += 1;
         this.lastUndone = entry.names;
-        if (this.hasLocks) this.#dropSections(entry.names);
-        for (const name of [...this.#timersOutlasting(entry.names), ...entry.names]) this.#drop(name);
+        for (const name of [...(this.hasLocks ? this.#sectionsAround(entry.names) : []), ...entry.names]) {
+          if (entry.keepsPlaces) this.#keepPlace(name);
+          this.#undos.set(name, this.timesUndone(name) + 1);
+          this.#drop(name);
+        }
+        return undefined;
+      case 'overtake':
+        for (const [name, { place, beganAt }] of this.places)
+          this.places.set(name, { place: Math.max(place, entry.place), beganAt });
         return undefined;
       case 'restore':
         this.#revocable = undefined;
@@ -308,6 +321,10 @@ export class Progress {
     return (this.#renewed.get(name) ?? 0) + 1 + this.#restoresThatDropped;
   }
 
+  timesUndone(name: string): number {
+    return this.#undos.get(name) ?? 0;
+  }
+
   /** Whether an earlier end of this step was dropped. */
   isRepeated(name: string): boolean {
     return this.#dropped.has(name);
@@ -323,20 +340,26 @@ export class Progress {
     return this.#final;
   }
 
-  /** The timers that are running, or whose time ran out. */
-  get timers(): Timer[] {
-    return [...[...this.waits.values()].filter(isTimer), ...this.#expired.values()];
-  }
-
   /** The steps that ended after an entry. */
   after(entry: number): Numbered<StepEntry>[] {
     return [...this.steps.values()].filter(({ number }) => number > entry);
   }
 
-  #end(step: Numbered<StepEntry>): Numbered<StepEntry> {
+  #keepPlace(name: string): void {
+    const step = this.steps.get(name);
+    if (step?.at === undefined) return;
+    const beganAt = (step.place !== undefined && this.#firstBeganAt.get(name)) || step.at - (step.ms ?? 0);
+    this.#firstBeganAt.set(name, beganAt);
+    this.places.set(name, { place: placeOf(step), beganAt });
+  }
+
+  #end(entry: Numbered<StepEntry>): Numbered<StepEntry> {
+    const place = this.places.get(entry.name)?.place;
+    const step = place === undefined ? entry : { ...entry, place };
+    this.places.delete(step.name);
     this.#changes(step.name);
     const wait = this.waits.get(step.name);
-    if (isTimer(wait) && step.output === undefined && step.at! >= wait.until) this.#expired.set(step.name, wait);
+    if (wait?.for === 'sleep') this.#timers.set(step.name, wait);
     this.waits.delete(step.name);
     this.retries.delete(step.name);
     this.steps.delete(step.name);
@@ -344,20 +367,6 @@ export class Progress {
     const message = this.#posted.get(step.message ?? 0);
     if (message !== undefined) this.#unread.get(message.topic)!.delete(message.number);
     return step;
-  }
-
-  #timer(name: string): Timer | undefined {
-    const wait = this.waits.get(name);
-    return isTimer(wait) ? wait : this.#expired.get(name);
-  }
-
-  /** The timers that were running when one of these steps ended. They may limit its time, so they start again with it. */
-  #timersOutlasting(names: readonly string[]): string[] {
-    const ends = names.flatMap((name) => this.steps.get(name)?.number ?? []);
-    const outlasts = ({ step, number }: Timer): boolean =>
-      ends.some((end) => number < end && end < (this.steps.get(step)?.number ?? Infinity));
-    const timers = [...this.timers, ...Array.from(this.stopped.values(), ({ timer }) => timer)];
-    return timers.filter(outlasts).map(({ step }) => step);
   }
 
   #receive(message: Numbered<MessageEntry>): void {
@@ -377,13 +386,12 @@ export class Progress {
       this.failedTasks.clear();
       if (dropped.length > 0) this.#restoresThatDropped += 1;
     }
-    const timers = [...this.waits.values(), ...dropped.flatMap(({ name }) => this.#expired.get(name) ?? [])];
+    const timers = [...this.waits.values(), ...dropped.flatMap(({ name }) => this.#timers.get(name) ?? [])];
     for (const { name } of dropped) this.#drop(name);
     this.waits.clear();
     this.retries.clear();
+    this.places.clear();
     for (const wait of timers) if (wait.for === 'sleep' && wait.number <= to) this.waits.set(wait.step, wait);
-    for (const [name, { timer }] of this.stopped)
-      if (timer.for !== 'sleep' || timer.number > to) this.stopped.delete(name);
     for (const [key, { number }] of this.begun) if (number > to) this.begun.delete(key);
     for (const name of events) this.events.delete(name);
     // The dropped steps receive their messages again.
@@ -395,26 +403,24 @@ export class Progress {
   }
 
   /** Undone steps run again, and need their locks again. So do the sections that end after the first of them. */
-  #dropSections(undone: readonly string[]): void {
+  #sectionsAround(undone: readonly string[]): string[] {
     const first = undone.reduce((min, name) => Math.min(min, this.steps.get(name)?.number ?? min), Infinity);
-    if (first === Infinity) return;
-    for (const { kind, name, error } of [...this.steps.values()]) {
+    if (first === Infinity) return [];
+    return [...this.steps.values()].flatMap(({ kind, name, error }) => {
       const end = this.steps.get(unlockStepOf(name))?.number ?? Infinity;
-      if (kind !== 'lock' || error !== undefined || end < first) continue;
-      this.#drop(name);
-      this.#drop(unlockStepOf(name));
-    }
+      return kind !== 'lock' || error !== undefined || end < first ? [] : [name, unlockStepOf(name)];
+    });
   }
 
   /** Returns a function that reverses #drop() of these steps. */
   #save(names: readonly string[]): () => void {
-    const { steps, waits, failedTasks } = this;
+    const { steps, waits, failedTasks, places } = this;
     const maps: Map<string, unknown>[] = [
       steps,
       waits,
       failedTasks,
-      this.stopped,
-      this.#expired,
+      places,
+      this.#timers,
       this.#dropped,
       this.#renewed,
     ];
@@ -438,8 +444,7 @@ export class Progress {
     this.#changes(name);
     this.steps.delete(name);
     this.waits.delete(name);
-    this.stopped.delete(name);
-    this.#expired.delete(name);
+    this.#timers.delete(name);
     this.#final.delete(name);
     this.failedTasks.delete(name);
     this.#dropped.set(name, (this.#dropped.get(name) ?? 0) + 1);

@@ -4,6 +4,7 @@ import type { Cancel } from '../../base/clock.js';
 import { inBackground, repeat, type Service } from '../../base/service.js';
 import type { Instance } from '../instance.js';
 import type { Task } from '../tasks/contract.js';
+import { letterIdOf } from '../tasks/dead-letter.js';
 import { APPROVAL, EVENT, INBOX } from '../tasks/model/model.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import { recordEnd, recordEndOf } from './outside.js';
@@ -90,6 +91,7 @@ async function check(instance: Instance, workflow: StoredWorkflow): Promise<void
     if (isUnfinished(workflow) && (await recover(instance, id, { onlyUnfinished: true }))) return keep(MIN_LOOK_MS);
     if (hasTask && !isOver(status) && workflow.isHidden !== true && canOutliveTask(instance, id))
       emitter.emit('workflow.stranded', { workflow: id, workflow_type: workflow.type });
+    if (await hasDeadLetter(instance, workflow)) return keep(Math.max(MIN_LOOK_MS, retention));
     const keptMs = isOver(status) ? retention : Math.max(retention, UNFINISHED_MS);
     const left = hasTask && !canOutliveTask(instance, id) ? 0 : updatedAt + keptMs - now;
     return left > 0 ? keep(left) : ports.workflows.delete(id, startedAt);
@@ -102,6 +104,15 @@ async function check(instance: Instance, workflow: StoredWorkflow): Promise<void
   if (workflow.isSaved !== true && workflow.isHidden !== true) await backup?.saveLate(task);
   if (workflow.isUnread === true) await wakeForMessages(instance, task);
   return keep(Math.min(MAX_LOOK_MS, Math.max(MIN_LOOK_MS, (now - startedAt) / 10)));
+}
+
+/** A dead letter outlives its task, and its replay must not repeat the steps that have ended. */
+async function hasDeadLetter(
+  { ports }: Instance,
+  { id, hasTask, isHidden, status, ended }: StoredWorkflow,
+): Promise<boolean> {
+  if (!hasTask || isHidden === true || status !== 'failed') return false;
+  return (await ports.letters.find(letterIdOf(id, ended?.death ?? 1))) !== undefined;
 }
 
 /** A running attempt polls its history, and a task in any other state reads it when it starts. */

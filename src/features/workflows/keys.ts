@@ -40,6 +40,8 @@ export const WORKFLOW = defineHash('WORKFLOW', {
   owner: json('ow', 'ms when its task was submitted'),
   first_owner: json('fo', 'ms when its task was first submitted, if the task was lost and stored again'),
   code_version: json('cv', 'JSON of the version of the code that started it'),
+  later_versions: json('lv', 'JSON list of the workflows to which its task was handed over, with their versions'),
+  replayed: json('rp', 'true: its expired task is being stored again from its dead letter'),
   ended: json('en', 'JSON; how and when its task ended'),
   waits: json('wa', 'JSON; what its steps in progress wait for'),
   unread: json('ur', 'true: a caller has added an entry that no attempt may have read'),

@@ -117,7 +117,11 @@ export async function recordEndOf(instance: Instance, history: StoredWorkflow, t
   if (history.ended?.as === phase) return;
   const at = task.finished_at === undefined ? ports.clock.now() : Date.parse(task.finished_at);
   const error = task.error && { code: task.error.code, message: task.error.message.slice(0, MAX_ERROR_CHARS) };
-  const set = { status, ended: { as: phase, at, ...(error && { reason: task.reason as TaskReason, error }) } } as const;
+  const why = {
+    ...(error && { reason: task.reason as TaskReason, error }),
+    ...(phase === 'failed' && { death: task.deaths }),
+  };
+  const set = { status, ended: { as: phase, at, ...why } } as const;
   const { outcome } = await ports.workflows.write(id, { token, once: `end ${phase} ${at} ${token}`, set });
   // Format 1 has only the status, which says that the end was announced.
   const isAnnounced = history.ended === undefined && history.status === status;

@@ -32,7 +32,7 @@ export async function adopt(instance: Instance, history: StoredWorkflow, task: T
 }
 
 async function changeOwner({ ports }: Instance, history: StoredWorkflow, owner: number): Promise<void> {
-  const set = { owner, firstOwner: history.firstOwner ?? history.owner ?? null };
+  const set = { owner, firstOwner: history.firstOwner ?? history.owner ?? null, isReplayed: null };
   await ports.workflows.write(history.id, { set, ...(history.owner !== undefined && { owner: history.owner }) });
 }
 
@@ -45,6 +45,7 @@ function isContinuedBy(
   history: StoredWorkflow,
   task: Pick<ObservedTask, 'submittedAt' | 'attempt' | 'state'>,
 ): boolean {
+  if (history.isReplayed === true) return true;
   // Format 1 has no owner. A history that has ended belongs to a task that has not started only if the id was used again.
   if (history.owner === undefined) return !isOver(history.status) || task.attempt > (task.state === 'running' ? 1 : 0);
   if (!canOutliveTask(instance, history.id)) return false;

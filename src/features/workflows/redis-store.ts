@@ -169,6 +169,8 @@ const DETAIL_FIELDS = {
   owner: 'owner',
   firstOwner: 'first_owner',
   codeVersion: 'code_version',
+  laterVersions: 'later_versions',
+  isReplayed: 'replayed',
   ended: 'ended',
   waits: 'waits',
   isUnread: 'unread',

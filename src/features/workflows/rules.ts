@@ -3,7 +3,7 @@ import type { AgentRecord } from '../registry/contract.js';
 import { EVENT } from '../tasks/model/model.js';
 import { RESUMED } from '../tasks/rules/of-workflow.js';
 import type { Status } from './contract.js';
-import { type Change, MAX_BYTES, MAX_ENTRIES, type StoredWorkflow, type Written } from './store.js';
+import { type Change, type Details, MAX_BYTES, MAX_ENTRIES, type StoredWorkflow, type Written } from './store.js';
 
 /** Capabilities that are workflows have this tag. */
 export const WORKFLOW_TAG = 'workflow';
@@ -139,3 +139,18 @@ export const resumeTarget = ({ pauses }: Pick<StoredWorkflow, 'pauses'>): string
  */
 export const keyOfStep = (id: string, step: string, time: number): string =>
   `${id}/${time === 1 ? '' : `#${time} `}${step}`;
+
+/** The version of its code with which a capability runs a workflow. undefined: it has not run it yet. */
+export function versionOf(
+  { type, codeVersion, laterVersions }: StoredWorkflow,
+  capability: string,
+): string | undefined {
+  return capability === type ? codeVersion : laterVersions?.find(([name]) => name === capability)?.[1];
+}
+
+/** The fields that record that version, unless the workflow has them. */
+export function versionFields(workflow: StoredWorkflow, capability: string, version: string): Details | undefined {
+  if (versionOf(workflow, capability) !== undefined) return undefined;
+  if (capability === workflow.type) return { codeVersion: version };
+  return { laterVersions: [...(workflow.laterVersions ?? []), [capability, version]] };
+}

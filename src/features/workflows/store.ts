@@ -17,17 +17,23 @@ export interface Details {
   readonly firstOwner?: number;
   /** The version of the code that started the workflow. */
   readonly codeVersion?: string;
+  /** The same for each workflow to which the task was handed over. */
+  readonly laterVersions?: readonly (readonly [capability: string, version: string])[];
   /** How and when its task ended. Unset again if the task is replayed. */
   readonly ended?: {
     readonly as: 'completed' | 'failed' | 'cancelled';
     readonly at: number;
     readonly reason?: TaskReason;
+    /** Which death of its task this is, from 1. */
+    readonly death?: number;
     readonly error?: { readonly code: string; readonly message: string };
   };
   /** What the steps in `doing` wait for. */
   readonly waits?: Readonly<Record<string, ShownWait>>;
   /** A caller has added an entry that no attempt may have read yet. */
   readonly isUnread?: true;
+  /** Its task has expired, and is being stored again from its dead letter. That task continues this history. */
+  readonly isReplayed?: true;
   /** The store has the submission of its task. */
   readonly isSaved?: true;
   /** The approval that its task needs before it runs was given. */
@@ -39,6 +45,8 @@ export const DETAILS = [
   'owner',
   'firstOwner',
   'codeVersion',
+  'laterVersions',
+  'isReplayed',
   'ended',
   'waits',
   'isUnread',

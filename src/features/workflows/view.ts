@@ -163,6 +163,7 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
     case 'retry':
     case 'resume':
     case 'reinstate':
+    case 'overtake':
       return undefined;
     case 'repeat':
     case 'undo': {

@@ -13,7 +13,9 @@ export interface PlanInput {
   readonly isEdited: boolean;
   /** What does not fit the schema of its capability. */
   readonly problems: readonly string[];
-  /** Send the payload although it does not fit its schema. */
+  /** The steps of its workflow that would take effect again, since the records of their tasks have expired. */
+  readonly forgotten?: readonly string[];
+  /** Replay it despite `problems` and `forgotten`. */
   readonly isForced: boolean;
   /** Online agents that offer its capability. */
   readonly offering: number;
@@ -35,7 +37,7 @@ export type PlannedAction =
 export interface Planned {
   readonly deed: PlannedAction;
   /** Why it is refused. A closed set. */
-  readonly refusal?: 'superseded' | 'fell' | 'no_body' | 'schema';
+  readonly refusal?: 'superseded' | 'fell' | 'no_body' | 'schema' | 'forgotten';
   readonly says: string;
   readonly notes: readonly string[];
   readonly revives: number;
@@ -43,7 +45,7 @@ export interface Planned {
 }
 
 export function planLetter(seen: PlanInput): Planned {
-  const { letter, task, hasBody, isEdited, problems, isForced, offering, revives = 0, now } = seen;
+  const { letter, task, hasBody, isEdited, problems, forgotten = [], isForced, offering, revives = 0, now } = seen;
   const deadline = task?.deadline_at;
   const liftsDeadline = deadline !== undefined && Date.parse(deadline) <= now;
   const nothing = { notes: [], revives: 0, liftsDeadline: false };
@@ -59,7 +61,10 @@ export function planLetter(seen: PlanInput): Planned {
     return refuse('no_body', 'its message is not in the queue at the moment; another program may be reading it');
   if (problems.length > 0 && !isForced)
     return refuse('schema', `its payload does not fit the schema: ${problems.join('; ')}`);
+  const repeats = `these steps may take effect twice, since the records of their tasks have expired: ${forgotten.join(', ')}`;
+  if (forgotten.length > 0 && !isForced) return refuse('forgotten', `${repeats}. Check them, and then use --force`);
   const notes = [
+    ...(forgotten.length > 0 ? [repeats] : []),
     ...(isEdited ? ['with the edited payload'] : []),
     ...(problems.length > 0 ? [`although it does not fit the schema: ${problems.join('; ')}`] : []),
     ...(liftsDeadline ? ['its deadline has passed and is removed'] : []),
