@@ -12,6 +12,7 @@ export const OPTIONAL_PACKAGES = {
   'Signing in with tokens of an identity provider': ['fast-jwt'],
   'Storing states of workflows in PostgreSQL': ['pg'],
   'Sending log lines to Loki': ['pino-loki'],
+  'Parsing JavaScript and TypeScript in the reference agents': ['@babel/parser'],
   'Sending traces': [
     '@opentelemetry/core',
     '@opentelemetry/exporter-jaeger',

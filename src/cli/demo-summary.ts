@@ -33,7 +33,7 @@ function resultLines({ capability, result }: Task): string[] {
 
 const DESCRIPTIONS: Readonly<Record<string, (result: unknown) => string[]>> = {
   'code-review'(result) {
-    const { verdict, changed, counts, findings } = codeReviewOutput.parse(result);
+    const { verdict, changed, counts, findings, unchecked } = codeReviewOutput.parse(result);
     const tally = `${plural(counts.error, 'error')}, ${plural(counts.warning, 'warning')}, ${plural(counts.info, 'remark')}`;
     const shown = findings.slice(0, MAX_FINDINGS).map((finding) => {
       // Only the first sentence. The report has the rest, which says what to do.
@@ -45,6 +45,7 @@ const DESCRIPTIONS: Readonly<Record<string, (result: unknown) => string[]>> = {
       `${verdict.replaceAll('_', ' ')}: ${tally} in ${plural(changed.files, 'file')} (+${changed.added} -${changed.deleted})`,
       ...shown,
       ...(left > 0 ? [`  and ${left} more in the report`] : []),
+      ...unchecked.map((text) => `  not checked: ${text}`),
     ];
   },
   'run-tests'(result) {

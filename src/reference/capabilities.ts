@@ -20,7 +20,8 @@ export const applyChangeContract = capability('apply-change', {
 export const codeReviewContract = capability('code-review', {
   input: codeReviewInput,
   output: codeReviewOutput,
-  description: 'Reads what changed between two commits: types, syntax, whitespace, risky patterns, size',
+  description:
+    'Reads what changed between two commits: syntax, types, the linters of the repository, whitespace, risky patterns, size',
   costEstimate: '~5s compute',
   tags: ['git', 'read'],
 });

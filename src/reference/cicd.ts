@@ -3,6 +3,8 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { nodeCheck } from './checkers.js';
+import { type CheckReport, runChecker } from './checks.js';
 import { type CommandResult, runCommand } from './command.js';
 import {
   commitFields,
@@ -17,7 +19,6 @@ import {
 import { type Dependencies, provideDependencies, readManifest } from './dependencies.js';
 import { quoted, ReferenceFailure } from './errors.js';
 import { changedFiles, checkout, listFiles, mergeBase, openRepository, resolveCommit } from './repository.js';
-import { type CheckReport, syntaxCheck } from './syntax-check.js';
 import { testCounts, testCountsSchema } from './test-counts.js';
 
 export const runTestsInput = z.object({
@@ -96,6 +97,11 @@ export async function runTests(input: RunTestsInput, context: ReferenceContext):
   return { repo: source.path, commit, dependencies: packages.note, ...verdict, files: log === null ? [] : [log] };
 }
 
+/** Whether a result shows neither a failure nor that any test passed. A test command can succeed without finding a test. */
+export function isUntested({ status, tests }: Pick<RunTestsOutput, 'status' | 'tests'>): boolean {
+  return status === 'checked' || status === 'not_run' || (status === 'passed' && tests?.passed === 0);
+}
+
 /** The command to run, or the reason why there is none. */
 async function planFor(
   input: RunTestsInput,
@@ -166,11 +172,23 @@ async function checkInstead(
   const scratch = join(workspace, 'scratch');
   await mkdir(scratch, { recursive: true });
   const startedAt = performance.now();
-  const check = await syntaxCheck({ checkout: at.directory, scratch, files, dependencies: at.packages, signal });
+  const check = await runChecker(nodeCheck, {
+    checkout: at.directory,
+    scratch,
+    files,
+    dependencies: at.packages,
+    execute: false,
+    isChanged: () => true,
+    signal,
+  });
   const status = statusOf(check);
   return {
     status,
-    reason: `${why} Instead, the syntax was checked: ${check.note}`,
+    reason: [
+      why,
+      ...(check.status === 'done' ? [`Instead, the syntax was checked: ${check.note}`] : []),
+      ...check.unchecked,
+    ].join(' '),
     command: check.status === 'done' ? ['node', '--check'] : [],
     exitCode: check.status === 'done' ? Number(status === 'failed') : null,
     tests: null,

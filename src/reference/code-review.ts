@@ -1,8 +1,10 @@
-// The capability code-review: checks the changes between two commits for errors, risky patterns and size. It runs the compiler of the
-// repository, but does not execute the reviewed code.
+// The capability code-review: runs the checkers of a repository on the changes between two commits, and looks for risky patterns. It
+// executes code of the reviewed commit only if `execute` is set.
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { checkers, nodeCheck, syntaxError } from './checkers.js';
+import { type CheckReport, runChecker } from './checks.js';
 import {
   commitFields,
   deliver,
@@ -16,7 +18,7 @@ import {
 import { provideDependencies } from './dependencies.js';
 import type { LanguageModel } from './language-model.js';
 import { reviewByModel } from './model-review.js';
-import { addedLines, complaints } from './patch.js';
+import { type AddedLine, addedLines, complaints } from './patch.js';
 import { inside } from './paths.js';
 import {
   type ChangedFile,
@@ -31,12 +33,16 @@ import {
 import { reviewReport } from './review-report.js';
 import { type Finding, riskFindings } from './risk-rules.js';
 import { changeSizeFinding, sizeFindings } from './size-rules.js';
-import { type SyntaxCheckOptions, syntaxCheck, typeCheck } from './syntax-check.js';
+import { contentFile, fileList, nodesOf, parseScript, pythonFile, scriptFile } from './source-files.js';
 
 export const codeReviewInput = z.object({
   repo: repoField,
   base: refField.describe('Branch or commit to compare with; the review begins at their common ancestor'),
   head: headField,
+  execute: z
+    .boolean()
+    .default(false)
+    .describe('Whether checkers may execute code of the commit, as ESLint does. Only for repositories that you trust'),
   outputDirectory: outputDirectoryField,
 });
 
@@ -53,7 +59,10 @@ export const codeReviewOutput = z.object({
   base: z.string().describe('Full id of the commit that was compared with'),
   verdict: z.enum(['approve', 'comment', 'request_changes']),
   summary: z.string(),
-  risk: z.number().describe('From 0, harmless, to 1: by the findings, and by the size of the change'),
+  risk: z
+    .number()
+    .describe('From 0, harmless, to 1: by the findings, and by the size of the change. 1 if anything is unchecked'),
+  unchecked: z.array(z.string()).default([]).describe('What should have been checked and was not, and why'),
   counts: z.object({ error: z.int(), warning: z.int(), info: z.int() }),
   changed: z.object({ files: z.int(), added: z.int(), deleted: z.int() }),
   findings: z.array(findingSchema).describe('The most severe first, at most 200'),
@@ -104,25 +113,37 @@ export async function codeReview(
     install: false,
     signal,
   });
-  const options: SyntaxCheckOptions = { checkout: directory, scratch, files: present, dependencies, signal };
-  const checks = [await syntaxCheck(options), await typeCheck(options)];
-  await context.progress(0.6, 'syntax and types checked');
+  const patch = await diffText(directory, base, head, signal);
+  const added = addedLines(patch);
+  const isChanged = (file: string, line: number) => added.get(file)?.some((each) => each.line === line) ?? false;
+  const options = {
+    checkout: directory,
+    scratch,
+    files: present,
+    dependencies,
+    execute: input.execute,
+    isChanged,
+    signal,
+  };
+  // First, since a checker that executes code could change the files.
+  const patterns = await patternCheck(directory, changed, added, signal);
+  const checks: CheckReport[] = [];
+  for (const checker of checkers) checks.push(await runChecker(checker, options));
+  checks.push(patterns);
+  await context.progress(0.6, 'checkers finished');
 
-  const byModel =
-    model === undefined
-      ? undefined
-      : await reviewByModel(model, await diffText(directory, base, head, signal), present);
+  const byModel = model === undefined ? undefined : await reviewByModel(model, patch, present);
   const findings = [
     ...(byModel?.findings ?? []),
     ...checks.flatMap((check) => check.findings),
     ...(await whitespaceFindings(directory, base, head, changed, signal)),
-    ...(await textFindings(directory, base, head, changed, signal)),
   ].sort(byGravity);
+  const unchecked = [...checks.flatMap((check) => check.unchecked), ...withoutChecker(changed)];
   const review = {
     repo: source.path,
     commit: head,
     base,
-    ...concluded(findings, changed),
+    ...concluded(findings, changed, unchecked),
     checks: [
       ...checks.map(({ name, status, note }) => ({ name, status, note })),
       ...(byModel === undefined ? [] : [byModel.check]),
@@ -158,44 +179,73 @@ async function whitespaceFindings(
   });
 }
 
-async function textFindings(
+/** Muster's own rules for risky patterns and size. */
+async function patternCheck(
   directory: string,
-  base: string,
-  head: string,
   changed: readonly ChangedFile[],
+  added: ReadonlyMap<string, readonly AddedLine[]>,
   signal: AbortSignal,
-): Promise<Finding[]> {
-  const added = addedLines(await diffText(directory, base, head, signal));
-  const findings: Finding[] = [];
-  for (const each of changed) {
+): Promise<CheckReport> {
+  const findings: Finding[][] = [];
+  const unparsed: string[] = [];
+  for (const { file, ...each } of changed.filter(({ regular, status }) => regular && status !== 'D')) {
     signal.throwIfAborted();
-    const lines = added.get(each.file) ?? [];
-    if (lines.length === 0 || !each.regular) continue;
-    const body = await readFile(await inside(directory, each.file), 'utf8');
-    // Larger files are usually generated. Only their added lines are checked, not their functions.
-    const source = body.length > maxSourceBytes ? '' : body;
-    findings.push(...riskFindings(each.file, source, lines));
-    findings.push(...sizeFindings(each.file, source, lines, each.added - each.deleted));
+    const lines = added.get(file) ?? [];
+    const source = scriptFile.test(file) ? await readFile(await inside(directory, file), 'utf8') : null;
+    const tree =
+      source === null
+        ? null
+        : source.length > maxSourceBytes
+          ? { problem: 'Larger than 512 KiB.' }
+          : parseScript(file, source);
+    const nodes = tree === null || 'problem' in tree ? null : nodesOf(tree);
+    if (tree !== null && 'problem' in tree) {
+      unparsed.push(`${file} could not be parsed: ${tree.problem}`);
+      if (tree.line !== undefined && !nodeCheck.reads.test(file))
+        findings.push([syntaxError(file, tree.line, tree.problem)]);
+    }
+    // git shows no lines of a script that it considers binary.
+    if (nodes !== null && each.binary) unparsed.push(`git reports no changed lines for ${file}.`);
+    findings.push(riskFindings(file, source ?? '', nodes, lines));
+    if (nodes !== null) findings.push(sizeFindings(file, nodes, lines, each.added - each.deleted));
   }
   const largest = [...changed].sort((a, b) => b.added + b.deleted - a.added - a.deleted)[0];
   const size = changed.reduce((sum, each) => sum + each.added + each.deleted, 0);
   const remark = largest === undefined ? null : changeSizeFinding(size, largest.file);
-  return remark === null ? findings : [...findings, remark];
+  const note = 'Risky calls and size in JavaScript and TypeScript; only credentials and whitespace in other files.';
+  return {
+    name: 'patterns',
+    status: 'done',
+    note,
+    findings: [...findings.flat(), ...(remark ? [remark] : [])],
+    unchecked: unparsed.slice(0, 10),
+  };
 }
 
-function concluded(findings: readonly Finding[], changed: readonly ChangedFile[]) {
+/** Code in other languages, symbolic links and submodules. */
+function withoutChecker(changed: readonly ChangedFile[]): string[] {
+  const files = changed
+    .filter(({ file, regular }) => !regular || ![scriptFile, pythonFile, contentFile].some((kind) => kind.test(file)))
+    .map(({ file }) => file);
+  return files.length === 0 ? [] : [`No checker reads ${fileList(files)}.`];
+}
+
+function concluded(findings: readonly Finding[], changed: readonly ChangedFile[], unchecked: string[]) {
+  const isComplete = unchecked.length === 0;
   const count = (severity: Finding['severity']) => findings.filter((each) => each.severity === severity).length;
   const counts = { error: count('error'), warning: count('warning'), info: count('info') };
   const verdict: CodeReviewOutput['verdict'] =
-    counts.error > 0 ? 'request_changes' : counts.warning > 0 ? 'comment' : 'approve';
+    counts.error > 0 ? 'request_changes' : counts.warning > 0 || !isComplete ? 'comment' : 'approve';
   const added = changed.reduce((sum, each) => sum + each.added, 0);
   const deleted = changed.reduce((sum, each) => sum + each.deleted, 0);
   const size = `${many(changed.length, 'file')} changed (+${added} -${deleted})`;
   return {
     verdict,
     counts,
-    summary: `${size}: ${many(counts.error, 'error')}, ${many(counts.warning, 'warning')}, ${many(counts.info, 'remark')}; ${verdict.replace('_', ' ')}.`,
-    risk: riskOf(counts, added + deleted),
+    summary: `${size}: ${many(counts.error, 'error')}, ${many(counts.warning, 'warning')}, ${many(counts.info, 'remark')}; ${verdict.replace('_', ' ')}.${isComplete ? '' : ' Not everything was checked.'}`,
+    // A rule approves only risks below its threshold, which is at most 1.
+    risk: isComplete ? riskOf(counts, added + deleted) : 1,
+    unchecked,
     changed: { files: changed.length, added, deleted },
     findings: findings.slice(0, maxFindings),
     omitted: Math.max(0, findings.length - maxFindings),

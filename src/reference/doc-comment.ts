@@ -1,8 +1,6 @@
 // Parses JSDoc and TSDoc comments.
 
 export interface DocComment {
-  /** The comment as written, with its delimiters. */
-  readonly raw: string;
   readonly description: string;
   readonly params: readonly { readonly name: string; readonly type: string; readonly text: string }[];
   /** `type` or `text` may be empty. */
@@ -14,11 +12,10 @@ export interface DocComment {
 
 const tagStart = /^@(\w+)\s?(.*)$/;
 
-/** `comment` includes its delimiters. */
+/** `comment`: the text between the delimiters. */
 export function parseDoc(comment: string): DocComment {
   const rows = comment
-    .replace(/^\/\*\*+/, '')
-    .replace(/\*+\/$/, '')
+    .replace(/^\*+|\*$/g, '')
     .split('\n')
     .map((row) => row.replace(/^\s*\* ?/, '').trimEnd());
   const description: string[] = [];
@@ -33,7 +30,6 @@ export function parseDoc(comment: string): DocComment {
   const bodies = (...names: string[]) =>
     tags.filter((each) => names.includes(each.tag)).map((each) => inline(each.rows.join('\n').trim()));
   return {
-    raw: comment,
     description: inline(description.join('\n').trim()),
     params: bodies('param', 'arg', 'argument').map(parseParam),
     returns: bodies('returns', 'return').map(parseReturns)[0] ?? null,

@@ -13,7 +13,7 @@ export interface DocumentedFile extends ScannedFile {
 
 /** The page of a source file. */
 export function modulePage(file: DocumentedFile): string {
-  const language = /\.[cm]?ts$/.test(file.source) ? 'ts' : 'js';
+  const language = /\.[cm]?(js|ts|py)\w?$/.exec(file.source)![1]!;
   const home = `${'../'.repeat(file.page.split('/').length - 1)}README.md`;
   const parts = [
     `# ${code(file.source)}`,
@@ -24,25 +24,29 @@ export function modulePage(file: DocumentedFile): string {
   return `${parts.join('\n\n')}\n`;
 }
 
-/** The index of all pages. */
-export function indexPage(title: string, commit: string, files: readonly DocumentedFile[]): string {
+/** The index of all pages. `unread`: a sentence for each group of source files that are not described. */
+export function indexPage(
+  title: string,
+  commit: string,
+  files: readonly DocumentedFile[],
+  unread: readonly string[],
+): string {
   const rows = files.map((file) => {
     const names = file.exported.filter((each) => each.kind !== 're-export').map((each) => code(each.name));
     const link = file.page.split('/').map(encodeURIComponent).join('/');
     return `- [${code(file.source)}](${link}): ${names.length === 0 ? 're-exports only' : names.join(', ')}`;
   });
-  const body = rows.length === 0 ? 'Nothing is exported.' : rows.join('\n');
+  const gaps = unread.length === 0 ? [] : ['## Not read', unread.map((text) => `- ${code(text)}`).join('\n')];
+  const body = [rows.join('\n'), ...gaps].join('\n\n').trim() || 'Nothing is exported.';
   return `# ${code(title)}\n\nExported functions, classes and values at commit ${code(commit)}.\n\n${body}\n`;
 }
 
 function section(each: Exported, language: string): string[] {
   const title = each.kind === 're-export' ? `## Re-export, line ${each.line}` : `## ${code(each.name)}`;
-  const methods = each.methods.flatMap((method) => [
-    `### ${code(`${each.name}.${method.name}`)}`,
-    fenced(method.signature, language),
-    ...prose(method.doc),
-  ]);
-  return [title, fenced(each.signature, language), ...prose(each.doc), ...methods];
+  const forms = (one: Exported) =>
+    one.forms.flatMap(({ signature, doc }) => [fenced(signature, language), ...prose(doc)]);
+  const methods = each.methods.flatMap((method) => [`### ${code(`${each.name}.${method.name}`)}`, ...forms(method)]);
+  return [title, ...forms(each), ...methods];
 }
 
 function prose(doc: DocComment | null): string[] {

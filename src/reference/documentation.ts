@@ -13,8 +13,10 @@ import {
 import { type DocumentedFile, indexPage, modulePage } from './docs-markdown.js';
 import { scanExports } from './export-scan.js';
 import { copyFiles, inside } from './paths.js';
+import { readPython } from './python.js';
 import { openRepository, resolveCommit } from './repository.js';
 import { readCheckout } from './shared-checkout.js';
+import { contentFile, fileList, pythonFile, scriptFile } from './source-files.js';
 
 export const writeDocsInput = z.object({
   repo: repoField,
@@ -49,16 +51,16 @@ export const writeDocsOutput = z.object({
     exported: z.int(),
     documented: z.int().describe('How many exports have a doc comment'),
     bytes: z.int(),
-    skipped: z.int().describe('How many source files were too large, or more than `maxFiles`'),
+    skipped: z.int().describe('How many source files were not read'),
   }),
+  unread: z.array(z.string()).default([]).describe('Which source files were not read, and why'),
 });
 
 export type WriteDocsInput = z.infer<typeof writeDocsInput>;
 export type WriteDocsOutput = z.infer<typeof writeDocsOutput>;
 
-const sourceFile = /(?<!\.d)\.(?:[cm]?js|[cm]?ts)$/;
 const notSource =
-  /(?:^|\/)(?:node_modules|dist|build|out|coverage|vendor|fixtures|tests?|__tests__|bench)\/|\.(?:test|spec|min|config)\.[^/]+$/;
+  /(?:^|\/)(?:(?:node_modules|dist|build|out|coverage|vendor|fixtures|tests?|__tests__|bench)\/|\.|(?:setup|conftest|test_[^/]*)\.py$|[^/.]+$)|\.(?:test|spec|min|config|d)\.[^/]+$/;
 const maxSourceBytes = 512 * 1024;
 
 /**
@@ -70,7 +72,7 @@ export async function writeDocs(input: WriteDocsInput, context: ReferenceContext
   const target = await targetOf(input, context);
   const source = await openRepository(target.repo, signal);
   const commit = await resolveCommit(source, target.head, signal);
-  const { all, documented, skipped } = await readCheckout(
+  const { documented, sources, skipped, unread } = await readCheckout(
     source,
     commit,
     context,
@@ -78,11 +80,11 @@ export async function writeDocs(input: WriteDocsInput, context: ReferenceContext
       for (const folder of input.folders ?? []) await inside(directory, folder);
       await context.progress(0.2, 'checked out');
       const all = tracked.filter((file) => wanted(file, input.folders));
-      return { all, ...(await scanAll(directory, all, input.maxFiles, context)) };
+      return scanAll(directory, all, input.maxFiles, signal);
     },
   );
   const pages = [
-    { name: 'README.md', body: indexPage(basename(source.path), commit, documented), exported: 0 },
+    { name: 'README.md', body: indexPage(basename(source.path), commit, documented, unread), exported: 0 },
     ...documented.map((file) => ({ name: file.page, body: modulePage(file), exported: file.exported.length })),
   ];
   const written = join(context.workspace, 'docs');
@@ -108,34 +110,46 @@ export async function writeDocs(input: WriteDocsInput, context: ReferenceContext
     exported,
   }));
   const counts = {
-    sources: Math.min(all.length, input.maxFiles),
+    sources,
     exported: things.length,
-    documented: things.filter((each) => each.doc !== null).length,
+    documented: things.filter((each) => each.forms.some(({ doc }) => doc !== null)).length,
     bytes: files.reduce((sum, file) => sum + file.bytes, 0),
     skipped,
   };
   context.log.info('wrote documentation', { commit, files: files.length, ...counts });
   await context.progress(1, `${files.length} pages`);
-  return { repo: source.path, commit, directory: home, files, counts };
+  return { repo: source.path, commit, directory: home, files, counts, unread };
 }
 
 function wanted(file: string, folders: readonly string[] | undefined): boolean {
-  if (!sourceFile.test(file) || notSource.test(file)) return false;
+  if (contentFile.test(file) || notSource.test(file)) return false;
   return folders?.some((folder) => file.startsWith(`${folder.replace(/^\.\/|\/+$/g, '')}/`)) ?? true;
 }
 
-async function scanAll(directory: string, files: readonly string[], maxFiles: number, context: ReferenceContext) {
-  const documented: DocumentedFile[] = [];
-  let skipped = Math.max(0, files.length - maxFiles);
-  for (const file of files.slice(0, maxFiles)) {
-    context.signal.throwIfAborted();
-    const path = await inside(directory, file);
-    if ((await stat(path)).size > maxSourceBytes) {
-      skipped++;
-      continue;
-    }
-    const scanned = scanExports(await readFile(path, 'utf8'));
-    if (scanned.exported.length > 0) documented.push({ ...scanned, source: file, page: `api/${file}.md` });
+async function scanAll(directory: string, all: readonly string[], maxFiles: number, signal: AbortSignal) {
+  const reasons = new Map<string, string[]>();
+  const skip = (file: string, why: string) => reasons.set(why, [...(reasons.get(why) ?? []), file]);
+  const files: string[] = [];
+  for (const file of all) {
+    if (!scriptFile.test(file) && !pythonFile.test(file))
+      skip(file, 'Only JavaScript, TypeScript and Python are read.');
+    else if (files.length === maxFiles) skip(file, `maxFiles is ${maxFiles}.`);
+    else if ((await stat(await inside(directory, file))).size > maxSourceBytes) skip(file, 'Larger than 512 KiB.');
+    else files.push(file);
   }
-  return { documented, skipped };
+  const python = await readPython(
+    directory,
+    files.filter((file) => pythonFile.test(file)),
+    signal,
+  );
+  const documented: DocumentedFile[] = [];
+  for (const file of files) {
+    signal.throwIfAborted();
+    const scanned = python.get(file) ?? scanExports(file, await readFile(join(directory, file), 'utf8'));
+    if ('problem' in scanned) skip(file, scanned.problem);
+    else if (scanned.exported.length > 0) documented.push({ ...scanned, source: file, page: `api/${file}.md` });
+  }
+  const skipped = [...reasons.values()].flat().length;
+  const unread = [...reasons].slice(0, 100).map(([why, names]) => `${fileList(names)}: ${why}`);
+  return { documented, sources: all.length - skipped, skipped, unread };
 }

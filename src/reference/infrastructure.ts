@@ -3,6 +3,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { isUntested, runTestsOutput } from './cicd.js';
 import { runCommand } from './command.js';
 import {
   commitFields,
@@ -44,7 +45,7 @@ export const deploySiteInput = z.object({
   requireTests: z
     .boolean()
     .default(true)
-    .describe('Whether to refuse if a task this one depends on ran tests that failed'),
+    .describe('Whether to refuse if a task this one depends on reports tests that failed or did not run'),
   outputDirectory: outputDirectoryField,
 });
 
@@ -66,11 +67,9 @@ export const deploySiteOutput = z.object({
 export type DeploySiteInput = z.infer<typeof deploySiteInput>;
 export type DeploySiteOutput = z.infer<typeof deploySiteOutput>;
 
-const failedTests = z.object({
-  status: z.enum(['failed', 'timed_out']),
-  exitCode: z.int().nullable(),
-  reason: z.string(),
-});
+const testResult = runTestsOutput
+  .pick({ status: true, exitCode: true, reason: true })
+  .extend({ tests: runTestsOutput.shape.tests.default(null) });
 const objection = z.object({ verdict: z.literal('request_changes'), summary: z.string() });
 
 /**
@@ -168,10 +167,10 @@ async function buildSite(input: DeploySiteInput, directory: string, signal: Abor
 
 function assertTestsPassed(results: Record<string, unknown>): void {
   for (const [key, result] of Object.entries(results)) {
-    const failed = failedTests.safeParse(result);
-    if (!failed.success) continue;
+    const { data: tests } = testResult.safeParse(result);
+    if (tests === undefined || (tests.status === 'passed' && !isUntested(tests))) continue;
     throw new ReferenceFailure('TESTS_FAILED', {
-      why: `The tests of ${quoted(key)} did not pass: ${failed.data.reason}`,
+      why: `The tests of ${quoted(key)} did not ${isUntested(tests) ? 'run' : 'pass'}: ${tests.reason}`,
       effect: 'Nothing was deployed; the earlier deployment is still served.',
       next: 'Fix the tests, or deploy with `requireTests: false`.',
     });

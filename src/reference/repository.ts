@@ -13,10 +13,10 @@ export interface SourceRepository {
 }
 
 export interface ChangedFile {
-  /** Relative to the repository, as git stores it. */
+  /** Relative to the repository, as git stores it. Of a renamed file, the new name. */
   readonly file: string;
-  /** Added, modified, deleted, or type changed (from a file to a link, for example). */
-  readonly status: 'A' | 'M' | 'D' | 'T';
+  /** Added, modified, deleted, renamed, or type changed (from a file to a link, for example). */
+  readonly status: 'A' | 'M' | 'D' | 'R' | 'T';
   /** In lines; 0 for a binary file. */
   readonly added: number;
   readonly deleted: number;
@@ -59,7 +59,7 @@ const settings = {
   'advice.detachedHead': 'false',
 } as const;
 
-const diffFlags = ['--no-color', '--no-ext-diff', '--no-textconv', '--no-renames', '--ignore-submodules=none'];
+const diffFlags = ['--no-color', '--no-ext-diff', '--no-textconv', '--find-renames', '--ignore-submodules=none'];
 
 /**
  * Opens a local repository (bare or not) for reading.
@@ -151,14 +151,17 @@ export async function changedFiles(
   const changed: ChangedFile[] = [];
   for (let at = 0; at < fields.length; at++) {
     const field = fields[at]!;
-    const header = /^:(\d{6}) (\d{6}) \S+ \S+ ([AMDT])$/.exec(field);
+    const header = /^:(\d{6}) (\d{6}) \S+ \S+ ([AMDRT])\d*$/.exec(field);
     if (header !== null) {
       const mode = header[3] === 'D' ? header[1]! : header[2]!;
+      if (header[3] === 'R') at++; // the old name
       raw.set(fields[++at]!, { status: header[3] as ChangedFile['status'], regular: mode.startsWith('100') });
       continue;
     }
-    const counts = /^(\d+|-)\t(\d+|-)\t([\s\S]+)$/.exec(field)!;
-    const file = counts[3]!;
+    const counts = /^(\d+|-)\t(\d+|-)\t([\s\S]*)$/.exec(field)!;
+    // For a renamed file, the old and the new name follow as fields of their own.
+    if (counts[3] === '') at += 2;
+    const file = counts[3] || fields[at]!;
     const binary = counts[1] === '-';
     const known = raw.get(file) ?? { status: 'M', regular: true };
     changed.push({

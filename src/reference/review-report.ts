@@ -22,6 +22,9 @@ export function reviewReport(review: Omit<CodeReviewOutput, 'files'>): string {
     '',
     ...(findings.length === 0 ? ['Nothing to remark.'] : [...table, ...left]),
     '',
+    ...(review.unchecked.length === 0
+      ? []
+      : ['## Not checked', '', ...review.unchecked.map((text) => `- ${cell(text)}`), '']),
     '## Checks',
     '',
     ...review.checks.map((check) => `- ${check.name}: ${check.status}. ${cell(check.note)}`),

@@ -1,7 +1,8 @@
 // The risky patterns that a review looks for, and the search for them in the added lines of a file. Rules about code ignore strings and
 // comments, so that a comment about eval is no finding.
+import type { Node } from '@babel/types';
 import type { AddedLine } from './patch.js';
-import { maskSource } from './source-mask.js';
+import { testFile } from './source-files.js';
 
 export type Severity = 'error' | 'warning' | 'info';
 
@@ -106,16 +107,22 @@ const assigned =
   /\b([\w$-]{0,40}(?:password|passwd|secret|api_?-?key|access_?-?token|auth_?-?token|private_?-?key)[\w$-]{0,40})["']?(?:\s*:\s*string)?\s*[:=]\s*(["'`])((?:(?!\2).){6,})\2/i;
 const placeholder = /\s|^<.*>$|\$\{|\{\{|^(?:x+|\*+|\.+)$|change.?me|placeholder|^your|^process\.env|^env:|^redacted$/i;
 const inUrl = /\b[a-z][a-z0-9+.-]{0,20}:\/\/[^\s:/@"'`<>]{1,100}:([^\s/@"'`]{3,200})@([^\s/:"'`]{1,200})/i;
-/** Tests, fixtures and examples. Some rules do not apply to them. */
-export const testFile = /(?:^|\/)(?:tests?|__tests__|fixtures?|examples?)\/|\.(?:test|spec)\.[^/]+$/i;
-const scriptFile = /\.(?:[cm]?[jt]s|[jt]sx)$/i;
+const literal = /^(?:StringLiteral|DirectiveLiteral|TemplateElement|RegExpLiteral|JSXText)$/;
 
-/** The findings in the added lines of a file. `source`: its whole new text. The messages never contain credentials. */
-export function riskFindings(file: string, source: string, added: readonly AddedLine[]): Finding[] {
-  const masked = scriptFile.test(file) ? maskSource(source) : null;
+/**
+ * The findings in the added lines of a file. `source`: its whole new text. `nodes`: its syntax tree; without one, only the rules for any
+ * kind of file apply. The messages never contain credentials.
+ */
+export function riskFindings(
+  file: string,
+  source: string,
+  nodes: readonly Node[] | null,
+  added: readonly AddedLine[],
+): Finding[] {
+  const comments = nodes?.filter(({ type }) => type.startsWith('Comment'));
   const views = {
-    code: masked?.code.split('\n') ?? null,
-    text: masked?.withoutComments.split('\n') ?? null,
+    code: comments && linesWithout(source, [...comments, ...nodes!.filter(({ type }) => literal.test(type))]),
+    text: comments && linesWithout(source, comments),
   };
   const applying = rules.filter((rule) => rule.when?.test(source) ?? true);
   return added.flatMap(({ line, text }) => {
@@ -124,6 +131,12 @@ export function riskFindings(file: string, source: string, added: readonly Added
       .map(({ rule, severity, message }) => ({ file, line, rule, severity, message }));
     return [...found, ...credentialFindings(file, line, views.text?.[line - 1] ?? text)];
   });
+}
+
+function linesWithout(source: string, nodes: readonly Node[]): string[] {
+  const chars = source.split('');
+  for (const { start, end } of nodes) for (let at = start!; at < end!; at++) if (chars[at] !== '\n') chars[at] = ' ';
+  return chars.join('').split('\n');
 }
 
 function credentialFindings(file: string, line: number, text: string): Finding[] {

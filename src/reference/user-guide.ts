@@ -11,8 +11,9 @@ const maxPrograms = 5;
 const maxExamples = 20;
 const maxLines = 200;
 const helpMs = 10_000;
-/** Sections of a README that are not for users. */
-const forOthers = /licen[cs]e|contribut|develop|change ?log|author|credit|deploy|badge|test/i;
+/** The titles of README sections that are not for users. A title must match as a whole. */
+const forOthers =
+  /^\W*(?:licen[cs](?:e|ing)|contribut(?:e|ing|ors?|ions?)|how to contribute|develop(?:ing|ment)?|change ?log|authors?|credits?|deploy(?:ing|ment)?|badges?|(?:running (?:the )?)?test(?:s|ing)?)\W*$/i;
 const example = /^examples?\/.+\.(?:[cm]?[jt]sx?|py|sh|go|rb|ya?ml|json|md)$/;
 
 export async function userSections(source: GuideSource): Promise<readonly Section[]> {

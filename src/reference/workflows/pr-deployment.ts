@@ -1,8 +1,11 @@
 // The workflow pr-deployment: reviews and tests a change, asks a person, deploys it, and checks the site. If the site is not healthy, the
 // earlier release is served again.
+import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { capability } from '../../agent/capability.js';
 import { workflow } from '../../agent/workflow/workflow.js';
+import { errorRecord } from '../../base/error-record.js';
+import { readResource } from '../../features/locks/contract.js';
 import {
   checkSiteContract,
   codeReviewContract,
@@ -10,7 +13,7 @@ import {
   repairSiteContract,
   runTestsContract,
 } from '../capabilities.js';
-import { runTestsInput } from '../cicd.js';
+import { isUntested, runTestsInput } from '../cicd.js';
 import { outputDirectoryField, refField, repoField } from '../context.js';
 import { ReferenceFailure } from '../errors.js';
 import { changeOf } from './change.js';
@@ -42,7 +45,8 @@ export const prDeploymentOutput = z.object({
   reason: z.string().describe('Why, in a sentence for people'),
   repo: z.string(),
   commit: z.string(),
-  risk: z.number().describe('From 0, harmless, to 1, as the review sees it'),
+  risk: z.number().describe('From 0, harmless, to 1, as the review sees it. 1 if a check did not run'),
+  unchecked: z.array(z.string()).default([]).describe('The checks that did not run, and why'),
   site: z.string().nullable().describe('The name of the site, for self-healing; null: nothing was deployed'),
   url: z.string().nullable().describe('Its address'),
 });
@@ -60,19 +64,29 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   const { repo, base, head } = await changeOf(input, 'plums', flow);
   const shared = { repo, head, ...(input.outputDirectory && { outputDirectory: input.outputDirectory }) };
   const { review, tests } = await flow.all({
-    review: [codeReviewContract, { ...shared, base }],
+    review: [codeReviewContract, { ...shared, base, execute: true }],
     tests: [runTestsContract, { ...shared, base, ...(input.tests && { command: input.tests }) }],
   });
-  const { risk } = review;
+  // A review that an earlier version recorded has no `unchecked`.
+  const unchecked = [...(isUntested(tests) ? [`No tests ran. ${tests.reason}`] : []), ...(review.unchecked ?? [])];
+  const risk = unchecked.length === 0 ? review.risk : 1;
   await flow.update('note the results', (state) => ({
     ...state,
     risk,
     review: review.summary,
     ...(review.model && { model: review.model }),
     tests: tests.reason,
+    unchecked,
   }));
   const ended = (status: z.infer<typeof prDeploymentOutput>['status'], reason: string) => ({
-    ...{ status, reason, repo, commit: head, risk, site: null, url: null },
+    status,
+    reason,
+    repo,
+    commit: head,
+    risk,
+    unchecked,
+    site: null,
+    url: null,
   });
 
   if (review.verdict === 'request_changes') {
@@ -83,29 +97,48 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   if (tests.status === 'failed' || tests.status === 'timed_out')
     return ended('tests_failed', `Not deployed, since the tests did not pass. ${tests.reason}`);
   const expiresMs = input.expires_minutes * 60_000;
-  if (!(await flow.approval('approval', { expiresMs, risk })))
+  // No rule can give an approval that has no risk.
+  const asked =
+    unchecked.length === 0 ? { risk } : { question: `Deploy although the risk is unknown? ${unchecked.join(' ')}` };
+  if (!(await flow.approval('approval', { expiresMs, ...asked })))
     return ended(
       'not_approved',
       `Not deployed: it was refused, or nobody approved it within ${input.expires_minutes} min.`,
     );
 
-  const { site, release, url } = await flow.task(
-    'deploy',
-    deploySiteContract,
-    { ...shared, documentation: true, ...(input.site && { name: input.site }) },
-    {
-      undo: (deployed, context) =>
-        context.subtask('roll back', repairSiteContract, {
-          ...{ site: deployed.site, release: deployed.release, repair: 'roll_back' },
-        }),
-    },
-  );
-  const { isHealthy, problems } = await flow.task('check the site', checkSiteContract, { site });
-  if (!isHealthy) throw broken(url, release, problems);
-  return { ...ended('deployed', `Deployed at ${url}, and healthy.`), site, url };
+  // The lock covers the rollback too, so that the next deployment never builds on a broken release.
+  const { site, release, url, problems } = await flow.context.lock(siteLock(input.site ?? repo), async () => {
+    const deployed = await flow.task(
+      'deploy',
+      deploySiteContract,
+      { ...shared, documentation: true, ...(input.site && { name: input.site }) },
+      {
+        undo: (done, context) => context.subtask('roll back', repairSiteContract, rollBack(done)).catch(unlessStopped),
+      },
+    );
+    const { isHealthy, problems } = await flow.task('check the site', checkSiteContract, { site: deployed.site });
+    if (!isHealthy) await flow.task('roll back', repairSiteContract, rollBack(deployed));
+    return { ...deployed, problems };
+  });
+  if (problems.length > 0) throw broken(url, release, problems);
+  const caveat = unchecked.length === 0 ? '' : ' It was approved although not everything was checked.';
+  return { ...ended('deployed', `Deployed at ${url}, and healthy.${caveat}`), site, url };
 });
 
-/** The workflow fails with this, so that its deployment is undone. */
+/** The name of a site can be a path that is too long for a lock. */
+function siteLock(site: string): string {
+  return `site:${readResource(`site:${site}`)?.id ?? createHash('sha256').update(site).digest('hex')}`;
+}
+
+/** It has no effect if another release is served. */
+const rollBack = ({ site, release }: { readonly site: string; readonly release: string }) =>
+  ({ site, release, repair: 'roll_back' }) as const;
+
+/** Rolling back the first release of a site stops the site, which leaves nothing to undo. */
+function unlessStopped(error: unknown): void {
+  if (errorRecord(error).cause?.code !== 'NO_SUCH_SITE') throw error;
+}
+
 function broken(
   url: string,
   release: string,
