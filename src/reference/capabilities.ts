@@ -21,7 +21,7 @@ export const codeReviewContract = capability('code-review', {
   input: codeReviewInput,
   output: codeReviewOutput,
   description:
-    'Reads what changed between two commits: syntax, types, the linters of the repository, whitespace, risky patterns, size',
+    'Reads what changed between two commits: syntax, types, the linters of the repository, whitespace, risky patterns',
   costEstimate: '~5s compute',
   tags: ['git', 'read'],
 });

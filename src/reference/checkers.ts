@@ -1,9 +1,10 @@
 // The checkers of a review: how each program is started, and how its output is read.
 import { copyFile, readFile, realpath } from 'node:fs/promises';
-import { join, relative, resolve } from 'node:path';
+import { dirname, join, relative, resolve } from 'node:path';
 import { z } from 'zod';
 import { type Checker, type CheckOptions, NotRun } from './checks.js';
 import { type CommandResult, runCommand } from './command.js';
+import { readManifest } from './dependencies.js';
 import { readPython } from './python.js';
 import type { Finding } from './risk-rules.js';
 import { pythonFile, scriptFile } from './source-files.js';
@@ -27,7 +28,7 @@ export const nodeCheck: Checker = {
 /** Node 20 accepts any .js file that looks like a module unread, so a copy is checked in each format, and one format must fit. */
 async function syntaxErrors(file: string, options: CheckOptions): Promise<Finding[]> {
   const errors: Finding[] = [];
-  for (const extension of file.endsWith('.js') ? ['cjs', 'mjs'] : [file.slice(-3)]) {
+  for (const extension of file.endsWith('.js') ? await formatsIn(options.checkout, dirname(file)) : [file.slice(-3)]) {
     const copy = join(options.scratch, `copy.${extension}`);
     await copyFile(join(options.checkout, file), copy);
     const result = await run(process.execPath, ['--check', copy], options);
@@ -38,6 +39,12 @@ async function syntaxErrors(file: string, options: CheckOptions): Promise<Findin
   }
   // The format that was parsed further is the one that the author meant.
   return [errors.reduce((first, second) => (second.line >= first.line ? second : first))];
+}
+
+async function formatsIn(checkout: string, folder: string): Promise<string[]> {
+  const manifest = await readManifest(join(checkout, folder));
+  if (manifest === null && folder !== '.') return formatsIn(checkout, dirname(folder));
+  return manifest?.type === 'module' ? ['mjs'] : ['cjs', 'mjs'];
 }
 
 export function syntaxError(file: string, line: number, message: string): Finding {
@@ -98,11 +105,8 @@ const eslint: Checker = {
       }),
     );
     // A message without a line says that the configuration ignores the file.
-    return onChangedLines(
-      note,
-      problems.filter(({ line, rule }) => line > 0 || rule === null),
-      options,
-    );
+    const located = problems.filter(({ line, rule }) => line > 0 || rule === null);
+    return onChangedLines(note, located, options);
   },
 };
 
@@ -115,19 +119,11 @@ const biome: Checker = {
     const args = ['lint', '--reporter=github', '--max-diagnostics=none', '--no-errors-on-unmatched', ...paths(files)];
     const { result, note, local } = await runPackage('@biomejs/biome', 'biome', args, options);
     const rows = result.stdout.matchAll(/^::(error|warning|notice) title=(.+?),file=(.+?),line=(\d+),.*?::(.*)$/gm);
-    const problems = [...rows].map(
-      ([, level, title, path, line, message]): Problem => ({
-        file: local(path!),
-        line: Number(line),
-        rule: title!.startsWith('lint/')
-          ? title!.replace('lint', 'biome')
-          : level === 'error'
-            ? null
-            : `biome/${title}`,
-        severity: level === 'error' || level === 'warning' ? level : 'info',
-        message: message!,
-      }),
-    );
+    const problems = [...rows].map(([, level, title, path, line, message]): Problem => {
+      const severity = level === 'error' || level === 'warning' ? level : 'info';
+      const rule = severity === 'error' && !title!.startsWith('lint/') ? null : `biome/${title!.replace('lint/', '')}`;
+      return { file: local(decoded(path!)), line: Number(line), rule, severity, message: decoded(message!) };
+    });
     if (result.exitCode !== 0 && !problems.some(({ severity }) => severity === 'error')) throw failed(result);
     return onChangedLines(note, problems, options);
   },
@@ -177,14 +173,18 @@ export const checkers: readonly Checker[] = [nodeCheck, tsc, eslint, biome, pyCo
 /** `rule` null: the linter could not parse the file. */
 type Problem = Omit<Finding, 'rule'> & { readonly rule: string | null };
 
-function onChangedLines(note: string, problems: readonly Problem[], { isChanged }: CheckOptions) {
+function onChangedLines(note: string, problems: readonly Problem[], { files, isChanged }: CheckOptions) {
+  // An error under a name that cannot be matched must not pass as one on an unchanged line.
+  const lost = problems.filter(
+    ({ file, rule, severity }) => rule === null || (severity === 'error' && !files.includes(file)),
+  );
   const all = problems.filter((each): each is Finding => each.rule !== null);
   const findings = all.filter(({ file, line }) => isChanged(file, line));
   const others = all.length - findings.length;
   return {
     note: others === 0 ? note : `${note} Findings on unchanged lines, not listed: ${others}.`,
     findings: findings.map((each) => ({ ...each, message: each.message.slice(0, 500) })),
-    left: [...new Set(problems.filter(({ rule }) => rule === null).map(({ file }) => file))],
+    left: [...new Set(lost.map(({ file }) => file))],
   };
 }
 
@@ -224,6 +224,8 @@ function json<T>(schema: z.ZodType<T>, result: CommandResult): T {
 function failed({ output }: CommandResult): NotRun {
   return new NotRun(`It failed: ${output.trim().slice(0, 300).replace(/\s+/g, ' ')}`);
 }
+
+const decoded = (text: string): string => text.replace(/%(?:25|2C|3A|0A|0D)/g, (code) => decodeURIComponent(code));
 
 /** With the prefix, no file name is read as an option. */
 const paths = (files: readonly string[]): string[] => files.map((file) => `./${file}`);

@@ -18,7 +18,7 @@ import {
 } from './context.js';
 import { type Dependencies, provideDependencies, readManifest } from './dependencies.js';
 import { quoted, ReferenceFailure } from './errors.js';
-import { changedFiles, checkout, listFiles, mergeBase, openRepository, resolveCommit } from './repository.js';
+import { changedFiles, checkout, listFiles, mergeBase, resolveCommit } from './repository.js';
 import { testCounts, testCountsSchema } from './test-counts.js';
 
 export const runTestsInput = z.object({
@@ -68,9 +68,7 @@ const programs: Readonly<Record<string, string>> = { node: process.execPath, npm
 export async function runTests(input: RunTestsInput, context: ReferenceContext): Promise<RunTestsOutput> {
   const { signal } = context;
   if (input.command !== undefined) assertAllowed(input.command);
-  const target = await targetOf(input, context);
-  const source = await openRepository(target.repo, signal);
-  const commit = await resolveCommit(source, target.head, signal);
+  const { source, commit } = await targetOf(input, context);
   const since = input.base === undefined ? null : await resolveCommit(source, input.base, signal);
   const base = since === null ? null : ((await mergeBase(source, since, commit, signal)) ?? since);
   const directory = join(context.workspace, 'checkout');

@@ -1,7 +1,7 @@
 // The capability code-review: runs the checkers of a repository on the changes between two commits, and looks for risky patterns. It
 // executes code of the reviewed commit only if `execute` is set.
 import { mkdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { checkers, nodeCheck, syntaxError } from './checkers.js';
 import { type CheckReport, runChecker } from './checks.js';
@@ -18,21 +18,11 @@ import {
 import { provideDependencies } from './dependencies.js';
 import type { LanguageModel } from './language-model.js';
 import { reviewByModel } from './model-review.js';
-import { type AddedLine, addedLines, complaints } from './patch.js';
+import { type AddedLine, addedLines } from './patch.js';
 import { inside } from './paths.js';
-import {
-  type ChangedFile,
-  changedFiles,
-  checkout,
-  diffText,
-  mergeBase,
-  openRepository,
-  resolveCommit,
-  whitespaceComplaints,
-} from './repository.js';
+import { type ChangedFile, changedFiles, checkout, diffText, mergeBase, resolveCommit } from './repository.js';
 import { reviewReport } from './review-report.js';
 import { type Finding, riskFindings } from './risk-rules.js';
-import { changeSizeFinding, sizeFindings } from './size-rules.js';
 import { contentFile, fileList, nodesOf, parseScript, pythonFile, scriptFile } from './source-files.js';
 
 export const codeReviewInput = z.object({
@@ -80,7 +70,6 @@ export type CodeReviewInput = z.infer<typeof codeReviewInput>;
 export type CodeReviewOutput = z.infer<typeof codeReviewOutput>;
 
 const maxFindings = 200;
-const maxSourceBytes = 512 * 1024;
 const ranks = { error: 0, warning: 1, info: 2 } as const;
 
 /**
@@ -93,9 +82,7 @@ export async function codeReview(
   model?: LanguageModel,
 ): Promise<CodeReviewOutput> {
   const { signal } = context;
-  const target = await targetOf(input, context);
-  const source = await openRepository(target.repo, signal);
-  const head = await resolveCommit(source, target.head, signal);
+  const { source, commit: head } = await targetOf(input, context);
   const tip = await resolveCommit(source, input.base, signal);
   const base = (await mergeBase(source, tip, head, signal)) ?? tip;
   const directory = join(context.workspace, 'checkout');
@@ -126,18 +113,14 @@ export async function codeReview(
     signal,
   };
   // First, since a checker that executes code could change the files.
-  const patterns = await patternCheck(directory, changed, added, signal);
+  const patterns = await patternCheck(directory, present, added);
   const checks: CheckReport[] = [];
   for (const checker of checkers) checks.push(await runChecker(checker, options));
   checks.push(patterns);
   await context.progress(0.6, 'checkers finished');
 
   const byModel = model === undefined ? undefined : await reviewByModel(model, patch, present);
-  const findings = [
-    ...(byModel?.findings ?? []),
-    ...checks.flatMap((check) => check.findings),
-    ...(await whitespaceFindings(directory, base, head, changed, signal)),
-  ].sort(byGravity);
+  const findings = [...(byModel?.findings ?? []), ...checks.flatMap((check) => check.findings)].sort(byGravity);
   const unchecked = [...checks.flatMap((check) => check.unchecked), ...withoutChecker(changed)];
   const review = {
     repo: source.path,
@@ -156,78 +139,39 @@ export async function codeReview(
   return { ...review, files: report === null ? [] : [report] };
 }
 
-async function whitespaceFindings(
-  directory: string,
-  base: string,
-  head: string,
-  changed: readonly ChangedFile[],
-  signal: AbortSignal,
-): Promise<Finding[]> {
-  const text = await whitespaceComplaints(directory, base, head, signal);
-  return complaints(
-    text,
-    changed.map((each) => each.file),
-  ).map(({ file, line, message }) => {
-    const conflict = message.includes('conflict marker');
-    return {
-      file,
-      line,
-      rule: conflict ? 'conflict-marker' : 'whitespace',
-      severity: conflict ? 'error' : 'info',
-      message: `${message[0]?.toUpperCase()}${message.slice(1)}.`,
-    };
-  });
-}
-
-/** Muster's own rules for risky patterns and size. */
+/** Muster's own rules for risky patterns. */
 async function patternCheck(
   directory: string,
-  changed: readonly ChangedFile[],
+  files: readonly string[],
   added: ReadonlyMap<string, readonly AddedLine[]>,
-  signal: AbortSignal,
 ): Promise<CheckReport> {
   const findings: Finding[][] = [];
-  const unparsed: string[] = [];
-  for (const { file, ...each } of changed.filter(({ regular, status }) => regular && status !== 'D')) {
-    signal.throwIfAborted();
-    const lines = added.get(file) ?? [];
-    const source = scriptFile.test(file) ? await readFile(await inside(directory, file), 'utf8') : null;
-    const tree =
-      source === null
-        ? null
-        : source.length > maxSourceBytes
-          ? { problem: 'Larger than 512 KiB.' }
-          : parseScript(file, source);
-    const nodes = tree === null || 'problem' in tree ? null : nodesOf(tree);
-    if (tree !== null && 'problem' in tree) {
-      unparsed.push(`${file} could not be parsed: ${tree.problem}`);
-      if (tree.line !== undefined && !nodeCheck.reads.test(file))
-        findings.push([syntaxError(file, tree.line, tree.problem)]);
-    }
-    // git shows no lines of a script that it considers binary.
-    if (nodes !== null && each.binary) unparsed.push(`git reports no changed lines for ${file}.`);
-    findings.push(riskFindings(file, source ?? '', nodes, lines));
-    if (nodes !== null) findings.push(sizeFindings(file, nodes, lines, each.added - each.deleted));
+  const unchecked: string[] = [];
+  for (const file of files) {
+    const source = scriptFile.test(file) ? await readFile(await inside(directory, file), 'utf8') : '';
+    const tree = source === '' ? null : parseScript(file, source);
+    const isParsed = tree !== null && !('problem' in tree);
+    findings.push(riskFindings(file, source, isParsed ? nodesOf(tree) : null, added.get(file) ?? []));
+    if (tree === null || isParsed) continue;
+    if (unchecked.length < 10) unchecked.push(`${file} could not be parsed: ${tree.problem}`);
+    // For JavaScript, Node decides what a syntax error is.
+    if (tree.line !== undefined && !nodeCheck.reads.test(file))
+      findings.push([syntaxError(file, tree.line, tree.problem)]);
   }
-  const largest = [...changed].sort((a, b) => b.added + b.deleted - a.added - a.deleted)[0];
-  const size = changed.reduce((sum, each) => sum + each.added + each.deleted, 0);
-  const remark = largest === undefined ? null : changeSizeFinding(size, largest.file);
-  const note = 'Risky calls and size in JavaScript and TypeScript; only credentials and whitespace in other files.';
-  return {
-    name: 'patterns',
-    status: 'done',
-    note,
-    findings: [...findings.flat(), ...(remark ? [remark] : [])],
-    unchecked: unparsed.slice(0, 10),
-  };
+  const note =
+    'Risky calls in JavaScript and TypeScript. In other files, only credentials, conflict markers and whitespace.';
+  return { name: 'patterns', status: 'done', note, findings: findings.flat(), unchecked };
 }
 
-/** Code in other languages, symbolic links and submodules. */
+/** Code in other languages, code that git treats as binary, links and submodules, and checkers that the change turns off. */
 function withoutChecker(changed: readonly ChangedFile[]): string[] {
-  const files = changed
-    .filter(({ file, regular }) => !regular || ![scriptFile, pythonFile, contentFile].some((kind) => kind.test(file)))
-    .map(({ file }) => file);
-  return files.length === 0 ? [] : [`No checker reads ${fileList(files)}.`];
+  const isRead = ({ file, regular, binary }: ChangedFile) =>
+    regular && (contentFile.test(file) || (!binary && (scriptFile.test(file) || pythonFile.test(file))));
+  const files = changed.filter((each) => !isRead(each)).map(({ file }) => file);
+  const removed = changed
+    .filter(({ file, status }) => status === 'D' && checkers.some(({ configs }) => configs?.[basename(file)] === ''))
+    .map(({ file }) => `The change deletes ${file}, which configures a checker.`);
+  return files.length === 0 ? removed : [...removed, `No checker reads ${fileList(files)}.`];
 }
 
 function concluded(findings: readonly Finding[], changed: readonly ChangedFile[], unchecked: string[]) {

@@ -4,6 +4,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { quoted, ReferenceFailure } from './errors.js';
+import { openRepository, resolveCommit, type SourceRepository } from './repository.js';
 
 /** The part of the SDK's task context that the reference handlers use. */
 export interface ReferenceContext {
@@ -40,8 +41,9 @@ export const commitFields = {
 };
 
 export interface Target {
-  readonly repo: string;
-  readonly head: string;
+  readonly source: SourceRepository;
+  /** Full commit id. */
+  readonly commit: string;
 }
 
 /**
@@ -52,7 +54,11 @@ export async function targetOf(
   input: { readonly repo: string; readonly head?: string | undefined },
   context: ReferenceContext,
 ): Promise<Target> {
-  if (input.head !== undefined) return { repo: input.repo, head: input.head };
+  const open = async (repo: string, head: string): Promise<Target> => {
+    const source = await openRepository(repo, context.signal);
+    return { source, commit: await resolveCommit(source, head, context.signal) };
+  };
+  if (input.head !== undefined) return open(input.repo, input.head);
   const named = Object.entries(await context.dependencies()).flatMap(([key, result]) => {
     const parsed = dependencyResult.safeParse(result);
     return parsed.success ? [{ key, ...parsed.data }] : [];
@@ -61,7 +67,7 @@ export async function targetOf(
   if (first === undefined) throw commitMissing();
   const other = named.find((each) => each.commit !== first.commit);
   if (other !== undefined) throw commitsDisagree(first, other);
-  return { repo: first.repo ?? input.repo, head: first.commit };
+  return open(first.repo ?? input.repo, first.commit);
 }
 
 /** Writes a file to `<outputDirectory>/<capability>/<name>`, and returns its absolute path; `null` without an output directory. */

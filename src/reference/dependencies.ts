@@ -24,8 +24,15 @@ export interface Dependencies {
 
 const lockfiles = ['package-lock.json', 'npm-shrinkwrap.json', 'pnpm-lock.yaml', 'yarn.lock'] as const;
 const packages = z.record(z.string(), z.unknown()).optional();
+const text = z.string().optional().catch(undefined);
+const texts = z.record(z.string(), z.string());
 const manifestSchema = z.object({
-  scripts: z.record(z.string(), z.string()).optional(),
+  name: text,
+  description: text,
+  type: text,
+  bin: z.union([z.string(), texts]).optional().catch(undefined),
+  engines: texts.optional().catch(undefined),
+  scripts: texts.optional(),
   dependencies: packages,
   devDependencies: packages,
   optionalDependencies: packages,
@@ -36,11 +43,11 @@ export type Manifest = z.infer<typeof manifestSchema>;
 
 /** The package.json of a checkout, or `null` if it is missing or cannot be read. */
 export async function readManifest(checkout: string): Promise<Manifest | null> {
-  const text = await readFile(join(checkout, 'package.json'), 'utf8').catch(() => null);
-  if (text === null) return null;
+  const json = await readFile(join(checkout, 'package.json'), 'utf8').catch(() => null);
+  if (json === null) return null;
   try {
     // npm ignores a byte-order mark too.
-    return manifestSchema.parse(JSON.parse(text.replace(/^\ufeff/, '')));
+    return manifestSchema.parse(JSON.parse(json.replace(/^\ufeff/, '')));
   } catch {
     return null;
   }

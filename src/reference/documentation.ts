@@ -14,9 +14,8 @@ import { type DocumentedFile, indexPage, modulePage } from './docs-markdown.js';
 import { scanExports } from './export-scan.js';
 import { copyFiles, inside } from './paths.js';
 import { readPython } from './python.js';
-import { openRepository, resolveCommit } from './repository.js';
 import { readCheckout } from './shared-checkout.js';
-import { contentFile, fileList, pythonFile, scriptFile } from './source-files.js';
+import { contentFile, fileList, maxSourceBytes, pythonFile, scriptFile } from './source-files.js';
 
 export const writeDocsInput = z.object({
   repo: repoField,
@@ -61,7 +60,6 @@ export type WriteDocsOutput = z.infer<typeof writeDocsOutput>;
 
 const notSource =
   /(?:^|\/)(?:(?:node_modules|dist|build|out|coverage|vendor|fixtures|tests?|__tests__|bench)\/|\.|(?:setup|conftest|test_[^/]*)\.py$|[^/.]+$)|\.(?:test|spec|min|config|d)\.[^/]+$/;
-const maxSourceBytes = 512 * 1024;
 
 /**
  * Writes a page for each source file with exports, and an index.
@@ -69,9 +67,7 @@ const maxSourceBytes = 512 * 1024;
  */
 export async function writeDocs(input: WriteDocsInput, context: ReferenceContext): Promise<WriteDocsOutput> {
   const { signal } = context;
-  const target = await targetOf(input, context);
-  const source = await openRepository(target.repo, signal);
-  const commit = await resolveCommit(source, target.head, signal);
+  const { source, commit } = await targetOf(input, context);
   const { documented, sources, skipped, unread } = await readCheckout(
     source,
     commit,

@@ -38,7 +38,8 @@ export function scanExports(file: string, source: string): ScannedFile | Unparse
   const bindings = body
     .flatMap((statement) => exportsOf(statement, source))
     .flatMap((each) => {
-      const local = each.node.type === 'Identifier' ? locals.get(each.node.name) : undefined;
+      const isAlias = each.outer.type === 'ExportNamedDeclaration' && each.outer.declaration;
+      const local = each.node.type === 'Identifier' && !isAlias ? locals.get(each.node.name) : undefined;
       return local?.map((one) => ({ ...one, name: each.name === 'default' ? one.name : each.name })) ?? [each];
     });
   const first = tree.comments?.find(isDoc);
@@ -80,12 +81,8 @@ function exportsOf(outer: Node, source: string): Binding[] {
   if (outer.type === 'ExportDefaultDeclaration')
     return [declared(outer.declaration, outer)[0] ?? { name: 'default', node: outer.declaration, outer }];
   const targets: string[] = [];
-  let node =
-    outer.type === 'ExpressionStatement'
-      ? outer.expression
-      : outer.type === 'VariableDeclaration'
-        ? outer.declarations[0]!.init
-        : null;
+  let node = outer.type === 'VariableDeclaration' ? outer.declarations[0]!.init : null;
+  if (outer.type === 'ExpressionStatement') node = outer.expression;
   for (; node?.type === 'AssignmentExpression'; node = node.right) targets.push(nameOf(node.left));
   const target = targets.find((each) => /^module\.exports$|^(?:module\.)?exports\.[^.]+$/.test(each));
   if (target === undefined || !node) return [];
@@ -138,7 +135,7 @@ function kindOf(node: Node): Exported['kind'] {
 function signatureOf({ node, outer }: Binding, source: string): string {
   const kind = kindOf(node);
   const body = (kind === 'function' || kind === 'class') && 'body' in node ? (node.body as Node) : undefined;
-  const end = (body?.extra?.parenStart as number | undefined) ?? body?.start ?? node.end!;
+  const end = (body?.extra?.parenStart as number | undefined) ?? body?.start ?? outer.end!;
   const cut = kind === 'const' ? source.slice(node.start!, end).indexOf('\n') : -1;
   const text = source.slice(outer.start!, cut === -1 ? end : node.start! + cut).trim();
   if (cut !== -1 || text.length > maxSignature) return `${text.slice(0, maxSignature)} …`;

@@ -10,11 +10,13 @@ import {
   repoField,
   targetOf,
 } from './context.js';
+import { type Manifest, readManifest } from './dependencies.js';
 import { deploymentSections } from './deployment-guide.js';
 import { inside } from './paths.js';
-import { checkout, openRepository, resolveCommit } from './repository.js';
+import { checkout } from './repository.js';
 import { code } from './review-report.js';
 import { readCheckout } from './shared-checkout.js';
+import { maxSourceBytes } from './source-files.js';
 import { userSections } from './user-guide.js';
 
 export const writeGuideInput = z.object({ repo: repoField, head: headField, outputDirectory: outputDirectoryField });
@@ -40,7 +42,7 @@ export interface GuideSource {
   copy(): Promise<string>;
   /** Relative to the checkout, sorted. */
   readonly files: readonly string[];
-  readonly manifest: PackageJson;
+  readonly manifest: Manifest;
   readonly signal: AbortSignal;
 }
 
@@ -49,20 +51,6 @@ export interface Section {
   /** Markdown, whose headings begin with ###. */
   readonly body: string;
 }
-
-const texts = z.record(z.string(), z.string());
-const packageJson = z
-  .object({
-    name: z.string().optional().catch(undefined),
-    description: z.string().optional().catch(undefined),
-    bin: z.union([z.string(), texts]).optional().catch(undefined),
-    scripts: texts.optional().catch(undefined),
-    engines: texts.optional().catch(undefined),
-  })
-  .catch({});
-export type PackageJson = z.infer<typeof packageJson>;
-
-const maxBytes = 512 * 1024;
 
 /** Writes a guide for users: from the README, the help of the programs, and the examples. It runs these programs with --help. */
 export const writeUserGuide = (input: WriteGuideInput, context: ReferenceContext): Promise<WriteGuideOutput> =>
@@ -79,12 +67,10 @@ async function writeGuide(
   sectionsOf: (source: GuideSource) => Promise<readonly Section[]>,
 ): Promise<WriteGuideOutput> {
   const { signal } = context;
-  const target = await targetOf(input, context);
-  const source = await openRepository(target.repo, signal);
-  const commit = await resolveCommit(source, target.head, signal);
+  const { source, commit } = await targetOf(input, context);
   const { manifest, sections } = await readCheckout(source, commit, context, async ({ directory, files }) => {
     await context.progress(0.3, 'checked out');
-    const manifest = packageJson.parse(parsed((await textOf(directory, 'package.json')) ?? '{}'));
+    const manifest = (await readManifest(directory)) ?? {};
     const copy = async (): Promise<string> => {
       const own = join(context.workspace, 'copy');
       await checkout({ source, commits: [commit], directory: own, signal });
@@ -118,14 +104,5 @@ async function writeGuide(
 /** The text of a file of a checkout; undefined: there is none, or it has more than 512 KiB. */
 export async function textOf(checkoutPath: string, file: string): Promise<string | undefined> {
   const body = await readFile(await inside(checkoutPath, file)).catch(() => undefined);
-  return body === undefined || body.length > maxBytes ? undefined : body.toString('utf8').replace(/^\ufeff/, '');
-}
-
-function parsed(json: string): unknown {
-  try {
-    return JSON.parse(json);
-  } catch {
-    // A broken package.json says nothing about the program.
-    return {};
-  }
+  return body === undefined || body.length > maxSourceBytes ? undefined : body.toString('utf8').replace(/^\ufeff/, '');
 }

@@ -16,7 +16,7 @@ import {
 import { provideDependencies, readManifest } from './dependencies.js';
 import { type WriteDocsOutput, writeDocs, writeDocsInput } from './documentation.js';
 import { quoted, ReferenceFailure } from './errors.js';
-import { checkout, openRepository, resolveCommit } from './repository.js';
+import { checkout } from './repository.js';
 import { checkSchema } from './site-health.js';
 import { assembleSite, newRelease } from './site-release.js';
 import { publish } from './sites.js';
@@ -81,9 +81,7 @@ export async function deploySite(input: DeploySiteInput, context: ReferenceConte
   const { signal } = context;
   const results = await context.dependencies();
   if (input.requireTests) assertTestsPassed(results);
-  const target = await targetOf(input, context);
-  const source = await openRepository(target.repo, signal);
-  const commit = await resolveCommit(source, target.head, signal);
+  const { source, commit } = await targetOf(input, context);
   const directory = join(context.workspace, 'checkout');
   await checkout({ source, commits: [commit], directory, symlinks: true, signal });
   await context.progress(0.2, 'checked out');

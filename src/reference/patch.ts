@@ -1,16 +1,9 @@
-// Parses the output of git: the added lines of a patch, and the complaints of `git diff --check`. It counts the lines of each hunk, so that
-// a changed line that looks like a header is not mistaken for one.
+// Reads the added lines of a patch. It counts the lines of each hunk, so that a changed line that looks like a header is not mistaken for one.
 
 export interface AddedLine {
   /** 1-based, in the new file. */
   readonly line: number;
   readonly text: string;
-}
-
-export interface Complaint {
-  readonly file: string;
-  readonly line: number;
-  readonly message: string;
 }
 
 /** The added lines of each file, from a patch with the options of `diffText` in repository.ts. */
@@ -35,19 +28,6 @@ export function addedLines(patch: string): Map<string, AddedLine[]> {
     }
   }
   return files;
-}
-
-/** The complaints of `git diff --check`. `changed`: the changed files, to recognise names that contain a line break or a colon. */
-export function complaints(text: string, changed: readonly string[]): Complaint[] {
-  const known = new Set(changed);
-  const broken = changed.filter((file) => file.includes('\n'));
-  return text.split('\n').flatMap((row) => {
-    // Each complaint is followed by the line itself, which begins with a plus and is skipped.
-    const match = row.startsWith('+') && !known.has(row.split(':')[0]!) ? null : /^(.+):(\d+): (.+?)\.?$/.exec(row);
-    if (match === null) return [];
-    const file = known.has(match[1]!) ? match[1]! : broken.find((name) => name.endsWith(`\n${match[1]}`));
-    return file === undefined ? [] : [{ file, line: Number(match[2]), message: match[3]! }];
-  });
 }
 
 function openFile(files: Map<string, AddedLine[]>, header: string): AddedLine[] | null {

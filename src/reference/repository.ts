@@ -46,7 +46,6 @@ const settings = {
   'core.attributesFile': '/dev/null',
   'core.autocrlf': 'false',
   'core.quotePath': 'false',
-  'core.whitespace': 'blank-at-eol,space-before-tab,blank-at-eof,cr-at-eol',
   'commit.gpgSign': 'false',
   'push.gpgSign': 'false',
   'diff.noprefix': 'false',
@@ -179,19 +178,6 @@ export async function changedFiles(
 export function diffText(directory: string, base: string, head: string, signal: AbortSignal): Promise<string> {
   const flags = [...diffFlags, '-U0', '--src-prefix=a/', '--dst-prefix=b/'];
   return git(directory, ['diff', ...flags, base, head, '--'], signal);
-}
-
-/** The output of `git diff --check` about the added lines: `file:line: complaint.`, each followed by the line itself. */
-export async function whitespaceComplaints(
-  directory: string,
-  base: string,
-  head: string,
-  signal: AbortSignal,
-): Promise<string> {
-  const answer = await runGit(directory, ['diff', ...diffFlags, '--check', base, head, '--'], signal);
-  // 0: no complaints. 2: complaints. Any other code is an error of git.
-  if (answer.exitCode !== 0 && answer.exitCode !== 2) throw gitFailed(['diff', '--check'], answer);
-  return answer.stdout;
 }
 
 /**

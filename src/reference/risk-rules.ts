@@ -101,6 +101,14 @@ const rules: readonly Rule[] = [
     message:
       'Looks like a real key. Anyone who can read the repository has it: revoke it and read it from the environment.',
   },
+  {
+    rule: 'conflict-marker',
+    severity: 'error',
+    look: 'raw',
+    pattern: /^(?:<{7}|>{7})(?:\s|$)/,
+    message: 'Leftover conflict marker.',
+  },
+  { rule: 'whitespace', severity: 'info', look: 'raw', pattern: /[ \t]\r?$/, message: 'Trailing whitespace.' },
 ];
 
 const assigned =

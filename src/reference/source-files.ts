@@ -3,6 +3,7 @@ import type { ParserPlugin } from '@babel/parser';
 import type { File, Node } from '@babel/types';
 import { missingPackage } from '../base/packages.js';
 
+export const maxSourceBytes = 512 * 1024;
 export const scriptFile = /\.(?:[cm]?[jt]s|[jt]sx)$/;
 export const pythonFile = /\.pyi?$/;
 /** Tests, fixtures and examples. */
@@ -21,6 +22,7 @@ export interface Unparsed {
 export function parseScript(file: string, source: string): File | Unparsed {
   const missing = missingPackage('Parsing JavaScript and TypeScript in the reference agents');
   if (missing !== undefined) return { problem: missing.message };
+  if (source.length > maxSourceBytes) return { problem: 'Larger than 512 KiB.' };
   const plugins: ParserPlugin[] = ['decorators-legacy', 'decoratorAutoAccessors', 'deprecatedImportAssert'];
   if (/\.[cm]?tsx?$/.test(file)) plugins.push(['typescript', { dts: /\.d\.[cm]?ts$/.test(file) }]);
   // In a .ts file, `<T>value` is a type assertion.

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { codeReview, codeReviewInput, codeReviewOutput } from '../../src/reference/code-review.js';
 import { makeDemoRepository } from '../../src/reference/demo-repository.js';
 import { git } from '../../src/reference/repository.js';
-import { aCommit, aContext, aDirectory, aRepository, failure } from './support.js';
+import { aCommit, aContext, aDirectory, aRepository, failure, never } from './support.js';
 
 const review = async (input: object, results: Record<string, unknown> = {}) => {
   const output = await codeReview(codeReviewInput.parse(input), await aContext(results));
@@ -23,12 +23,12 @@ it('objects to the change in the demo repository, and says why', async () => {
     commit: demo.commits.head,
     base: demo.commits.base,
     verdict: 'request_changes',
-    counts: { error: 2, warning: 1, info: 1 },
+    counts: { error: 2, warning: 0, info: 1 },
     changed: { files: 3 },
     omitted: 0,
   });
   const rules = output.findings.map((each) => each.rule);
-  expect(rules).toEqual(['hard-coded-credential', 'no-eval', 'long-function', 'whitespace']);
+  expect(rules).toEqual(['hard-coded-credential', 'no-eval', 'whitespace']);
   const report = await readFile(join(outputDirectory, 'code-review', 'review.md'), 'utf8');
   expect(output.files).toEqual([join(outputDirectory, 'code-review', 'review.md')]);
   expect(report).toContain('# Changes requested');
@@ -40,9 +40,10 @@ it('approves a change without faults', async () => {
   const repo = await aRepository({ 'a.js': 'exports.a = 1;\n' }, { 'b.js': 'exports.b = 2;\n' });
   const output = await review({ repo, base: 'main~1', head: 'main' });
   expect(output).toMatchObject({ verdict: 'approve', findings: [], changed: { files: 1, added: 1, deleted: 0 } });
-  expect(output.checks).toEqual([
-    { name: 'node --check', status: 'done', note: '1 changed JavaScript files.' },
-    { name: 'tsc', status: 'skipped', note: 'There is no tsconfig.json.' },
+  expect(output).toMatchObject({ risk: 0, unchecked: [] });
+  expect(output.checks.filter(({ status }) => status === 'done').map(({ name }) => name)).toEqual([
+    'node --check',
+    'patterns',
   ]);
   expect(await review({ repo, base: 'main', head: 'main' })).toMatchObject({
     verdict: 'approve',
@@ -97,6 +98,7 @@ it('skips tsc, and says so, when the packages it would need are not there', asyn
   );
   const output = await review({ repo, base: 'main~1', head: 'main' });
   expect(output.checks[1]).toEqual({ name: 'tsc', status: 'skipped', note: expect.stringContaining('not installed') });
+  expect(output).toMatchObject({ verdict: 'comment', risk: 1, unchecked: [expect.stringMatching(/^tsc did not run/)] });
 });
 
 it('reports whitespace and conflict markers in files of any name', async () => {
@@ -114,11 +116,14 @@ it('counts all findings but lists only the gravest 200', async () => {
   expect(output.findings).toHaveLength(200);
 });
 
-it('remarks on large changes and long files', async () => {
-  const lines = Array.from({ length: 600 }, (_, at) => `exports.a${at} = ${at};\n`).join('');
-  const repo = await aRepository({ a: '' }, { 'a.js': lines });
+it('reviews only the changed lines of a moved file', async () => {
+  const tool = `${'// A comment.\n'.repeat(10)}eval(process.argv[2]);\n`;
+  const repo = await aRepository({ 'tool.js': tool, 'same.js': 'debugger;\n' });
+  await git(repo, ['rm', '--quiet', 'tool.js', 'same.js'], never);
+  await aCommit(repo, { 'bin/a tool.js': `${tool}debugger;\n`, 'bin/same.js': 'debugger;\n' });
   const output = await review({ repo, base: 'main~1', head: 'main' });
-  expect(brief(output)).toEqual(['info long-file a.js:1', 'info large-change a.js:1']);
+  expect(brief(output)).toEqual(['error debugger-left bin/a tool.js:12']);
+  expect(output.changed).toEqual({ files: 2, added: 1, deleted: 0 });
 });
 
 it('runs nothing of what it reviews', async () => {

@@ -84,6 +84,48 @@ it('finds nothing in a repository without code, and says so', async () => {
   expect(await readFile(output.files[0]!.path, 'utf8')).toContain('Nothing is exported.');
 });
 
+it('documents Python without running it', async () => {
+  const source = `"""Prices."""
+import sys
+from typing import overload
+sys.exit(3)
+LIMIT: int = 5
+@overload
+def total(a: int) -> int: ...
+@overload
+def total(a: str) -> str: ...
+def _hidden(): pass
+class Basket(list):
+    """Holds fruit."""
+    async def add(self, fruit, *, grams=1):
+        """Adds fruit."""
+    def _sum(self): pass
+`;
+  const repo = await aRepository({
+    'shop/prices.py': source,
+    'shop/__init__.py': 'from .prices import total\n__all__ = ["total"]\ndef unlisted(): pass\n',
+    'json.py': 'raise SystemExit(4)\n',
+  });
+  const output = await write({ repo, head: 'main' });
+  expect(output.unread).toEqual([]);
+  const [index, init, page] = await Promise.all(output.files.map(({ path }) => readFile(path, 'utf8')));
+  expect(index).toContain('`LIMIT`, `total`, `Basket`\n');
+  expect(init).toContain('from .prices import total');
+  expect(init).not.toContain('unlisted');
+  expect(page).toMatch(/Prices\..*def total\(a: int\) -> int\n.*def total\(a: str\) -> str\n/s);
+  expect(page).toContain('### `Basket.add`\n\n```py\nasync def add(self, fruit, *, grams=1)\n```\n\nAdds fruit.');
+  expect(page).not.toMatch(/_hidden|_sum/);
+});
+
+it('names the source files that it could not read, instead of claiming that they export nothing', async () => {
+  const repo = await aRepository({ 'main.go': 'package main\n', 'a.ts': 'export const = 1;\n', 'b.py': 'def (\n' });
+  const output = await write({ repo, head: 'main' });
+  expect(output.counts).toMatchObject({ sources: 0, skipped: 3 });
+  const index = await readFile(output.files[0]!.path, 'utf8');
+  expect(index).toMatch(/## Not read.*main\.go: Only.*a\.ts: Unexpected token.*b\.py: /s);
+  expect(index).not.toContain('Nothing is exported');
+});
+
 describe('as HTML', () => {
   it('shows what the pages use', () => {
     const html = docsHtml(

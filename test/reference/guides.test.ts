@@ -46,6 +46,14 @@ const files = {
   'k8s/template.yaml': '{{ if .Values.on }}\nkind: x\n',
 };
 
+it('leaves out a section of the README only if its whole title is not for users', async () => {
+  const kept = ['Authorization', 'Get the latest prices', 'Attributes', 'Test your webhook'];
+  const titles = [...kept, 'Authors', '📄 License', 'Running the tests', 'Contributing'];
+  const repo = await aRepository({ 'README.md': titles.map((title) => `## ${title}\n\nText.\n`).join('\n') });
+  const guide = await writeUserGuide(writeGuideInput.parse({ repo, head: 'main' }), await aContext());
+  expect(guide.sections).toEqual(kept);
+});
+
 it('writes guides from what the repository has, and merges them with the API reference', async () => {
   const repo = await aRepository(files);
   const outputDirectory = await aDirectory();

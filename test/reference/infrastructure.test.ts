@@ -162,10 +162,12 @@ describe('after other tasks', () => {
     await expect(deploy({ repo, head: 'main' }, { docs: hostile })).rejects.toEqual(failure('UNSAFE_PATH'));
   });
 
-  it('refuses when tests failed, and repeats what the review objects to', async () => {
+  it('refuses when tests failed or did not run, and repeats what the review objects to', async () => {
     const repo = await aRepository({ 'site/index.html': 'home' });
     const tests = { status: 'failed', exitCode: 1, reason: '1 of 2 tests passed.' };
     await expect(deploy({ repo, head: 'main' }, { tests })).rejects.toEqual(failure('TESTS_FAILED'));
+    for (const status of ['checked', 'not_run'])
+      await expect(deploy({ repo, head: 'main' }, { tests: { ...tests, status } })).rejects.toThrow('did not run');
     const review = { verdict: 'request_changes', summary: '2 errors.' };
     const output = await deploy({ repo, head: 'main', requireTests: false }, { tests, review });
     expect(output.notes).toEqual(['review requests changes: 2 errors.']);

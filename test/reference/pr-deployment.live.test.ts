@@ -8,7 +8,7 @@ import { prDeploymentContract } from '../../src/reference/workflows/pr-deploymen
 import { environmentOf } from '../cli/terminal.js';
 import { eventually } from '../support/eventually.js';
 import { type World, world } from '../support/world.js';
-import { aDirectory, aRepositoryWithPackages, contentsOf } from './support.js';
+import { aDirectory, aRepository, aRepositoryWithPackages, contentsOf } from './support.js';
 
 jest.setTimeout(240_000);
 
@@ -116,6 +116,70 @@ it('needs nobody for a change whose risk a rule allows', async () => {
   expect(result).toMatchObject({ status: 'deployed', site: 'orchard', risk: 0 });
   await w.until('task.approved', { by: 'rule:pr-deployment' });
   await w.client.autonomy.forbid('pr-deployment');
+});
+
+it.each([
+  ['its tests cannot run', { scripts: { test: 'node a.js' }, dependencies: { left: '1' } }, 'a.js', /No tests ran/],
+  ['its test command finds no test', { scripts: { test: 'node --test' } }, 'a.js', /No tests ran\. 0 of 0/],
+  ['no checker reads it', { scripts: { test: 'node -v' } }, 'a.go', /No checker reads a\.go/],
+])('asks a person about a change, whatever the rule, if %s', async (_why, manifest, file, question) => {
+  await joins('orchestrator');
+  await w.client.autonomy.allow('pr-deployment', { risk: 1 });
+  const repo = await aRepository({ 'package.json': JSON.stringify(manifest) }, { [file]: '// Changed.\n' });
+  const { id } = await w.client.submit(prDeploymentContract, { repo });
+  await eventually(() => w.client.refuse(id, { reason: 'untested' }), Boolean, SLOW);
+  expect(await w.client.result(id)).toMatchObject({
+    status: 'not_approved',
+    risk: 1,
+    unchecked: [expect.stringMatching(question)],
+  });
+  const approval = (await w.client.workflows.steps(id)).find(({ name }) => name === 'approval');
+  expect(approval?.question).toMatch(question);
+  expect(approval?.risk).toBeUndefined();
+  await w.client.autonomy.forbid('pr-deployment');
+});
+
+it('lets deployments to one site take turns, so that a broken one does not fail a good one', async () => {
+  await joins('orchestrator');
+  const submit = (head: string) => w.client.submit(prDeploymentContract, { head, site: 'shared' });
+  const [bad, good] = [await submit('unstyled'), await submit('plums')];
+  // Both wait for the lock, the broken one first.
+  const held = await w.client.locks.acquire('site:shared');
+  for (const [at, { id }] of [bad, good].entries()) {
+    await eventually(() => w.client.approve(id), Boolean, SLOW);
+    await eventually(
+      () => w.client.locks.get('site:shared'),
+      (lock) => lock?.waiting === at + 1,
+      SLOW,
+    );
+  }
+  await held.release();
+  await expect(w.client.result(bad.id)).rejects.toThrow(/is not healthy/);
+  const { url } = (await w.client.result(good.id)) as { url: string };
+  expect((await fetch(`${url}style.css`)).status).toBe(200);
+  const order = w
+    .seen('task.started')
+    .map(({ capability }) => capability)
+    .filter((name) => name.endsWith('-site'));
+  expect(order.slice(0, 4)).toEqual([
+    'deploy-site',
+    'check-site',
+    'repair-site',
+    expect.stringMatching(/deploy|repair/),
+  ]);
+});
+
+it('completes the undo of a broken first release, whose site is already stopped', async () => {
+  await joins('orchestrator');
+  const { id } = await w.client.submit(prDeploymentContract, { head: 'unstyled', site: 'first' });
+  await eventually(() => w.client.approve(id), Boolean, SLOW);
+  await expect(w.client.result(id)).rejects.toThrow(/is not healthy/);
+  const steps = await eventually(
+    () => w.client.workflows.steps(id),
+    (all) => all.some(({ kind }) => kind === 'undo'),
+    SLOW,
+  );
+  expect(steps.filter(({ error }) => error !== undefined)).toEqual([]);
 });
 
 it('deploys nothing that the review or a person refuses, and says why', async () => {

@@ -1,81 +1,59 @@
-/** Reading source text: what is code and what is not, how long functions are, what is exported. */
+/** Reading source text: what is code and what is not, and what is exported. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { readManifest } from '../../src/reference/dependencies.js';
 import { parseDoc } from '../../src/reference/doc-comment.js';
-import { scanExports } from '../../src/reference/export-scan.js';
-import { complaints } from '../../src/reference/patch.js';
+import { type ScannedFile, scanExports } from '../../src/reference/export-scan.js';
 import { riskFindings } from '../../src/reference/risk-rules.js';
-import { functionSpans } from '../../src/reference/size-rules.js';
-import { maskSource } from '../../src/reference/source-mask.js';
+import { nodesOf, parseScript } from '../../src/reference/source-files.js';
 import { testCounts } from '../../src/reference/test-counts.js';
 
-const code = (source: string) => maskSource(source).code.replace(/\s+/g, ' ').trim();
+describe('exports', () => {
+  const scan = (source: string, file = 'a.ts') => scanExports(file, source) as ScannedFile;
+  const names = (source: string) => scan(source).exported.map((each) => `${each.kind} ${each.name}`);
+  const forms = (source: string, file?: string) =>
+    scan(source, file)
+      .exported.flatMap((each) => [each, ...each.methods])
+      .flatMap((each) => each.forms)
+      .map(({ signature, doc }) => [signature, doc?.description]);
 
-describe('masking', () => {
-  it.each([
-    ['a; // eval(1)', 'a;'],
-    ['a /* { */ + b', 'a + b'],
-    ["const s = 'it\\'s { eval('; b", 'const s = ; b'],
-    ['x = a / b / c; y', 'x = a / b / c; y'],
-    ['x = /[/"{]/g.test(s); y', 'x = .test(s); y'],
-    ['return /"/; y', 'return ; y'],
-    ['`a ${b + `c ${d}` } e` + f', 'b + d + f'],
-    ['`${ { a: "}" }.a }{`; g', '{ a: }.a ; g'],
-    ["<p>it's</p>\nnext()", '<p>it\nnext()'.replace('\n', ' ')],
-    ['#!/usr/bin/env node\na', 'a'],
-    ["'unterminated\nb", 'b'],
-    ['`unterminated', ''],
-    ['/* unterminated', ''],
-  ])('reads %j', (source, expected) => {
-    expect(code(source)).toBe(expected);
-    expect(maskSource(source).code).toHaveLength(source.length);
-  });
-
-  it('takes time proportional to the text, even for text made to hurt', () => {
-    for (const piece of ['{', '`${', '/', "'\\", '/*', '()=>{', 'a=/[', '[](', 'export const a = {']) {
-      const source = piece.repeat(Math.floor(300_000 / piece.length));
-      const started = process.cpuUsage();
-      functionSpans(maskSource(source));
-      expect(process.cpuUsage(started).user / 1e6).toBeLessThan(5);
-    }
-  });
-});
-
-describe('functions', () => {
-  it('are found with their names and lines', () => {
-    const source = `function one(a = {}) {
-  if (a) { return 1; }
-}
-const two = async (b) => {
-  return b;
-};
-class C {
-  three(c: number): Promise<void> {
-    for (const x of []) { c; }
-  }
-}
-const o = { four: function () { }, five: x => { } };
-switch (a) { default: }
-`;
-    expect(functionSpans(maskSource(source))).toEqual([
-      { name: 'one', firstLine: 1, lastLine: 3 },
-      { name: 'two', firstLine: 4, lastLine: 6 },
-      { name: 'three', firstLine: 8, lastLine: 10 },
-      { name: '(anonymous)', firstLine: 12, lastLine: 12 },
-      { name: '(anonymous)', firstLine: 12, lastLine: 12 },
+  it('with every overload, and without the signature that implements them', () => {
+    expect(
+      forms(`/** Parses. */
+export function size(value: string): number;
+/** Formats. */
+export function size(value: number): string;
+export function size(value: any): any {}
+export class Box {
+  put(a: string): void;
+  put(a: number): void;
+  /** Stores. */
+  put(a: unknown) {}
+}`),
+    ).toEqual([
+      ['export function size(value: string): number', 'Parses.'],
+      ['export function size(value: number): string', 'Formats.'],
+      ['export class Box', undefined],
+      ['put(a: string): void', 'Stores.'],
+      ['put(a: number): void', undefined],
     ]);
   });
-});
 
-describe('exports', () => {
-  const names = (source: string) => scanExports(source).exported.map((each) => `${each.kind} ${each.name}`);
+  it('of JSX, aliases and imported names', () => {
+    const source =
+      "import { a } from 'a';\nexport const B = () => (<p>it's</p>);\n/** Alias. */\nexport const C = B;\nexport { a };";
+    expect(forms(source, 'a.jsx')).toEqual([
+      ['export const B = ()', undefined],
+      ['export const C = B', 'Alias.'],
+      ['export { a }', undefined],
+    ]);
+  });
 
   it('of ES modules', () => {
     const source = `export function a() {}
 export default class B {}
-export const c = 1, notSeen = 2;
+export const c = 1, { second, rest: [third] } = other;
 export async function* d() {}
 function e() {}
 const f = (x) => x;
@@ -88,11 +66,13 @@ function hidden() { return { type: 1 }; }
       'function a',
       'class B',
       'const c',
+      'const second',
+      'const third',
       'function d',
       'function e',
       'function g',
-      "re-export export { h } from './h.js'",
-      "re-export export * from './i.js'",
+      "re-export export { h } from './h.js';",
+      "re-export export * from './i.js';",
     ]);
   });
 
@@ -109,7 +89,7 @@ exports.e = function (f, g) { };
 exports.h = 5;
 `;
     expect(names(source)).toEqual(['function a', 'class Bee', 'function c', 'function e', 'const h']);
-    expect(scanExports(source).intro?.description).toBe('What this file is.');
+    expect(scan(source).intro?.description).toBe('What this file is.');
   });
 
   it('of TypeScript, with types in the signature', () => {
@@ -138,9 +118,9 @@ export const made = build(
   1,
 );
 `;
-    const { exported, intro } = scanExports(source);
+    const { exported, intro } = scan(source);
     expect(intro?.description).toBe('Opening words.');
-    expect(exported.map((each) => each.signature)).toEqual([
+    expect(exported.map((each) => each.forms[0]?.signature)).toEqual([
       'export interface Shape {\n  readonly a: { b: string };\n}',
       "export type Either = 'x'\n  | 'y'",
       'export const enum Level { Low, High }',
@@ -149,7 +129,7 @@ export const made = build(
       'export const limit: number = 5',
       'export const made = build( …',
     ]);
-    expect(exported.map((each) => each.doc?.description)).toEqual([
+    expect(exported.map((each) => each.forms[0]?.doc?.description)).toEqual([
       'A shape.',
       undefined,
       undefined,
@@ -158,14 +138,14 @@ export const made = build(
       undefined,
       undefined,
     ]);
-    expect(exported[4]?.methods).toEqual([
-      expect.objectContaining({ name: 'read', signature: 'async read(key: K, flags = [1]): Promise<string>' }),
+    expect(exported[4]?.methods).toMatchObject([
+      { name: 'read', forms: [{ signature: 'async read(key: K, flags = [1]): Promise<string>' }] },
     ]);
   });
 });
 
 it('doc comments are taken apart', () => {
-  const doc = parseDoc(`/**
+  const doc = parseDoc(`*
    * Adds, see {@link other}.
    *
    * @param {Map<string, {a: number}>} list - what to add
@@ -175,7 +155,7 @@ it('doc comments are taken apart', () => {
    * @throws {RangeError} when negative
    * @example
    * add(1, 2); // @notATag
-   */`);
+   `);
   expect(doc).toMatchObject({
     description: 'Adds, see `other`.',
     params: [
@@ -189,17 +169,20 @@ it('doc comments are taken apart', () => {
 });
 
 describe('risky patterns', () => {
-  const rulesIn = (text: string, file = 'src/a.js') =>
-    riskFindings(
-      file,
-      text,
-      text.split('\n').map((line, at) => ({ line: at + 1, text: line })),
-    ).map((each) => each.rule);
+  function findingsIn(text: string, file: string) {
+    const tree = file.endsWith('.ts') ? parseScript(file, text) : null;
+    if (tree !== null && 'problem' in tree) throw new Error(tree.problem);
+    const lines = text.split('\n').map((line, at) => ({ line: at + 1, text: line }));
+    return riskFindings(file, text, tree && nodesOf(tree), lines);
+  }
+  const rulesIn = (text: string, file = 'src/a.ts') => findingsIn(text, file).map((each) => each.rule);
 
   it.each([
     ['eval(x)', ['no-eval']],
     ['f = new Function("return 1")', ['no-eval']],
     ['// eval(x)', []],
+    ['/eval(x)/.test(`eval(y)`)', []],
+    ['`🍐 ${eval(x)}`', ['no-eval']],
     ['const s = "eval(x)"', []],
     ['model.eval(x); retrieval(y)', []],
     ["const { exec } = require('child_process'); exec(cmd)", ['shell-command']],
@@ -232,23 +215,13 @@ describe('risky patterns', () => {
       'hard-coded-credential',
     ]);
     expect(rulesIn('You may call eval(x) here.', 'README.md')).toEqual([]);
-    const [found] = riskFindings('a.js', "const token = 1, secret = 'tellnobody';", [
-      { line: 1, text: "const token = 1, secret = 'tellnobody';" },
-    ]);
+    const [found] = findingsIn("const token = 1, secret = 'tellnobody';", 'a.ts');
     expect(found).toMatchObject({ severity: 'error', rule: 'hard-coded-credential' });
     expect(JSON.stringify(found)).not.toContain('tellnobody');
-    expect(
-      riskFindings('test/a.test.js', "secret = 'tellnobody'", [{ line: 1, text: "secret = 'tellnobody'" }]),
-    ).toEqual([expect.objectContaining({ severity: 'warning' })]);
+    expect(findingsIn("secret = 'tellnobody'", 'test/a.test.ts')).toEqual([
+      expect.objectContaining({ severity: 'warning' }),
+    ]);
   });
-});
-
-it('whitespace complaints cannot be forged by a line of the file', () => {
-  const text = 'a.js:3: trailing whitespace.\n+b.js:9: trailing whitespace. \na:b.js:1: new blank line at EOF.\n';
-  expect(complaints(text, ['a.js', 'b.js', 'a:b.js'])).toEqual([
-    { file: 'a.js', line: 3, message: 'trailing whitespace' },
-    { file: 'a:b.js', line: 1, message: 'new blank line at EOF' },
-  ]);
 });
 
 it.each([
