@@ -3,6 +3,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { isUntested, runTestsOutput } from './cicd.js';
 import { runCommand } from './command.js';
 import {
   commitFields,
@@ -15,7 +16,7 @@ import {
 import { provideDependencies, readManifest } from './dependencies.js';
 import { type WriteDocsOutput, writeDocs, writeDocsInput } from './documentation.js';
 import { quoted, ReferenceFailure } from './errors.js';
-import { checkout, openRepository, resolveCommit } from './repository.js';
+import { checkout } from './repository.js';
 import { checkSchema } from './site-health.js';
 import { assembleSite, newRelease } from './site-release.js';
 import { publish } from './sites.js';
@@ -44,7 +45,7 @@ export const deploySiteInput = z.object({
   requireTests: z
     .boolean()
     .default(true)
-    .describe('Whether to refuse if a task this one depends on ran tests that failed'),
+    .describe('Whether to refuse if a task this one depends on reports tests that failed or did not run'),
   outputDirectory: outputDirectoryField,
 });
 
@@ -66,11 +67,9 @@ export const deploySiteOutput = z.object({
 export type DeploySiteInput = z.infer<typeof deploySiteInput>;
 export type DeploySiteOutput = z.infer<typeof deploySiteOutput>;
 
-const failedTests = z.object({
-  status: z.enum(['failed', 'timed_out']),
-  exitCode: z.int().nullable(),
-  reason: z.string(),
-});
+const testResult = runTestsOutput
+  .pick({ status: true, exitCode: true, reason: true })
+  .extend({ tests: runTestsOutput.shape.tests.default(null) });
 const objection = z.object({ verdict: z.literal('request_changes'), summary: z.string() });
 
 /**
@@ -82,9 +81,7 @@ export async function deploySite(input: DeploySiteInput, context: ReferenceConte
   const { signal } = context;
   const results = await context.dependencies();
   if (input.requireTests) assertTestsPassed(results);
-  const target = await targetOf(input, context);
-  const source = await openRepository(target.repo, signal);
-  const commit = await resolveCommit(source, target.head, signal);
+  const { source, commit } = await targetOf(input, context);
   const directory = join(context.workspace, 'checkout');
   await checkout({ source, commits: [commit], directory, symlinks: true, signal });
   await context.progress(0.2, 'checked out');
@@ -168,10 +165,10 @@ async function buildSite(input: DeploySiteInput, directory: string, signal: Abor
 
 function assertTestsPassed(results: Record<string, unknown>): void {
   for (const [key, result] of Object.entries(results)) {
-    const failed = failedTests.safeParse(result);
-    if (!failed.success) continue;
+    const { data: tests } = testResult.safeParse(result);
+    if (tests === undefined || (tests.status === 'passed' && !isUntested(tests))) continue;
     throw new ReferenceFailure('TESTS_FAILED', {
-      why: `The tests of ${quoted(key)} did not pass: ${failed.data.reason}`,
+      why: `The tests of ${quoted(key)} did not ${isUntested(tests) ? 'run' : 'pass'}: ${tests.reason}`,
       effect: 'Nothing was deployed; the earlier deployment is still served.',
       next: 'Fix the tests, or deploy with `requireTests: false`.',
     });
