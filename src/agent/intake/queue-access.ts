@@ -131,7 +131,7 @@ export class QueueAccess implements TaskQueues {
     if (isNew) onChange();
     if (now - (this.#reportedAt.get(capability) ?? Number.NEGATIVE_INFINITY) < REPORT_EVERY_MS) return;
     this.#reportedAt.set(capability, now);
-    reportFailure(emitter, 'intake', new Error(explanation));
+    emitter.emit('loop.failed', { loop: 'intake', error: explanation });
   }
 }
 
