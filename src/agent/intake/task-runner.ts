@@ -195,7 +195,8 @@ export class TaskRunner {
     const offer = await gates.offer(task.message.capability, task.grant.id, work.delivery);
     // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the queue.
     const attempt = new Attempt(attemptDeps, task, offer, slot, () => work.acknowledge());
-    attempt.mayTakeNext = this.#dependentsWanted;
+    // A pulled task shows that its queue is in use, so its dependents take their turn there.
+    if (scheduler.mode === 'push' || work.delivery === undefined) attempt.mayTakeNext = this.#dependentsWanted;
     // The lookup would slow down every short task, so in push mode only a routed task makes it.
     if (task.message.route === 'least-connections' || scheduler.mode === 'pull')
       attempt.waitingWanted = this.#waitingWanted;
