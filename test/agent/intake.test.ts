@@ -190,6 +190,19 @@ describe('an agent whose slots turn over quickly', () => {
     expect(fleet.started[before]?.id).toBe(urgent);
   });
 
+  it('starts an urgent task first when its slots become free together after a pause', async () => {
+    const fleet = await new Fleet(3).open();
+    await fleet.submit(times(200, { ms: 1000 }));
+    await fleet.join('ann', { concurrency: 40 });
+    await fleet.advance(1800);
+    const before = fleet.started.length;
+    const [urgent] = await fleet.submit([{ ms: 10, priority: 0, capability: 2 }]);
+    await fleet.advance(50);
+    expect(fleet.unacknowledged).toBe(40);
+    await fleet.advance(500);
+    expect(fleet.started[before]?.id).toBe(urgent);
+  });
+
   it('keeps a reserved slot for P0', async () => {
     const fleet = await busyFleet({ reserveP0: 2 });
     await fleet.advance(3000, () => expect(fleet.unacknowledged).toBeLessThanOrEqual(18));

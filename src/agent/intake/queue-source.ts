@@ -14,7 +14,7 @@ import { QueueConsumer } from './queue-consumer.js';
 import type { Scheduler } from './scheduler.js';
 
 /** Limits a fetch, so that its first tasks start early, and so that an urgent task does not wait for the whole of a large one. */
-const MAX_FETCH = 64;
+const MAX_FETCH = 32;
 /** While slots are being filled, an empty poll is trusted for this long. Then the queue is watched. */
 const TRUST_EMPTY_MS = 100;
 const MAX_PUSH_SURPLUS = 500;

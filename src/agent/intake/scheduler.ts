@@ -16,6 +16,8 @@ const CLASSES = [0, 1, 2, 3] as const;
 const ALL_CLASSES = [true, true, true, true];
 /** In pull mode, work that has waited this long for a slot is given back, since another agent may be idle. */
 const HOLD_MS = 500;
+/** A full agent stops watching its queues at the latest this long after a task last started or ended. */
+const MAX_WATCH_MS = 3000;
 const CHECK_MS = 250;
 /** Up to RabbitMQ 4.2, each return counts towards the delivery limit of 20. A message returned this often waits for the next slot here. */
 const MAX_RETURNS = 10;
@@ -208,9 +210,10 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     return this.slots.open(ALL_CLASSES);
   }
 
-  /** Whether slots turn over so quickly that a message may wait for one here instead of in its queue. */
+  /** Whether a full agent should keep watching its empty queues. Tasks that started together leave a gap of one duration before they end. */
   get expectsFreeSlot(): boolean {
-    return this.#pace.hasFastTurnover && this.#pace.quietMs < HOLD_MS;
+    const { hasFastTurnover, quietMs, meanMs } = this.#pace;
+    return hasFastTurnover && quietMs < Math.min(MAX_WATCH_MS, Math.max(HOLD_MS, 1.5 * meanMs));
   }
 
   /**
@@ -227,8 +230,9 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   /** Removes the work that must be given back. Call it after next() has filled the slots. */
   takeSurplus(): Work[] {
     if (this.mode === 'pull' && this.#buffered > 0) {
-      const { openClasses, expectsFreeSlot } = this;
-      const mayWait = (work: Work): boolean => work.task === undefined && (expectsFreeSlot || !isReturnable(work));
+      const { openClasses } = this;
+      const isTurningOver = this.#pace.hasFastTurnover && this.#pace.quietMs < HOLD_MS;
+      const mayWait = (work: Work): boolean => work.task === undefined && (isTurningOver || !isReturnable(work));
       this.#evict((work) => !openClasses[work.priority] && !mayWait(work));
     }
     if (this.#cancelCheck === undefined && this.#needsCheck())
