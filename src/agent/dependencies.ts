@@ -1,3 +1,4 @@
+// context.dependencies().
 import type { TaskStore } from '../features/tasks/store.js';
 
 /** The results of the completed tasks that a task depends on, by key. */

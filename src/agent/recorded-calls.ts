@@ -63,6 +63,12 @@ export class RecordedCalls implements Calls {
     return currentScope.run({ owner: this, key }, code);
   }
 
+  /** The key of the innermost within() around the calling code. */
+  get scopeKey(): string | undefined {
+    const scope = currentScope.getStore();
+    return scope?.owner === this ? scope.key : undefined;
+  }
+
   /** Runs code of another task again, without repeating the calls that it made there. `key`: its scope there, if any. */
   replaying<T>(task: string, key: string | undefined, code: () => T): T {
     return currentScope.run({ owner: this, key: key ?? this.#root.key, of: task }, code);

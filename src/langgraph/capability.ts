@@ -9,6 +9,7 @@ import { NotSupported } from '../base/errors.js';
 import { name as nameSchema } from '../base/names.js';
 import { validate } from '../base/validate.js';
 import type { CapabilityOptions } from '../client/contract.js';
+import { GRAPH_TAG } from '../features/graphs/store.js';
 import { setHost } from './contexts.js';
 import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
 import { GraphRun } from './run.js';
@@ -41,12 +42,13 @@ export function graphCapability<
         'Call interrupt() in a node instead',
       );
   const run = { name, version, graph, config };
-  return capability(name, rest as object).handle((input, context) => {
+  const offer = capability(name, rest as object).handle((input, context) => {
     if (context.kind !== 'task') return answerRequest(run, input, context);
     const attempt = context as Attempt;
     // A graph resumes after its finished nodes, so an equal call in a later attempt may be that of another node.
     return attempt.calls.within(`graph ${attempt.token}`, () => new GraphRun(run, attempt).run(input));
   });
+  return { ...offer, record: { ...offer.record, tags: [...new Set([...offer.record.tags, GRAPH_TAG])] } };
 }
 
 const isSet = (value: unknown): boolean => value !== undefined && (value as unknown[]).length !== 0;

@@ -88,10 +88,12 @@ export class RecordedAsks {
     const count = (run.counts.get(digest) ?? 0) + 1;
     run.counts.set(digest, count);
     const submit = submission(this.#context.client, named, input, options);
+    // A call within once() is not made again, so it has no position among those of the node.
+    const hasPosition = this.#context.calls.scopeKey?.startsWith('once ') !== true;
     await run.ready;
     const execution = await this.#steps.open();
-    const name = stepOf(execution.progress, run, call, `${digest}/${count}`);
-    run.called.add(name);
+    const name = stepOf(execution.progress, run, call, `${digest}/${count}`, hasPosition);
+    if (hasPosition) run.called.add(name);
     const adopted = await this.#format1Task(execution, name, call, submit);
     const target = adopted ?? (await this.#targetOf(execution, name, options, submit));
     const result = await execution
@@ -156,11 +158,17 @@ export class RecordedAsks {
 }
 
 /** The step of a call: its own, or else the one at its position whose result a person has been asked about. */
-function stepOf(progress: Progress, { called }: NodeRun, { node, named }: AskCall, suffix: string): string {
+function stepOf(
+  progress: Progress,
+  { called }: NodeRun,
+  { node, named }: AskCall,
+  suffix: string,
+  hasPosition: boolean,
+): string {
   const ofNode = `${GRAPH_STEP}ask:${node.taskId}/`;
   const ofCapability = `${ofNode}${named.name}/`;
   const own = ofCapability + suffix;
-  if (progress.steps.has(own) || progress.waits.has(own)) return own;
+  if (!hasPosition || progress.steps.has(own) || progress.waits.has(own)) return own;
   const seen = [...progress.finalSteps].filter((name) => name.startsWith(ofNode))[called.size];
   return seen?.startsWith(ofCapability) && !called.has(seen) ? seen : own;
 }

@@ -2,7 +2,9 @@
 import { Command, INTERRUPT, type Interrupt, isGraphDrained, isInvalidResume, RunControl } from '@langchain/langgraph';
 import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
 import type { Attempt } from '../agent/attempt.js';
+import { digestOf } from '../base/digest.js';
 import { errorMessage } from '../base/error-record.js';
+import { NotSupported } from '../base/errors.js';
 import { onAbort } from '../base/on-abort.js';
 import { AttemptSaver } from './attempt-saver.js';
 import { setHost } from './contexts.js';
@@ -37,6 +39,7 @@ export class GraphRun {
   async run(input: unknown): Promise<unknown> {
     const context = this.#context;
     await this.#saver.open(`graph ${this.#spec.name}, version ${this.#spec.version}`);
+    await this.#checkInput();
     const off = onAbort(context.stopping, () => this.#control.requestDrain('the agent stops'));
     try {
       const stored = await this.#checkpoint();
@@ -56,6 +59,18 @@ export class GraphRun {
     } finally {
       off();
     }
+  }
+
+  /** A graph continues from its checkpoint, so it would ignore the input of a dead letter that was edited. */
+  async #checkInput(): Promise<void> {
+    const { effects, message } = this.#context;
+    const digest = digestOf(message.parameters ?? {});
+    if ((await effects.once('#graph input', () => digest)) === digest || (await this.#checkpoint()) === undefined)
+      return;
+    throw NotSupported(
+      `Graph '${this.#spec.name}' has begun with another input, and would continue with that`,
+      'Submit a new task with the edited input, or revert the edit and replay again',
+    );
   }
 
   #checkpoint(): Promise<CheckpointTuple | undefined> {

@@ -123,6 +123,83 @@ it.each([HOUR, 3.5 * HOUR])(
   },
 );
 
+it('lets a new event win against a repeated task, though an older timer is held back', async () => {
+  let calls = 0;
+  await offer(
+    capability('deploy').handle((_, context) =>
+      ++calls === 1 ? Promise.reject(final('no')) : context.sleep('work', HOUR),
+    ),
+    workflow('order', (_, flow) => {
+      void flow.sleep('remind', 2 * HOUR);
+      return Promise.race([flow.task('deploy', 'deploy'), flow.event('abort')]);
+    }),
+  );
+  const id = await start('order');
+  await world.advance(3 * HOUR);
+  await replay(id);
+  await world.advance(MINUTE);
+  await world.client.workflows.send(id, 'abort', 'aborted');
+  expect(await result(id)).toBe('aborted');
+});
+
+it('does not hold back the steps of the context within a repeated step', async () => {
+  const { act } = flaky(final('no'));
+  await offer(
+    workflow('order', (_, { step, sleep, context }) =>
+      Promise.race([
+        step('charge', () => act().then(() => context.once('mail', () => 'mailed'))),
+        sleep('limit', MINUTE),
+      ]),
+    ),
+  );
+  const id = await start('order');
+  await world.advance(HOUR);
+  await replay(id);
+  expect(await result(id)).toBe('mailed');
+});
+
+it('counts a timer from the completion that led to it, also if that was held back', async () => {
+  let isBroken = true;
+  await offer(
+    workflow('order', async (_, flow) => {
+      const bid = flow.sleep('opens', MINUTE).then(() => flow.event('bid', { expiresMs: MINUTE }));
+      const render = flow.step('render', () => (isBroken ? Promise.reject(final('no')) : 1));
+      return (await Promise.all([bid, render]))[0] ?? 'no bid';
+    }),
+  );
+  const id = await start('order');
+  await world.advance(HOUR);
+  isBroken = false;
+  await replay(id);
+  await world.advance(5000);
+  expect(await world.client.task(id)).toMatchObject({ status: 'completed', result: 'no bid' });
+});
+
+it.each(['all', 'allSettled'] as const)(
+  'repeats all failures of %s, though a timer led to another step',
+  async (how) => {
+    let isBroken = true;
+    await offer(
+      capability('part').handle(() => delay(MINUTE).then(() => (isBroken ? Promise.reject(final('no')) : 1))),
+      workflow('order', async (_, flow) => {
+        void flow.sleep('slow', 10_000).then(() => flow.step('mail', () => 1));
+        const parts: unknown[] = await flow[how]('part', [
+          ['part', {}],
+          ['part', {}],
+          ['part', {}],
+        ]);
+        if (parts.some((part) => (part as { error?: unknown }).error)) throw final('incomplete');
+        return parts.length;
+      }),
+    );
+    const id = await start('order');
+    await outcome(id);
+    isBroken = false;
+    await replay(id);
+    expect(await result(id)).toBe(3);
+  },
+);
+
 it('counts the attempts of a step that fails beside a timer', async () => {
   let calls = 0;
   const charge = () => delay(3000).then(() => Promise.reject(new Error(`declined ${++calls} times`)));
@@ -203,6 +280,30 @@ describe('after compensation', () => {
     expect(log).toEqual(['pay', 'refund', 'pay']);
   });
 
+  it.each([
+    ['book', ['book', 'quote', 'book', 'quote']],
+    ['quote', ['book', 'quote', 'book']],
+  ])('and a replay, a restore to %s repeats the steps that follow it in the code', async (point, expected) => {
+    const log: string[] = [];
+    const { act } = flaky(final('no'));
+    await offer(
+      workflow('order', async (_, flow) => {
+        await flow.step('book', () => log.push('book'), { undo });
+        await flow.step('quote', () => log.push('quote'));
+        await flow.update('count', ({ n = 0 }) => ({ n: Number(n) + 1 }));
+        await flow.step('charge', act);
+        await flow.event('go');
+      }),
+    );
+    const id = await start('order');
+    await world.advance(HOUR);
+    await replay(id);
+    await world.advance(HOUR);
+    await world.until(world.client.workflows.restoreCheckpoint(id, point));
+    await world.advance(HOUR);
+    expect([log, (await world.client.workflows.getState(id))!.state]).toEqual([expected, { n: 1 }]);
+  });
+
   it('a new timer does not count from a step that kept its old result', async () => {
     let isBroken = true;
     await offer(
@@ -259,6 +360,25 @@ describe('after its retention, a dead workflow', () => {
   it('is refused if the result of one of its tasks has expired', async () => {
     const id = await die((flow) => flow.task('pack', 'pack'));
     expect((await replay(id)).refused).toMatchObject([{ code: 'FORGOTTEN', why: expect.stringContaining("'pack'") }]);
+  });
+
+  it('cannot be restored before it is replayed', async () => {
+    const restored = world.client.workflows.restoreCheckpoint(await die(), 'charge');
+    await expect(world.until(restored)).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
+  });
+
+  it('is replayed only after its dead task, which runs once', async () => {
+    let calls = 0;
+    await offer(
+      capability('pay').handle(() => (++calls === 1 ? Promise.reject(final('no')) : calls)),
+      workflow('order', (_, flow) => flow.task('pay', 'pay')),
+    );
+    const id = await start('order');
+    const [task] = await world.client.tasks({ capability: 'pay' });
+    await world.advance(3 * DAY);
+    expect((await replay(id)).refused).toMatchObject([{ why: expect.stringContaining(task!.id) }]);
+    for (const each of [task!.id, id]) await replay(each);
+    expect(await result(id)).toBe(2);
   });
 
   it('is deleted with its dead letter', async () => {

@@ -318,6 +318,19 @@ describe('time limits', () => {
     expect(await result(id)).toBe('room');
   });
 
+  it('are not used up by a pause while a step uses the context', async () => {
+    await offer(
+      workflow('order', (_, { step, context }) => {
+        void step('check', () => delay(8000));
+        return step('pay', () => delay(10_000).then(() => context.once('mail', () => 'paid')));
+      }),
+    );
+    const id = await start('order', {}, { timeoutMs: 60_000 });
+    await world.client.workflows.pause(id);
+    await world.advance(20_000);
+    expect(await world.client.workflows.steps(id)).toContainEqual(expect.objectContaining({ name: 'pay' }));
+  });
+
   it('end a workflow whose step hangs', async () => {
     await offer(
       workflow('call', async (_, flow) => {
@@ -337,6 +350,22 @@ describe('time limits', () => {
     await world.advance(10_000);
     expect(await world.client.task(id)).toMatchObject({ status: 'completed', result: { outcome: 'expired' } });
   });
+});
+
+it('does not complete during a pause without a step that its code has begun', async () => {
+  const notified: number[] = [];
+  await offer(
+    workflow('order', async (_, flow) => {
+      await flow.step('pay', () => delay(10_000));
+      void flow.step('notify', () => notified.push(1));
+    }),
+  );
+  const id = await start('order');
+  await world.client.workflows.pause(id);
+  await world.advance(HOUR);
+  await world.client.workflows.resume(id);
+  await result(id);
+  expect(notified).toEqual([1]);
 });
 
 describe('the retries of a step', () => {

@@ -272,3 +272,17 @@ describe('outside a task', () => {
     expect(await graph.invoke({ log: [] }, { configurable: { thread_id: 'thread' } })).toEqual({ log: [result] });
   });
 });
+
+it('does not give the result of a call within once() to the call after a question', async () => {
+  const graph = parallel({
+    async mail(_, runtime) {
+      const text = await contextOf(runtime)!.once('text', () => ask(stage.client, draft, 'mail', runtime));
+      interrupt('Translate?');
+      return { log: [text, await ask(stage.client, draft, 'translation', runtime)] };
+    },
+  });
+  await stage.start(graphCapability('graph', graph), drafter);
+  const task = await submit();
+  await stage.answer(task, 'Translate?', 'yes');
+  expect(await stage.client.result(task)).toEqual({ log: ['mail 1', 'translation 2'] });
+});

@@ -22,8 +22,8 @@ export const afterMicrotasks = (next: () => void): void => queueMicrotask(() => 
 export interface DeliveryListener {
   /** Completions with a later place are held back. */
   readonly barrier: () => number;
-  /** The next completion is held back. Call poke() when the barrier may have moved. */
-  readonly onHeld: (step: Numbered<StepEntry>) => void;
+  /** These completions are held back, the latest first. Call poke() when the barrier may have moved. */
+  readonly onHeld: (steps: readonly Numbered<StepEntry>[]) => void;
   readonly onDelivered: (step: Numbered<StepEntry>) => void;
 }
 
@@ -49,7 +49,8 @@ export class Deliveries {
   constructor({ steps, waits }: Progress, clock: Clock, listener?: DeliveryListener) {
     this.#clock = clock;
     this.#listener = listener;
-    this.#expected = new Map([...steps.values()].sort(byPlace).map((step) => [step.name, step]));
+    const reached = [...steps.values()].filter(({ within }) => within === undefined);
+    this.#expected = new Map(reached.sort(byPlace).map((step) => [step.name, step]));
     this.#expectedWaits = new Set(waits.keys());
     this.#cursor = this.#expected.values();
     this.#next = this.#cursor.next().value;
@@ -132,7 +133,7 @@ export class Deliveries {
       else this.#deliver(this.#ready.pop()!);
       return;
     }
-    if (step !== undefined) this.#listener!.onHeld(step);
+    if (step !== undefined) this.#listener!.onHeld(this.#ready);
     if (this.#onCaughtUp.length === 0) return;
     // The code may reach the other waits only after a repeated step.
     if (next !== undefined || (this.#expectedWaits.size > 0 && barrier === Number.POSITIVE_INFINITY)) this.#awaitGap();

@@ -28,7 +28,7 @@ import { reinstateLostFailure, tagOfFailure } from './lost-failure.js';
 import { Observer } from './observer.js';
 import { Overtaking } from './overtaking.js';
 import { Registrar } from './registrar.js';
-import { canOutrun, Received, repeatsOfHandler } from './repeats.js';
+import { canOutrun, repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { defersTask } from './run-code.js';
 import { Sequencer } from './sequencer.js';
 import type { CodeStep, Engine, Step, StepEnd, UpdateStep, WaitStep } from './step.js';
@@ -87,7 +87,9 @@ export class Execution implements Engine {
   readonly #asked = new Map<string, { readonly step: Step; readonly ended: Promise<StepEntry> }>();
   /** What the code of steps threw in this attempt. The code gets the original, which may have more than was stored. */
   readonly #thrown = new Map<string, unknown>();
-  readonly #received = new Received();
+  /** By step: the step whose code began it. */
+  readonly #within = new Map<string, string>();
+  #lastDelivered: Numbered<StepEntry> | undefined;
   readonly #overtaking: Overtaking;
   /** Steps that are being registered, created or started. */
   readonly #starting = new Set<Promise<void>>();
@@ -121,7 +123,7 @@ export class Execution implements Engine {
     this.#overtaking = new Overtaking({ history, now: () => view.now(), at: (time, next) => this.#at(time, next) });
     this.#deliveries = new Deliveries(history.progress, instance.ports.clock, {
       barrier: () => this.#overtaking.barrier,
-      onHeld: (step) => this.#overtaking.onHeld(step),
+      onHeld: (steps) => this.#overtaking.onHeld(steps),
       onDelivered: (step) => this.#onDelivered(step),
     });
     this.#time = new LogicalTime(instance.ports.clock, history.progress);
@@ -284,6 +286,8 @@ export class Execution implements Engine {
     this.end();
     await settled(this.#starting);
     if (this.#host.signal.aborted) return;
+    if (this.#paused?.steps.some(isWork))
+      return this.#suspend({ kind: 'suspended', for: [this.#paused.wait.target!], keepsLocks: true });
     const history = this.#history;
     await history.append([], { status: 'completed', ended: { as: 'completed', at: this.now() } });
     if (this.#workflow === undefined || (await this.#reopenInbox())) return;
@@ -311,7 +315,7 @@ export class Execution implements Engine {
     if (failed.length > 0) await this.#history.append([]);
     const isWorkflow = this.#workflow !== undefined;
     const names = isWorkflow
-      ? this.#received.repeats(progress, failed, causes)
+      ? repeatsOfWorkflow(progress, failed, causes, this.#lastDelivered)
       : repeatsOfHandler(progress, failed, causes);
     if (names.length > 0) {
       const tag = await tagOfFailure(this.#host, this.#view, error);
@@ -343,7 +347,8 @@ export class Execution implements Engine {
       return never();
     }
     if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures();
-    this.#received.onAsked();
+    const within = this.#workflow?.enclosingStep();
+    if (within !== undefined) this.#within.set(step.name, within);
     if (progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#interrupt);
     const ended = this.#deliveries.ask(step.name);
     this.#asked.set(step.name, { step, ended });
@@ -352,7 +357,8 @@ export class Execution implements Engine {
     if (recorded !== undefined && isCurrent) this.#deliveries.offer(recorded);
     else if (wait !== undefined && isCurrent && step.kind !== 'step' && step.kind !== 'update')
       this.#resume(step, wait);
-    else if (this.#history.workflow.isPaused) this.#deferWhilePaused(step);
+    // A pause lets a running step finish.
+    else if (this.#history.workflow.isPaused && within === undefined) this.#deferWhilePaused(step);
     else this.#start(step);
     return ended;
   }
@@ -527,7 +533,8 @@ export class Execution implements Engine {
     for (const entry of entries) this.#activity.ended(entry);
     const slot = this.#isOver ? undefined : this.#suspender.reclaim();
     if (slot !== undefined) await slot;
-    await this.#history.append(entries);
+    const withinOf = (entry: StepEntry): StepEntry => ({ ...entry, within: this.#within.get(entry.name) });
+    await this.#history.append(this.#within.size === 0 ? entries : entries.map(withinOf));
     for (const wait of waits) if (wait !== undefined) this.#registrar.release(wait);
     this.#suspender.update();
   }
@@ -546,8 +553,8 @@ export class Execution implements Engine {
   }
 
   #onDelivered(step: Numbered<StepEntry>): void {
-    this.#time.onDelivered(step.at);
-    this.#received.onDelivered(step);
+    this.#lastDelivered = step;
+    this.#time.onDelivered(step);
     this.#overtaking.onDelivered(step);
     if (canOutrun(step.kind)) this.#code.onOutrun();
   }

@@ -1,7 +1,7 @@
 // The time at which the code of a workflow would have reached its present point without interruption. Timers count from
 // it, so that a workflow which no agent ran for a while decides its races as if one had.
 import type { Clock } from '../../base/clock.js';
-import type { Progress } from '../../features/workflows/history.js';
+import type { Numbered, Progress, StepEntry } from '../../features/workflows/history.js';
 
 export class LogicalTime {
   readonly #clock: Clock;
@@ -17,11 +17,13 @@ export class LogicalTime {
     this.#progress = progress;
   }
 
-  /** `at`: when the step ended. Format 1 does not have it. */
-  onDelivered(at: number | undefined): void {
-    // A step that kept its result may follow one that was repeated.
+  onDelivered({ at, number }: Numbered<StepEntry>): void {
     this.#latest = Math.max(this.#latest, at ?? 0);
-    this.#delivered = at === undefined ? undefined : { at: this.#latest, monotonic: this.#clock.monotonic() };
+    // A step that kept its result through a compensation may follow one that was repeated since.
+    const isKept = number < this.#progress.undoneAt;
+    // Format 1 has no times.
+    this.#delivered =
+      at === undefined ? undefined : { at: isKept ? this.#latest : at, monotonic: this.#clock.monotonic() };
     this.#workBeganAt = 0;
   }
 

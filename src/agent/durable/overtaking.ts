@@ -4,6 +4,7 @@
 import type { Cancel } from '../../base/clock.js';
 import { type Numbered, placeOf, type StepEntry } from '../../features/workflows/history.js';
 import type { History } from './history.js';
+import { canOutrun } from './repeats.js';
 
 export interface OvertakingDeps {
   readonly history: History;
@@ -54,20 +55,30 @@ export class Overtaking {
     this.#cancel();
   }
 
-  /** `step` is the next completion, and is behind the barrier. */
-  onHeld(step: Numbered<StepEntry>): void {
+  /** `held`: the completions behind the barrier, the latest first. */
+  onHeld(held: readonly Numbered<StepEntry>[]): void {
     const { history, at } = this.#deps;
-    const place = placeOf(step);
-    let time = 0;
-    for (const [name, againAt] of this.#repeated) {
-      const first = history.progress.places.get(name);
-      if (first === undefined || first.place >= place) continue;
-      time = Math.max(time, againAt === undefined ? Number.POSITIVE_INFINITY : dueAt(step, first.beganAt, againAt));
-    }
+    // A new event or answer must not wait behind older completions. They cannot follow it, so they overtake with it.
+    const step =
+      held.findLast((each) => canOutrun(each.kind) && !isExpiry(each) && this.#dueAt(each) === 0) ?? held.at(-1)!;
+    const [place, time] = [placeOf(step), this.#dueAt(step)];
     if (this.#scheduled?.place === place && this.#scheduled.time === time) return;
     this.#cancel();
     if (time === Number.POSITIVE_INFINITY) return;
     this.#scheduled = { place, time, cancel: at(time, () => history.append([{ kind: 'overtake', place }])) };
+  }
+
+  /** When a completion has overtaken all repeated steps before it. 0: it happened after they began again. */
+  #dueAt(step: Numbered<StepEntry>): number {
+    const { at = 0, ms = 0 } = step;
+    let time = 0;
+    for (const [name, againAt = Number.POSITIVE_INFINITY] of this.#repeated) {
+      const first = this.#deps.history.progress.places.get(name);
+      const isOld = (isExpiry(step) ? at - ms : at) < againAt;
+      if (isOld && first !== undefined && first.place < placeOf(step))
+        time = Math.max(time, at + againAt - first.beganAt);
+    }
+    return time;
   }
 
   #cancel(): void {
@@ -76,9 +87,5 @@ export class Overtaking {
   }
 }
 
-/** When a completion overtakes a step that began at `firstAt`, and again at `againAt`. */
-function dueAt({ kind, at = 0, ms = 0, output, message }: StepEntry, firstAt: number, againAt: number): number {
-  const isExpiry = kind === 'sleep' || (kind === 'event' && output === undefined && message === undefined);
-  const isOld = (isExpiry ? at - ms : at) < againAt;
-  return isOld ? at + againAt - firstAt : 0;
-}
+const isExpiry = ({ kind, output, message }: StepEntry): boolean =>
+  kind === 'sleep' || (kind === 'event' && output === undefined && message === undefined);

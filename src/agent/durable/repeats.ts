@@ -13,37 +13,30 @@ export function repeatsOfHandler(progress: Progress, failed: readonly string[], 
   );
 }
 
-/** What the code of a workflow has received in one attempt. */
-export class Received {
-  /** The sleeps, events and approvals. */
-  readonly #waits: Numbered<StepEntry>[] = [];
-  /** How many of these it had received when it last began a step. */
-  #actedOn = 0;
-  readonly #failures = new Set<string>();
-  #last: string | undefined;
-
-  onDelivered(step: Numbered<StepEntry>): void {
-    this.#last = step.name;
-    if (step.error !== undefined) this.#failures.add(step.name);
-    else if (canOutrun(step.kind)) this.#waits.push(step);
-  }
-
-  onAsked(): void {
-    this.#actedOn = this.#waits.length;
-  }
-
-  repeats(progress: Progress, failed: readonly string[], causes: readonly string[]): string[] {
-    return failed.filter((name) => {
-      const step = progress.steps.get(name)!;
-      // A task whose result does not fit has taken effect, and compensation must find it.
-      if (progress.isFinal(name) || step.undo === true) return false;
-      return causes.includes(name) || name === this.#last || !this.#hasLost(step);
-    });
-  }
-
-  /** Whether the code continued or ended because of a wait, without this step. A repeat would take effect unnoticed. */
-  #hasLost({ name, number, at = 0, ms = 0 }: Numbered<StepEntry>): boolean {
-    const waits = this.#failures.has(name) ? this.#waits.slice(0, this.#actedOn) : this.#waits;
-    return waits.some((wait) => wait.number < number && (wait.at ?? 0) > at - ms);
-  }
+/** `last`: the completion that the code received last before it threw. */
+export function repeatsOfWorkflow(
+  progress: Progress,
+  failed: readonly string[],
+  causes: readonly string[],
+  last: Numbered<StepEntry> | undefined,
+): string[] {
+  const waits = [...progress.steps.values()].filter(({ kind }) => canOutrun(kind));
+  /** The code threw an error of its own in the branch of a wait that overtook the step. A repeat would go unnoticed. */
+  const hasLost = (step: Numbered<StepEntry>): boolean =>
+    causes.length === 0 &&
+    last !== undefined &&
+    last.error === undefined &&
+    waits.some(
+      (wait) =>
+        wait.number < step.number &&
+        (wait.at ?? 0) > beganAt(step) &&
+        (wait.number === last.number || (wait.number < last.number && (wait.at ?? 0) <= beganAt(last))),
+    );
+  return failed.filter((name) => {
+    const step = progress.steps.get(name)!;
+    // A task whose result does not fit has taken effect, and compensation must find it.
+    return !progress.isFinal(name) && step.undo !== true && !hasLost(step);
+  });
 }
+
+const beganAt = ({ at = 0, ms = 0 }: StepEntry): number => at - ms;

@@ -10,7 +10,7 @@ import { GateClosed } from '../../features/patterns/errors.js';
 import { merge } from '../../features/patterns/merge.js';
 import { ancestors, dependenciesOf, type Steps } from '../../features/patterns/order.js';
 import { RUN_PATTERN } from '../../features/patterns/run.js';
-import { fill, holds, type Scope } from '../../features/patterns/template.js';
+import { fill, holds, type Scope, textOf } from '../../features/patterns/template.js';
 import { TRUTH, type Truth, VERSION_1_TRUTH } from '../../features/patterns/truth.js';
 import { parametersSchema } from '../../features/registry/short-schema.js';
 import { capability } from '../capability.js';
@@ -109,7 +109,7 @@ class PatternRun {
   }
 
   async #one(name: string, step: PatternStep, scope: Scope): Promise<unknown> {
-    const text = (value: unknown): string => String(this.#fill(value, scope));
+    const text = (value: unknown): string => textOf(this.#fill(value, scope));
     const { task, approval, vote, session, gate, repeat, timeout_ms: timeoutMs } = step;
     if (task !== undefined) return this.#tasks(name, step, scope);
     if (approval !== undefined) {

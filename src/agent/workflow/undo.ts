@@ -3,7 +3,7 @@
 
 import { sleep } from '../../base/clock.js';
 import { errorMessage, errorRecord } from '../../base/error-record.js';
-import { InvalidInput } from '../../base/errors.js';
+import { InvalidInput, NotSupported } from '../../base/errors.js';
 import { agentOf } from '../../base/instances.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { CannotUndo, UndoIncomplete } from '../../features/workflows/errors.js';
@@ -53,6 +53,11 @@ export async function undoSteps(
   // An earlier attempt finished the work, and was lost before it could complete the task.
   if (attempt.attempt > 1 && history !== undefined && undoTaskOf(history) !== attempt.id)
     return { undone: history.progress.lastUndone };
+  if (history !== undefined && undoTaskOf(history) === attempt.id && task === undefined)
+    throw NotSupported(
+      `Workflow '${id}' has expired, and with it the record of which steps were undone`,
+      `Undo the remaining steps by hand: 'muster workflow steps ${id}' lists them`,
+    );
   // Any client may submit a task with this input.
   if (history === undefined || undoTaskOf(history) !== attempt.id || task === undefined)
     throw InvalidInput('The input', `it asks to undo workflow '${id}', which has another task for that`);

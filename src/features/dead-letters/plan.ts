@@ -3,8 +3,10 @@
 
 import type { IncomingMessage } from '../../base/bus/port.js';
 import { Memoized } from '../../base/memoized.js';
+import { GRAPH_TAG } from '../graphs/store.js';
 import type { AgentRecord } from '../registry/contract.js';
 import type { Task } from '../tasks/contract.js';
+import { readProgress } from '../workflows/read-progress.js';
 import type { DeadLetter } from './contract.js';
 import { type LetterParts, readBodies } from './find.js';
 import { type Planned, planLetter, revivedWith } from './rules/plan.js';
@@ -56,6 +58,10 @@ export function createPlanner(parts: LetterParts, agents: readonly AgentRecord[]
         (options.to?.agent === undefined || agent.agent_id === options.to.agent) &&
         agent.capabilities.some(({ name }) => name === capability),
     ).length;
+  const forgotten = async (id: string, capability: string): Promise<string[]> => {
+    const offers = agents.flatMap(({ capabilities }) => capabilities.filter(({ name }) => name === capability));
+    return offers.some(({ tags }) => tags.includes(GRAPH_TAG)) ? ['all nodes of its graph'] : forgottenSteps(parts, id);
+  };
   const runs = new Map<string, Memoized<readonly Task[]>>();
   const revived = async ({ id, run, key }: Task): Promise<number> => {
     if (key === '') return 0;
@@ -88,7 +94,7 @@ export function createPlanner(parts: LetterParts, agents: readonly AgentRecord[]
           hasBody: body !== undefined,
           isEdited,
           problems: isAccepted ? [] : problems,
-          forgotten: task === undefined && letter.task !== undefined ? await forgottenSteps(parts, letter.task) : [],
+          forgotten: task === undefined && letter.task !== undefined ? await forgotten(letter.task, capability) : [],
           isForced: options.force === true,
           offering: offering(capability),
           revives: options.countRevived === true && task !== undefined ? await revived(task) : undefined,
@@ -107,14 +113,16 @@ async function hasBegunWorkflow({ workflows }: LetterParts, id: string): Promise
   return history.codeVersion !== undefined || Object.keys(history.doing).length > 0;
 }
 
-/** The steps of an expired workflow whose ends are in neither its history nor the task store. */
+/** The steps of an expired task that may have taken effect since its death, and whose tasks have expired too. */
 async function forgottenSteps({ workflows, tasks }: LetterParts, id: string): Promise<string[]> {
-  const { waits = {}, undo } = (await workflows.find(id)) ?? {};
-  const steps = new Map<string, string>(
-    Object.entries(waits).flatMap(([name, { task }]) => (task ? [[task, `'${name}'`] as const] : [])),
-  );
-  if (undo !== undefined) steps.set(undo, 'its unfinished compensation');
-  return steps.size === 0 ? [] : (await tasks.missing([...steps.keys()])).map((task) => steps.get(task)!);
+  const history = await workflows.find(id);
+  if (history === undefined) return [];
+  const { waits, failedTasks } = await readProgress(workflows, history);
+  const steps = new Map<string, string>(Array.from(failedTasks, ([name, task]) => [task, name]));
+  for (const wait of waits.values()) if (wait.for === 'task') steps.set(wait.target!, wait.step);
+  if (history.undo !== undefined) steps.set(history.undo, 'undo');
+  const missing = steps.size === 0 ? [] : await tasks.missing([...steps.keys()]);
+  return missing.map((task) => `'${steps.get(task)}' (${task})`);
 }
 
 /** The message of a task, with its parameters. undefined: the body is not a JSON object. */

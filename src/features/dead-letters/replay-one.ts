@@ -118,9 +118,9 @@ async function resubmit(
   const isLate = isPast(message, parts.clock.now()) || liftsDeadline;
   // `appId`: Muster wrote this letter, perhaps a newer version, so unknown fields are accepted.
   const decoded = decodeTask({ ...rewriteMessage(message, to, isLate), appId: 'muster' }, parts);
-  // The history of a workflow is kept for its dead letter. Any other task with this id would start a new one.
+  // A history is kept for the dead letter of its task. Any other task with this id would start a new one.
   const history = await parts.workflows.find(decoded.id);
-  const continues = history?.status === 'failed' && history.isHidden !== true;
+  const continues = history?.status === 'failed';
   if (continues) await parts.workflows.write(decoded.id, { set: { isReplayed: true } });
   const result = await storeAgain(parts, decoded.id, decoded.task, letter);
   if (continues && result.outcome === 'refused' && !result.isOver)

@@ -75,5 +75,5 @@ function evaluate(text: string, scope: Scope, truth: Truth): unknown {
   return not ? truth.not(value) : value;
 }
 
-const textOf = (value: unknown): string =>
+export const textOf = (value: unknown): string =>
   value === undefined || value === null ? '' : typeof value === 'string' ? value : JSON.stringify(value);

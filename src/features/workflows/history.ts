@@ -44,6 +44,8 @@ export interface StepEntry extends EncodedValue {
   readonly state?: StateData;
   /** The position of the inbox message that it consumed. */
   readonly message?: number;
+  /** The step whose code began it. A replay does not run that code, so it does not reach this step. */
+  readonly within?: string;
   readonly asked?: Asked;
   readonly decision?: RecordedDecision;
 }
@@ -158,10 +160,10 @@ export type Entry =
 export type Numbered<T> = T & { readonly number: number; readonly place?: number };
 
 /** The position at which the code sees a completion. For a repeated step it is earlier than that of its entry. */
-export const placeOf = ({ number, place }: Numbered<StepEntry>): number => place ?? number;
+export const placeOf = ({ number, place }: Numbered<object>): number => place ?? number;
 
 /** Sorts completions into the order in which the code sees them. */
-export const byPlace = (a: Numbered<StepEntry>, b: Numbered<StepEntry>): number =>
+export const byPlace = (a: Numbered<object>, b: Numbered<object>): number =>
   placeOf(a) - placeOf(b) || a.number - b.number;
 
 /** Steps with such a name belong to `context`. The timeline does not show them. */
@@ -192,6 +194,8 @@ export class Progress {
   readonly requested = new Set<string>();
   /** How often steps were undone. */
   undone = 0;
+  /** The position of the entry that did so last. */
+  undoneAt = 0;
   /** The steps that were undone the last time. */
   lastUndone: readonly string[] = [];
   /** When an operator last restored an earlier step or ended a pause, by the clock of the history's store. */
@@ -264,6 +268,7 @@ export class Progress {
       case 'undo':
         this.#revocable = undefined;
         this.undone += 1;
+        this.undoneAt = number;
         this.lastUndone = entry.names;
         for (const name of [...(this.hasLocks ? this.#sectionsAround(entry.names) : []), ...entry.names]) {
           if (entry.keepsPlaces) this.#keepPlace(name);
@@ -340,9 +345,15 @@ export class Progress {
     return this.#final;
   }
 
-  /** The steps that ended after an entry. */
+  /** The steps whose ends the code sees after an entry. */
   after(entry: number): Numbered<StepEntry>[] {
-    return [...this.steps.values()].filter(({ number }) => number > entry);
+    const point = this.pointAt(entry);
+    return [...this.steps.values()].filter((step) => byPlace(step, point) > 0);
+  }
+
+  /** An entry with its place, if it is the end of a repeated step. */
+  pointAt(entry: number): Numbered<object> {
+    return [...this.steps.values()].find(({ number }) => number === entry) ?? { number: entry };
   }
 
   #keepPlace(name: string): void {
@@ -354,7 +365,7 @@ export class Progress {
   }
 
   #end(entry: Numbered<StepEntry>): Numbered<StepEntry> {
-    const place = this.places.get(entry.name)?.place;
+    const place = (this.places.get(entry.within ?? entry.name) ?? this.places.get(entry.name))?.place;
     const step = place === undefined ? entry : { ...entry, place };
     this.places.delete(step.name);
     this.#changes(step.name);
@@ -381,6 +392,7 @@ export class Progress {
 
   #restore({ to, renews, events = [] }: Extract<Entry, { kind: 'restore' }>): void {
     const dropped = this.after(to);
+    const last = placeOf(this.pointAt(to));
     if (renews) {
       this.#restores += 1;
       this.failedTasks.clear();
@@ -390,8 +402,8 @@ export class Progress {
     for (const { name } of dropped) this.#drop(name);
     this.waits.clear();
     this.retries.clear();
-    this.places.clear();
-    for (const wait of timers) if (wait.for === 'sleep' && wait.number <= to) this.waits.set(wait.step, wait);
+    for (const [name, { place }] of this.places) if (place > last) this.places.delete(name);
+    for (const wait of timers) if (wait.for === 'sleep' && wait.number <= last) this.waits.set(wait.step, wait);
     for (const [key, { number }] of this.begun) if (number > to) this.begun.delete(key);
     for (const name of events) this.events.delete(name);
     // The dropped steps receive their messages again.

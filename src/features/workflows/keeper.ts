@@ -107,11 +107,8 @@ async function check(instance: Instance, workflow: StoredWorkflow): Promise<void
 }
 
 /** A dead letter outlives its task, and its replay must not repeat the steps that have ended. */
-async function hasDeadLetter(
-  { ports }: Instance,
-  { id, hasTask, isHidden, status, ended }: StoredWorkflow,
-): Promise<boolean> {
-  if (!hasTask || isHidden === true || status !== 'failed') return false;
+async function hasDeadLetter({ ports }: Instance, { id, hasTask, status, ended }: StoredWorkflow): Promise<boolean> {
+  if (!hasTask || status !== 'failed') return false;
   return (await ports.letters.find(letterIdOf(id, ended?.death ?? 1))) !== undefined;
 }
 

@@ -7,12 +7,11 @@ import { QUESTION, REQUESTED, RISK } from '../tasks/rules/approvals.js';
 import { handBack } from '../tasks/settle.js';
 import type { StateData } from './contract.js';
 import { StepNotFound, WorkflowEnded } from './errors.js';
-import { type Entry, isInternal, Progress } from './history.js';
+import { type Entry, isInternal, type Progress } from './history.js';
 import { eventKey } from './outside.js';
+import { readProgress } from './read-progress.js';
 import { keyOfStep } from './rules.js';
 import type { Change, StoredWorkflow } from './store.js';
-
-const READ_BATCH = 5000;
 
 export interface Restore {
   readonly workflow: StoredWorkflow;
@@ -31,6 +30,11 @@ export async function restore(instance: Instance, { workflow, step, by, write }:
   }
   const task = hasTask ? await ports.tasks.find(id) : undefined;
   if (task?.status === 'completed' || task?.status === 'cancelled') throw WorkflowEnded(id, task.status);
+  if (hasTask && task === undefined && workflow.status === 'failed')
+    throw NotSupported(
+      `Workflow '${id}' cannot be restored, since its task has expired`,
+      `Run 'muster dlq replay ${id}' first, which stores it again`,
+    );
   const { to, state, progress } = await findStep(instance, workflow, step);
   const dropped = progress.after(to).map(({ name }) => name);
   // Format 1 records no waits. A step stays in `doing` after its end, until another one begins.
@@ -80,34 +84,32 @@ export async function restore(instance: Instance, { workflow, step, by, write }:
 /** The position after which everything is dropped, the state at that time, and the whole history. */
 async function findStep(
   { ports }: Instance,
-  { id, entries, initialState = {} }: StoredWorkflow,
+  workflow: StoredWorkflow,
   step: string | number,
 ): Promise<{ readonly to: number; readonly state: StateData; readonly progress: Progress }> {
-  const progress = new Progress();
+  const { id, entries, initialState = {} } = workflow;
   const states: [number, StateData][] = [[0, initialState]];
   const checkpoints = new Map<string, number>();
   /** Positions whose state includes the work of a step that a restore has dropped since. */
   const abandoned: { readonly from: number; readonly until: number }[] = [];
-  while (progress.length < entries) {
-    const some = await ports.workflows.log(id, progress.length, READ_BATCH);
-    if (some.length === 0) break;
-    for (const { number, text } of some) {
-      const entry = JSON.parse(text) as Entry;
-      const [dropped] = entry.kind === 'restore' ? progress.after(entry.to) : [];
-      if (dropped !== undefined) abandoned.push({ from: dropped.number, until: number });
-      progress.add(entry);
-      if ('state' in entry && entry.state !== undefined) states.push([number, entry.state]);
-      if (entry.kind === 'checkpoint') checkpoints.set(entry.name!, number);
-    }
-  }
+  const progress = await readProgress(ports.workflows, workflow, (entry, before) => {
+    const number = before.length + 1;
+    const [dropped] = entry.kind === 'restore' ? before.after(entry.to) : [];
+    if (dropped !== undefined) abandoned.push({ from: dropped.number, until: number });
+    if ('state' in entry && entry.state !== undefined) states.push([number, entry.state]);
+    if (entry.kind === 'checkpoint') checkpoints.set(entry.name!, number);
+  });
   const to = typeof step === 'number' ? step : (progress.steps.get(step)?.number ?? checkpoints.get(step) ?? -1);
   if (!Number.isInteger(to) || to < 0 || to > entries) throw StepNotFound(id, String(step));
-  if (abandoned.some(({ from, until }) => from <= to && to < until))
+  if (abandoned.some(({ from, until }) => from <= to && to < until) && !('kind' in progress.pointAt(to)))
     throw InvalidInput(
       `The restore point '${step}'`,
       `an earlier restore dropped steps that led to it. Choose another from 'muster workflow steps ${id}'`,
     );
-  return { to, state: states.findLast(([number]) => number <= to)![1], progress };
+  // Not by `to` alone: the updates after a repeated step kept their results, so they precede it in the history.
+  const [first] = progress.after(to).filter(({ number, state }) => number < to && state !== undefined);
+  const until = first === undefined ? to : first.number - 1;
+  return { to, state: states.findLast(([number]) => number <= until)![1], progress };
 }
 
 /** Lets the code of a workflow run again from its start, whatever its task does. */

@@ -61,10 +61,15 @@ export function planLetter(seen: PlanInput): Planned {
     return refuse('no_body', 'its message is not in the queue at the moment; another program may be reading it');
   if (problems.length > 0 && !isForced)
     return refuse('schema', `its payload does not fit the schema: ${problems.join('; ')}`);
-  const repeats = `these steps may take effect twice, since the records of their tasks have expired: ${forgotten.join(', ')}`;
-  if (forgotten.length > 0 && !isForced) return refuse('forgotten', `${repeats}. Check them, and then use --force`);
+  const repeats = `these steps may take effect twice, since their records have expired: ${forgotten.slice(0, 10).join(', ')}`;
+  if (forgotten.length > 0 && !isForced)
+    return refuse(
+      'forgotten',
+      `${repeats}. If they have dead letters, replay those first. Otherwise check them, and use --force`,
+    );
   const notes = [
     ...(forgotten.length > 0 ? [repeats] : []),
+    ...(task === undefined && letter.task !== undefined ? ['what once() had recorded has expired'] : []),
     ...(isEdited ? ['with the edited payload'] : []),
     ...(problems.length > 0 ? [`although it does not fit the schema: ${problems.join('; ')}`] : []),
     ...(liftsDeadline ? ['its deadline has passed and is removed'] : []),
