@@ -19,6 +19,45 @@ if [ -z "$primary" ] && [ -n "${REDIS_SENTINELS:-}" ]; then
     done | grep -Fvx "$REDIS_ANNOUNCE" | sort | uniq -d
   )
 fi
+# With an append-only file Redis ignores snapshots: it would start empty, and later overwrite dump.rdb.
+if [ -e /data/dump.rdb ] && [ ! -e /data/restore.rdb ] && [ ! -e /data/appendonly.aof ] &&
+  [ ! -e /data/appendonlydir/appendonly.aof.manifest ]; then
+  mv /data/dump.rdb /data/restore.rdb
+fi
+# restore.rdb replaces the data. A Redis without a port converts it. The snapshot and the former data stay in /data/restored-*.
+if [ -e /data/restore.rdb ]; then (
+  refuse() {
+    echo "/data/restore.rdb was not restored: $1. No data was changed." >&2
+    exit 1
+  }
+  [ -z "$primary" ] || refuse "this server follows $primary, whose data would replace it. Restore the primary, and remove the file here"
+  unset REDISCLI_AUTH
+  work=/data/restoring
+  rm -rf "$work"
+  mkdir "$work"
+  cp /data/restore.rdb "$work/dump.rdb"
+  redis-server --port 0 --unixsocket "$work/socket" --dir "$work" --save '' &
+  server=$!
+  await() {
+    until redis-cli -s "$work/socket" info persistence 2>/dev/null | grep -q "^$1"; do
+      kill -0 "$server" 2>/dev/null || refuse 'Redis cannot load it, see above. Replace it with a complete snapshot, or remove it'
+      sleep 0.1
+    done
+  }
+  await loading:0
+  redis-cli -s "$work/socket" config set appendonly yes >/dev/null
+  await aof_rewrite_in_progress:0
+  written=$(redis-cli -s "$work/socket" info persistence | grep -Ec '^(aof_enabled:1|aof_last_bgrewrite_status:ok)' || true)
+  redis-cli -s "$work/socket" shutdown nosave force
+  wait "$server"
+  [ "$written" = 2 ] || refuse 'Redis could not write its append-only file, see above. Check the free space of /data'
+  kept=$(mktemp -d "/data/restored-$(date -u +%Y%m%dT%H%M%SZ)-XXXXXX")
+  if [ -e /data/appendonlydir ]; then mv /data/appendonlydir "$kept"; fi
+  mv "$work/appendonlydir" /data/
+  # Last, so that an interrupted restore starts again.
+  mv /data/restore.rdb "$kept/snapshot.rdb"
+  rm -rf "$work"
+) fi
 {
   echo 'dir /data'
   echo 'appendonly yes'

@@ -103,6 +103,13 @@ export const StoreRefused = defineError(
   (where: string, why: string) =>
     `Redis at ${where} refuses this login: ${why}. Correct user, password and database in REDIS_URL.`,
 );
+export const AclRefused = defineError(
+  'STORE_REFUSED',
+  { status: 401, retryable: false },
+  (where: string, why: string) =>
+    `${where} does not let this login manage users: ${why}. Next: use an administrator's login in REDIS_URL. If the service has no ACL SETUSER, ` +
+    "leave out --redis, and give all processes one login of the service in REDIS_URL, or create the users of 'muster access render --format redis' with its own tools.",
+);
 export const PostgresUnavailable = defineError(
   'STORE_UNAVAILABLE',
   { status: 503, retryable: true },

@@ -5,6 +5,8 @@ import type { Shard } from '../base/redis/client.js';
 import type { BreakerChange } from '../features/breakers/store.js';
 import { partyText } from '../features/locks/rules.js';
 import type { LockState } from '../features/locks/store.js';
+import { REDIS_CLI } from '../features/overview/server-rules.js';
+import type { Stall } from '../features/overview/stalls.js';
 import type { AgentRecord } from '../features/registry/contract.js';
 import { formatDuration } from '../features/tasks/rules/waterfall.js';
 import { count, list, msSince } from '../features/tasks/rules/why-snapshot.js';
@@ -22,7 +24,6 @@ export interface Finding {
 export interface BrokerInfo {
   readonly where: string;
   readonly version: string;
-  readonly maxPayload: number;
 }
 export interface StoreInfo {
   readonly where: string;
@@ -58,18 +59,17 @@ export interface CapabilityInfo {
   /** Whether there may be more ready tasks: only the first ones are counted. */
   readonly isMore: boolean;
   readonly consumers: number;
+  readonly stall: Stall | undefined;
   /** Names of queues that it should have but that do not exist. */
   readonly missing: readonly string[];
 }
 
 const OLDEST_BROKER = [3, 10] as const;
-/** The default max_message_size of RabbitMQ 4. */
-const MAX_MESSAGE_4 = 16 * 1024 * 1024;
 const SKEW_MS = 2000;
 /** Who waits so long for a lock, may wait for a holder that hangs. */
 const LONG_WAIT_MS = 600_000;
 
-export function brokerFindings({ where, version, maxPayload }: BrokerInfo): Finding[] {
+export function brokerFindings({ where, version }: BrokerInfo): Finding[] {
   const [major = 0, minor = 0] = version.split('.').map(Number);
   const found: Finding[] = [];
   const warn = (cause: string, effect: string, next: string): void =>
@@ -79,13 +79,6 @@ export function brokerFindings({ where, version, maxPayload }: BrokerInfo): Find
       `RabbitMQ ${version} is older than 3.10`,
       'its quorum queues may lose dead letters',
       'install RabbitMQ 3.10 or newer, preferably 4.x',
-    );
-  }
-  if (major >= 4 && maxPayload > MAX_MESSAGE_4) {
-    warn(
-      `MUSTER_MAX_PAYLOAD is ${maxPayload}, but RabbitMQ ${version} accepts only messages up to 16 MiB by default`,
-      'larger tasks can be submitted, but RabbitMQ refuses them',
-      `set max_message_size = ${maxPayload} in rabbitmq.conf, or lower MUSTER_MAX_PAYLOAD`,
     );
   }
   const advice =
@@ -98,9 +91,6 @@ export function brokerFindings({ where, version, maxPayload }: BrokerInfo): Find
     { check: 'broker version', level: 'note', cause: `RabbitMQ ${version}: ${advice}` },
   ];
 }
-
-/** Adds the user `default` to the address: without a user, redis-cli would log in with the empty name. */
-export const REDIS_CLI = 'redis-cli -u "$(echo "$REDIS_URL" | sed s,//:,//default:,)"';
 
 const placeOf = ({ slot, where }: Shard): string => `in slot ${slot}, at ${where}`;
 
@@ -123,7 +113,9 @@ export function partitionFindings(count: number, used: number, unaware: readonly
 
 export function storeFindings({ where, info, skewMs, shards = [] }: StoreInfo): Finding[] {
   const version = info.redis_version ?? '0';
-  const found: Finding[] = [{ check: 'store', level: 'ok', cause: `Redis ${version} at ${where} accepts the login` }];
+  // Valkey also reports the version of Redis that it is compatible with.
+  const server = info.valkey_version === undefined ? `Redis ${version}` : `Valkey ${info.valkey_version}`;
+  const found: Finding[] = [{ check: 'store', level: 'ok', cause: `${server} at ${where} accepts the login` }];
   const warn = (check: string, cause: string, effect: string, next: string): void =>
     void found.push({ check, level: 'warning', cause, effect, next });
   if (Number.parseInt(version, 10) < 7) {
@@ -145,15 +137,6 @@ export function storeFindings({ where, info, skewMs, shards = [] }: StoreInfo): 
     });
   if (info.role === 'slave') {
     warn('store role', 'this Redis is a replica', 'nothing can be stored', 'set REDIS_URL to its primary');
-  }
-  const policy = info.maxmemory_policy ?? 'noeviction';
-  if (policy !== 'noeviction') {
-    warn(
-      'store eviction',
-      `maxmemory-policy is ${policy}`,
-      'when its memory is full, Redis deletes tasks',
-      `${REDIS_CLI} config set maxmemory-policy noeviction`,
-    );
   }
   if (info.aof_enabled === '0') {
     warn(
@@ -245,9 +228,9 @@ function agents({ agents: all, nowMs, leaseMs, heartbeatMs }: FleetInfo): Findin
   return found;
 }
 
-function capabilities({ capabilities: all }: FleetInfo): Finding[] {
+function capabilities({ capabilities: all, nowMs }: FleetInfo): Finding[] {
   return all.flatMap((capability): Finding[] => {
-    const { name, online, ready, isMore, consumers, missing } = capability;
+    const { name, online, ready, isMore, consumers, missing, stall } = capability;
     const waiting = `${isMore ? 'at least ' : ''}${count(ready, 'task')}`;
     const found: Finding[] = [];
     if (missing.length > 0 && online > 0) {
@@ -266,6 +249,14 @@ function capabilities({ capabilities: all }: FleetInfo): Finding[] {
         cause: `${waiting} of '${name}' ${ready === 1 ? 'is' : 'are'} ready, and no agent online offers it`,
         effect: 'they wait until such an agent starts',
         next: `muster task list --capability ${name} --state ready,dispatched`,
+      });
+    } else if (stall !== undefined) {
+      found.push({
+        check: 'capability',
+        level: 'warning',
+        cause: `'${name}': ${waiting} ready, the oldest for ${formatDuration(nowMs - stall.since)}, beside free slots of ${list(stall.free)}; ${count(consumers, 'consumer')}`,
+        effect: 'its tasks do not run',
+        next: `read the log of ${stall.free[0]}. If RabbitMQ refuses it the queues, add '${name}' to its entry in agents.yaml and run 'muster access apply'. 'muster audit --repair' sends lost messages again`,
       });
     } else {
       found.push({

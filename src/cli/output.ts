@@ -13,8 +13,8 @@ export class Output {
 
   /** The result of the command: `document` with --json, otherwise `text`. */
   answer(document: unknown, text: () => string | readonly string[]): void {
-    if (this.json) write(1, `${JSON.stringify(document, undefined, 2)}\n`);
-    else write(1, `${[text()].flat().map(printable).join('\n')}\n`);
+    if (this.json) write(1, `${printableJson(document, 2)}\n`);
+    else write(1, `${printable([text()].flat().join('\n'), paint)}\n`);
   }
 
   /**
@@ -28,11 +28,11 @@ export class Output {
 
   /** One item of a stream. */
   item(document: unknown, text: () => string): void {
-    write(1, `${this.json ? JSON.stringify(document) : printable(text())}\n`);
+    write(1, `${this.json ? printableJson(document) : printable(text(), paint)}\n`);
   }
 
   note(text: string): void {
-    write(2, `${printable(text)}\n`);
+    write(2, `${printable(text, paintErr)}\n`);
   }
 
   /** Shows progress in one line of a terminal, which the next output replaces. Prints nothing if stderr is not a terminal. */
@@ -46,7 +46,7 @@ export class Output {
 
   /** With --json in one line, since the command may print a stream. */
   error(text: string, document: unknown): void {
-    if (this.json) write(1, `${JSON.stringify({ error: document })}\n`);
+    if (this.json) write(1, `${printableJson({ error: document })}\n`);
     write(2, `${paintErr.red('error')}: ${printable(text)}\n`);
   }
 }
@@ -82,15 +82,26 @@ export function write(stream: 1 | 2, text: string): void {
   }
 }
 
+/** Characters that a terminal obeys, or that reorder text, except for tab, newline and escape. */
+const CONTROLS = /[\u0000-\u0008\u000b-\u001a\u001c-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
+const STYLES = /\u001b\[[0-9;]*m/g;
+
 /**
  * Makes control characters visible. Names and messages come from other programs, and must not control the user's terminal, or look like lines
- * of this one. Only the colours of `paint` are left.
+ * of this one. On a stream with colours, those that `paint` uses stay, and end with the text. Otherwise all are removed.
  */
-export function printable(text: string): string {
-  return text
+export function printable(text: string, { isColorSupported } = { isColorSupported: false }): string {
+  const shown = (isColorSupported ? text : text.replace(STYLES, ''))
     .replace(/\r\n/g, '\n')
-    .replace(/\u001b(?!\[(?:1|2|22|3\d)m)/g, '␛')
-    .replace(/[\u0000-\u0008\u000b-\u001a\u001c-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g, '�');
+    .replace(isColorSupported ? /\u001b(?!\[(?:1|2|22|3\d)m)/g : /\u001b/g, '␛')
+    .replace(CONTROLS, '�');
+  return shown.includes('\u001b') ? `${shown}\u001b[0m` : shown;
+}
+
+/** JSON with the same value, in which the control characters that JSON.stringify leaves are escaped too. */
+export function printableJson(value: unknown, indent?: number): string {
+  const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return (JSON.stringify(value, undefined, indent) ?? 'null').replace(CONTROLS, escaped);
 }
 
 const allowed = process.env.NO_COLOR === undefined || process.env.NO_COLOR === '';
@@ -136,7 +147,7 @@ export function pairs(entries: readonly (readonly [string, string | undefined])[
 }
 
 function visibleLength(text: string): number {
-  return text.replace(/\u001b\[[0-9;]*m/g, '').length;
+  return text.replace(STYLES, '').length;
 }
 
 /** The width of the terminal, or 100 if there is none. */

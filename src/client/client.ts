@@ -56,6 +56,8 @@ export { type ApproveOptions, type RefuseOptions, type RunHandle, type SubmitOpt
 
 const merelyWait: Await = (_id, wait, signal) => wait(signal);
 
+const runIdOf = (run: RunHandle | string): string => String((run as Partial<RunHandle> | undefined)?.id ?? run);
+
 export class Client {
   readonly #instance: Instance;
   readonly #origin: Origin | undefined;
@@ -311,10 +313,11 @@ export class Client {
   }
 
   /** Waits for all tasks of a run. Rejects like outcome(). */
-  async runOutcome(run: string, options?: WaitOptions | AbortSignal): Promise<RunOutcome> {
+  async runOutcome(run: RunHandle | string, options?: WaitOptions | AbortSignal): Promise<RunOutcome> {
     this.#checkOpen();
-    return waitWith(this.#instance, run, options, (signal) =>
-      this.#await(run, (until) => this.#instance.outcomes.waitForRun(run, until), signal),
+    const id = runIdOf(run);
+    return waitWith(this.#instance, id, options, (signal) =>
+      this.#await(id, (until) => this.#instance.outcomes.waitForRun(id, until), signal),
     );
   }
 
@@ -324,8 +327,8 @@ export class Client {
   }
 
   /** Cancels every task of a run that has not ended. Resolves to how many there were. */
-  async cancelRun(run: string): Promise<number> {
-    return this.#instance.taskCommands.cancelRun(run, this.identity);
+  async cancelRun(run: RunHandle | string): Promise<number> {
+    return this.#instance.taskCommands.cancelRun(runIdOf(run), this.identity);
   }
 
   /**
@@ -360,8 +363,8 @@ export class Client {
   }
 
   /** Everything stored about a task; undefined if it does not exist or its retention is over. */
-  task(id: string): Promise<Task | undefined> {
-    return this.#instance.ports.tasks.find(id);
+  task(id: TaskHandle | string): Promise<Task | undefined> {
+    return this.#instance.ports.tasks.find(String(id));
   }
 
   /** Stored tasks, the newest first, at most `limit` (default 100). Can be filtered by run, state or capability. */
@@ -380,8 +383,8 @@ export class Client {
   }
 
   /** The progress of a run; undefined if it does not exist or its retention is over. */
-  runState(id: string): Promise<Run | undefined> {
-    return this.#instance.ports.tasks.findRun(id);
+  runState(id: RunHandle | string): Promise<Run | undefined> {
+    return this.#instance.ports.tasks.findRun(runIdOf(id));
   }
 
   /** Agents by capabilities, tags and words, the best match first, with a score and its reasons. */

@@ -3,6 +3,7 @@ import type { Redis } from 'ioredis';
 import type { Config } from '../base/config.js';
 import { InvalidConfig } from '../base/errors.js';
 import { keyPrefix, type RedisOptions, type Shard, shardOf } from '../base/redis/client.js';
+import { hidesShards } from '../base/redis/cluster.js';
 import { partitionPrefix } from '../base/redis/slot.js';
 import { waitForAll } from '../base/wait-for-all.js';
 import { keysFor } from '../features/list.js';
@@ -39,6 +40,11 @@ export async function openPartitions(
 ): Promise<Partitions> {
   const { MUSTER_PREFIX: installation, MUSTER_PARTITIONS: wanted } = config;
   if (shardOf(redis, installation) === undefined) {
+    const { instances, approvals } = keysFor(installation);
+    if (await hidesShards(redis, [instances, approvals]))
+      throw InvalidConfig(
+        'REDIS_URL leads to a proxy that spreads keys over several shards, so scripts cannot reach all their keys; use a database with one shard, or one that offers the Redis Cluster API (OSS clustering policy)',
+      );
     if (wanted <= 1) return ONE;
     throw InvalidConfig(
       `MUSTER_PARTITIONS is ${wanted}, but Redis is no cluster: partitions would all be on one server; leave out the setting`,

@@ -43,6 +43,7 @@ import { lockEvents } from './locks/events.js';
 import { lockKeys } from './locks/keys.js';
 import type * as lockMetrics from './locks/metrics.js';
 import type { Operation, StoreQuery } from './operation.js';
+import { overviewEvents } from './overview/events.js';
 import * as patternErrors from './patterns/errors.js';
 import * as registryErrors from './registry/errors.js';
 import { registryEvents } from './registry/events.js';
@@ -163,6 +164,7 @@ export const EVENTS = {
   ...workflowEvents,
   ...coordinationEvents,
   ...triggerEvents,
+  ...overviewEvents,
   ...generalEvents,
 };
 

@@ -10,6 +10,7 @@ import { replayRunner } from '../features/dead-letters/replays/runner.js';
 import { graphSweeper } from '../features/graphs/sweeper.js';
 import type { Instance } from '../features/instance.js';
 import { leftLocks, lockSweeper } from '../features/locks/sweeper.js';
+import { serverWatch } from '../features/overview/server-watch.js';
 import { partitionExtender } from '../features/partitions/extender.js';
 import { healthPoller } from '../features/registry/health-poller.js';
 import { registryJournal } from '../features/registry/journal.js';
@@ -61,6 +62,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     ...leftInboxes(instance),
     registryJournal(instance),
     ...partitionExtender(instance),
+    ...(instance.ports.redis === undefined ? [] : [serverWatch(instance)]),
     ...(MUSTER_TOPOLOGY === 'create' ? [agentQueues(instance), unusedQueues(instance)] : []),
   ];
 }

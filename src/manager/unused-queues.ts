@@ -26,6 +26,9 @@ const GIVE_UP_MS = 10_000;
 const ARRIVAL_MS = 1000;
 /** Queues with dead letters are checked less often, since people handle those. */
 const LETTERS_MS = 60_000;
+/** How long a queue that was missing is not asked for again, while another one of its capability has messages. */
+const MISSING_MS = 600_000;
+const MAX_REMEMBERED = 1000;
 const PREFETCH = 200;
 /** Messages of ended tasks are removed once they are this share of their queue, or after SWEEP_MS. */
 const SWEEP_SHARE = 1 / 10;
@@ -40,6 +43,16 @@ export interface UnusedQueuesParts extends AgentQueuesParts {
   readonly idleMs: number;
   /** Capabilities that may have queues, but for which the store does not know when they were last needed: see known-queues.ts. */
   readonly known: () => Promise<readonly string[]>;
+}
+
+interface Usage {
+  /** Without a dead-letter queue that has messages. */
+  readonly existing: string[];
+  readonly missing: string[];
+  /** Messages and consumers, without those of dead letters. */
+  used: number;
+  /** How much later to check again because of dead letters. */
+  lettersMs: number;
 }
 
 export function unusedQueues(instance: Instance): Service {
@@ -58,6 +71,8 @@ export class UnusedQueues {
   readonly #parts: UnusedQueuesParts;
   /** By capability: when messages of ended tasks were last removed from its queues, or were first found there. */
   readonly #swept = new Map<string, number>();
+  /** By capability: its queues that do not exist, and until when that is assumed. */
+  readonly #missing = new Map<string, { readonly queues: readonly string[]; readonly until: number }>();
   /** Whether the capabilities of `known` are in the store. */
   #isKnownStored = false;
 
@@ -80,19 +95,9 @@ export class UnusedQueues {
 
   /** Removes the queues of a capability if they are empty. If they hold messages of ended tasks, removes those. */
   async #check({ capability, ended }: UnneededQueues, signal: AbortSignal): Promise<void> {
-    const { bus, prefix, agents, letters: index } = this.#parts;
+    const { prefix, agents, letters: index } = this.#parts;
     const letters = deadLetterQueue(prefix, capability);
-    const existing: string[] = [];
-    /** Messages and consumers, without those of dead letters. */
-    let used = 0;
-    let lettersMs = 0;
-    for (const queue of topologiesOf(prefix, capability).flatMap((part) => part.queues.map(({ name }) => name))) {
-      const state = await bus.inspect(queue);
-      if (state === undefined) continue;
-      if (queue === letters && state.messages > 0) lettersMs = LETTERS_MS;
-      else existing.push(queue);
-      if (queue !== letters) used += state.messages + state.consumers;
-    }
+    const { existing, used, lettersMs } = await this.#inspect(capability, ended);
     if (used > 0) {
       const isToSweep = this.#isToSweep(capability, ended, used);
       // Before the sweep, which may take long: agents that need the queues must not wait for it.
@@ -105,6 +110,38 @@ export class UnusedQueues {
     if (found === 'gone') await index.forgetSuccess(capability);
     // An agent that offers the capability may have joined during the removal.
     if (await agents.lookedAtQueues(capability, found)) await this.#declare(capability);
+  }
+
+  /**
+   * RabbitMQ logs an error for each question about a queue that does not exist. Those are skipped if the others already show that nothing
+   * is to be removed or swept.
+   */
+  async #inspect(capability: string, ended: number): Promise<Usage> {
+    const now = this.#parts.clock.monotonic();
+    const known = this.#missing.get(capability);
+    if (known !== undefined && now < known.until && ended === 0) {
+      const usage = await this.#usageOf(capability, known.queues);
+      if (usage.used > 0 || (usage.lettersMs > 0 && usage.existing.length === 0)) return usage;
+    }
+    const usage = await this.#usageOf(capability, []);
+    if (this.#missing.size >= MAX_REMEMBERED) this.#missing.clear();
+    if (usage.missing.length === 0 || usage.used + usage.lettersMs === 0) this.#missing.delete(capability);
+    else this.#missing.set(capability, { queues: usage.missing, until: now + MISSING_MS });
+    return usage;
+  }
+
+  async #usageOf(capability: string, skipped: readonly string[]): Promise<Usage> {
+    const { bus, prefix } = this.#parts;
+    const letters = deadLetterQueue(prefix, capability);
+    const usage: Usage = { existing: [], missing: [], used: 0, lettersMs: 0 };
+    for (const queue of topologiesOf(prefix, capability).flatMap((part) => part.queues.map(({ name }) => name))) {
+      const state = skipped.includes(queue) ? undefined : await bus.inspect(queue);
+      if (state === undefined) usage.missing.push(queue);
+      else if (queue === letters && state.messages > 0) usage.lettersMs = LETTERS_MS;
+      else usage.existing.push(queue);
+      if (state !== undefined && queue !== letters) usage.used += state.messages + state.consumers;
+    }
+    return usage;
   }
 
   /** Removes the queues if they are empty and unused. Otherwise restores them, and resolves to false. */

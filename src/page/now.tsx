@@ -14,6 +14,8 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   no_manager: 'alert',
   failures: 'dead',
   no_agent: 'alert',
+  stalled: 'alert',
+  server_degraded: 'alert',
   breaker_open: 'alert',
   trigger_stopped: 'alert',
   paused: 'hold',
@@ -120,6 +122,7 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     case 'failures':
       return <Look to={at(['failures', fingerprint ?? ''])} label="Look and replay" />;
     case 'no_agent':
+    case 'stalled':
       return <Look to={at(['work'], { capability, state: 'ready' })} />;
     case 'paused':
       return <Action label="Resume" run={doing(`/api/v1/queues/${encodeURIComponent(capability)}/resume`)} />;

@@ -44,6 +44,7 @@ it('names drift and exits 1, mends it when told to, and then all is conserved', 
   const mended = await muster(['audit', '--repair'], env);
   expect(mended.code).toBe(1);
   expect(mended.out).toContain(`mended ${task.id}`);
+  expect(mended.out).toContain('1 mended, none left');
   expect(await json(['audit'], env)).toMatchObject({ code: 0, document: { conserved: true } });
   expect(await w.client.task(task.id)).toMatchObject({ status: 'scheduled' });
 });

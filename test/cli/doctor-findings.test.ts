@@ -2,7 +2,7 @@
 
 import { loadConfig } from '../../src/base/config.js';
 import { loginFindings } from '../../src/cli/commands/doctor-management.js';
-import { type FleetInfo, fleetFindings } from '../../src/cli/doctor-findings.js';
+import { type FleetInfo, fleetFindings, storeFindings } from '../../src/cli/doctor-findings.js';
 
 it.each([
   ['redis://10.0.0.7', true],
@@ -37,5 +37,12 @@ it('warns of a lock that somebody waits for since long, and of no other', () => 
       cause: expect.stringMatching(/^'env:production' is held by ann for 1 ?h/),
       effect: expect.stringMatching(/^2 wait for it, the first for 11 min/),
     },
+  ]);
+});
+
+it('calls Valkey by its own name and version', () => {
+  const info = { redis_version: '7.2.4', valkey_version: '9.1.0' };
+  expect(storeFindings({ where: 'redis://cache', info, skewMs: 0 })).toEqual([
+    { check: 'store', level: 'ok', cause: 'Valkey 9.1.0 at redis://cache accepts the login' },
   ]);
 });

@@ -27,8 +27,17 @@ describeWithPostgres('muster doctor', () => {
         cause: expect.stringContaining('may not create it'),
         next: `CREATE SCHEMA "${w.prefix}" AUTHORIZATION <user>`,
       });
-      await postgres.query(`CREATE SCHEMA "${w.prefix}" AUTHORIZATION "${name}"`);
+      await postgres.query(`CREATE SCHEMA "${w.prefix}"`);
+      const { level, next } = await finding(guest);
+      expect(level).toBe('warning');
+      await postgres.query(next);
       expect(await finding(guest)).toMatchObject({ level: 'ok' });
+      await postgres.query(`CREATE TABLE "${w.prefix}".notes (); GRANT SELECT ON "${w.prefix}".notes TO "${name}"`);
+      expect(await finding(guest)).toMatchObject({ level: 'warning', cause: expect.stringContaining('change notes') });
+      expect(await finding(`${url}?options=-c%20default_transaction_read_only%3Don`)).toMatchObject({
+        level: 'warning',
+        cause: expect.stringContaining('are read-only'),
+      });
       expect(await finding(guest.replace('p%40ss', 'wrong'))).toMatchObject({
         level: 'unreachable',
         cause: expect.stringContaining('refuses this login'),

@@ -5,6 +5,10 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { capability } from '../../src/agent/capability.js';
+import { keysFor } from '../../src/features/list.js';
+import type { Need } from '../../src/features/overview/contract.js';
+import { TASK } from '../../src/features/tasks/keys.js';
+import { aCard } from '../features/registry/store-world.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
@@ -96,4 +100,26 @@ it('says when no API answers, and when there is no browser', async () => {
   expect(away).toMatchObject({ code: 4, err: expect.stringContaining("Next: run 'muster up' in this folder") });
   const alone = await muster(['open'], { ...env, PATH: '/nowhere' });
   expect(alone).toMatchObject({ code: 0, err: expect.stringContaining('No browser could be started here') });
+});
+
+it('status and doctor report a task that waits beside an agent that takes nothing', async () => {
+  const own = await world();
+  try {
+    await own.client.instance.ports.agents.join(aCard('idle'), 'idle-aaaaaa', 'full', 600_000);
+    const { name } = aCard('idle').capabilities[0]!;
+    const task = await own.client.submit(name);
+    const stalled = async () =>
+      (await json(['status'], environmentOf(own))).document.needs.filter(({ kind }: Need) => kind === 'stalled');
+    expect(await stalled()).toEqual([]);
+    await own.redis.hincrby(keysFor(own.keyPrefix).task(task.id), TASK.ready_at.stored, -60_000);
+    expect(await stalled()).toMatchObject([{ capability: name, count: 1 }]);
+    expect((await json(['doctor'], environmentOf(own))).document.findings).toContainEqual(
+      expect.objectContaining({
+        level: 'warning',
+        cause: expect.stringContaining('beside free slots of idle; 0 consumers'),
+      }),
+    );
+  } finally {
+    await own.close();
+  }
 });

@@ -30,3 +30,12 @@ describe.each([
 it('the digest of plain JSON stays as Redis has stored it', () => {
   expect(digestOf({ b: [1, null, 'x'], a: { toJSON: 'a field' }, c: undefined })).toBe('nxxxNCetiKZeEjZ94nmBhc');
 });
+
+it('the handle of a submission can be passed instead of its id', async () => {
+  const task = await client.submit('report');
+  const run = await client.run({ tasks: [{ capability: 'report' }] });
+  expect(await client.task(task)).toMatchObject({ id: task.id });
+  expect(await client.runState(run)).toEqual(await client.runState(run.id));
+  expect(await client.cancelRun(run)).toBe(1);
+  expect(await client.runOutcome(run)).toMatchObject({ run: run.id });
+});

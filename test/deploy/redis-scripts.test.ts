@@ -1,7 +1,16 @@
 // The scripts that start Redis and its Sentinels in deploy/, run with a real Redis: what they write is taken, and is what Muster needs.
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -104,6 +113,53 @@ it('one server keeps everything, evicts nothing, and has its password in a file 
   expect(await again.redis.get('kept')).toBe('yes');
   expect(await again.redis.call('AUTH', 'muster.pool.web', 'own')).toBe('OK');
   await expect(again.redis.call('AUTH', 's3cret')).rejects.toThrow('WRONGPASS');
+});
+
+describe('a snapshot in an empty volume', () => {
+  const environment = { REDISCLI_AUTH: 's3cret' };
+  let snapshot: Buffer;
+  const volume = (host: string, content: Buffer): string => {
+    const data = join(folder, `start.sh-${host}`);
+    mkdirSync(data);
+    writeFileSync(join(data, 'dump.rdb'), content);
+    return data;
+  };
+  beforeAll(async () => {
+    const { redis, kill } = await started('start.sh', '127.0.0.5', environment);
+    await redis.set('kept', 'yes');
+    await redis.save();
+    snapshot = readFileSync(join(folder, 'start.sh-127.0.0.5/dump.rdb'));
+    await kill();
+  });
+
+  it('is loaded once, and kept unchanged', async () => {
+    const data = volume('127.0.0.6', snapshot);
+    const first = await started('start.sh', '127.0.0.6', environment);
+    await first.redis.set('later', 'yes');
+    await first.redis.save();
+    await first.kill();
+    const again = await started('start.sh', '127.0.0.6', environment);
+    expect(await again.redis.mget('kept', 'later')).toEqual(['yes', 'yes']);
+    const kept = readdirSync(data).filter((name) => name.startsWith('restored-'));
+    expect(kept.map((name) => readFileSync(join(data, name, 'snapshot.rdb')))).toEqual([snapshot]);
+  });
+
+  it.each([
+    ['that is truncated', '127.0.0.7', -12, {}, 'Redis cannot load it'],
+    ['of a replica', '127.0.0.8', undefined, { REDIS_PRIMARY: '127.0.0.1' }, 'this server follows 127.0.0.1'],
+  ])('%s is refused at every start, and kept', (_, host, end, more, reason) => {
+    const data = volume(host, snapshot.subarray(0, end));
+    const script = read('deploy/redis/start.sh')
+      .replaceAll('/data', data)
+      .replace(/\b6379\b/g, String(redisPort))
+      .replace(/^exec redis-server.*$/m, 'exit 0');
+    for (let starts = 0; starts < 2; starts++) {
+      const env = { PATH: process.env.PATH, ...environment, ...more };
+      const ended = spawnSync('sh', ['-c', script], { env, encoding: 'utf8' });
+      expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining(reason) });
+    }
+    expect(readFileSync(join(data, 'restore.rdb'))).toEqual(snapshot.subarray(0, end));
+  });
 });
 
 describe('in a group', () => {

@@ -89,6 +89,24 @@ it('an older copy of Redis put back is noticed, and what it forgot is done', asy
   );
 }, 240_000);
 
+it('a task that was stored again from its message still has its idempotency key', async () => {
+  await w.manager();
+  const { executions, work } = counted();
+  await (await w.join('early', work)).stop();
+  const submit = (card: string) => w.client.submit('work', { card }, { idempotencyKey: 'order-1' });
+  const task = await submit('visa');
+  await eventually(
+    () => w.client.task(task),
+    (found) => found?.status === 'dispatched',
+  );
+  await w.redis.flushall();
+  await w.join('ann', work);
+  await w.until('task.completed', { task: task.id });
+  expect((await submit('visa')).id).toBe(task.id);
+  await expect(submit('other')).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' });
+  expect([...executions]).toEqual([[task.id, 1]]);
+}, 240_000);
+
 it('a restart that forgot nothing loses nothing either, and one manager says so', async () => {
   await Promise.all([w.manager(), w.manager()]);
   const { executions, work } = counted();

@@ -70,6 +70,10 @@ export class SentinelGroup extends RedisServers {
     await this.#whole(await this.primary());
   }
 
+  get sentinels(): readonly number[] {
+    return this.#sentinels;
+  }
+
   get servers(): readonly number[] {
     return this.#servers;
   }

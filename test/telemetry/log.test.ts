@@ -70,6 +70,8 @@ it('lets an event say the agent that the fields of every line name otherwise', (
 
 // Everything an event may hold, so that each line of the table can be said.
 const everything = {
+  effect: 'tasks wait',
+  next: 'muster doctor',
   as: 'running',
   waiting_for: 'r2',
   task: 'r1.a',
@@ -199,6 +201,7 @@ it('keeps tasks and requests at debug, trouble at warn, comings and goings at in
       'message.newer',
       'message.parked',
       'schedule.skipped',
+      'server.degraded',
       'store.reconciled',
       'task.dead',
       'task.rescued',

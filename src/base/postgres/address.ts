@@ -17,21 +17,31 @@ export interface PostgresAddress {
 /** Modes without TLS. All others are TLS with a certificate that is checked: there is no way to leave that out. */
 const PLAIN = [null, '', 'disable'];
 
-/** The address, or what is wrong with it, without any password. */
+/** Scheme with login, hosts, and the rest. libpq allows a login without a host, and several hosts; URL allows neither. */
+const PARTS = /^([^/]*\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/s;
+const ONE_HOST = 'names several hosts; give the one address that always leads to the primary';
+
+/** The address, or what is wrong with it, without any password. As in libpq, a parameter overrides its part of the address. */
 export function parsePostgresUrl(url: string): PostgresAddress | string {
-  if (!URL.canParse(url))
+  const [, login = '', hosts = '', rest = ''] = PARTS.exec(url) ?? [];
+  if (hosts.includes(',') && !rest.includes('@')) return ONE_HOST;
+  const whole = /^(:\d*)?$/.test(hosts) ? `${login}localhost${hosts}${rest}` : url;
+  if (!URL.canParse(whole))
     return 'is not a URL; in its password, write @ as %40, / as %2F, # as %23, ? as %3F and % as %25';
-  const { hostname, port, username, password, pathname, searchParams } = new URL(url);
+  const { hostname, port, username, password, pathname, searchParams } = new URL(whole);
+  const portText = searchParams.get('port') || port || '5432';
+  if (searchParams.get('host')?.includes(',')) return ONE_HOST;
+  if (!/^\d+$/.test(portText) || Number(portText) > 65_535) return 'has a port that is not a number up to 65535';
   try {
     const given = {
-      user: decodeURIComponent(username),
-      password: decodeURIComponent(password),
+      user: searchParams.get('user') || decodeURIComponent(username),
+      password: searchParams.get('password') || decodeURIComponent(password),
       database: decodeURIComponent(pathname.slice(1)),
       options: searchParams.get('options') ?? '',
     };
     return {
-      host: searchParams.get('host') ?? (decodeURIComponent(hostname).replace(/^\[|\]$/g, '') || 'localhost'),
-      port: Number(port || 5432),
+      host: searchParams.get('host') || decodeURIComponent(hostname).replace(/^\[|\]$/g, ''),
+      port: Number(portText),
       ...Object.fromEntries(Object.entries(given).filter(([, value]) => value !== '')),
       tls: !PLAIN.includes(searchParams.get('sslmode')) || searchParams.get('ssl') === 'true',
     };

@@ -7,7 +7,7 @@ import { Closed, InvalidConfig, PostgresUnavailable } from '../errors.js';
 import { loadError } from '../packages.js';
 import { type ClientTls, clientTls } from '../tls.js';
 import { type PostgresAddress, parsePostgresUrl, placeOf } from './address.js';
-import { connectError, isUndone, queryError, stateOf } from './errors.js';
+import { connectError, isReadOnly, isUndone, queryError, stateOf } from './errors.js';
 import { Tables, type Version } from './tables.js';
 
 export interface PostgresOptions {
@@ -119,8 +119,8 @@ export class Postgres {
     try {
       return await work(client);
     } catch (error) {
-      // An answer of PostgreSQL leaves the connection usable. Whatever else happened, the next query gets a new one.
-      isBroken = stateOf(error) === undefined;
+      // An error response leaves the connection usable, unless it is to a replica: after a failover, a new one leads to the primary.
+      isBroken = stateOf(error) === undefined || isReadOnly(error);
       throw queryError(this.where, error);
     } finally {
       client.release(isBroken);

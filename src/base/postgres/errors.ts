@@ -13,6 +13,8 @@ export function stateOf(error: unknown): string | undefined {
 /** Two transactions waited for each other, or changed the same rows: PostgreSQL undid one of them. */
 export const isUndone = (error: unknown): boolean => ['40001', '40P01'].includes(stateOf(error) ?? '');
 
+export const isReadOnly = (error: unknown): boolean => stateOf(error) === '25006';
+
 const textOf = (error: unknown): string =>
   (error instanceof Error ? error.message : String(error)).replace(/\.+$/, '') || 'it gave no reason';
 

@@ -142,3 +142,15 @@ export async function readSlots(redis: Redis, asked: HostPort): Promise<readonly
     nodes: nodes.map(([host, port]) => ({ host: hostOf(host), port })),
   }));
 }
+
+/**
+ * Whether a server that presents itself as a single Redis is a proxy in front of several shards. It would spread the keys of one script
+ * over them. `keys`: two in different slots, which the user may access.
+ */
+export function hidesShards(redis: Redis, keys: readonly [string, string]): Promise<boolean> {
+  return redis.eval('#!lua flags=no-writes\nreturn 1', 2, ...keys).then(
+    () => false,
+    // Any other failure is no reason to refuse the address, and the next command reports it.
+    ({ message }: Error) => message.includes('CROSSSLOT'),
+  );
+}

@@ -75,7 +75,7 @@ function reportText(report: AuditReport, repair: boolean): string[] {
   const mendable = findings.filter((finding) => finding.repair !== undefined).length;
   const mended = findings.filter((finding) => finding.mended === true).length;
   const next = repair
-    ? `${mended} mended`
+    ? `${mended} mended${mended === drift ? ", none left. Next: 'muster audit' confirms it with exit code 0" : ''}`
     : mendable > 0
       ? `'muster audit --repair' mends ${mendable} of them`
       : 'none of it can be mended safely';

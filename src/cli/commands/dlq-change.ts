@@ -21,7 +21,7 @@ import { filterOf, noteMissingLetters, requireFilter } from '../dead-letter-opti
 import { listenForInterrupt } from '../end-signals.js';
 import { EXITS, exitOfCode } from '../exits.js';
 import { chunksOf, readCount, readDuration, readName } from '../option-values.js';
-import { type Output, paint, progressBar, write } from '../output.js';
+import { type Output, paint, printableJson, progressBar, write } from '../output.js';
 
 type Words = readonly (string | readonly string[] | undefined)[];
 const MAX_COUNT = 10_000_000;
@@ -156,7 +156,7 @@ export async function dlqExport(output: Output, words: Words, options: Options):
     let at = 0;
     const counts = await deadLetters.export(filter, (line, of) => {
       if (at++ % PROGRESS_LETTERS === 0) output.progress(progressBar(at, of, 'letters exported'));
-      const text = `${JSON.stringify(line)}\n`;
+      const text = `${printableJson(line)}\n`;
       if (to === undefined) write(1, text);
       else writeSync(to, text);
     });

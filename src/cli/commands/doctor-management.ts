@@ -15,7 +15,8 @@ export async function checkBrokerSettings(config: Config): Promise<Finding[]> {
       {
         check: 'broker settings',
         level: 'note',
-        cause: 'MUSTER_MANAGEMENT_URL is not set, so types, limits, members and permissions of queues were not checked',
+        cause:
+          'MUSTER_MANAGEMENT_URL is not set, so the nodes of the cluster, and types, limits, members and permissions of queues were not checked',
       },
     ];
   }

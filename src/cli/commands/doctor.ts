@@ -1,5 +1,5 @@
 // `muster doctor`: checks the settings, RabbitMQ, Redis, PostgreSQL and the fleet. Each problem is printed with its effect and what to do.
-// It only reads. If one server cannot be reached, the others are checked all the same.
+// It changes nothing. If one server cannot be reached, the others are checked all the same.
 
 import type { Redis } from 'ioredis';
 import { openBus } from '../../base/bus/bus.js';
@@ -11,10 +11,15 @@ import { errorMessage, errorRecord } from '../../base/error-record.js';
 import { PRIORITIES, type PriorityClass } from '../../base/priority.js';
 import { redactUrl } from '../../base/redis/address.js';
 import { keyPrefix, openRedis, shardOf } from '../../base/redis/client.js';
+import { slotKey } from '../../base/redis/slot.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { clientTls } from '../../base/tls.js';
 import type { Partitions } from '../../client/partitions.js';
 import { keysFor } from '../../features/list.js';
+import { ReadyCount } from '../../features/overview/ready-count.js';
+import { REDIS_CLI } from '../../features/overview/server-rules.js';
+import { serverProblems } from '../../features/overview/servers.js';
+import { stallsOf } from '../../features/overview/stalls.js';
 import { redisStores, type Stores } from '../../features/stores.js';
 import { countReady } from '../../features/tasks/ready.js';
 import { checkBroker, checkStore, readPartitions } from '../connections.js';
@@ -24,16 +29,21 @@ import {
   type Finding,
   fleetFindings,
   partitionFindings,
-  REDIS_CLI,
   storeFindings,
 } from '../doctor-findings.js';
 import { EXITS } from '../exits.js';
 import { type Output, paint } from '../output.js';
 import { checkBrokerSettings, loginFindings } from './doctor-management.js';
+import { messageSizeFindings } from './doctor-message-size.js';
 import { inspectPostgres } from './doctor-postgres.js';
 
 const TIMEOUT_MS = 4000;
 const MOST_LOCKS = 1000;
+const NODES_UNCHECKED: Finding = {
+  check: 'store cluster',
+  level: 'note',
+  cause: 'this login may not call CLUSTER NODES, so the other nodes were not checked',
+};
 
 export async function doctor(output: Output): Promise<number> {
   const config = loadConfig();
@@ -88,11 +98,12 @@ async function inspectBroker(urls: string, config: Config, findings: Finding[]):
       name: 'muster doctor',
       openTimeoutMs: TIMEOUT_MS,
     });
-    // Of several brokers, some may be down.
-    const version = await Promise.any(urls.split(',').map((url) => brokerVersion(url, config))).catch(({ errors }) => {
-      throw errors[0];
-    });
-    findings.push(...brokerFindings({ where, version, maxPayload: config.MUSTER_MAX_PAYLOAD }));
+    try {
+      findings.push(...(await inspectAnyNode(urls, where, config)));
+    } catch (error) {
+      await bus.close();
+      throw error;
+    }
     return bus;
   } catch (error) {
     findings.push(unreachable('broker', error, 'check AMQP_URL: host, port, user, password, virtual host'));
@@ -100,12 +111,19 @@ async function inspectBroker(urls: string, config: Config, findings: Finding[]):
   }
 }
 
-async function brokerVersion(url: string, config: Config): Promise<string> {
-  const model = await dial(new URL(url), { ...clientTls(config), timeout: TIMEOUT_MS });
-  model.on('error', () => undefined);
-  const { version } = model.connection.serverProperties as { version?: unknown };
-  await model.close();
-  return String(version ?? 'of unknown version');
+/** Of several nodes, some may be down. */
+async function inspectAnyNode(urls: string, where: string, config: Config): Promise<Finding[]> {
+  const settings = { ...clientTls(config), timeout: TIMEOUT_MS };
+  const dialed = await Promise.allSettled(urls.split(',').map((url) => dial(new URL(url), settings)));
+  const models = dialed.flatMap((one) => (one.status === 'fulfilled' ? [one.value.on('error', () => undefined)] : []));
+  const [model] = models;
+  if (model === undefined) throw (dialed[0] as PromiseRejectedResult).reason;
+  const { version = 'of unknown version' } = model.connection.serverProperties as { version?: unknown };
+  const sizes = await messageSizeFindings(model, config, TIMEOUT_MS).finally(() => {
+    // Without waiting: a node with a memory alarm does not read from a connection that has published.
+    for (const one of models) one.close().catch(() => undefined);
+  });
+  return [...brokerFindings({ where, version: String(version) }), ...sizes];
 }
 
 interface OpenStores {
@@ -126,17 +144,12 @@ async function inspectStore(url: string, config: Config, findings: Finding[]): P
   try {
     await checkStore(url);
     redis = await openRedis({ url, tls: clientTls(config), prefix, name: 'muster-doctor' });
-    const text = await redis.info();
-    const info = Object.fromEntries(
-      text.split(/\r?\n/).flatMap((line) => {
-        const colon = line.indexOf(':');
-        return colon > 0 ? [[line.slice(0, colon), line.slice(colon + 1)] as const] : [];
-      }),
-    );
+    const keys = keysFor(keyPrefix(redis, prefix));
+    const stores = redisStores({ redis, subscriber: redis, keys });
+    const { info, clusterNodes } = (await stores.overviews.server())!;
     const before = Date.now();
     const [seconds, micros] = await redis.time();
     const skewMs = (before + Date.now()) / 2 - (Number(seconds) * 1000 + Number(micros) / 1000);
-    const keys = keysFor(keyPrefix(redis, prefix));
     // The first partition can be inspected without the others.
     partitions = await readPartitions(config, redis).catch((error) => {
       findings.push(partitionsAway(error));
@@ -145,12 +158,15 @@ async function inspectStore(url: string, config: Config, findings: Finding[]): P
     const first = shardOf(redis, prefix);
     const shards = first === undefined ? [] : [first, ...(partitions?.shards ?? [])];
     findings.push(...storeFindings({ where: redactUrl(url), info, skewMs, shards }));
-    // This script changes nothing. Redis refuses it whenever it refuses changes.
-    await withStoreErrors(() => redis!.eval('#!lua\nreturn 1', 0)).catch(({ message }: Error) => {
+    for (const problem of await serverProblems(stores.overviews, config))
+      findings.push({ ...problem, level: 'warning' });
+    if (first !== undefined && clusterNodes === undefined) findings.push(NODES_UNCHECKED);
+    // This script changes nothing. Redis refuses it whenever it refuses changes. Some clusters refuse a script that names no key.
+    const named = [slotKey(keys.prefix) ?? []].flat();
+    await withStoreErrors(() => redis!.eval('#!lua\nreturn 1', named.length, ...named)).catch(({ message }: Error) => {
       const effect = 'no tasks can be submitted; running ones continue, and their results are stored later';
       findings.push({ check: 'store changes', level: 'warning', cause: message, effect, next: `${REDIS_CLI} info` });
     });
-    const stores = redisStores({ redis, subscriber: redis, keys });
     return { redis, stores: partitions?.join(stores) ?? stores, close };
   } catch (error) {
     close();
@@ -163,7 +179,9 @@ function partitionsAway(error: unknown): Finding {
   const isSetting = errorRecord(error).code === 'INVALID_CONFIG';
   return {
     ...{ check: 'partitions', level: 'unreachable', cause: errorMessage(error), effect: 'no agent can start' },
-    next: isSetting ? 'leave out MUSTER_PARTITIONS' : 'start the node of that partition, or a replica of it',
+    next: isSetting
+      ? 'correct REDIS_URL, or leave out MUSTER_PARTITIONS'
+      : 'start the node of that partition, or a replica of it',
   };
 }
 
@@ -181,15 +199,27 @@ async function inspectPartitions({ stores: { partitions } }: OpenStores): Promis
 
 async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: Bus | undefined): Promise<Finding[]> {
   const prefix = config.MUSTER_PREFIX;
-  const [agents, paused, managers, ready, time, breakers, locks] = await Promise.all([
+  const [agents, paused, managers, ready, time, breakers, locks, waiting, successes] = await Promise.all([
     stores.agents.all(),
-    stores.agents.paused(),
+    stores.agents.pauses(),
     stores.agents.managers(),
     countReady(stores.tasks),
     redis.time(),
     stores.breakers.list(),
     stores.locks.list({}, MOST_LOCKS),
+    new ReadyCount().next(stores.overviews, 0),
+    stores.letters.successes(),
   ]);
+  const nowMs = Number(time[0]) * 1000;
+  const stalls = stallsOf({
+    nowMs,
+    broker: bus === undefined ? 'unreachable' : 'ready',
+    agents,
+    waiting,
+    paused,
+    breakers,
+    successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
+  });
   const counts = new Map<string, { online: number; ready: number }>();
   const countOf = (name: string) => {
     const known = counts.get(name) ?? { online: 0, ready: 0 };
@@ -203,18 +233,25 @@ async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: 
   const deadLetters: Record<string, number> = {};
   const messagesIn = async (queue: string): Promise<number> => (await bus?.inspect(queue))?.messages ?? 0;
   for (const [name, known] of [...counts].sort()) {
-    capabilities.push({ name, ...known, isMore: ready.isMore.includes(true), ...(await queuesOf(bus, prefix, name)) });
+    const stall = stalls.find(({ capability }) => capability === name);
+    capabilities.push({
+      name,
+      ...known,
+      stall,
+      isMore: ready.isMore.includes(true),
+      ...(await queuesOf(bus, prefix, name)),
+    });
     deadLetters[deadLetterQueue(prefix, name)] = await messagesIn(deadLetterQueue(prefix, name));
   }
   deadLetters[malformedQueue(prefix)] = await messagesIn(malformedQueue(prefix));
   return fleetFindings({
-    nowMs: Number(time[0]) * 1000,
+    nowMs,
     leaseMs: config.MUSTER_LEASE_MS,
     heartbeatMs: config.MUSTER_HEARTBEAT_MS,
     prefix,
     managers: managers.length,
     agents,
-    paused,
+    paused: [...paused.keys()].sort(),
     parked: bus === undefined ? undefined : await messagesIn(unroutedQueue(prefix)),
     deadLetters,
     capabilities,

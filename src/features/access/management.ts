@@ -17,7 +17,7 @@ export function vhostOf(urls: string | undefined): string {
 }
 
 /** `url`: http(s)://user:password@host:port. Rejects with MANAGEMENT_FAILED, whose message contains neither user nor password. */
-export function openManagement(url: string): Management {
+export function openManagement(url: string, timeoutMs = TIMEOUT_MS): Management {
   const { username, password, protocol, host, pathname } = new URL(url);
   const base = `${protocol}//${host}${pathname.replace(/\/$/, '')}/api`;
   const login = Buffer.from(`${decodeURIComponent(username)}:${decodeURIComponent(password)}`).toString('base64');
@@ -32,7 +32,7 @@ export function openManagement(url: string): Management {
         method,
         headers,
         redirect: 'error',
-        signal: AbortSignal.timeout(TIMEOUT_MS),
+        signal: AbortSignal.timeout(timeoutMs),
         ...content,
       });
     } catch (error) {

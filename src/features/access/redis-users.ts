@@ -74,8 +74,8 @@ export const COMMANDS: readonly string[] = [
   ...SORTED_WRITES,
   ...RUNNING,
 ];
-/** Additional commands in a cluster: to find the node with the keys. */
-export const CLUSTER_COMMANDS: readonly string[] = ['cluster|slots'];
+/** Additional commands in a cluster: to find the node with the keys, and nodes that are down. */
+export const CLUSTER_COMMANDS: readonly string[] = ['cluster|slots', 'cluster|nodes'];
 /** Additional commands for managers and operators: scanning all keys, and the journal. */
 export const MORE_COMMANDS: readonly string[] = [
   ...[

@@ -67,6 +67,7 @@ export const TICKET = defineHash('TICKET', {
 export const RECOVERY = defineHash('RECOVERY', {
   history: text('h', 'replication id of the Redis that gave the last locks; a restart or failover changes it'),
   process: text('p', 'run_id of that Redis'),
+  interpreter: text('i', 'identifies the process of that Redis instead, where scripts may not call INFO'),
   number: number('n', 'how many recoveries there were'),
   ends_at: time(
     'e',

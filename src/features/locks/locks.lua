@@ -70,6 +70,16 @@ local function begin_recovery(since, lease_ms)
   redis.call('SET', LOCK_NUMBER, whole(math.max(number, now_us) + BEHIND_US))
 end
 
+-- For servers whose scripts may not call INFO. Lua's objects stay at their addresses while a process runs, and the
+-- operating system chooses other addresses for each process.
+local function compare_interpreter(lease_ms)
+  local interpreter = tostring(redis) .. tostring(redis.call)
+  local before = redis.call('HGET', RECOVERY_KEY, RECOVERY.interpreter)
+  if before == interpreter then return end
+  redis.call('HSET', RECOVERY_KEY, RECOVERY.interpreter, interpreter)
+  if before then begin_recovery(now, lease_ms) end
+end
+
 -- -> { number, ends_at, lease }; begins a recovery if this Redis is another one than before
 local function read_recovery(lease_ms)
   if recovery then return recovery end
@@ -78,11 +88,15 @@ local function read_recovery(lease_ms)
   local stored = redis.pcall('HMGET', RECOVERY_KEY, RECOVERY.history, RECOVERY.number, RECOVERY.ends_at, RECOVERY.lease,
     RECOVERY.seen_at)
   -- A user of Redis that an earlier version made may not touch the key.
-  if stored.err or type(info) ~= 'string' then return recovery end
+  if stored.err then return recovery end
   recovery.number, recovery.ends_at = tonumber(stored[2] or '') or 0, tonumber(stored[3] or '') or 0
   recovery.lease = tonumber(stored[4] or '') or 0
   local seen_at = tonumber(stored[5] or '') or 0
   if now - seen_at >= 1000 then redis.call('HSET', RECOVERY_KEY, RECOVERY.seen_at, whole(now)) end
+  if type(info) ~= 'string' then
+    compare_interpreter(lease_ms)
+    return recovery
+  end
   -- Faster than a pattern.
   local _, at = string.find(info, 'master_replid:', 1, true)
   local history = at and string.sub(info, at + 1, at + 40) or ''

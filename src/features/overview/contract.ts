@@ -7,8 +7,10 @@ export const NEED_KINDS = [
   'no_manager',
   'failures',
   'no_agent',
+  'stalled',
   'breaker_open',
   'trigger_stopped',
+  'server_degraded',
   'paused',
   'approval',
   'vote',
@@ -18,7 +20,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ cannot be reached, or takes no messages. failures: tasks that died in the same way. trigger_stopped: the tasks of a trigger did not help. no_agent: tasks wait, and no agent that is online offers their capability.',
+      'server_away: RabbitMQ cannot be reached, or takes no messages. failures: tasks that died in the same way. trigger_stopped: the tasks of a trigger did not help. no_agent: tasks wait, and no agent that is online offers their capability. stalled: tasks have waited for 30 s although agents have free slots. server_degraded: a node, replica or Sentinel is down, or Redis may evict data.',
   }),
   title: z.string().meta({ description: 'What is wrong, in a sentence without a full stop.' }),
   detail: z.string().optional().meta({

@@ -13,10 +13,19 @@ export class MemoryOverviewStore implements OverviewStore {
     this.#letters = letters;
   }
 
+  async server(): Promise<undefined> {
+    return undefined;
+  }
+
   async countReady(skip: number, limit: number): ReturnType<OverviewStore['countReady']> {
     this.#tasks.checkAvailable();
     const ids = this.#tasks.model.ready.flatMap((of) => [...of.keys()]).slice(skip, skip + limit);
-    return { looked: ids.length, counts: this.#count(ids) };
+    const oldest = new Map<string, number>();
+    for (const { task, readyAt } of ids.map((id) => this.#tasks.model.tasks.get(id)!)) {
+      if (readyAt === undefined || task.assignedTo !== undefined || task.leastConnections === true) continue;
+      oldest.set(task.capability, Math.min(readyAt, oldest.get(task.capability) ?? readyAt));
+    }
+    return { looked: ids.length, counts: this.#count(ids), oldest };
   }
 
   async countRunning(instances: readonly string[]): Promise<TaskCounts> {

@@ -6,15 +6,27 @@ import { MINUTE_MS } from '../throughput/store.js';
 import { Failures } from './failures.js';
 import { ReadyCount } from './ready-count.js';
 import { type Fleet, MINUTES, MOST_NEEDS, type WaitingVote } from './rules.js';
+import type { ServerProblem } from './server-rules.js';
+import { serverProblems } from './servers.js';
 
 /** How many open votes are looked at for people who have not answered, and for how many of these. */
 const MOST_VOTES = 200;
 const MOST_PEOPLE = 50;
+/** How long the state of the servers is reused, since reading it opens connections. */
+const SERVERS_MS = 15_000;
 
 /** Reads one fleet again and again, and remembers what need not be read each time. */
 export class FleetReader {
   readonly #failures = new Failures();
   readonly #ready = new ReadyCount();
+  #servers: { readonly atMs: number; readonly problems: readonly ServerProblem[] } | undefined;
+
+  async #serverProblems({ overviews, config }: StoreReader): Promise<readonly ServerProblem[]> {
+    const atMs = systemClock.monotonic();
+    if (this.#servers === undefined || atMs - this.#servers.atMs > SERVERS_MS)
+      this.#servers = { atMs, problems: await serverProblems(overviews, config) };
+    return this.#servers.problems;
+  }
 
   async read(stores: StoreReader): Promise<Fleet> {
     const { agents, breakers, letters, overviews, tasks, throughput } = stores;
@@ -33,6 +45,7 @@ export class FleetReader {
       approvalCount,
       minutes,
       triggers,
+      servers,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -46,6 +59,7 @@ export class FleetReader {
       overviews.countApprovals(),
       throughput.read(minute - MINUTES + 1, minute),
       stores.triggers.list(),
+      this.#serverProblems(stores),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -55,6 +69,7 @@ export class FleetReader {
     return {
       ...{ nowMs, broker, managers: managers.length, agents: records, waiting, running, paused, breakers: states },
       ...failures,
+      servers,
       successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
       approvals: asking.tasks,
       approvalCount,

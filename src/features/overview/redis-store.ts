@@ -24,9 +24,27 @@ export class RedisOverviewStore implements OverviewStore {
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, '', 0, ...args]);
   }
 
+  server(): ReturnType<OverviewStore['server']> {
+    return withStoreErrors(async () => {
+      const info = await readInfo(this.#redis);
+      if (info.cluster_enabled !== '1') return { info };
+      const clusterNodes = await this.#redis.cluster('NODES').catch((error: Error) => {
+        // Managed services and users of an earlier release may lack the command. `muster doctor` notes that.
+        if (error.name !== 'ReplyError') throw error;
+      });
+      return { info, clusterNodes: clusterNodes as string | undefined };
+    }, 'info');
+  }
+
   async countReady(skip: number, limit: number): ReturnType<OverviewStore['countReady']> {
-    const [looked, ...counts] = (await this.#run('countReady', [skip, limit])) as [number, ...Reply[]];
-    return { looked, counts: toCounts(counts) };
+    const [looked, ...reply] = (await this.#run('countReady', [skip, limit])) as [number, ...Reply[]];
+    const [counts, oldest] = [new Map<string, number>(), new Map<string, number>()];
+    for (let at = 0; at < reply.length; at += 3) {
+      const [capability, count, since] = reply.slice(at, at + 3) as [string, number, number];
+      counts.set(capability, count);
+      if (since > 0) oldest.set(capability, since);
+    }
+    return { looked, counts, oldest };
   }
 
   async countRunning(instances: readonly string[]): Promise<TaskCounts> {
@@ -56,4 +74,9 @@ function toCounts(reply: readonly Reply[]): TaskCounts {
   return new Map(
     Array.from({ length: reply.length / 2 }, (_, i) => [String(reply[2 * i]), Number(reply[2 * i + 1])] as const),
   );
+}
+
+async function readInfo(redis: Redis): Promise<Record<string, string>> {
+  const fields = (await redis.info()).matchAll(/^(\w+):(.*?)\r?$/gm);
+  return Object.fromEntries([...fields].map(([, name, value]) => [name, value]));
 }

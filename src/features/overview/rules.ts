@@ -11,6 +11,8 @@ import { ALL, type Counts } from '../throughput/store.js';
 import type { StoredTrigger } from '../triggers/store.js';
 import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
+import type { ServerProblem } from './server-rules.js';
+import { type Stall, stallsOf } from './stalls.js';
 
 /** How many minutes the numbers of a capability go back, including the current one. */
 export const MINUTES = 20;
@@ -44,12 +46,15 @@ export interface Waiting {
   readonly tasks: number;
   /** Not all were counted. */
   readonly isMore: boolean;
+  /** ms since when the oldest task that any agent may run is ready. */
+  readonly since?: number;
 }
 
 /** What was read of the fleet. Records by capability have no entry where there is nothing. */
 export interface Fleet {
   readonly nowMs: number;
   readonly broker: 'ready' | 'blocked' | 'unreachable';
+  readonly servers: readonly ServerProblem[];
   readonly managers: number;
   readonly agents: readonly AgentRecord[];
   readonly waiting: ReadonlyMap<string, Waiting>;
@@ -118,6 +123,8 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   no_manager: 0,
   failures: 1,
   no_agent: 2,
+  stalled: 2,
+  server_degraded: 2,
   breaker_open: 2,
   trigger_stopped: 1,
   paused: 3,
@@ -151,6 +158,8 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...fleet.failures.map((group) => failureNeed(group, fleet)),
     ...fleet.stopped.map(stoppedNeed),
     ...unofferedNeeds(fleet, offers),
+    ...stallsOf(fleet).map((stall) => stalledNeed(stall, fleet)),
+    ...fleet.servers.map(degradedNeed),
     ...breakerNeeds(fleet),
     ...[...fleet.paused].map(([capability, pause]) => pausedNeed(capability, pause, fleet)),
     ...fleet.approvals.map(approvalNeed),
@@ -185,6 +194,30 @@ function serverNeeds({ broker, managers }: Fleet): Need[] {
       command: 'muster manager',
     });
   return needs;
+}
+
+function degradedNeed({ cause, effect }: ServerProblem): Need {
+  return {
+    kind: 'server_degraded',
+    title: cause,
+    note: `${effect[0]!.toUpperCase()}${effect.slice(1)}.`,
+    count: 0,
+    command: 'muster doctor',
+  };
+}
+
+function stalledNeed({ capability, since, free }: Stall, { waiting }: Fleet): Need {
+  const waits = waiting.get(capability)!;
+  return {
+    kind: 'stalled',
+    title: `${list(free)} ${free.length === 1 ? 'has' : 'have'} free slots for ${capability}, but ${waitText(waits)}`,
+    note: "RabbitMQ may refuse the agents this capability's queues, or have lost the messages. Check the log of an agent.",
+    since: iso(since),
+    count: waits.tasks,
+    ...(waits.isMore ? { count_is_more: true } : {}),
+    capability,
+    command: 'muster doctor',
+  };
 }
 
 function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet): Need {

@@ -1,4 +1,5 @@
 // The interface to what the overview reads besides the stores of other features: counts and ids, but no whole records.
+import type { RedisServer } from './server-rules.js';
 
 /** By capability. */
 export type TaskCounts = ReadonlyMap<string, number>;
@@ -9,10 +10,20 @@ export interface LetterAt {
   readonly diedAt: number;
 }
 
+export interface ReadyPage {
+  /** How many tasks were read; fewer than the limit at the end. */
+  readonly looked: number;
+  readonly counts: TaskCounts;
+  /** By capability: ms since when the oldest task that any agent may run is ready. */
+  readonly oldest: ReadonlyMap<string, number>;
+}
+
 /** Only reads. Rejects with STORE_UNAVAILABLE. */
 export interface OverviewStore {
-  /** Counts ready tasks, P0 first: `limit` of them, after the first `skip`. `looked`: how many there were; fewer than `limit` at the end. */
-  countReady(skip: number, limit: number): Promise<{ readonly looked: number; readonly counts: TaskCounts }>;
+  /** What Redis reports about itself. undefined in memory. */
+  server(): Promise<RedisServer | undefined>;
+  /** Counts ready tasks, P0 first: `limit` of them, after the first `skip`. */
+  countReady(skip: number, limit: number): Promise<ReadyPage>;
   /** Counts the tasks that these instances run. */
   countRunning(instances: readonly string[]): Promise<TaskCounts>;
   /** How many tasks wait for a person to approve them. */

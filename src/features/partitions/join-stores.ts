@@ -103,11 +103,14 @@ function joinBudgetStores(stores: readonly BudgetStore[]): BudgetStore {
 function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
   const routes = new Routes(stores);
   return {
+    server: () => routes.first.server(),
     async countReady(skip, limit) {
       const answers = await routes.all((store) => store.countReady(skip, limit));
       return {
         looked: Math.max(...answers.map(({ looked }) => looked)),
         counts: total(answers.map((one) => one.counts)),
+        // Of several entries for a capability, the map keeps the last.
+        oldest: new Map(answers.flatMap((one) => [...one.oldest]).sort(([, a], [, b]) => b - a)),
       };
     },
     countRunning: async (instances) => total(await routes.all((store) => store.countRunning(instances))),

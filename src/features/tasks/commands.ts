@@ -134,9 +134,22 @@ export class TaskCommands {
     const digest = idempotencyKey === undefined ? '' : digestOf(spec);
     const answer = await this.#storeCounted(task, origin, digest);
     if (answer.outcome === 'too_many') throw this.#tooMany(origin);
-    if (answer.outcome === 'conflict') throw IdempotencyConflict(idempotencyKey ?? id, { details: { id } });
-    if (backup !== undefined) await this.#save(task, origin, { digest, budget }, answer.outcome);
+    const outcome =
+      answer.outcome === 'conflict' && (await this.#isAdopted(task, origin)) ? 'duplicate' : answer.outcome;
+    if (outcome === 'conflict') throw IdempotencyConflict(idempotencyKey ?? id, { details: { id } });
+    if (backup !== undefined) await this.#save(task, origin, { digest, budget }, outcome);
     return answer.outcome === 'deduplicated' ? { id: answer.id, deduplicated: true } : { id, deduplicated: false };
+  }
+
+  /**
+   * Whether this task was stored again from its message, after Redis lost it. The message lacks the digest of the submission, so the
+   * bodies are compared instead.
+   */
+  async #isAdopted(task: NewTask, origin: Origin): Promise<boolean> {
+    const body = await this.#parts.tasks.body(task.id);
+    if (body === undefined || !isSameTask(body, task)) return false;
+    const { outcome } = await this.#store(task, origin, 'adopted');
+    return outcome === 'duplicate' || outcome === 'accepted';
   }
 
   /** Copies a task to the backup, if `outcome` says that it is stored. */

@@ -20,8 +20,14 @@ export function leftInboxes({ ports, emitter, config }: Instance): Service[] {
   /** The agents that left, and until when their inboxes are checked, by the monotonic clock. */
   const left = new Map<string, number>();
   /** If this fails, or the notification that the agent left is lost, the messages move on when they expire. */
-  const empty = (agent: string): void =>
-    inBackground(emitter, 'inbox', emptyInbox({ bus, prefix: config.MUSTER_PREFIX }, agent));
+  const empty = (agent: string): void => {
+    const until = left.get(agent);
+    const emptied = emptyInbox({ bus, prefix: config.MUSTER_PREFIX }, agent).then((exists) => {
+      // Nothing returns to a removed inbox, and RabbitMQ logs an error for each question about it.
+      if (!exists && left.get(agent) === until) left.delete(agent);
+    });
+    inBackground(emitter, 'inbox', emptied);
+  };
   const follow = (change: RegistryChange): void => {
     if (change.kind === 'joined') left.delete(change.agent.agent_id);
     // If another process replaced the agent, it uses the same inbox.
@@ -42,24 +48,22 @@ export function leftInboxes({ ports, emitter, config }: Instance): Service[] {
 }
 
 /**
- * Moves the messages of an inbox to `muster.rescue`, where a manager checks in the store whether other agents may run them. Resolves to the
- * number of messages.
+ * Moves the messages of an inbox to `muster.rescue`, where a manager checks in the store whether other agents may run them. Resolves to
+ * whether the inbox exists.
  */
-export async function emptyInbox({ bus, prefix }: { bus: Bus; prefix: string }, agentId: string): Promise<number> {
+export async function emptyInbox({ bus, prefix }: { bus: Bus; prefix: string }, agentId: string): Promise<boolean> {
   const queue = inboxQueue(prefix, agentId);
-  if ((await bus.inspect(queue)) === undefined) return 0;
+  if ((await bus.inspect(queue)) === undefined) return false;
   const staying: Delivery[] = [];
-  let moved = 0;
   try {
     for (;;) {
       const delivery = await bus.get(queue);
-      if (delivery === undefined) return moved;
+      if (delivery === undefined) return true;
       if (isAddressed(delivery)) {
         staying.push(delivery);
         continue;
       }
       await replace(bus, delivery, exchangeName(prefix, 'rescue'), '');
-      moved += 1;
     }
   } finally {
     // Published again instead of requeued: all managers do this every few seconds, and RabbitMQ drops a message that was requeued 20 times.

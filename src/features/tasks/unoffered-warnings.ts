@@ -1,6 +1,7 @@
 // Warns about submitted tasks that wait because no agent offers their capability, with one event task.unoffered for each capability. It
 // checks the registry 1 s after a submission, so that an agent that starts together with the client has time to register.
 
+import { AsyncResource } from 'node:async_hooks';
 import type { Cancel, Clock } from '../../base/clock.js';
 import { reportFailure } from '../../base/service.js';
 import type { Emitter } from '../../telemetry/emitter.js';
@@ -25,8 +26,8 @@ export class OfferWatch {
   readonly #parts: OfferWatchParts;
   /** When each capability was checked last, by the monotonic clock. */
   readonly #looked = new Map<string, number>();
-  /** The capabilities to check next, each with its first task. */
-  #waiting = new Map<string, string>();
+  /** The capabilities to check next, each with its first task, and the context of that submission: the log line gets its trace id. */
+  #waiting = new Map<string, { readonly task: string; readonly context: AsyncResource }>();
   #cancel: Cancel | undefined;
 
   constructor(parts: OfferWatchParts) {
@@ -39,7 +40,7 @@ export class OfferWatch {
     if (now - (this.#looked.get(capability) ?? Number.NEGATIVE_INFINITY) < AGAIN_MS) return;
     if (this.#looked.size >= MOST_REMEMBERED) this.#looked.clear();
     this.#looked.set(capability, now);
-    this.#waiting.set(capability, task);
+    this.#waiting.set(capability, { task, context: new AsyncResource('muster.submission') });
     this.#cancel ??= clock.after(LOOK_MS, () => void this.#look());
   }
 
@@ -62,11 +63,11 @@ export class OfferWatch {
     this.#cancel = undefined;
     try {
       for (const { capability, alike } of unofferedOf(waiting.keys(), await agents.all())) {
-        const task = waiting.get(capability)!;
+        const { task, context } = waiting.get(capability)!;
         // An agent may have started, run the task and stopped since.
         const { status } = (await tasks.find(task)) ?? {};
         if (status === undefined || status === 'running' || isFinal(status)) continue;
-        emitter.emit('task.unoffered', { task, capability, alike });
+        context.runInAsyncScope(() => emitter.emit('task.unoffered', { task, capability, alike }));
       }
     } catch (error) {
       reportFailure(emitter, 'offer watch', error);

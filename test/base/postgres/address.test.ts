@@ -13,11 +13,21 @@ it.each([
     'postgres://db/?sslmode=no-verify&options=endpoint%3Da',
     { host: 'db', port: 5432, options: 'endpoint=a', tls: true },
   ],
+  ['postgres:///?host=/run/postgresql&port=5433', { host: '/run/postgresql', port: 5433, tls: false }],
+  ['postgres://bob@db?user=ann&password=a%26b', { host: 'db', port: 5432, user: 'ann', password: 'a&b', tls: false }],
+  [
+    'postgres://ann:a,b@/muster?host=/cloudsql/project:region:db',
+    { host: '/cloudsql/project:region:db', port: 5432, user: 'ann', password: 'a,b', database: 'muster', tls: false },
+  ],
 ])('reads %s', (url, address) => expect(parsePostgresUrl(url)).toEqual(address));
 
 it.each([
   ['postgres://ann:se/cret@db/a', 'is not a URL'],
   ['postgres://ann:50%@db/a', 'has a % that begins no encoded character'],
+  ['postgres://ann:s,e/cret@db/a', 'is not a URL'],
+  ['postgres://ann:secret@a:5432,b:5432/a', 'names several hosts'],
+  ['postgres://ann:secret@/a?host=a,b', 'names several hosts'],
+  ['postgres://localhost/a?port=secret', 'has a port that is not a number'],
 ])('says what is wrong with %s, without the password', (url, problem) => {
   expect(parsePostgresUrl(url)).toContain(problem);
   expect(() => loadConfig({ MUSTER_POSTGRES_URL: url }, '/')).toThrow(problem);

@@ -37,6 +37,14 @@ describeWithPostgres('PostgreSQL', () => {
     expect(await first!.query(`SELECT count(*)::int AS n FROM ${first!.schema}.notes`)).toEqual([{ n: 10 }]);
   });
 
+  it('leaves a connection that refuses writes, as one to a former primary does', async () => {
+    const postgres = connect(freshPrefix());
+    const write = () => postgres.query(`CREATE SCHEMA ${postgres.schema}`);
+    await postgres.query('SET default_transaction_read_only = on');
+    await expect(write()).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' });
+    await expect(write()).resolves.toEqual([]);
+  });
+
   it('brings them to a newer version, while a process of the older one goes on', async () => {
     const prefix = freshPrefix();
     const older = connect(prefix).tables('notes', [ONE]);

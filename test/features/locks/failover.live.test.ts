@@ -69,6 +69,25 @@ it('a first replica changes nothing; when it takes over, nobody gets a lock, and
   expect(tickets).toMatchObject([{ outcome: 'gone' }, { outcome: 'held', token }, { outcome: 'held' }]);
 });
 
+it('a restart is noticed where scripts may not call INFO, and nothing else is taken for one', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'muster-no-info-'));
+  const redisLines = ['appendfsync always', 'user app on >secret ~* &* +@all -info'];
+  const server = await startServices({ directory, rabbitmq: false, redisLines });
+  servers.push(server);
+  const redis = await openRedis({ url: `redis://app:secret@${new URL(server.redisUrl!).host}`, name: 'app' });
+  connections.push(redis);
+  const store = new RedisLockStore(redis, redis, keys);
+  for (let n = 0; n < 200; n++)
+    expect(await store.ask(question(`t${n}`, `env:${n}`))).toMatchObject({ outcome: 'held' });
+  await server.killRedis();
+  await server.restartRedis();
+  await redis.ping();
+  expect(await store.ask(question('next', 'env:free'))).toMatchObject({
+    outcome: 'waits',
+    recoversAt: expect.any(Number),
+  });
+});
+
 it('a Redis that is away stays down for holders, however often they try to connect', async () => {
   const { store, server } = await start('away');
   const states: NoticeConnection[] = [];

@@ -8,6 +8,7 @@ const AT = '2026-01-02T03:04:05.000Z';
 const QUIET: Fleet = {
   nowMs: Date.parse(AT),
   broker: 'ready',
+  servers: [],
   managers: 1,
   agents: [],
   waiting: new Map(),
@@ -195,4 +196,35 @@ it('has the numbers of the last minutes, also of a capability that nobody offers
     { capability: 'a', completed: [...before, 18, 19], dead: [...before, 1, 1], last_minute: 18 },
   ]);
   expect(capabilities[0]!.typical_ms! / 100).toBeCloseTo(1, 0);
+});
+
+describe('tasks that wait beside free slots', () => {
+  const since = QUIET.nowMs - 30_000;
+  const STALLED: Fleet = {
+    ...QUIET,
+    agents: [agent('ann', ['greet']), agent('bob', ['other'])],
+    waiting: new Map([['greet', { ...waits(4), since }]]),
+  };
+  const stalls = (change: Partial<Fleet>) =>
+    overviewOf({ ...STALLED, ...change }).needs.filter(({ kind }) => kind === 'stalled');
+  const ann = (more: Partial<AgentRecord>) => ({ agents: [agent('ann', ['greet'], more)] });
+
+  it('are reported with the agents that should take them', () => {
+    expect(stalls({ successes: new Map([['greet', new Date(since).toISOString()]]) })).toMatchObject([
+      { title: 'ann has free slots for greet, but 4 tasks wait', count: 4, since: new Date(since).toISOString() },
+    ]);
+  });
+
+  it.each<[string, Partial<Fleet>]>([
+    ['they are recent', { waiting: new Map([['greet', { ...waits(4), since: since + 1 }]]) }],
+    ['they are for particular agents', { waiting: new Map([['greet', waits(4)]]) }],
+    ['others complete', { successes: new Map([['greet', new Date(since + 1).toISOString()]]) }],
+    ['RabbitMQ is down', { broker: 'unreachable' }],
+    ['they are paused', { paused: new Map([['greet', {}]]) }],
+    ['their breaker is open', { breakers: [{ name: 'capability:greet', state: { state: 'open', since } } as never] }],
+    ['the agent is full', ann({ in_flight: 2 })],
+    ['the agent is offline', ann({ status: 'offline' })],
+    ['the agent drains', ann({ draining: true })],
+    ["the agent's breaker is open", ann({ open_breakers: ['greet'] })],
+  ])('are not reported if %s', (_, change) => expect(stalls(change)).toEqual([]));
 });

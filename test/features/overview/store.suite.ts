@@ -45,6 +45,15 @@ export function testOverviewStore(make: () => Promise<OverviewWorld>): void {
     expect(await counted(9, 100)).toEqual([0, {}]);
   });
 
+  it('knows since when tasks wait, except those for one agent', async () => {
+    await stage.submit('own', { capability: 'docs', assignedTo: 'ann' });
+    await stage.submit('first', { capability: 'build', priority: 3 });
+    const since = world.now();
+    world.pass(5000);
+    await stage.submit('second', { capability: 'build', priority: 0 });
+    expect(Object.fromEntries((await store.countReady(0, 100)).oldest)).toEqual({ build: since });
+  });
+
   it('counts what instances run', async () => {
     await submitMany(3, 'build', 0);
     await submitMany(1, 'test', 0);
@@ -104,10 +113,11 @@ export function testOverviewStore(make: () => Promise<OverviewWorld>): void {
     await submitMany(3, 'rare', 3);
     const ready = new ReadyCount();
     const next = async (ms: number) => Object.fromEntries(await ready.next(store, ms));
-    expect(await next(0)).toEqual({ build: { tasks: 2000, isMore: true } });
-    const whole = { build: { tasks: 2000, isMore: true }, rare: { tasks: 3, isMore: true } };
+    const build = { tasks: 2000, isMore: true, since: expect.any(Number) };
+    expect(await next(0)).toEqual({ build });
+    const whole = { build, rare: { ...build, tasks: 3 } };
     expect(await next(1000)).toEqual(whole);
     expect(await next(2000)).toEqual(whole);
-    expect(await next(60_000)).toEqual({ build: { tasks: 2000, isMore: true } });
+    expect(await next(60_000)).toEqual({ build });
   });
 }

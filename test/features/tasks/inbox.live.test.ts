@@ -47,10 +47,8 @@ describe.each(Object.entries(opened))('an inbox %s whose agent left', (_, open) 
   it('keeps what is addressed to it, however often managers look, and lets the rest go', async () => {
     await place({ assigned_to: 'gone' });
     await place({});
-    let moved = 0;
     // Given back so often, RabbitMQ would have dropped it after the twentieth time.
-    for (let look = 0; look < 26; look++) moved += await emptyInbox({ bus, prefix }, 'gone');
-    expect(moved).toBe(1);
+    for (let look = 0; look < 26; look++) await emptyInbox({ bus, prefix }, 'gone');
     await holds(inboxQueue(prefix, 'gone'), 1);
     await holds(rescueQueue(prefix), 1);
     const kept = await bus.get(inboxQueue(prefix, 'gone'));

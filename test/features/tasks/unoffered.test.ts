@@ -1,6 +1,9 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import fc from 'fast-check';
 import { similarNames } from '../../../src/base/closest.js';
 import { unofferedOf, unofferedText } from '../../../src/features/tasks/rules/unoffered.js';
+import { OfferWatch } from '../../../src/features/tasks/unoffered-warnings.js';
+import { connect } from '../../../src/index.js';
 
 const OFFERED = ['greet', 'code-review', 'run-tests', 'deploy', 'build', 'build-docs'];
 
@@ -37,5 +40,24 @@ it('names each capability that nobody offers once, and what to do', () => {
   expect(missing.map(unofferedText)).toEqual([
     "No agent offers 'gret': its tasks wait until one does. Did you mean 'greet'?",
     "No agent offers 'translate': its tasks wait until one does. 'muster agent list' shows what is offered; 'muster agent run FILE' starts an agent",
+  ]);
+});
+
+it('warns in the context of each submission, from which the log takes its trace id', async () => {
+  const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+  const { ports, emitter } = client.instance;
+  const watch = new OfferWatch({ ...ports, emitter });
+  const context = new AsyncLocalStorage<string>();
+  const seen: unknown[] = [];
+  emitter.on((event) => void (event.event === 'task.unoffered' && seen.push([event.capability, context.getStore()])));
+  for (const name of ['first', 'second']) {
+    const { id } = await client.submit(name);
+    context.run(name, () => watch.submitted(name, id));
+  }
+  await watch.stop();
+  await client.close();
+  expect(seen).toEqual([
+    ['first', 'first'],
+    ['second', 'second'],
   ]);
 });

@@ -71,3 +71,23 @@ it('keeps the queues of an agent that came without asking, as those of earlier v
   expect(told.filter(({ event }) => event === 'queue.removed')).toEqual([]);
   expect(await bus.inspect(QUEUE)).toEqual({ messages: 1, consumers: 0 });
 });
+
+it('asks only once for missing queues beside one that has messages, and still removes them later', async () => {
+  const { ports, unused, told, until } = stage();
+  const { bus } = ports;
+  const topology = capabilityTopology(PREFIX, 'build');
+  await bus.declare(baseTopology(PREFIX));
+  await bus.declare({ ...topology, queues: topology.queues.filter(({ name }) => name === QUEUE), bindings: [] });
+  await bus.publish({ exchange: '', routingKey: QUEUE, body: Buffer.from('{}') });
+  const inspect = jest.spyOn(bus, 'inspect');
+  const asked = (queue: string): number => inspect.mock.calls.filter(([name]) => name === queue).length;
+  const missing = taskQueue(PREFIX, 'build', 0);
+  unused.start();
+  await until(() => asked(QUEUE) >= 5);
+  expect(asked(missing)).toBe(1);
+  await bus.declare(topology);
+  (await bus.get(QUEUE))!.ack();
+  await until(() => told.some(({ event }) => event === 'queue.removed'));
+  expect(await bus.inspect(missing)).toBeUndefined();
+  await unused.stop();
+});

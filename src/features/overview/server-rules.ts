@@ -1,0 +1,119 @@
+// Judges what RabbitMQ, Redis and its Sentinels report about themselves. Pure functions: servers.ts collects the data.
+import { count, list } from '../tasks/rules/why-snapshot.js';
+
+export type Fields = Readonly<Record<string, string>>;
+
+export interface ServerProblem {
+  /** The name of the check in `muster doctor`. */
+  readonly check: string;
+  readonly cause: string;
+  readonly effect: string;
+  readonly next: string;
+}
+
+export interface RedisServer {
+  /** The fields of INFO. */
+  readonly info: Fields;
+  /** The response to CLUSTER NODES, in a cluster that allows it. */
+  readonly clusterNodes?: string | undefined;
+}
+
+export type SentinelView =
+  | { readonly where: string; readonly error: string }
+  | {
+      readonly where: string;
+      readonly primary: Fields;
+      readonly replicas: readonly Fields[];
+      readonly others: readonly Fields[];
+    };
+
+export interface BrokerNode {
+  readonly name: string;
+  readonly running: boolean;
+}
+
+/** Adds the user `default` to the address: without a user, redis-cli would log in with the empty name. */
+export const REDIS_CLI = 'redis-cli -u "$(echo "$REDIS_URL" | sed s,//:,//default:,)"';
+
+const are = (names: readonly string[]): string => `${list(names)} ${names.length === 1 ? 'is' : 'are'}`;
+const unique = (names: readonly string[]): string[] => [...new Set(names)].sort();
+
+export function redisProblems({ info, clusterNodes = '' }: RedisServer): ServerProblem[] {
+  const problems: ServerProblem[] = [];
+  const policy = info.maxmemory_policy ?? 'noeviction';
+  if (policy !== 'noeviction')
+    problems.push({
+      check: 'store eviction',
+      cause: `maxmemory-policy is ${policy}`,
+      effect: 'when its memory is full, Redis deletes tasks',
+      next: `${REDIS_CLI} config set maxmemory-policy noeviction`,
+    });
+  const failed = clusterNodes.split('\n').flatMap((line) => {
+    const [, address = '', flags = ''] = line.split(' ');
+    return /\bfail\b/.test(flags) ? [address.split('@')[0]!] : [];
+  });
+  if (failed.length > 0)
+    problems.push({
+      check: 'store cluster',
+      cause: `Redis Cluster node ${are(failed.sort())} down`,
+      effect: 'the next failure may leave data without a node',
+      next: 'start the node, or remove it with CLUSTER FORGET',
+    });
+  return problems;
+}
+
+/** For a primary that this process can use. */
+export function sentinelProblems(views: readonly SentinelView[]): ServerProblem[] {
+  const problems: ServerProblem[] = [];
+  const add = (cause: string, effect: string, next: string): void =>
+    void problems.push({ check: 'store failover', cause, effect, next });
+  const isDown = ({ flags = '' }: Fields): boolean => /[so]_down/.test(flags);
+  const placeOf = ({ ip, port }: Fields): string => `${ip}:${port}`;
+  const answers = views.filter((view) => 'primary' in view);
+  const silent = views.filter((view) => 'error' in view);
+  // A Sentinel that cannot log in sees all servers as down.
+  const blind = answers.filter(({ primary }) => isDown(primary)).map(({ where }) => where);
+  const seeing = answers.filter(({ primary }) => !isDown(primary));
+  if (blind.length > 0)
+    add(
+      `Sentinel ${are(blind)} unable to reach the primary of Redis, or to log in there`,
+      'no replica may take over if the primary fails',
+      'if the password of Redis was changed, set it at each Sentinel: SENTINEL SET <name> auth-pass <password>',
+    );
+  // Sentinels may know each other by other names than those in REDIS_URL, so only one of both lists is shown.
+  const lost =
+    silent.length > 0
+      ? silent.map(({ where, error }) => `${where} (${error})`)
+      : unique(seeing.flatMap(({ others }) => others.filter(isDown).map(placeOf)));
+  if (lost.length > 0)
+    add(
+      `Sentinel ${are(lost)} unavailable`,
+      'a failover of Redis needs a majority of the Sentinels',
+      "start the Sentinel; if it was removed, run 'SENTINEL RESET *' at the others, and correct REDIS_URL",
+    );
+  const replicas = seeing.flatMap((view) => view.replicas);
+  const broken = unique(replicas.filter((one) => isDown(one) || one['master-link-status'] !== 'ok').map(placeOf));
+  if (broken.length > 0)
+    add(
+      `Redis replica ${are(broken)} down, or not following the primary`,
+      'fewer replicas can take over, and without any, Redis may refuse changes',
+      "start the replica and check its masterauth; if it was removed, run 'SENTINEL RESET *' at each Sentinel",
+    );
+  if (seeing.length > 0 && replicas.length === 0)
+    add('the Sentinels know no replica of Redis', 'nothing can take over if the primary fails', 'start a replica');
+  return problems;
+}
+
+export function brokerProblems(nodes: readonly BrokerNode[]): ServerProblem[] {
+  const down = nodes.filter(({ running }) => !running).map(({ name }) => name);
+  // If all are down, RabbitMQ is reported as unreachable.
+  if (down.length === 0 || down.length === nodes.length) return [];
+  return [
+    {
+      check: 'broker cluster',
+      cause: `RabbitMQ node ${are(down)} down`,
+      effect: `only ${nodes.length - down.length} of ${count(nodes.length, 'node')} left, and queues stop without a majority`,
+      next: 'rabbitmq-diagnostics cluster_status',
+    },
+  ];
+}

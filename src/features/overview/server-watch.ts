@@ -1,0 +1,18 @@
+// The manager's service that logs degraded servers, so that they are noticed without anyone asking.
+import { repeat, type Service } from '../../base/service.js';
+import type { Instance } from '../instance.js';
+import { serverProblems } from './servers.js';
+
+const CHECK_MS = 60_000;
+
+/** Reports each problem once, and again if it returns. */
+export function serverWatch({ ports, config, emitter }: Instance): Service {
+  let known = new Set<string>();
+  const turn = async (signal: AbortSignal): Promise<void> => {
+    const problems = await serverProblems(ports.overviews, config);
+    if (signal.aborted) return;
+    for (const problem of problems) if (!known.has(problem.cause)) emitter.emit('server.degraded', problem);
+    known = new Set(problems.map(({ cause }) => cause));
+  };
+  return repeat('servers', turn, { clock: ports.clock, emitter, everyMs: CHECK_MS });
+}

@@ -1,0 +1,92 @@
+// Finds servers that answer, but may lose data or not survive the next failure. For the overview, `muster doctor` and the log of managers.
+import { Redis } from 'ioredis';
+import { dial } from '../../base/bus/dial.js';
+import type { Config } from '../../base/config.js';
+import { errorMessage } from '../../base/error-record.js';
+import { type HostPort, parseRedisUrl, placeText, type RedisAddress } from '../../base/redis/address.js';
+import { DirectConnector } from '../../base/redis/connectors.js';
+import { clientTls } from '../../base/tls.js';
+import { openManagement } from '../access/management.js';
+import {
+  type BrokerNode,
+  brokerProblems,
+  type Fields,
+  redisProblems,
+  type SentinelView,
+  type ServerProblem,
+  sentinelProblems,
+} from './server-rules.js';
+import type { OverviewStore } from './store.js';
+
+type SentinelAddress = Extract<RedisAddress, { kind: 'sentinel' }>;
+
+const TIMEOUT_MS = 3000;
+
+/** Rejects with STORE_UNAVAILABLE if Redis does not answer. */
+export async function serverProblems(overviews: OverviewStore, config: Config): Promise<ServerProblem[]> {
+  const redis = await overviews.server();
+  if (redis === undefined) return [];
+  const address = parseRedisUrl(config.REDIS_URL!) as RedisAddress;
+  const [sentinels, addresses, members] = await Promise.all([
+    address.kind === 'sentinel'
+      ? Promise.all(address.sentinels.map((place) => askSentinel(place, address, config)))
+      : [],
+    tryBrokers(config),
+    listBrokers(config),
+  ]);
+  return [...redisProblems(redis), ...sentinelProblems(sentinels), ...brokerProblems(members ?? addresses)];
+}
+
+async function askSentinel(place: HostPort, address: SentinelAddress, config: Config): Promise<SentinelView> {
+  const { name, sentinelPassword: password, tls } = address;
+  const sentinel = new Redis({
+    ...place,
+    ...(password === undefined ? {} : { password }),
+    ...(tls ? { tls: { ...clientTls(config) } } : {}),
+    Connector: DirectConnector as never,
+    retryStrategy: () => null,
+    connectTimeout: TIMEOUT_MS,
+    commandTimeout: TIMEOUT_MS,
+    disconnectTimeout: 250,
+    enableReadyCheck: false,
+    disableClientInfo: true,
+  });
+  // ioredis rejects commands with 'Connection is closed', and reports the cause by this event.
+  let cause: Error | undefined;
+  sentinel.on('error', (error: Error) => {
+    cause ??= error;
+  });
+  const where = placeText(place);
+  try {
+    const [primary, replicas, others] = (await Promise.all(
+      ['MASTER', 'REPLICAS', 'SENTINELS'].map((what) => sentinel.call('SENTINEL', what, name)),
+    )) as [string[], string[][], string[][]];
+    return { where, primary: fieldsOf(primary), replicas: replicas.map(fieldsOf), others: others.map(fieldsOf) };
+  } catch (error) {
+    return { where, error: errorMessage(cause ?? error) };
+  } finally {
+    sentinel.disconnect();
+  }
+}
+
+const fieldsOf = (pairs: readonly string[]): Fields =>
+  Object.fromEntries(pairs.flatMap((name, i) => (i % 2 === 0 ? [[name, pairs[i + 1]!]] : [])));
+
+/** Logs in at each of several addresses. The state of the connection already tells whether a single one works. */
+async function tryBrokers(config: Config): Promise<BrokerNode[]> {
+  const urls = config.AMQP_URL!.split(',').map((url) => new URL(url));
+  if (urls.length === 1) return [];
+  const tryOne = async (url: URL): Promise<void> => {
+    const model = await dial(url, { ...clientTls(config), timeout: TIMEOUT_MS });
+    await model.on('error', () => undefined).close();
+  };
+  const tried = await Promise.allSettled(urls.map(tryOne));
+  return urls.map(({ host }, i) => ({ name: host, running: tried[i]!.status === 'fulfilled' }));
+}
+
+/** All nodes of the cluster, which only the management API knows. `muster doctor` reports if that API fails. */
+async function listBrokers({ MUSTER_MANAGEMENT_URL: url }: Config): Promise<BrokerNode[] | undefined> {
+  if (url === undefined) return undefined;
+  const nodes = openManagement(url, TIMEOUT_MS).get('/nodes?columns=name,running');
+  return (await nodes.catch(() => undefined)) as BrokerNode[] | undefined;
+}

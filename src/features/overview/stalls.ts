@@ -1,0 +1,40 @@
+// Finds capabilities whose tasks wait although agents have free slots, and nothing explains it. Pure functions.
+import { fleetBreaker } from '../breakers/rules.js';
+import type { AgentRecord } from '../registry/contract.js';
+import type { Fleet } from './rules.js';
+
+/** Longer than a failover or a reconnect takes. */
+const STALL_MS = 30_000;
+
+export interface Stall {
+  readonly capability: string;
+  /** ms since when its oldest task is ready. */
+  readonly since: number;
+  /** The agents that could run its tasks now. */
+  readonly free: readonly string[];
+}
+
+type Seen = Pick<Fleet, 'nowMs' | 'broker' | 'agents' | 'waiting' | 'paused' | 'breakers' | 'successes'>;
+
+/** A capability that completes tasks is never stalled: behind a backlog, slots are free for moments between two tasks. */
+export function stallsOf({ nowMs, broker, agents, waiting, paused, breakers, successes }: Seen): Stall[] {
+  if (broker !== 'ready') return [];
+  const open = new Set(breakers.filter(({ state }) => state && state.state !== 'closed').map(({ name }) => name));
+  return [...waiting].flatMap(([capability, { since }]) => {
+    if (since === undefined || paused.has(capability) || open.has(fleetBreaker(capability))) return [];
+    const completedAt = Date.parse(successes.get(capability) ?? '') || 0;
+    if (nowMs - Math.max(since, completedAt) < STALL_MS) return [];
+    const free = agents.filter((agent) => isFreeFor(agent, capability)).map(({ agent_id }) => agent_id);
+    return free.length === 0 ? [] : [{ capability, since, free }];
+  });
+}
+
+function isFreeFor(agent: AgentRecord, capability: string): boolean {
+  return (
+    agent.status !== 'offline' &&
+    !agent.draining &&
+    agent.in_flight < agent.capacity &&
+    agent.open_breakers?.includes(capability) !== true &&
+    agent.capabilities.some(({ name }) => name === capability)
+  );
+}

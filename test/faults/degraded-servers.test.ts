@@ -1,0 +1,129 @@
+// Servers that answer, but are degraded or restricted like managed ones: `muster status` and `muster doctor` say so.
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { openRedis } from '../../src/base/redis/client.js';
+import type { Finding } from '../../src/cli/doctor-findings.js';
+import { connect } from '../../src/client/connect.js';
+import { planRedis } from '../../src/features/access/apply-redis.js';
+import type { Need } from '../../src/features/overview/contract.js';
+import { serverWatch } from '../../src/features/overview/server-watch.js';
+import { freePorts } from '../../src/local/ports.js';
+import { type ServiceOptions, startServices } from '../../src/local/services.js';
+import { environmentOf, json } from '../cli/terminal.js';
+import { eventually } from '../support/eventually.js';
+import { RedisCluster } from '../support/redis-cluster.js';
+import { SentinelGroup } from '../support/sentinel-group.js';
+import { TcpProxy } from '../support/tcp-proxy.js';
+import { type Settings, type World, type WorldOptions, world } from '../support/world.js';
+
+jest.setTimeout(180_000);
+
+const cleanups: (() => Promise<unknown>)[] = [];
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+});
+
+async function start(options: Omit<ServiceOptions, 'directory'>) {
+  const services = await startServices({ directory: mkdtempSync(join(tmpdir(), 'muster-degraded-')), ...options });
+  cleanups.push(() => services.stop());
+  return services;
+}
+
+async function open(options: WorldOptions): Promise<World> {
+  const w = await world(options);
+  cleanups.push(() => w.close());
+  return w;
+}
+
+async function warnings(w: World, more: Settings = {}): Promise<Finding[]> {
+  const { document } = await json(['doctor'], { ...environmentOf(w), ...more } as never);
+  return document.findings.filter(({ level }: Finding) => level === 'warning');
+}
+
+/** Waits until status reports exactly these problems, and expects doctor to warn of them too. */
+async function expectDegraded(w: World, causes: readonly string[], more: Settings = {}): Promise<void> {
+  const titles = async (): Promise<string[]> => {
+    const { document } = await json(['status'], { ...environmentOf(w), ...more } as never);
+    return document.needs.filter(({ kind }: Need) => kind === 'server_degraded').map(({ title }: Need) => title);
+  };
+  const seen = await eventually(
+    titles,
+    (found) => found.length === causes.length && causes.every((cause, i) => found[i]!.includes(cause)),
+    { everyMs: 500 },
+  );
+  expect((await warnings(w, more)).map(({ cause }) => cause)).toEqual(expect.arrayContaining(seen));
+}
+
+it('a Redis that evicts is reported, by managers too', async () => {
+  const { redisUrl } = await start({ rabbitmq: false });
+  const w = await open({ redisUrl });
+  await expectDegraded(w, []);
+  await w.redis.config('SET', 'maxmemory-policy', 'allkeys-lru');
+  await expectDegraded(w, ['maxmemory-policy is allkeys-lru']);
+  const watch = serverWatch(w.client.instance);
+  void watch.start();
+  cleanups.push(async () => watch.stop());
+  await w.until('server.degraded', { check: 'store eviction' });
+});
+
+it('a dead replica, a dead Sentinel and a Sentinel with an old password are reported', async () => {
+  const group = await SentinelGroup.open();
+  cleanups.push(() => group.stop());
+  const w = await open({ redisUrl: group.url });
+  await expectDegraded(w, []);
+  const [, outdated, dead] = group.sentinels as [number, number, number];
+  const replica = group.servers[2]!;
+  await Promise.all([group.kill(replica), group.kill(dead)]);
+  await group.ask(outdated, (redis) => redis.call('SENTINEL', 'SET', 'muster', 'auth-pass', 'old'), { login: false });
+  await expectDegraded(w, [
+    `Sentinel 127.0.0.1:${outdated} is unable to reach the primary of Redis, or to log in there`,
+    `Sentinel 127.0.0.1:${dead} (`,
+    `Redis replica 127.0.0.1:${replica} is down`,
+  ]);
+});
+
+it('a dead node of a Redis Cluster is reported, and a proxy that hides the cluster is refused', async () => {
+  const cluster = await RedisCluster.open();
+  cleanups.push(() => cluster.stop());
+  const w = await open({ redisUrl: cluster.url() });
+  await expectDegraded(w, []);
+
+  // Without the section `cluster`, the node passes for a single Redis.
+  const hide = (chunk: Buffer) =>
+    Buffer.from(chunk.toString().replace('*1\r\n$4\r\ninfo\r\n', '*2\r\n$4\r\ninfo\r\n$6\r\nserver\r\n'));
+  const proxy = await TcpProxy.start(cluster.url(), hide);
+  cleanups.push(() => proxy.stop());
+  await expect(connect({ settings: { ...w.settings, REDIS_URL: proxy.url } })).rejects.toMatchObject({
+    code: 'INVALID_CONFIG',
+    message: expect.stringContaining('spreads keys over several shards'),
+  });
+
+  const replica = cluster.ports.at(-1)!;
+  await cluster.kill(replica);
+  await expectDegraded(w, [`Redis Cluster node 127.0.0.1:${replica} is down`]);
+});
+
+it('a RabbitMQ address that is down is reported, and doctor finds the limit of messages', async () => {
+  const { amqpUrl } = await start({ redis: false, rabbitmqLines: ['max_message_size = 524288'] });
+  const w = await open({ amqpUrl });
+  const [closed] = await freePorts([undefined]);
+  const AMQP_URL = `${amqpUrl},${amqpUrl!.replace(/:\d+(?=\/|$)/, `:${closed}`)}`;
+  await expectDegraded(w, [`RabbitMQ node 127.0.0.1:${closed} is down`], { AMQP_URL });
+  const sizes = async (more: Settings) => (await warnings(w, more)).filter(({ check }) => check === 'message size');
+  expect(await sizes({})).toMatchObject([{ next: expect.stringContaining('MUSTER_MAX_PAYLOAD=524288') }]);
+  expect(await sizes({ MUSTER_MAX_PAYLOAD: '524288' })).toEqual([]);
+});
+
+it('a Redis without ACL SETUSER is refused with the way around it', async () => {
+  const { redisUrl } = await start({ rabbitmq: false, redisLines: ['user admin on >secret ~* &* +@all -acl|setuser'] });
+  const redis = await openRedis({ url: `redis://admin:secret@${new URL(redisUrl!).host}`, name: 'test' });
+  cleanups.push(async () => redis.disconnect());
+  const users = [{ name: 'muster.manager', rules: ['+get'] }];
+  await expect(
+    planRedis(redis, 'Redis', users, { 'muster.manager': 'own' }, { prefix: 'muster' } as never),
+  ).rejects.toMatchObject({
+    code: 'STORE_REFUSED',
+    message: expect.stringMatching(/^Redis does not let this login manage users: .*acl\|setuser.*leave out --redis/),
+  });
+});
