@@ -20,7 +20,7 @@ import { describeWithPostgres, startPostgres } from '../support/postgres.js';
 
 const ROOT = resolve(__dirname, '../..');
 const PASSWORD = 's3cret';
-const LONG = { withinMs: 120_000, everyMs: 200 };
+const LONG = { withinMs: 60_000, everyMs: 200 };
 const SETTINGS = { MUSTER_LOG_LEVEL: 'silent', MUSTER_TRACES: 'none', MUSTER_LEASE_MS: '6000', MUSTER_DRAIN_MS: '0' };
 
 const folder = mkdtempSync(join(tmpdir(), 'muster-backup-'));
@@ -123,15 +123,21 @@ describeWithPostgres('backup and restore', () => {
 
   it('an installation that is destroyed under load finishes all its work after the restore', async () => {
     let isRestored = false;
-    const booked: string[] = [];
+    const effects: Record<string, string> = {};
+    const note = (id: string, effect: string): null => {
+      effects[id] = `${effects[id] ?? ''}${effect};`;
+      return null;
+    };
     const offers = [
       countingWork(20).offer,
       capability('hold').handle((_, { signal }) => (isRestored ? 'released' : once(signal, 'abort'))),
       capability('flaky').handle(() => (isRestored ? 'recovered' : Promise.reject(new Error('Not yet')))),
       capability('broken').handle(() => Promise.reject(Object.assign(new Error('No'), { retryable: false }))),
       workflow('order', async (_, flow) => {
-        await flow.step('book', () => booked.push(flow.id));
-        return flow.event('paid');
+        await flow.step('book', () => note(flow.id, 'book'), { undo: () => note(flow.id, 'undo') });
+        const payment = await flow.event('paid');
+        if (payment === 'forged') throw Object.assign(new Error('Forged'), { retryable: false });
+        return payment;
       }),
       workflow('journey', async (_, flow) => {
         for (let n = 0; n < 5; n++) {
@@ -162,24 +168,28 @@ describeWithPostgres('backup and restore', () => {
     const retried = await client.submit('flaky', {}, { retry: { max_attempts: 100, base_ms: 5000, factor: 1 } });
     const dead = await client.submit('broken');
     const gated = await client.submit('work', {}, { requiresApproval: true });
-    const [paid, unpaid] = [await client.submit('order'), await client.submit('order')];
+    const order = () => client.submit('order');
+    const [paid, unpaid, cancelled, failed] = await Promise.all([order(), order(), order(), order()]);
     await Promise.all([reaches(held.id, 'running'), reaches(dead.id, 'dead'), reaches(retried.id, 'retrying')]);
-    await Promise.all([paid, unpaid].map(({ id }) => reaches(id, 'suspended')));
+    await Promise.all([paid, unpaid, cancelled, failed].map(({ id }) => reaches(id, 'suspended')));
     const journeys = await Promise.all(Array.from({ length: 10 }, () => client.submit('journey')));
     const load = await submitLoad(client, 30);
 
-    // PostgreSQL is ahead of Redis: it has an event, and a whole workflow, that the snapshot lacks.
+    // PostgreSQL is ahead of Redis: it has the ends of three workflows, and a whole workflow, that the snapshot lacks.
     let late = '';
     await old.run('backup', async () => {
       await client.workflows.send(paid, 'paid', 'cash');
-      late = (await client.submit('order')).id;
-      await Promise.all([client.result(paid), reaches(late, 'suspended')]);
+      await client.workflows.send(failed, 'paid', 'forged');
+      await client.cancel(cancelled);
+      late = (await order()).id;
+      await Promise.all([client.result(paid), reaches(late, 'suspended'), reaches(failed.id, 'dead')]);
     });
     await submitLoad(client, 10);
-    await cleanUp();
+    const destroyed = cleanUp();
 
     const restored = await install();
     cleanups.push(restored.destroy);
+    await destroyed;
     isRestored = true;
     await restored.run('restore');
     client = await connect({ settings: restored.settings });
@@ -200,13 +210,21 @@ describeWithPostgres('backup and restore', () => {
     ]);
     expect(await Promise.all(journeys.map(result))).toEqual(journeys.map(() => 'arrived'));
     await Promise.all([gated, ...load.tasks].map(result));
-    expect(booked.sort()).toEqual([paid.id, unpaid.id, late].sort());
+    await Promise.all([reaches(cancelled.id, 'cancelled'), reaches(failed.id, 'dead')]);
+    await Promise.all([cancelled, failed].map(({ id }) => reaches(`${id}.undo-1`, 'completed')));
     const report = await eventually(
       () => audit(client.instance),
-      ({ conserved }) => conserved,
+      ({ conserved, states }) => conserved && Object.keys(states).sort().join() === 'cancelled,completed,dead',
       LONG,
     );
-    expect(report).toMatchObject({ drift: 0, letters: 1 });
-    expect(Object.keys(report.states).sort()).toEqual(['completed', 'dead']);
+    expect(report).toMatchObject({ drift: 0, letters: 2 });
+    expect(effects).toEqual({
+      [paid.id]: 'book;',
+      [unpaid.id]: 'book;',
+      [late]: 'book;',
+      [cancelled.id]: 'book;undo;',
+      // It runs again like a replayed workflow, which repeats the steps that were undone.
+      [failed.id]: expect.stringMatching(/^(book;undo;){1,2}$/),
+    });
   }, 480_000);
 });

@@ -11,10 +11,18 @@ import { throughOutages } from '../durable/outage.js';
 
 /** The id of the task that undoes the steps of a workflow, or that will once a step with `undo` begins. */
 export function undoTaskOf({ workflow, progress }: History): string {
-  if (workflow.undo !== undefined) return workflow.undo;
-  const { run, key: own } = splitTaskId(workflow.id);
+  return workflow.undo ?? undoTaskId(workflow.id, progress.undone + 1);
+}
+
+/** Whether the history records that this task has undone its steps. */
+export function hasUndone({ workflow, progress }: History, task: string): boolean {
+  return Array.from({ length: progress.undone }, (_, i) => undoTaskId(workflow.id, i + 1)).includes(task);
+}
+
+function undoTaskId(workflow: string, number: number): string {
+  const { run, key: own } = splitTaskId(workflow);
   const of = own.length <= 50 ? own : `${own.slice(0, 33)}-${digestOf([own]).slice(0, 16).toLowerCase()}`;
-  return joinTaskId(run, `${of === '' ? '' : `${of}-`}undo-${progress.undone + 1}`);
+  return joinTaskId(run, `${of === '' ? '' : `${of}-`}undo-${number}`);
 }
 
 export async function submitUndoTask(attempt: Attempt, history: History): Promise<void> {

@@ -21,7 +21,7 @@ import { encodePartially, encodeValue } from '../durable/values.js';
 import { taskEnd } from '../durable/waits.js';
 import { undoContext } from './undo-context.js';
 import { findSteps } from './undo-replay.js';
-import { undoTaskOf } from './undo-task.js';
+import { hasUndone, undoTaskOf } from './undo-task.js';
 import type { WorkflowCode } from './workflow.js';
 
 /** How long after the end of the workflow a step that still runs delays the undoing of earlier steps. */
@@ -50,8 +50,12 @@ export async function undoSteps(
   await throughOutages(client.instance, signal, () => recordEnd(client.instance, id));
   const history = await History.of(attempt.steps.host, id);
   const task = await throughOutages(client.instance, signal, () => client.task(id));
-  // An earlier attempt finished the work, and was lost before it could complete the task.
-  if (attempt.attempt > 1 && history !== undefined && undoTaskOf(history) !== attempt.id)
+  // An earlier attempt finished the work, and was lost before it could complete the task; or Redis has forgotten that attempt.
+  if (
+    history !== undefined &&
+    undoTaskOf(history) !== attempt.id &&
+    (attempt.attempt > 1 || hasUndone(history, attempt.id))
+  )
     return { undone: history.progress.lastUndone };
   // Any client may submit a task with this input.
   if (history === undefined || undoTaskOf(history) !== attempt.id || task === undefined)

@@ -20,8 +20,8 @@ import type { AuditStore, AuditSubject, TaskSnapshot, TaskSubject } from './stor
 
 /** Compares the histories of workflows with their tasks. */
 export interface WorkflowAudit {
-  /** Each finding was seen twice. */
-  findings(run?: string): AsyncIterable<readonly Finding[]>;
+  /** Each finding was seen twice. `suspended`: the ids of suspended tasks. */
+  findings(run: string | undefined, suspended: ReadonlySet<string>): AsyncIterable<readonly Finding[]>;
   check(id: string): Promise<Finding | undefined>;
   /** Stores a lost task again. false: that is not possible. */
   recover(id: string): Promise<boolean>;
@@ -101,6 +101,7 @@ export class Audit {
   #tasks = 0;
   #runs = 0;
   #unsettled = new Set<string>();
+  #suspended = new Set<string>();
   #suspects = new Map<string, AuditSubject>();
   #drift = 0;
   #findings: Finding[] = [];
@@ -125,7 +126,7 @@ export class Audit {
       this.#progress('tasks', this.#tasks + this.#runs);
     }
     await this.#checkSuspects();
-    for await (const findings of this.#parts.workflows.findings(options.run)) this.#report(findings);
+    for await (const findings of this.#parts.workflows.findings(options.run, this.#suspended)) this.#report(findings);
     this.#report(await this.#letters.check(options));
     this.#progress('letters', this.#letters.indexed);
     let queues = 0;
@@ -165,6 +166,7 @@ export class Audit {
     const seen = tasks.length === 0 ? [] : await this.#parts.store.readTasks(tasks);
     seen.forEach((task, i) => {
       if (isItsOwn(tasks[i]!)) this.#count(task);
+      if (task.record?.state === 'suspended') this.#suspended.add(tasks[i]!.task);
       if (checkTask(task).length > 0) this.#suspects.set(keyOf(tasks[i]!), tasks[i]!);
     });
     await this.#letters.addTasks(seen.filter((_, i) => isItsOwn(tasks[i]!)));

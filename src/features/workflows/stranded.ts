@@ -22,8 +22,8 @@ export function strandedWorkflows(instance: Instance): WorkflowAudit {
   const checkAll = async (ids: readonly string[]): Promise<Finding[]> =>
     (await Promise.all(ids.map((id) => check(instance, id)))).flatMap((finding) => finding ?? []);
   return {
-    async *findings(run) {
-      for await (const ids of unfinished(instance)) {
+    async *findings(run, suspended) {
+      for await (const ids of candidates(instance, suspended)) {
         const suspects = await checkAll(ids.filter((id) => run === undefined || splitTaskId(id).run === run));
         if (suspects.length === 0) continue;
         await sleep(instance.ports.clock, RECHECK_MS);
@@ -34,6 +34,17 @@ export function strandedWorkflows(instance: Instance): WorkflowAudit {
     check: (id) => check(instance, id),
     recover: async (id) => (await instance.backup?.recover(id)) === true,
   };
+}
+
+/** Workflows that have not ended by their history, or by their task: Redis may have an older state than the history. */
+async function* candidates(instance: Instance, suspended: ReadonlySet<string>): AsyncIterable<readonly string[]> {
+  const others = new Set([...suspended].filter((id) => canOutliveTask(instance, id)));
+  for await (const ids of unfinished(instance)) {
+    for (const id of ids) others.delete(id);
+    yield ids;
+  }
+  const left = [...others];
+  for (let from = 0; from < left.length; from += PAGE) yield left.slice(from, from + PAGE);
 }
 
 async function* unfinished({ backup, ports }: Instance): AsyncIterable<readonly string[]> {
@@ -52,8 +63,20 @@ async function check(instance: Instance, id: string): Promise<Finding | undefine
   const task = await ports.tasks.find(id);
   if (task !== undefined && task.status !== 'suspended') return undefined;
   const history = await ports.workflows.find(id);
-  if (history === undefined || !isUnfinished(history)) return undefined;
+  if (history === undefined) return undefined;
   const about = { subject: id, kind: 'task', harm: RULES.workflow.harm } as const;
+  const wake = (what: string): Finding => ({
+    ...about,
+    rule: 'wake',
+    harm: RULES.wake.harm,
+    what,
+    repair: { do: 'wake', id },
+  });
+  if (task !== undefined && history.ended !== undefined && history.owner === Date.parse(task.submitted_at))
+    return wake(
+      `attempt ${task.attempt} is suspended, but by its history the workflow has ended as ${history.ended.as}`,
+    );
+  if (!isUnfinished(history)) return undefined;
   if (task === undefined) {
     const lost = {
       ...about,
@@ -72,8 +95,7 @@ async function check(instance: Instance, id: string): Promise<Finding | undefine
   const progress = await readProgress(ports.workflows, history);
   const arrived = targets.find((target) => hasArrived(target, history, progress));
   if (arrived === undefined) return undefined;
-  const what = `attempt ${task.attempt} was suspended for '${arrived}', which is in its history`;
-  return { ...about, rule: 'wake', harm: RULES.wake.harm, what, repair: { do: 'wake', id } };
+  return wake(`attempt ${task.attempt} was suspended for '${arrived}', which is in its history`);
 }
 
 function hasArrived(target: string, history: StoredWorkflow, progress: Progress): boolean {

@@ -156,7 +156,7 @@ export const RULES = {
     mend: 'with PostgreSQL, the task is stored again; otherwise a person has to submit it again',
   },
   wake: {
-    law: 'A workflow is not suspended for an event, message, answer or end of a pause that its history has',
+    law: 'A workflow is not suspended for an event, message, answer or end of a pause that its history has, or after its history has ended',
     harm: 'loss',
     mend: 'resumed',
   },
