@@ -103,7 +103,7 @@ export const StoreRefused = defineError(
   (where: string, why: string) =>
     `Redis at ${where} refuses this login: ${why}. Correct user, password and database in REDIS_URL.`,
 );
-export const AclRefused = defineError(
+export const RedisAclRefused = defineError(
   'STORE_REFUSED',
   { status: 401, retryable: false },
   (where: string, why: string) =>

@@ -1,7 +1,7 @@
 // Sets the users of Redis by ACL SETUSER. To compare a user with what it should be in Redis's own notation, a temporary user is created,
 // disabled and without a password, and removed again.
 import type { Redis } from 'ioredis';
-import { AclRefused } from '../../base/errors.js';
+import { RedisAclRefused } from '../../base/errors.js';
 import { storeError } from '../../base/redis/store-errors.js';
 import type { ApplyOptions } from './apply.js';
 import type { Passwords } from './definitions.js';
@@ -94,7 +94,7 @@ export async function makeRedisChanges(
 /** An error response is a refusal. Anything else is a problem of the connection. */
 const refusedBy = (where: string, error: unknown): Error =>
   (error as Error).name === 'ReplyError'
-    ? AclRefused(where, (error as Error).message.trim(), { cause: error })
+    ? RedisAclRefused(where, (error as Error).message.trim(), { cause: error })
     : storeError(error, where);
 
 async function describe(
