@@ -7,10 +7,9 @@ import type { Finding } from '../../src/cli/doctor-findings.js';
 import { connect } from '../../src/client/connect.js';
 import { planRedis } from '../../src/features/access/apply-redis.js';
 import type { Need } from '../../src/features/overview/contract.js';
-import { serverWatch } from '../../src/features/overview/server-watch.js';
 import { freePorts } from '../../src/local/ports.js';
 import { type ServiceOptions, startServices } from '../../src/local/services.js';
-import { environmentOf, json } from '../cli/terminal.js';
+import { environmentOf, json, start as startCommand } from '../cli/terminal.js';
 import { eventually } from '../support/eventually.js';
 import { RedisCluster } from '../support/redis-cluster.js';
 import { SentinelGroup } from '../support/sentinel-group.js';
@@ -61,10 +60,12 @@ it('a Redis that evicts is reported, by managers too', async () => {
   await expectDegraded(w, []);
   await w.redis.config('SET', 'maxmemory-policy', 'allkeys-lru');
   await expectDegraded(w, ['maxmemory-policy is allkeys-lru']);
-  const watch = serverWatch(w.client.instance);
-  void watch.start();
-  cleanups.push(async () => watch.stop());
-  await w.until('server.degraded', { check: 'store eviction' });
+  const manager = startCommand(['manager'], { ...environmentOf(w), MUSTER_LOG_LEVEL: 'warn' });
+  cleanups.push(() => {
+    manager.child.kill('SIGKILL');
+    return manager.ended;
+  });
+  await eventually(manager.err, (log) => /server\.degraded.*allkeys-lru/.test(log));
 });
 
 it('a dead replica, a dead Sentinel and a Sentinel with an old password are reported', async () => {
