@@ -63,7 +63,7 @@ export interface AttemptParts {
   /** Whether the store may give dependents of its tasks to agents with free slots. */
   readonly assigns: () => boolean;
   readonly clientFor: (
-    origin: { traceparent: string; root: string; hops: number },
+    origin: { traceparent: string; root: string; hops: number; parent: string },
     during: Await,
     holder: LockHolder,
     calls: Calls,
@@ -152,7 +152,7 @@ export class Attempt implements Context, EndedAttempt, Host {
 
   get client(): Client {
     const { traceparent, root, hops } = this.#task;
-    const origin = { traceparent, root, hops: hops + 1 };
+    const origin = { traceparent, root, hops: hops + 1, parent: this.id };
     this.#client ??= this.#parts.clientFor(
       origin,
       (...wait) => this.#waitWithClient(...wait),
@@ -300,7 +300,11 @@ export class Attempt implements Context, EndedAttempt, Host {
   readonly sleep: Context['sleep'] = (key, time) => this.#step(({ steps }) => steps.sleep(key, time));
   readonly approval: Context['approval'] = (key, options) => this.#step(({ steps }) => steps.approval(key, options));
   readonly decision: Context['decision'] = (key, options) => this.#step(({ steps }) => steps.decision(key, options));
-  readonly handOff: Context['handOff'] = (to, options) => this.#step(({ handOffs }) => handOffs.handOff(to, options));
+  readonly handOff: Context['handOff'] = async (to, options) => {
+    const declined = await this.#step(({ handOffs }) => handOffs.handOff(to, options));
+    if (declined.by === undefined) await this.client.handoffs.closeExpired(this.id);
+    return declined;
+  };
   readonly spend: Context['spend'] = (used) => spend(this.client.instance.ports.budgets, this.#task.root, used);
   readonly handoffs: Context['handoffs'] = () => this.client.handoffs.list(this.id);
 

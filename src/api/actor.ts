@@ -2,6 +2,7 @@
 
 import type { Config } from '../base/config.js';
 import type { Principal } from '../features/access/contract.js';
+import { authorOf, isOnly } from '../features/access/rules.js';
 import { currentActor } from '../features/journal/actor.js';
 import type { Origin } from '../features/tasks/commands.js';
 
@@ -22,6 +23,5 @@ export const callerOf = ({ kind, id }: Principal): string => `${kind} ${id}`;
  */
 export function originOf({ principal, traceparent }: { principal: Principal; traceparent: string }): Origin {
   if (principal.kind === 'local') return { traceparent };
-  const { kind, id, agent } = principal;
-  return { traceparent, caller: callerOf(principal), author: agent ?? `${kind}:${id}` };
+  return { traceparent, caller: callerOf(principal), author: authorOf(principal), isAgent: isOnly(principal, 'agent') };
 }

@@ -83,7 +83,13 @@ export async function openLiveEvents(
   const { MUSTER_PREFIX: prefix, MUSTER_FEED_LENGTH: length, MUSTER_API_STREAMS: most } = config;
   const reader = new FeedReader({ feed, clock, emitter, quietMs: KEEPALIVE_MS });
   const counter = new ThroughputCounter({ store, clock, names, emitter });
-  const autonomy = new AutonomyCounter({ store: ports.autonomy, clock, names, emitter });
+  const autonomy = new AutonomyCounter({
+    store: ports.autonomy,
+    clock,
+    names,
+    emitter,
+    rootOf: async (id) => (await ports.tasks.find(id))?.root,
+  });
   const onStored: ThroughputCounter['count'] = (events) => {
     counter.count(events);
     autonomy.count(events);

@@ -5,6 +5,7 @@ import { type Caller, type Operation, perform, type StoreQuery } from '../featur
 import { storeReader } from '../features/stores.js';
 import { actorOf, originOf } from './actor.js';
 import { NOTICE_HEADER, noticeHeader } from './notice-header.js';
+import { requireOwnership } from './ownership.js';
 import type { Answer, Call, Method, ResponseSpec, Route } from './route.js';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -56,6 +57,7 @@ async function run(operation: Operation | StoreQuery, call: AnyCall): Promise<An
   const { output, creates, capabilities } = operation;
   const { client } = call;
   const input = inputOf(call) as never;
+  await requireOwnership(operation, call.principal, client.instance.ports, input);
   const later = operation.later?.when(input) === true ? operation.later : undefined;
   const body =
     operation.needs === 'stores'

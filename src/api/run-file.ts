@@ -10,6 +10,7 @@ import type { RunSummary, Waterfall, WaterfallRow } from '../features/tasks/view
 import { operations as threadOperations } from '../features/threads/operations.js';
 import type { WorkflowState, WorkflowStep } from '../features/workflows/contract.js';
 import { operations as workflowOperations } from '../features/workflows/operations.js';
+import { redactPayload } from '../telemetry/redact.js';
 import { pageFile } from './page-files.js';
 
 /** The page asks for so many rows at once; larger runs it shows by capability. */
@@ -26,7 +27,12 @@ export async function runFile(stores: StoreReader, run: string): Promise<string>
   const queries = [...taskOperations, ...runOperations, ...threadOperations, ...workflowOperations].flatMap((each) =>
     each.needs === 'stores' ? [each] : [],
   );
-  const ask: Ask = (id, given) => queries.find((query) => query.id === id)!.run(stores, given as never);
+  // The file is made to be passed on.
+  const ask: Ask = (id, given) =>
+    queries
+      .find((query) => query.id === id)!
+      .run(stores, given as never)
+      .then(redactPayload);
   return html({ run, savedAt: isoTime(await stores.now()), answers: await answersOf(ask, run) });
 }
 

@@ -22,6 +22,7 @@ import { onBodyTimeout, parserError, RECEIVE_TIMEOUT_MS } from './request-timeou
 import type { Answer, Call, Route } from './route.js';
 import { checkBodyType, refuseSocket, sendAnswer, sendProblem } from './send-response.js';
 import type { Services } from './services.js';
+import { shownTo } from './shown.js';
 import { UpgradeFilter } from './upgrade-requests.js';
 
 export interface ServerParts {
@@ -193,7 +194,7 @@ class Server {
         );
         const answer = await route.handle(call);
         watchDelivery(request, reply, answer);
-        return sendAnswer(reply, route, answer);
+        return sendAnswer(reply, route, shownTo(call.principal, route, answer));
       } catch (error) {
         const status = this.sendError(error, request, reply).statusCode;
         if (status >= 500) failSpan(error);

@@ -8,6 +8,7 @@ import { Closed, InvalidInput } from '../base/errors.js';
 import { splitTaskId } from '../base/names.js';
 import { checkOptions } from '../base/options.js';
 import { listLimit } from '../base/paging.js';
+import type { Participant } from '../base/participant.js';
 import { validate } from '../base/validate.js';
 import type { Await, WaitOptions } from '../base/waiting.js';
 import type { Autonomy } from '../features/autonomy/client.js';
@@ -156,7 +157,7 @@ export class Client {
       const { Workflows } =
         require('../features/workflows/client.js') as typeof import('../features/workflows/client.js');
       this.#workflows = new Workflows(this.#instance, {
-        identity: this.identity,
+        ...this.#participant,
         submit: (capability, input, options) => this.submit(capability, input, options),
       });
     }
@@ -168,10 +169,10 @@ export class Client {
     if (this.#coordination === undefined) {
       const { Coordination } =
         require('../features/coordination/client.js') as typeof import('../features/coordination/client.js');
-      const { identity, votes } = this;
       this.#coordination = new Coordination(this.#instance, {
-        identity,
-        votes,
+        ...this.#participant,
+        votes: this.votes,
+        wait: this.#await,
         calls: this.#calls,
         run: (spec) => this.run(spec),
       });
@@ -193,7 +194,7 @@ export class Client {
     if (this.#votes === undefined) {
       const { Votes } = require('../features/votes/client.js') as typeof import('../features/votes/client.js');
       this.#votes = new Votes(this.#instance, {
-        identity: this.identity,
+        ...this.#participant,
         caller: this.#origin?.caller,
         calls: this.#calls,
         wait: (id, options, wait, stateOf) =>
@@ -211,13 +212,18 @@ export class Client {
     return this.#origin?.author ?? this.#instance.identity;
   }
 
+  get #participant(): Participant {
+    const isAgent = this.#origin?.isAgent ?? this.#instance.agentId !== undefined;
+    return { identity: this.identity, isAgent, task: this.#origin?.parent };
+  }
+
   /** Sessions, in which agents investigate something together. */
   get sessions(): Sessions {
     if (this.#sessions === undefined) {
       // Loaded at first use: most processes have no sessions.
       const { Sessions } = require('../features/sessions/client.js') as typeof import('../features/sessions/client.js');
       const { task, began } = this.#holder ?? {};
-      this.#sessions = new Sessions(this.#instance, this.identity, task && `${task}/${began}/`, this.#calls);
+      this.#sessions = new Sessions(this.#instance, this.#participant, task && `${task}/${began}/`, this.#calls);
     }
     return this.#sessions;
   }

@@ -12,6 +12,7 @@ import { type NamesOf, namesBelow } from '../base/redis/keys.js';
 import * as accessErrors from './access/errors.js';
 import { accessKeys } from './access/keys.js';
 import { auditEvents } from './audit/events.js';
+import { autonomyEvents } from './autonomy/events.js';
 import { autonomyKeys } from './autonomy/keys.js';
 import type * as autonomyMetrics from './autonomy/metrics.js';
 import * as riskErrors from './autonomy/risk/errors.js';
@@ -26,6 +27,7 @@ import type * as breakerMetrics from './breakers/metrics.js';
 import * as budgetErrors from './budgets/errors.js';
 import { budgetKeys } from './budgets/keys.js';
 import { coordinationEvents } from './coordination/events.js';
+import { syncKeys } from './coordination/keys.js';
 import * as letterErrors from './dead-letters/errors.js';
 import { letterEvents } from './dead-letters/events.js';
 import { letterKeys } from './dead-letters/keys.js';
@@ -123,6 +125,7 @@ export const KEYS = {
   ...eventKeys,
   ...accessKeys,
   ...voteKeys,
+  ...syncKeys,
   ...budgetKeys,
   ...graphKeys,
   ...threadKeys,
@@ -158,6 +161,7 @@ export const EVENTS = {
   ...voteEvents,
   ...threadEvents,
   ...handoffEvents,
+  ...autonomyEvents,
   ...riskEvents,
   ...routingEvents,
   ...workflowEvents,

@@ -11,6 +11,7 @@ import { MemoryRiskStore } from './autonomy/risk/memory-store.js';
 import { MemoryRoutingStore } from './autonomy/routing/memory-store.js';
 import { MemoryBreakerStore, MemoryBreakerWorld } from './breakers/memory-store.js';
 import { MemoryBudgetStore } from './budgets/memory-store.js';
+import { MemorySyncStore } from './coordination/memory-store.js';
 import { MemoryDeadLetterStore, MemoryLetterWorld } from './dead-letters/memory-store.js';
 import { MemoryReplayStore } from './dead-letters/replays/memory-store.js';
 import { MemoryFeed } from './events/memory-store.js';
@@ -50,6 +51,7 @@ export class MemoryWorld {
   readonly graphs: MemoryGraphStore;
   readonly journal: MemoryJournal;
   readonly votes: MemoryVoteStore;
+  readonly syncs: MemorySyncStore;
   readonly workflows: MemoryWorkflowStore;
   readonly threads: MemoryThreadStore;
   readonly throughput: MemoryThroughputStore;
@@ -99,6 +101,7 @@ export class MemoryWorld {
     this.graphs = new MemoryGraphStore(this.clock, retention);
     this.journal = new MemoryJournal(this.clock);
     this.votes = new MemoryVoteStore(this.clock, retention);
+    this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
     this.threads = new MemoryThreadStore(this.clock, { ...retention, idleMs: options.threadIdleMs });
     this.throughput = new MemoryThroughputStore(this.clock);
@@ -155,6 +158,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     graphs: world.graphs,
     journal: world.journal,
     votes: world.votes,
+    syncs: world.syncs,
     workflows: world.workflows,
     threads: world.threads,
     throughput: world.throughput,

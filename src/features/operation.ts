@@ -3,9 +3,9 @@
 import { z } from 'zod';
 import { validate } from '../base/validate.js';
 import type { Client } from '../client/client.js';
-import type { Role } from './access/contract.js';
+import type { Owners, Role } from './access/contract.js';
 import { type Change, journaled } from './journaled.js';
-import type { StoreReader } from './stores.js';
+import type { StoreReader, Stores } from './stores.js';
 import type { Origin } from './tasks/commands.js';
 
 /** The declaration of an operation. `In`: its input together with the parameters of its path. */
@@ -56,6 +56,8 @@ interface OperationInfo<In> {
   readonly capabilities?: (given: In) => readonly string[];
   /** The agent that the operation acts for; undefined: whoever calls. Credentials of another agent are refused. */
   readonly ofAgent?: (given: In) => string | undefined;
+  /** Who owns the object that it changes. Credentials with the role `agent` must be an owner's. undefined: there is no such object. */
+  readonly owners?: (stores: Stores, given: In) => Promise<Owners | undefined>;
   /** The capabilities that the agent will offer. Credentials that are limited to other capabilities are refused. */
   readonly offers?: (given: In) => readonly string[];
 }

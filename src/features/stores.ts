@@ -9,6 +9,7 @@ import type { AutonomyStore } from './autonomy/store.js';
 import { RedisBreakerStore } from './breakers/redis-store.js';
 import type { BreakerStore } from './breakers/store.js';
 import type { BudgetStore } from './budgets/store.js';
+import type { SyncStore } from './coordination/store.js';
 import type { ReplayStore } from './dead-letters/replays/store.js';
 import type { DeadLetterStore } from './dead-letters/store.js';
 import type { GraphStore } from './graphs/store.js';
@@ -59,6 +60,7 @@ export interface Stores {
   readonly graphs: GraphStore;
   readonly journal: Journal;
   readonly votes: VoteStore;
+  readonly syncs: SyncStore;
   readonly workflows: WorkflowStore;
   readonly budgets: BudgetStore;
   readonly threads: ThreadStore;
@@ -174,6 +176,11 @@ export function redisStores(connections: StoreConnections): Stores {
     votes: atFirstUse(() => {
       const { RedisVoteStore } = require('./votes/redis-store.js') as typeof import('./votes/redis-store.js');
       return new RedisVoteStore(redis, subscriber, keys, options);
+    }),
+    syncs: atFirstUse(() => {
+      const { RedisSyncStore } =
+        require('./coordination/redis-store.js') as typeof import('./coordination/redis-store.js');
+      return new RedisSyncStore(redis, subscriber, keys, options);
     }),
     workflows: atFirstUse(() => {
       if (postgres !== undefined) {

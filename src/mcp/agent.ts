@@ -60,6 +60,7 @@ export class McpAgent {
     return this.#client.onBehalfOf({
       traceparent: newTraceparent(this.#client.instance.ports.random, true),
       author: this.id,
+      isAgent: true,
     });
   }
 

@@ -1,12 +1,24 @@
 // Makes tools from operations: whatever people may ask for over HTTP or with a command, a model may be given too.
 import { z } from 'zod';
+import { requireOwnership } from '../api/ownership.js';
+import type { Call, Route } from '../api/route.js';
+import { ROUTES } from '../api/routes.js';
 import { unknownName } from '../base/closest.js';
 import { InvalidConfig } from '../base/errors.js';
+import { validate } from '../base/validate.js';
 import type { Client } from '../client/client.js';
 import { FEATURES, operationsOf } from '../features/list.js';
 import { checked, type Operation, perform, type StoreQuery } from '../features/operation.js';
 import { storeReader } from '../features/stores.js';
-import type { Tool } from './tools.js';
+import { requirePermission } from './access.js';
+import { MOST_WAIT_S, type Tool } from './tools.js';
+
+/** The routes that are not operations of a feature, and yet need nothing of HTTP. Each has a field for how long it waits. */
+const WAITING_ROUTES: Readonly<Record<string, string>> = {
+  taskResult: 'wait',
+  runResult: 'wait',
+  askAgent: 'timeout_seconds',
+};
 
 /** The tools `muster.<id>` of these operations. Throws INVALID_CONFIG for an unknown id. */
 export function operationTools(client: Client, ids: readonly string[]): readonly Tool[] {
@@ -14,8 +26,14 @@ export function operationTools(client: Client, ids: readonly string[]): readonly
   const all = new Map(FEATURES.flatMap(operationsOf).map((operation) => [operation.id, operation]));
   return ids.map((id) => {
     const operation = all.get(id);
-    if (operation === undefined) throw InvalidConfig(`MUSTER_MCP_OPERATIONS: ${unknownName(id, [...all.keys()])}`);
-    return toolOf(client, operation);
+    if (operation !== undefined) return toolOf(client, operation);
+    const route = ROUTES.find((each) => each.id === id);
+    if (route !== undefined && id in WAITING_ROUTES) return toolOfRoute(route, WAITING_ROUTES[id]!);
+    const why =
+      route === undefined
+        ? unknownName(id, [...all.keys(), ...Object.keys(WAITING_ROUTES)])
+        : `'${id}' works only over HTTP and cannot be a tool; leave it out`;
+    throw InvalidConfig(`MUSTER_MCP_OPERATIONS: ${why}`);
   });
 }
 
@@ -29,14 +47,42 @@ function toolOf(client: Client, operation: Operation | StoreQuery): Tool {
     input: z.looseObject(shape),
     checksInput: true,
     readOnly: operation.path.startsWith('GET '),
-    async run(agent, given: Readonly<Record<string, unknown>>, signal) {
+    async run(agent, given: Readonly<Record<string, unknown>>, signal, principal) {
       const own = checked(operation, given, 'The input') as never;
+      if (principal !== undefined) {
+        requirePermission(principal, `'${id}'`, operation.role, {
+          agent: operation.ofAgent?.(own),
+          offers: operation.offers?.(own),
+        });
+        await requireOwnership(operation, principal, client.instance.ports, own);
+      }
       const answer =
         operation.needs === 'stores'
           ? await operation.run(storeReader(client.instance), own)
           : await perform(operation, { client: agent.client(), actor: agent.id, signal }, own);
       if (operation.output === undefined) return { done: true };
       return typeof answer === 'object' && answer !== null && !Array.isArray(answer) ? answer : { answer };
+    },
+  };
+}
+
+/** `waitField`: limited to what a client waits for. There are no callbacks, since this process does not deliver them. */
+function toolOfRoute({ id, method, summary, params, query, body, handle }: Route, waitField: string): Tool {
+  const { callback_url: _, ...shape } = {
+    ...query?.shape,
+    ...(body as z.ZodObject | undefined)?.shape,
+    ...params?.shape,
+  } as z.ZodRawShape;
+  const seconds = z.number().min(0).max(MOST_WAIT_S).default(10).meta({ description: 'How many seconds to wait.' });
+  return {
+    name: `muster.${id}`,
+    description: summary,
+    input: z.strictObject({ ...shape, [waitField]: seconds }),
+    readOnly: method === 'GET',
+    async run(agent, given: Readonly<Record<string, unknown>>, signal) {
+      const checkedBody = body && validate(body, given, 'The input');
+      const call = { params: given, query: given, body: checkedBody, client: agent.client(), signal };
+      return (await handle(call as unknown as Call<never, never, never>)).body as object;
     },
   };
 }

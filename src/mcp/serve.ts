@@ -18,10 +18,18 @@ export interface ServeOptions extends Pick<McpOptions, 'names' | 'operations'> {
   readonly agentId: string;
   /** Serve over HTTP on this port of 127.0.0.1; 0: any free one. Without it: over stdio. */
   readonly port?: number | undefined;
+  /** The client has no servers, so there are no API keys. */
+  readonly inMemory?: boolean;
 }
 
 /** Rejects with PACKAGE_MISSING, or INVALID_CONFIG for an unknown operation or a port that is taken. */
-export async function serveMcp({ client, agentId, port, ...options }: ServeOptions): Promise<ServedMcp> {
+export async function serveMcp({
+  client,
+  agentId,
+  port,
+  inMemory = false,
+  ...options
+}: ServeOptions): Promise<ServedMcp> {
   const missing = missingPackage('The MCP server');
   if (missing !== undefined) throw missing;
   const { mcpServers } = await import('./server.js');
@@ -30,7 +38,11 @@ export async function serveMcp({ client, agentId, port, ...options }: ServeOptio
   const build = mcpServers({ ...options, client, agent });
   // Failures of tools are reported where they run: these are mistakes of clients, who are told of them.
   const onerror = ({ message }: Error): void => client.instance.emitter.emit('mcp.refused', { error: message });
-  const served = port === undefined ? overStdio(build, onerror) : await overHttp(build, onerror, port);
+  const { openMcpAccess } = await import('./access.js');
+  const served =
+    port === undefined
+      ? overStdio(build, onerror)
+      : await overHttp(build, onerror, port, await openMcpAccess(client, agentId, inMemory));
   return {
     ...served,
     async stop() {

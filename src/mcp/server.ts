@@ -1,13 +1,20 @@
 // The MCP server: lists the tools in the spelling that the client accepts, and runs them.
-import { CLIENT_INFO_META_KEY, Server } from '@modelcontextprotocol/server';
+import {
+  CLIENT_INFO_META_KEY,
+  type McpRequestContext,
+  ProtocolError,
+  ProtocolErrorCode,
+  Server,
+} from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import type { Cancel } from '../base/clock.js';
 import { errorRecord } from '../base/error-record.js';
-import { InvalidInput, TimedOut } from '../base/errors.js';
+import { TimedOut } from '../base/errors.js';
 import { MusterError } from '../base/muster-error.js';
 import { reportFailure } from '../base/service.js';
 import { validate } from '../base/validate.js';
 import type { Client } from '../client/client.js';
+import type { Principal } from '../features/access/contract.js';
 import type { McpAgent } from './agent.js';
 import { ArgumentConverter, isUntyped, type JsonSchema } from './arguments.js';
 import { operationTools } from './operation-tools.js';
@@ -46,14 +53,15 @@ const ANY_TYPE = [
 ];
 
 /** Makes servers: one for each connection, and over HTTP one for each request. They share the agent. */
-export function mcpServers(options: McpOptions): () => Server {
+export function mcpServers(options: McpOptions): (request?: McpRequestContext) => Server {
   const tools = [...SWARM_TOOLS, ...operationTools(options.client, options.operations)];
   const byName = new Map(tools.flatMap((tool) => [tool.name, underscored(tool.name)].map((name) => [name, tool])));
   const converters = new Map(tools.map((tool) => [tool, converterOf(tool)]));
   const dotted = tools.map((tool) => definitionOf(tool, tool.name));
   const plain = tools.map((tool) => definitionOf(tool, underscored(tool.name)));
   const { version } = require('../../package.json') as { version: string };
-  return () => {
+  return (request) => {
+    const principal = request?.authInfo?.extra?.principal as Principal | undefined;
     const server = new Server(
       { name: 'mcp-agent-swarm', title: 'Muster', version },
       { capabilities: { tools: {} }, instructions: INSTRUCTIONS, cacheHints: { 'tools/list': UNCHANGED } },
@@ -69,12 +77,12 @@ export function mcpServers(options: McpOptions): () => Server {
     server.setRequestHandler('tools/call', async ({ params }, context) => {
       const { name, arguments: sent = {} } = params;
       const tool = byName.get(name);
+      if (tool === undefined) throw unknownTool(name, tools);
       try {
-        if (tool === undefined) throw unknownTool(name, tools);
         const given = converters.get(tool)!.convert(sent);
         const input = tool.checksInput === true ? given : validate(tool.input, given, `The input of ${name}`);
         const answer = await inTime(options, name, context.mcpReq.signal, (signal) =>
-          tool.run(options.agent, input as never, signal),
+          tool.run(options.agent, input as never, signal, principal),
         );
         // Without fields that are undefined, which JSON has not.
         const structured = JSON.parse(JSON.stringify(answer));
@@ -153,9 +161,10 @@ function explain({ client }: McpOptions, name: string, error: unknown): string {
   return `${code}: ${message}`;
 }
 
-function unknownTool(name: string, tools: readonly Tool[]): MusterError {
-  return InvalidInput(
-    'The call',
-    `there is no tool ${JSON.stringify(name)}; known are ${tools.map((one) => one.name).join(', ')}`,
+function unknownTool(name: string, tools: readonly Tool[]): ProtocolError {
+  const known = tools.map((one) => one.name).join(', ');
+  return new ProtocolError(
+    ProtocolErrorCode.InvalidParams,
+    `There is no tool ${JSON.stringify(name)}; known are ${known}`,
   );
 }

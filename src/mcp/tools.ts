@@ -4,8 +4,10 @@ import { InvalidInput } from '../base/errors.js';
 import { type Json, json } from '../base/json.js';
 import { MusterError } from '../base/muster-error.js';
 import { name, taskId } from '../base/names.js';
+import type { Principal } from '../features/access/contract.js';
 import { ACTION_TYPES, CATEGORIES, type Finding, MOST_EVIDENCE } from '../features/sessions/contract.js';
 import { CHOICES } from '../features/votes/contract.js';
+import { requirePermission } from './access.js';
 import type { McpAgent } from './agent.js';
 
 /** The longest wait for a task. Clients give up on a call after a minute or less. */
@@ -25,7 +27,8 @@ export interface Tool {
   readonly readOnly?: boolean;
   /** `run` checks its input, and gets it as it was given. */
   readonly checksInput?: boolean;
-  readonly run: (agent: McpAgent, given: never, signal: AbortSignal) => Promise<object>;
+  /** `principal`: the caller over HTTP, who may act for the agent. */
+  readonly run: (agent: McpAgent, given: never, signal: AbortSignal, principal?: Principal) => Promise<object>;
 }
 
 /** Declares a tool. The types of `run` follow from its schemas. */
@@ -33,7 +36,12 @@ function tool<I extends z.ZodObject, O extends z.ZodObject>(
   definition: Omit<Tool, 'input' | 'output' | 'run'> & {
     readonly input: I;
     readonly output: O;
-    readonly run: (agent: McpAgent, given: z.output<I>, signal: AbortSignal) => Promise<z.input<O>>;
+    readonly run: (
+      agent: McpAgent,
+      given: z.output<I>,
+      signal: AbortSignal,
+      principal?: Principal,
+    ) => Promise<z.input<O>>;
   },
 ): Tool {
   return definition;
@@ -138,7 +146,8 @@ export const SWARM_TOOLS: readonly Tool[] = [
       handoffs: z.array(z.looseObject({})).optional(),
       until: about('Complete it by then').optional(),
     }),
-    async run(agent, { capabilities, wait_seconds }, signal) {
+    async run(agent, { capabilities, wait_seconds }, signal, principal) {
+      requirePermission(principal, 'Claiming a task', 'agent', { offers: capabilities });
       const claimed = await agent.claim(capabilities, wait_seconds * 1000, signal);
       if (claimed === undefined) return {};
       const { task, dependencies, handoffs, until } = claimed;
@@ -181,7 +190,7 @@ export const SWARM_TOOLS: readonly Tool[] = [
   }),
   tool({
     name: 'swarm.propose_action',
-    description: 'Propose a change or call before you make it. Act only if status is approved; repeat the call to see.',
+    description: 'Propose a change or call before you make it. Repeat while status is proposed. If approved, act once.',
     input: z.strictObject({
       session_id,
       type: z.enum(ACTION_TYPES),
@@ -189,11 +198,16 @@ export const SWARM_TOOLS: readonly Tool[] = [
       parameters: z.looseObject({}).optional(),
       requires_approval: z.boolean().optional(),
     }),
-    output: z.object({ action_id: text, status: text }),
+    output: z.object({ action_id: text, status: text, reason: text.optional() }),
     async run(agent, { session_id: id, parameters, ...action }) {
       const proposed = { ...action, parameters: parameters as Record<string, never> | undefined };
-      const { id: action_id, status } = await agent.client().sessions.at(id).propose(proposed);
-      return { action_id, status };
+      // No tool reports that an action was carried out.
+      const {
+        id: action_id,
+        status,
+        reason,
+      } = await agent.client().sessions.at(id).propose(proposed, { useOnce: true });
+      return { action_id, status, reason };
     },
   }),
   tool({

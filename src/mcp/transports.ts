@@ -12,6 +12,9 @@ import {
 } from '@modelcontextprotocol/server';
 import { serveStdio } from '@modelcontextprotocol/server/stdio';
 import { InvalidConfig } from '../base/errors.js';
+import { MusterError } from '../base/muster-error.js';
+import { errorTable } from '../features/list.js';
+import type { McpAccess } from './access.js';
 import type { ServedMcp } from './serve.js';
 
 type OnError = (error: Error) => void;
@@ -25,20 +28,35 @@ export function overStdio(build: McpServerFactory, onerror: OnError): ServedMcp 
   return { ended, stop: () => served.close() };
 }
 
-/** Listens on 127.0.0.1 only. Whoever can reach the port acts as the agent. */
-export async function overHttp(build: McpServerFactory, onerror: OnError, port: number): Promise<ServedMcp> {
+/** Listens on 127.0.0.1 only. Callers that `access` admits act as the agent. Closes `access` when it stops. */
+export async function overHttp(
+  build: McpServerFactory,
+  onerror: OnError,
+  port: number,
+  access: McpAccess,
+): Promise<ServedMcp> {
   const handler = createMcpHandler(build, { onerror });
+  const admitted = async (request: Request): Promise<Response> => {
+    const principal = await access
+      .admit({ headers: Object.fromEntries(request.headers), address: '127.0.0.1' })
+      .catch(refusal);
+    if (principal instanceof Response) return principal;
+    return handler.fetch(request, {
+      authInfo: { token: '', clientId: principal.id, scopes: [], extra: { principal } },
+    });
+  };
   // Pages in a browser on this machine can send requests here too, also under a host name of their own.
   const guarded = async (request: Request): Promise<Response> =>
     hostHeaderValidationResponse(request, localhostAllowedHostnames()) ??
     originValidationResponse(request, localhostAllowedOrigins()) ??
-    handler.fetch(request);
+    admitted(request);
   const answer = toNodeHandler({ fetch: guarded }, { onerror });
   const http = createServer((request, response) => void answer(request, response));
   await new Promise<void>((resolve, reject) => {
-    http.once('error', ({ message }) =>
-      reject(InvalidConfig(`port ${port} cannot be opened (${message}); choose another with --port`)),
-    );
+    http.once('error', ({ message }) => {
+      access.close();
+      reject(InvalidConfig(`port ${port} cannot be opened (${message}); choose another with --port`));
+    });
     http.listen(port, '127.0.0.1', resolve);
   });
   return {
@@ -48,6 +66,18 @@ export async function overHttp(build: McpServerFactory, onerror: OnError, port: 
       http.close();
       await handler.close();
       http.closeAllConnections();
+      access.close();
     },
   };
+}
+
+/** The HTTP status of the error, with a JSON-RPC error as the body. */
+function refusal(error: unknown): Response {
+  if (!(error instanceof MusterError)) throw error;
+  const status = errorTable.get(error.code)?.status ?? 500;
+  const body = { jsonrpc: '2.0', id: null, error: { code: -32000, message: `${error.code}: ${error.message}` } };
+  return Response.json(body, {
+    status,
+    headers: status === 401 ? { 'www-authenticate': 'Bearer realm="muster"' } : {},
+  });
 }

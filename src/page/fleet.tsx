@@ -8,7 +8,7 @@ import type { AgentRecord } from '../features/registry/contract.js';
 import type { Limit } from '../features/tasks/limits/contract.js';
 import type { listQueues } from '../features/tasks/queue-operations.js';
 import type { Schedule } from '../features/tasks/schedules/contract.js';
-import { AWAY, get } from './api.js';
+import { AWAY, caller, get } from './api.js';
 import { type Loaded, useLoad } from './load.js';
 import { Action, Ago, ask, CloseBreaker, Mark, moment, post, Table } from './parts.js';
 import { at } from './router.js';
@@ -34,7 +34,7 @@ export function Fleet() {
       <Limits />
       <Locks />
       <Schedules />
-      <Journal />
+      {(caller.value?.role === 'operator' || caller.value?.role === 'admin') && <Journal />}
     </>
   );
 }

@@ -79,7 +79,8 @@ export function redactError<E extends ErrorText>(error: E): E {
  * not secret. The stored payload, and exports of it, are unchanged.
  */
 export function redactPayload(value: unknown): unknown {
-  if (typeof value === 'string') return redactText(value);
+  // A string that holds JSON, such as the body of a dead letter, stays valid JSON.
+  if (typeof value === 'string') return /^\s*[{[]/.test(value) ? redactBody(value) : redactText(value);
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map(redactPayload);
   return Object.fromEntries(

@@ -54,8 +54,8 @@ async function writeEverything({ sessions, threads, votes, coordination }: Clien
     evidence: [{ source: 'df' }],
   });
   const actions = [];
-  for (const target of ['a', 'b']) actions.push((await session.propose({ type: 'modify', target })).id);
-  await session.approve(actions[0]!);
+  actions.push((await session.propose({ type: 'query', target: 'a' })).id);
+  actions.push((await session.propose({ type: 'modify', target: 'b' })).id);
   await session.finish(actions[0]!, { result: 1 });
   await session.reject(actions[1]!, 'no');
   await session.complete({ outcome: 'fixed' });

@@ -72,6 +72,16 @@ describe.each(['2025', '2026'] as const)('a client of %s', (revision) => {
     expect(await bob.call('swarm.propose_action', action)).toEqual({ action_id: '1', status: 'proposed' });
     await client.sessions.at(session_id).approve('1');
     expect(await bob.call('swarm.propose_action', action)).toEqual({ action_id: '1', status: 'approved' });
+    // The approval is used up.
+    expect(await bob.call('swarm.propose_action', action)).toEqual({ action_id: '2', status: 'proposed' });
+    await client.sessions.at(session_id).reject('2', 'never');
+    for (const again of [action, { ...action, requires_approval: false }])
+      expect(await bob.call('swarm.propose_action', again)).toEqual({
+        action_id: '2',
+        status: 'rejected',
+        reason: 'never',
+      });
+    expect(await bob.call('swarm.propose_action', { ...action, type: 'query' })).toMatchObject({ status: 'proposed' });
   });
 
   it('gets the long values of a large context cut, each time it joins', async () => {
@@ -172,7 +182,10 @@ describe.each(['2025', '2026'] as const)('a client of %s', (revision) => {
     const ann = await model('ann', revision);
     const wrong = { session_id: 's', category: 'guess', content: 'x', confidence: 1 };
     expect(await ann.refused('swarm.post_finding', wrong)).toMatch(/INVALID_INPUT: .*category/);
-    expect(await ann.refused('swarm.dance', {})).toMatch(/no tool "swarm.dance"; known are swarm.join_session/);
+    await expect(ann.client.callTool({ name: 'swarm.dance' })).rejects.toMatchObject({
+      code: -32602,
+      message: expect.stringMatching(/no tool "swarm.dance"; known are swarm.join_session/),
+    });
   });
 
   it('sees names that it accepts', async () => {
@@ -198,6 +211,22 @@ describe.each(['2025', '2026'] as const)('a client of %s', (revision) => {
       /MUSTER_MCP_OPERATIONS/,
     );
   });
+});
+
+it('waits for results and asks agents with tools, and says which routes cannot be tools', async () => {
+  const running = await agent(
+    'cy',
+    capability('double').handle((n) => 2 * Number(n)),
+  ).start(client);
+  closing.push(() => running.stop());
+  const ann = await model('ann', '2025', { operations: ['taskResult', 'runResult', 'askAgent'] });
+  const { id } = await client.submit('double', 2);
+  expect(await ann.call('muster.taskResult', { task_id: id })).toMatchObject({ output: 4 });
+  expect(await ann.call('muster.runResult', { run_id: id })).toMatchObject({ status: 'completed' });
+  expect(await ann.call('muster.askAgent', { target: 'cy', action: 'double', parameters: 3 })).toMatchObject({
+    result: 6,
+  });
+  await expect(model('bob', '2025', { operations: ['streamEvents'] })).rejects.toThrow('works only over HTTP');
 });
 
 it('the definitions of all tools are below 1,500 tokens', () => {

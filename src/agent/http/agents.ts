@@ -196,6 +196,8 @@ export class HttpAgents {
 
   async #settle(attempt: AttemptRef, end: AttemptEnd): Promise<void> {
     const { task, token, holder } = await this.#held(attempt);
+    // An earlier attempt may have asked for a handoff that nobody answered.
+    if (task.attempt > 1) await new Handoffs(this.#instance, attempt.agent).closeExpired(task.id);
     const held = await heldAttempt(this.#instance.ports.tasks, task, holder, { attempt: task.attempt, token });
     if ((await settleFor(await settleForParts(this.#instance), held, end)) === 'stale') throw LeaseLost(attempt.task);
     this.#freeLocks(holder, task.id);

@@ -18,7 +18,7 @@ export async function approvals(output: Output, _words: readonly unknown[], opti
     const [{ items, next }, nowMs] = await Promise.all([listApprovals(tasks, limit), now()]);
     // A full page has `next` even if it is the last one.
     const hasMore = next !== undefined && (await listApprovals(tasks, 1, next)).items.length > 0;
-    output.answer({ items }, () =>
+    output.inspect({ items }, ({ items }) =>
       items.length === 0
         ? 'Nothing waits for approval.'
         : table(

@@ -31,7 +31,7 @@ export async function mcp(output: Output, _words: readonly (string | undefined)[
   const interruption = listenForInterrupt();
   const client = await connect({ name: 'mcp', signals: false, memory: backend === 'memory' });
   try {
-    const served = await serveMcp({ client, agentId, port, names, operations });
+    const served = await serveMcp({ client, agentId, port, names, operations, inMemory: backend === 'memory' });
     if (served.url === undefined) output.note(`${agentId} serves MCP over stdio`);
     else output.answer({ agent: agentId, url: served.url }, () => `${agentId} serves ${served.url}; Ctrl-C stops it`);
     await Promise.race([untilInterrupted(interruption), served.ended]);

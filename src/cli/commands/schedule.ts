@@ -32,7 +32,7 @@ export async function scheduleAdd(output: Output, words: Words, options: Options
   return withClient(async (client) => {
     const added = await perform(options.replace === true ? putSchedule : addSchedule, cliCaller(client), spec);
     await noteUnoffered(output, client, [added.task.capability]);
-    output.answer(
+    output.inspect(
       added,
       () =>
         `${added.name} stored; ${added.paused ? 'it is paused, and submits tasks once it is resumed' : `its next task is submitted at ${added.next_at}`}`,
@@ -155,7 +155,7 @@ async function change(output: Output, words: Words, what: 'pause' | 'resume'): P
   const name = nameOf(words);
   return withClient(async (client) => {
     const changed = await perform(what === 'pause' ? pauseSchedule : resumeSchedule, cliCaller(client), { name });
-    output.answer(changed, () =>
+    output.inspect(changed, () =>
       what === 'pause'
         ? `${name} is paused; tasks that were submitted continue`
         : `${name} is active again; its next task is submitted at ${changed.next_at}`,

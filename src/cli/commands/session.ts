@@ -5,6 +5,7 @@ import { toSession } from '../../features/sessions/client.js';
 import type { Action, Claimed, Finding, SessionRecord } from '../../features/sessions/contract.js';
 import { SessionNotFound } from '../../features/sessions/errors.js';
 import { listFindings, listSessions, showSession } from '../../features/sessions/operations.js';
+import { redactPayload } from '../../telemetry/redact.js';
 import { type Options, text } from '../command.js';
 import { withStores } from '../connections.js';
 import { EXITS } from '../exits.js';
@@ -20,12 +21,12 @@ export async function sessionList(output: Output, _: Words, options: Options): P
   const given = checked(listSessions, pageOf(options, 1000), 'The query');
   return withStores(async (stores) => {
     const page = await listSessions.run(stores, given);
-    output.answer(page, () =>
-      page.items.length === 0
+    output.inspect(page, ({ items }) =>
+      items.length === 0
         ? "No sessions; 'muster session start' starts one."
         : table(
             ['session', 'state', 'findings', 'actions', 'changed', 'topic'],
-            page.items.map(({ id, state, findings, actions, changed_at, topic }) => [
+            items.map(({ id, state, findings, actions, changed_at, topic }) => [
               id,
               painted(state),
               String(findings),
@@ -49,7 +50,12 @@ export async function sessionShow(output: Output, words: Words): Promise<number>
     const findings = (await sessions.findings(id, last(stored.findings))) ?? [];
     const actions = (await sessions.actions(id, last(stored.actions))) ?? [];
     const session = toSession(stored);
-    output.answer(session, () => [...factsOf(session), ...findingLines(findings), ...actionLines(id, actions)]);
+    const latest = redactPayload({ findings, actions }) as { findings: Finding[]; actions: Action[] };
+    output.inspect(session, (shown) => [
+      ...factsOf(shown),
+      ...findingLines(latest.findings),
+      ...actionLines(id, latest.actions),
+    ]);
     return EXITS.ok.code;
   });
 }
@@ -66,7 +72,7 @@ export async function sessionFindings(output: Output, words: Words, options: Opt
   );
   return withStores(async (stores) => {
     const page = await listFindings.run(stores, given);
-    output.answer(page, () => (page.items.length === 0 ? 'There are none.' : findingLines(page.items)));
+    output.inspect(page, ({ items }) => (items.length === 0 ? 'There are none.' : findingLines(items)));
     if (page.items.length === given.limit && !output.json) output.note(`There may be more: --cursor ${page.next}`);
     return EXITS.ok.code;
   });

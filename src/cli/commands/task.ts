@@ -19,6 +19,7 @@ import type { ShownTask } from '../../features/tasks/views/contract.js';
 import { summarize } from '../../features/tasks/views/runs.js';
 import { MOST_ROWS, readWaterfall } from '../../features/tasks/views/waterfall.js';
 import { explain } from '../../features/tasks/why.js';
+import { redactPayload } from '../../telemetry/redact.js';
 import { cliCaller } from '../caller.js';
 import { type Options, text } from '../command.js';
 import { withClient, withStores } from '../connections.js';
@@ -54,7 +55,7 @@ export async function taskList(output: Output, _words: Words, options: Options):
     const sought = { since, until, agent, text: text(options, 'search') };
     const isPlain = Object.values(sought).every((value) => value === undefined);
     const found = isPlain ? await tasks.list(filter) : await listPages(tasks, { ...filter, ...sought });
-    output.answer(found, () =>
+    output.inspect(found, () =>
       found.length === 0
         ? 'No tasks found.'
         : table(
@@ -81,7 +82,7 @@ export async function taskReady(output: Output, _words: Words, options: Options)
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', MOST_READY);
   return withStores(async (stores) => {
     const found = await readyForWork({ ports: stores }, limit);
-    output.answer(found, () =>
+    output.inspect(found, () =>
       found.length === 0
         ? 'No tasks are ready.'
         : table(
@@ -120,7 +121,7 @@ export async function taskShow(output: Output, [word]: Words, options: Options):
     const run = await stores.tasks.findRun(id);
     if (run === undefined) throw TaskNotFound(id);
     const tasks = await stores.tasks.list({ run: id, limit: run.total });
-    output.answer({ run, tasks: tasks.map(short) }, () => runText(run, tasks));
+    output.inspect({ run, tasks: tasks.map(short) }, (shown) => runText(shown.run, redactPayload(tasks) as Task[]));
     return EXITS.ok.code;
   });
 }

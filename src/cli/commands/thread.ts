@@ -54,12 +54,12 @@ export async function threadList(output: Output, _: Words, options: Options): Pr
   const given = checked(listThreads, Object.fromEntries(named), 'The query');
   return withStores(async (stores) => {
     const { items } = await listThreads.run(stores, given);
-    output.answer(items, () =>
-      items.length === 0
+    output.inspect(items, (shown) =>
+      shown.length === 0
         ? "No threads; 'muster thread open' opens one."
         : table(
             ['thread', 'status', 'messages', 'last message', 'subject'],
-            items.map(({ id, status, sent, last_message_at: last, subject }) => [
+            shown.map(({ id, status, sent, last_message_at: last, subject }) => [
               ...[
                 id,
                 status === 'open' ? paint.cyan(status) : status,
@@ -119,7 +119,7 @@ interface MessagePage {
 }
 
 function show(output: Output, page: MessagePage, empty: string): void {
-  output.answer(page, () => (page.items.length === 0 ? empty : page.items.flatMap(linesOf)));
+  output.inspect(page, ({ items }) => (items.length === 0 ? empty : items.flatMap(linesOf)));
   if (page.next !== undefined && !output.json) output.note(`There may be more: --cursor ${page.next}`);
 }
 

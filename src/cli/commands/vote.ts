@@ -4,6 +4,7 @@ import { checked, perform } from '../../features/operation.js';
 import { toVote } from '../../features/votes/client.js';
 import type { Vote } from '../../features/votes/contract.js';
 import { castBallot, openVote, showVote } from '../../features/votes/operations.js';
+import { redactPayload } from '../../telemetry/redact.js';
 import { cliCaller } from '../caller.js';
 import { type Options, text } from '../command.js';
 import { withClient, withStores } from '../connections.js';
@@ -92,8 +93,8 @@ export async function voteResult(output: Output, words: Words, options: Options)
 /** Text that is no number stays as it is, and the schema reports it. */
 const asNumber = (typed: string): unknown => (/^\d*\.?\d+$/.test(typed) ? Number(typed) : typed);
 
-function list(output: Output, votes: readonly Vote[]): void {
-  output.answer(votes, () =>
+function list(output: Output, all: readonly Vote[]): void {
+  output.inspect(all, (votes) =>
     votes.length === 0
       ? "No votes; 'muster vote open' opens one."
       : table(
@@ -104,7 +105,8 @@ function list(output: Output, votes: readonly Vote[]): void {
 }
 
 /** Returns the exit code for its result. */
-function show(output: Output, vote: Vote): number {
+function show(output: Output, stored: Vote): number {
+  const vote = redactPayload(stored) as Vote;
   const { yes, no, abstain, silent, ballots = [] } = vote;
   const counts = `${yes} yes, ${no} no, ${abstain} abstained, ${silent} silent`;
   output.answer(vote, () => [

@@ -34,6 +34,15 @@ export interface Principal {
   readonly capabilities?: readonly string[];
 }
 
+/** The agents that may change an object. Operators may change every object. */
+export interface Owners {
+  readonly agents: readonly string[];
+  /** Also any agent whose credentials list this capability by name. */
+  readonly capability?: string;
+  /** Describes them, for the error message. */
+  readonly are: string;
+}
+
 /** The highest role includes the others. */
 export const highestRole = (roles: readonly Role[]): Role => ROLES.findLast((one) => roles.includes(one)) ?? ROLES[0];
 

@@ -129,6 +129,7 @@ const CHANNELS: readonly KeyName[] = [
   'voteChannel',
   'votesDueChannel',
   'messageChannel',
+  'syncChannel',
 ];
 
 /** `inCluster`: for the nodes of a Redis Cluster, where all keys have other names. */

@@ -1,6 +1,6 @@
 // What an authenticated caller may do: each role includes those before it. An agent may act only for itself, and offer only the capabilities
 // it was granted.
-import { type Principal, ROLES, type Role } from './contract.js';
+import { type Owners, type Principal, ROLES, type Role } from './contract.js';
 
 /** What the caller lacks, in words; undefined if it may. `agent`: the agent to act for, if the action concerns a single one. */
 export function missingPermission(principal: Principal, needed: Role, agent?: string): string | undefined {
@@ -12,6 +12,19 @@ export function missingPermission(principal: Principal, needed: Role, agent?: st
   const own =
     principal.agent === undefined ? 'they are bound to no agent' : `they are those of agent '${principal.agent}'`;
   return `these credentials do not act for agent '${agent}': ${own}`;
+}
+
+/** Whether the caller's highest role is this one. */
+export const isOnly = (principal: Principal, role: Role): boolean => rankOf(principal) === ROLES.indexOf(role);
+
+/** The name of an authenticated caller in sessions, votes, threads and workflows. */
+export const authorOf = ({ kind, id, agent }: Principal): string => agent ?? `${kind}:${id}`;
+
+/** Why an agent may not change an object, in words; undefined if it may. */
+export function missingOwnership(principal: Principal, { agents, capability, are }: Owners): string | undefined {
+  if (agents.includes(authorOf(principal))) return undefined;
+  if (capability !== undefined && principal.capabilities?.includes(capability) === true) return undefined;
+  return `only operators and ${are} may do this`;
 }
 
 /** The capabilities that the caller's agent may offer and get tasks of. undefined: any, as for operators. */

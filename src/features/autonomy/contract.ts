@@ -2,7 +2,17 @@
 import { z } from 'zod';
 
 /** What a person can do for a task. */
-export const DEEDS = ['approved', 'refused', 'edited', 'replayed', 'cancelled', 'freed'] as const;
+export const DEEDS = [
+  'approved',
+  'refused',
+  'edited',
+  'replayed',
+  'cancelled',
+  'freed',
+  'voted',
+  'paused',
+  'restored',
+] as const;
 export type Deed = (typeof DEEDS)[number];
 
 /** The share that a fleet should reach. */

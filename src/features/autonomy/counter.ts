@@ -4,6 +4,7 @@ import type { Clock, Names } from '../../base/clock.js';
 import type { FailureEmitter } from '../../base/service.js';
 import { type CountedEvent, EventCounter } from '../events/counter.js';
 import { saidBy } from '../events/said.js';
+import { Dependents, VOTE } from './dependents.js';
 import { addOf, count, idsOf, NEWS, type News } from './rules.js';
 import { type AutonomyStore, type Counts, DAY_MS, type Series } from './store.js';
 
@@ -19,11 +20,14 @@ export interface CounterParts {
   readonly clock: Clock;
   readonly names: Names;
   readonly emitter: FailureEmitter;
+  /** The root of a task that a handler submitted. It is known even if the task was submitted before this counter started. */
+  readonly rootOf?: (task: string) => Promise<string | undefined>;
 }
 
 export class AutonomyCounter extends EventCounter {
   readonly #parts: CounterParts;
   readonly #counter: string;
+  readonly #dependents = new Dependents();
   #news: News[] = [];
   #day = 0;
   #counts = new Map<Series, Counts>();
@@ -37,6 +41,7 @@ export class AutonomyCounter extends EventCounter {
 
   count(events: readonly CountedEvent[]): void {
     for (const event of events) {
+      this.#dependents.note(event.event, () => saidBy(event));
       const read = event.redelivered ? undefined : NEWS[event.event];
       const news = read?.(saidBy(event));
       if (news !== undefined && this.#news.length < MOST_NEWS) this.#news.push(news);
@@ -53,19 +58,36 @@ export class AutonomyCounter extends EventCounter {
     }
     while (this.#news.length > 0) {
       const length = Math.min(AT_ONCE, this.#news.length);
-      const before = await store.marks(idsOf(this.#news.slice(0, length)));
-      const news = this.#news.splice(0, length);
+      const news = await this.#withDependents(this.#news.slice(0, length));
+      const before = await store.marks(idsOf(news));
       const counts = new Map<Series, Counts>();
       const changed = count(news, before, counts);
-      try {
-        if (changed.size > 0) await store.mark(changed);
-      } catch (error) {
-        this.#news.unshift(...news);
-        throw error;
-      }
+      if (changed.size > 0) await store.mark(changed);
+      this.#news.splice(0, length);
+      for (const one of news) if (one.kind === 'end' && one.completed) this.#dependents.forget(one.id);
       for (const [series, of] of counts) this.#add(series, of);
     }
     await this.#put();
+  }
+
+  /** Repeats what a person did for every task that depends on it. */
+  async #withDependents(news: readonly News[]): Promise<readonly News[]> {
+    const first: News[] = [];
+    const inOrder: News[] = [];
+    for (const one of news) {
+      const { id, deed } = one;
+      // Events of different processes can overtake each other, so a decision must count even if the end of its task arrived first.
+      // Only the order of a task's deaths and replays matters.
+      const isOrdered = one.kind === 'end' || deed === 'replayed' || deed === 'edited' || deed === 'restored';
+      if (!id.startsWith(VOTE)) (isOrdered ? inOrder : first).push(one);
+      if (deed === undefined) continue;
+      const tasks = this.#dependents.including(id).filter((each) => !each.startsWith(VOTE));
+      const root = tasks.length === 0 ? undefined : await this.#parts.rootOf?.(tasks.at(-1)!);
+      for (const each of new Set(root === undefined ? tasks : [...tasks, root]))
+        if (each !== id)
+          (one.kind === 'help' && isOrdered ? inOrder : first).push({ kind: 'help', id: each, deed, isIndirect: true });
+    }
+    return [...first, ...inOrder];
   }
 
   #add(series: Series, counts: Counts): void {

@@ -12,7 +12,14 @@ export const RULE = 'rule:';
 
 /** What an event means here: a person did something for a task, or a task or run ended. */
 export type News =
-  | { readonly kind: 'help'; readonly id: string; readonly deed: Deed }
+  | {
+      readonly kind: 'help';
+      /** A task or run, or `#vote:<id>`. */
+      readonly id: string;
+      readonly deed: Deed;
+      /** The person acted on something that this task or run depends on. */
+      readonly isIndirect?: boolean;
+    }
   | {
       readonly kind: 'end';
       readonly id: string;
@@ -38,6 +45,10 @@ export const NEWS: Readonly<Record<string, (said: Said) => News | undefined>> = 
   }),
   'task.approved': (said) => (isPerson(said) ? helpOf(said, 'approved') : undefined),
   'task.refused': (said) => (isPerson(said) ? helpOf(said, 'refused') : undefined),
+  'person.decided': ({ task, vote, deed }) =>
+    DEEDS.includes(deed as Deed)
+      ? helpOf({ task: vote === undefined ? task : `#vote:${vote}` }, deed as Deed)
+      : undefined,
   'task.redriven': (said) => helpOf(said, 'replayed'),
   'letter.edited': (said) => helpOf(said, 'edited'),
   'lock.freed': (said) => (said.cause === 'forced' ? helpOf(said, 'freed') : undefined),
@@ -62,6 +73,8 @@ const runOf = (id: string): string | undefined => {
   return key === '' ? undefined : run;
 };
 
+const hasOwnReplay = (marks: Marks): boolean => marks.includes('replayed') && !marks.includes('uncounted');
+
 /** The ids whose marks count() needs. */
 export function idsOf(news: readonly News[]): string[] {
   const ids = news.flatMap(({ id, ...one }) => {
@@ -79,12 +92,20 @@ export function count(
 ): Map<string, Marks> {
   const changed = new Map<string, Marks>();
   const marksOf = (id: string): Marks => changed.get(id) ?? before.get(id) ?? [];
-  const help = (id: string | undefined, deed: Deed): void => {
-    if (id !== undefined && !marksOf(id).includes(deed)) changed.set(id, [...marksOf(id), deed]);
+  const help = (id: string | undefined, deed: Marks[number] | undefined): void => {
+    if (id !== undefined && deed !== undefined && !marksOf(id).includes(deed)) changed.set(id, [...marksOf(id), deed]);
   };
   for (const one of news) {
     const { id } = one;
     if (one.kind === 'help') {
+      // 'replayed' alone says that the task itself died, and was counted then.
+      if (one.deed === 'replayed')
+        help(id, one.isIndirect === true && !hasOwnReplay(marksOf(id)) ? 'uncounted' : undefined);
+      if (one.deed === 'replayed' && one.isIndirect !== true && marksOf(id).includes('uncounted'))
+        changed.set(
+          id,
+          marksOf(id).filter((mark) => mark !== 'uncounted'),
+        );
       help(id, one.deed);
       help(runOf(id), one.deed);
       continue;
@@ -94,9 +115,9 @@ export function count(
       help(runOf(id), one.deed);
     }
     const marks = marksOf(id);
-    const deeds = marks.filter((mark) => mark !== 'counted');
+    const deeds = marks.filter((mark) => mark !== 'counted' && mark !== 'uncounted');
     // Counted when it died, as one that needed a person.
-    const again = marks.includes('counted') || (one.of === 'task' && deeds.includes('replayed'));
+    const again = marks.includes('counted') || (one.of === 'task' && hasOwnReplay(marks));
     const ended: Counts = {
       ...(again ? {} : { ended: 1, alone: one.completed && deeds.length === 0 ? 1 : 0 }),
       ...Object.fromEntries(deeds.map((deed) => [deed, 1])),

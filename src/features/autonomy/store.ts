@@ -10,8 +10,11 @@ export type Series = 'tasks' | 'runs' | `task ${string}` | `run ${string}`;
 export const DAY_MS = 86_400_000;
 export const KEPT_DAYS = 30;
 
-/** What people did for a task or run that has not ended. 'counted': it has ended before, and runs again. */
-export type Marks = readonly (Deed | 'counted')[];
+/**
+ * What people did for a task or run that has not ended. 'counted': it has ended before, and runs again. 'uncounted': what was replayed is
+ * one of its subtasks, so the task itself has not ended before.
+ */
+export type Marks = readonly (Deed | 'counted' | 'uncounted')[];
 
 export interface CountedDay {
   /** Days since 1970, UTC. */

@@ -3,6 +3,7 @@
 
 import type { Cancel, Clock } from '../../base/clock.js';
 import { StoreUnavailable } from '../../base/errors.js';
+import { notifyLater } from '../../base/notify-later.js';
 import { admission, capabilityOf, fails, heldOpen, mostFail, opened, probed, probing, releasedBy } from './rules.js';
 import type { BreakerAnswer, BreakerChange, BreakerReport, BreakerState, BreakerStore, ProbeAnswer } from './store.js';
 
@@ -17,6 +18,7 @@ interface Window {
 
 /** The data that Redis would hold, shared by all stores of one test or simulation. */
 export class MemoryBreakerWorld {
+  readonly #notify = notifyLater();
   readonly states = new Map<string, BreakerState>();
   readonly windows = new Map<string, Window>();
   readonly listeners = new Set<(change: BreakerChange) => void>();
@@ -73,8 +75,7 @@ export class MemoryBreakerWorld {
     this.states.set(name, state);
     this.windows.delete(name);
     const change = { name, now: this.clock.now(), state };
-    // Later, as from a socket: after the call that caused the change has returned.
-    for (const listener of this.listeners) queueMicrotask(() => listener(structuredClone(change)));
+    for (const listener of this.listeners) this.#notify(() => listener(structuredClone(change)));
     const of = capabilityOf(name);
     if (of?.agent !== undefined && wasOpen !== this.isOpen(name))
       this.#onAgent(of.agent, of.capability, this.isOpen(name));

@@ -1,29 +1,16 @@
 // client.coordination: agents that wait for each other, and work that is split, joined and merged. Patterns do the same from a YAML file.
-import type { Calls } from '../../base/calls.js';
-import { digestOf } from '../../base/digest.js';
 import { checkJson } from '../../base/encode-json.js';
 import { InvalidInput } from '../../base/errors.js';
-import { identity, joinTaskId } from '../../base/names.js';
+import { joinTaskId } from '../../base/names.js';
 import { checkOptions } from '../../base/options.js';
-import { validate } from '../../base/validate.js';
 import type { Instance } from '../instance.js';
 import { MERGES, type Merge } from '../patterns/contract.js';
 import { merge } from '../patterns/merge.js';
 import type { RunHandle } from '../tasks/client.js';
 import type { FailureRule, RunSpec } from '../tasks/contract.js';
-import { IdempotencyConflict } from '../tasks/errors.js';
-import type { Votes } from '../votes/client.js';
-import { announceEnded } from '../votes/closer.js';
-import { voteSpec } from '../votes/contract.js';
+import { type SyncDeps, type SyncOptions, sync } from './sync.js';
 
-export interface SyncOptions {
-  /** Who can arrive: ids of agents, or names of people and programs as in the journal. At most 100, and the same in each call. */
-  readonly parties: readonly string[];
-  /** How many of them have to be there. Default: all. */
-  readonly atLeast?: number;
-  /** How long it waits for them. Default: 5 minutes. */
-  readonly timeoutMs?: number;
-}
+export type { SyncOptions };
 
 export interface SplitOptions {
   /** Submits a task of this capability that gets the results of all parts from context.dependencies(). */
@@ -43,11 +30,7 @@ export interface Split {
   readonly join?: string;
 }
 
-interface CoordinationParts {
-  /** Who arrives at sync points. */
-  readonly identity: string;
-  readonly votes: Votes;
-  readonly calls: Calls;
+interface CoordinationParts extends SyncDeps {
   readonly run: (spec: RunSpec) => Promise<RunHandle>;
 }
 
@@ -64,47 +47,11 @@ export class Coordination {
   }
 
   /**
-   * Arrives at a sync point, and waits until enough parties are there. Whoever comes first creates it. Resolves to who has arrived;
-   * undefined: too few came in time. A name can be used once within MUSTER_RETENTION_MS.
+   * Arrives at a sync point, and waits until enough parties have arrived. Resolves to these parties; undefined: too few came in time. A name
+   * can be used again: the next call of each party belongs to the next round.
    */
-  async sync(name: string, options: SyncOptions): Promise<readonly string[] | undefined> {
-    checkOptions('coordination.sync', options, { parties: true, atLeast: true, timeoutMs: true });
-    if (typeof name !== 'string' || name === '') throw InvalidInput('The sync point', 'its name is no text');
-    if (!Array.isArray(options?.parties) || options.parties.length === 0)
-      throw InvalidInput('The sync point', "list the agents and clients that can arrive in 'parties'");
-    const { parties, atLeast = parties.length, timeoutMs = 300_000 } = options;
-    if (!(Number.isInteger(atLeast) && atLeast >= 1 && atLeast <= parties.length))
-      throw InvalidInput('The sync point', `'atLeast' is no number from 1 to ${parties.length}, the number of parties`);
-    const { ports, emitter } = this.#instance;
-    // A vote that is approved once enough parties have said yes.
-    const id = `sync-${digestOf([name]).slice(0, 40)}`;
-    const thousandths = Math.floor((atLeast * 1000) / parties.length);
-    const { voters } = validate(
-      voteSpec,
-      { question: `sync point ${name}`, voters: [...parties], timeout_ms: timeoutMs },
-      'The sync point',
-    );
-    const arrival = { name: 'coordination.sync', content: [name, voters, atLeast], by: this.#parts.identity };
-    await this.#parts.calls.once(arrival, async ({ by }) => {
-      const opened = await ports.votes.open({
-        ...{ id, question: `sync point ${name}`, voters, quorum: 'threshold', thousandths, timeoutMs },
-        openedBy: by,
-        digest: digestOf([name, voters, atLeast]),
-      });
-      if (opened === 'conflict') throw IdempotencyConflict(name);
-      if (opened === 'opened')
-        emitter.emit('coordination.sync.created', { sync: name, parties: voters, at_least: atLeast });
-      const cast = await ports.votes.cast(id, validate(identity, by, 'The party'), { choice: 'yes' });
-      if (cast.outcome === 'stranger')
-        throw InvalidInput('The sync point', `'${by}' is none of its parties: ${voters.join(', ')}`);
-      if (cast.outcome === 'counted' && cast.ended !== undefined) {
-        announceEnded(this.#instance, cast.ended);
-        const arrived = (await ports.votes.ballots(cast.ended)).map(({ voter }) => voter);
-        emitter.emit('coordination.sync.ready', { sync: name, arrived });
-      }
-    });
-    const { decision, ballots = [] } = await this.#parts.votes.result(id);
-    return decision === 'approved' ? ballots.map(({ voter }) => voter) : undefined;
+  sync(name: string, options: SyncOptions): Promise<readonly string[] | undefined> {
+    return sync(this.#instance, this.#parts, name, options);
   }
 
   /** Submits a task for each input, as one run, and with `join` one that waits for all of them. */

@@ -7,8 +7,10 @@ import { checkOptions } from '../../base/options.js';
 import { validate } from '../../base/validate.js';
 import type { Instance } from '../instance.js';
 import { LeaseLost, TaskNotFound } from '../tasks/errors.js';
+import { idOfKey } from '../tasks/prepare.js';
 import type { StoredHandoff, Transfer } from '../tasks/store-types.js';
 import { Threads } from '../threads/client.js';
+import { MOST_METADATA } from '../threads/contract.js';
 import { type Handoff, type HandoffTerms, handoffTerms, readHandoffId, toHandoffId } from './contract.js';
 import { HandoffNotFound, HandoffOver, NotAsked, TooManyHandoffs } from './errors.js';
 
@@ -59,9 +61,7 @@ export class Handoffs {
     await this.#calls.once({ name: 'handoffs.accept', content: id, by: this.#identity }, async ({ by, key }) => {
       const asked = await this.#find(id, by);
       if (key !== undefined && asked.status === 'accepted' && asked.answered_by === by) return;
-      const agent = (await this.#instance.agents()).get(by);
-      if (agent?.capabilities.some(({ name }) => name === asked.capability) !== true)
-        throw NotAsked(by, id, `agents that offer '${asked.capability}'`);
+      await this.#requireCapability(asked, by);
       await this.#answer(asked, { accepted: true, by }, await this.#transfer(asked.task, asked.capability, by));
     });
   }
@@ -72,8 +72,24 @@ export class Handoffs {
     await this.#calls.once(spec, async ({ by, key }) => {
       const asked = await this.#find(id, by);
       if (key !== undefined && asked.status === 'declined' && asked.answered_by === by) return;
+      if (asked.agent === undefined) await this.#requireCapability(asked, by);
       await this.#answer(asked, { accepted: false, by, reason });
     });
+  }
+
+  /** @internal Closes the threads of the handoffs of a task that nobody answered in time. */
+  async closeExpired(task: string): Promise<void> {
+    const threads = new Threads(this.#instance, { identity: this.#identity, caller: undefined, calls: directCalls });
+    for (const { id, status } of await this.list(task)) {
+      const thread = status === 'expired' ? await threads.get(idOfKey(threadKey(id), undefined)) : undefined;
+      if (thread?.status === 'open') await thread.close();
+    }
+  }
+
+  async #requireCapability({ id, capability }: Handoff, by: string): Promise<void> {
+    const agent = (await this.#instance.agents()).get(by);
+    if (agent?.capabilities.some(({ name }) => name === capability) !== true)
+      throw NotAsked(by, id, `agents that offer '${capability}'`);
   }
 
   async #find(id: string, by: string): Promise<Handoff> {
@@ -126,11 +142,14 @@ export class Handoffs {
     const { capability, agent, reason, context } = terms;
     const id = toHandoffId(task, number);
     const threads = new Threads(this.#instance, { identity: from, caller: undefined, calls: directCalls });
-    const idempotencyKey = `handoff ${id}`;
+    const idempotencyKey = threadKey(id);
     const thread = await threads.open(`Handoff of task ${task}`, {
       ...{ task, idempotencyKey, with: agent === undefined ? [] : [agent] },
     });
-    const metadata = { handoff: id, capability, ...(context === undefined ? {} : { context }) };
+    const whole = { handoff: id, capability, ...(context === undefined ? {} : { context }) };
+    // A context that does not fit into a message can be read from the handoff.
+    const fits = Buffer.byteLength(JSON.stringify(whole)) <= MOST_METADATA;
+    const metadata = fits ? whole : { handoff: id, capability, context_omitted: true };
     const message = await thread.send(reason, { type: 'handoff', metadata, idempotencyKey });
     this.#instance.emitter.emit('agent.handoff.requested', { handoff: id, task, capability, from, agent, reason });
     return { id, number, thread: thread.id, message: message.id };
@@ -156,11 +175,14 @@ export class Handoffs {
   }
 }
 
+/** The idempotency key of the thread about a handoff, and of its first message. */
+const threadKey = (handoff: string): string => `handoff ${handoff}`;
+
 /** `number`: its place among the handoffs of the task, from 1. */
 export function toHandoff(task: string, number: number, stored: StoredHandoff): Handoff {
   const { at: requested_at, ...request } = JSON.parse(stored.request) as Request;
   const about = { id: toHandoffId(task, number), task, ...request, requested_at };
-  if (stored.answer === undefined) return { ...about, status: 'requested' };
+  if (stored.answer === undefined) return { ...about, status: stored.isExpired === true ? 'expired' : 'requested' };
   const { accepted, by, reason, at } = JSON.parse(stored.answer) as Answer;
   return {
     ...{ ...about, status: accepted ? 'accepted' : 'declined', answered_by: by, answered_at: at },

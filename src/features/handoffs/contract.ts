@@ -36,7 +36,9 @@ export const handoff = z.strictObject({
   task: taskId,
   from: identity,
   ...terms,
-  status: z.enum(['requested', 'accepted', 'declined']),
+  status: z
+    .enum(['requested', 'accepted', 'declined', 'expired'])
+    .meta({ description: 'expired: nobody answered while the task waited.' }),
   answered_by: identity.optional(),
   answer: z.string().optional().meta({ description: 'Why it was declined.' }),
   requested_at: z.string(),

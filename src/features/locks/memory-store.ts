@@ -4,6 +4,7 @@
 import type { Cancel } from '../../base/clock.js';
 import { StoreUnavailable } from '../../base/errors.js';
 import { agentOf } from '../../base/instances.js';
+import { notifyLater } from '../../base/notify-later.js';
 import type { MemoryRegistryWorld } from '../registry/memory-world.js';
 import { victimOf } from './rules.js';
 import {
@@ -79,6 +80,7 @@ const BEHIND_US = 60_000_000;
 
 /** The data that Redis would hold, shared by all stores of one test or simulation. */
 export class MemoryLockWorld implements TaskLocks {
+  readonly #notify = notifyLater();
   readonly registry: MemoryRegistryWorld;
   readonly tickets = new Map<string, Ticket>();
   readonly locks = new Map<string, Entry>();
@@ -213,8 +215,7 @@ export class MemoryLockWorld implements TaskLocks {
   }
 
   tell(instance: string, notice: LockNotice): void {
-    // Later, as from a socket.
-    for (const listener of this.listeners.get(instance) ?? []) queueMicrotask(() => listener(structuredClone(notice)));
+    for (const listener of this.listeners.get(instance) ?? []) this.#notify(() => listener(structuredClone(notice)));
   }
 
   entry(lock: string): Entry {

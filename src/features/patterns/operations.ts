@@ -40,7 +40,7 @@ export const runPattern = operation({
   id: 'runPattern',
   path: 'POST /api/v1/patterns/runs',
   command: 'pattern run',
-  role: 'operator',
+  role: 'agent',
   summary: 'Run a pattern',
   description:
     'It is checked first. It runs as a workflow of an agent that offers `run-pattern`, such as the orchestrator.',

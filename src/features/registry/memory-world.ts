@@ -3,6 +3,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import { BUS_ONLY, isAlive } from '../../base/instances.js';
+import { notifyLater } from '../../base/notify-later.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { AgentCard, AgentRecord } from './contract.js';
 import type { Pause, RegistryChange } from './store.js';
@@ -67,6 +68,7 @@ export interface Choice {
 
 /** The data that Redis would hold, shared by all stores of one test or simulation. */
 export class MemoryRegistryWorld {
+  readonly #notify = notifyLater();
   readonly entries = new Map<string, Entry>();
   readonly leases = new Map<string, { endsAt: number; condemned?: SilentCause }>();
   readonly owners = new Map<string, string>();
@@ -265,7 +267,6 @@ export class MemoryRegistryWorld {
   }
 
   announce(change: RegistryChange): void {
-    // Later, as from a socket: after the call that caused the change has returned, and with a copy for each listener.
-    for (const listener of this.listeners) queueMicrotask(() => listener(structuredClone(change)));
+    for (const listener of this.listeners) this.#notify(() => listener(structuredClone(change)));
   }
 }

@@ -1,19 +1,33 @@
 // client.sessions: agents that investigate something together share what they found, what they ask, and what they want to do.
 
+import type { z } from 'zod';
 import { type Call, type Calls, directCalls } from '../../base/calls.js';
 import { isoTime, sleep } from '../../base/clock.js';
 import { digestOf } from '../../base/digest.js';
 import { asJson } from '../../base/encode-json.js';
 import { InvalidInput } from '../../base/errors.js';
+import { Forbidden } from '../../base/http-errors.js';
 import { checkOptions } from '../../base/options.js';
+import type { Participant } from '../../base/participant.js';
 import { validate } from '../../base/validate.js';
 import type { Instance } from '../instance.js';
-import type { Action, Category, Claimed, Finding, NewAction, NewFinding, NewTest, SessionRecord } from './contract.js';
+import type {
+  Action,
+  ActionType,
+  Category,
+  Claimed,
+  Finding,
+  NewAction,
+  NewFinding,
+  NewTest,
+  SessionRecord,
+} from './contract.js';
 import * as contract from './contract.js';
 import {
   ActionDecided,
   ActionNotFound,
   FindingNotFound,
+  OwnAction,
   SessionChanged,
   SessionCompleted,
   SessionExists,
@@ -32,6 +46,8 @@ export interface SessionOptions {
   readonly context?: Readonly<SessionContext>;
   /** What you look into yourself. */
   readonly focus?: string;
+  /** The types of actions that need approval. Default: ['modify']. An agent can add types, but cannot leave 'modify' out. */
+  readonly requireApproval?: readonly ActionType[];
 }
 
 export interface ReadOptions {
@@ -48,14 +64,16 @@ const DEFAULT_CLAIM_MS = 600_000;
 
 export class Sessions {
   readonly #instance: Instance;
+  readonly #participant: Participant;
   readonly #author: string;
   readonly #attempt: string;
   readonly #calls: Calls;
 
-  /** Use client.sessions. `author`: the authenticated caller. `attempt`: '<task>/<attempt>/' in a handler. */
-  constructor(instance: Instance, author: string, attempt = '', calls: Calls = directCalls) {
+  /** Use client.sessions. `attempt`: '<task>/<attempt>/' in a handler. */
+  constructor(instance: Instance, participant: Participant, attempt = '', calls: Calls = directCalls) {
     this.#instance = instance;
-    this.#author = author;
+    this.#participant = participant;
+    this.#author = participant.identity;
     this.#attempt = attempt;
     this.#calls = calls;
   }
@@ -64,16 +82,18 @@ export class Sessions {
    * Starts a session, and joins it. Rejects with SESSION_EXISTS if another one has the id; the same start again returns the same session.
    */
   async start(id: string, options: SessionOptions = {}): Promise<Session> {
-    checkOptions('sessions.start', options, { topic: true, context: true, focus: true });
+    checkOptions('sessions.start', options, { topic: true, context: true, focus: true, requireApproval: true });
     validate(contract.sessionId, id, 'The session');
     const topic = validate(contract.topic, options.topic ?? id, 'The topic');
     const focus = options.focus === undefined ? undefined : validate(contract.question, options.focus, 'The focus');
     const context = checkedContext(options.context ?? {});
     const { ports, emitter } = this.#instance;
-    const spec = { name: 'sessions.start', content: [id, topic, context, focus], by: this.#author };
+    const policy = this.#checkedPolicy(options.requireApproval);
+    const ownPolicy = policy === undefined ? [] : [policy];
+    const spec = { name: 'sessions.start', content: [id, topic, context, focus, ...ownPolicy], by: this.#author };
     await this.#calls.once(spec, async ({ by }) => {
-      const digest = digestOf([by, topic, context]);
-      const answer = await ports.sessions.start(id, by, { topic, context, digest, focus });
+      const digest = digestOf([by, topic, context, ...ownPolicy]);
+      const answer = await ports.sessions.start(id, by, { topic, context, digest, focus, policy });
       if (answer === 'exists') throw SessionExists(id);
       if (answer === 'started') {
         emitter.emit('session.started', { session: id, agent: by, topic });
@@ -113,8 +133,16 @@ export class Sessions {
     return this.#session(validate(contract.sessionId, id, 'The session'));
   }
 
+  #checkedPolicy(given: readonly ActionType[] | undefined): readonly ActionType[] | undefined {
+    if (given === undefined) return undefined;
+    const types = validate(contract.policy, given, 'The types that need approval');
+    if (this.#participant.isAgent && !contract.DEFAULT_POLICY.every((type) => types.includes(type)))
+      throw Forbidden("A session in which 'modify' needs no approval", 'an agent cannot start one');
+    return contract.ACTION_TYPES.filter((type) => types.includes(type));
+  }
+
   #session(id: string): Session {
-    return new Session(this.#instance, this.#author, id, this.#attempt, this.#calls);
+    return new Session(this.#instance, this.#participant, id, this.#attempt, this.#calls);
   }
 }
 
@@ -123,14 +151,16 @@ export class Session {
   /** Its id. */
   readonly id: string;
   readonly #instance: Instance;
+  readonly #participant: Participant;
   readonly #author: string;
   readonly #attempt: string;
   readonly #calls: Calls;
 
   /** Use client.sessions. */
-  constructor(instance: Instance, author: string, id: string, attempt = '', calls: Calls = directCalls) {
+  constructor(instance: Instance, participant: Participant, id: string, attempt = '', calls: Calls = directCalls) {
     this.#instance = instance;
-    this.#author = author;
+    this.#participant = participant;
+    this.#author = participant.identity;
     this.#attempt = attempt;
     this.#calls = calls;
     this.id = id;
@@ -239,29 +269,49 @@ export class Session {
   }
 
   /**
-   * Proposes an action. It may be carried out if its status is `approved`: at once, or after a person has approved it. The same action again
-   * is returned as it is, until it has ended.
+   * Proposes an action. It may be carried out if its status is `approved`. The session decides whether that needs a person. Repeat the call
+   * to learn the decision: it returns the same action until that was carried out, and keeps returning a rejection.
+   *
+   * An approval is used once: it belongs to the first task that receives it, and ends with finish(). A caller that never calls finish()
+   * passes `useOnce`, so that only this call receives the approval.
    */
-  async propose(action: NewAction): Promise<Action> {
+  async propose(action: NewAction, options: { readonly useOnce?: boolean } = {}): Promise<Action> {
+    checkOptions('session.propose', options, { useOnce: true });
     const checked = validate(contract.newAction, action, 'The action');
-    const requires = checked.requires_approval ?? checked.type === 'modify';
-    const content = storable({ ...checked, requires_approval: requires }, 'The action');
+    const { sessions, names } = this.#instance.ports;
+    const user = options.useOnce === true ? `#${names.name(10)}` : this.#participant.task;
+    for (;;) {
+      const found = await this.#action(await this.#propose(checked, user));
+      if (found.status !== 'approved' || !found.requires_approval || user === undefined) return found;
+      // If another user was first, the next proposal is a new action.
+      if (await sessions.use(this.id, found.id, user)) return found;
+    }
+  }
+
+  #propose(checked: z.output<typeof contract.newAction>, user: string | undefined): Promise<string> {
+    const { type, target, parameters, requires_approval: asks, ask_again: asksAgain } = checked;
     const { ports, emitter } = this.#instance;
-    const id = await this.#once('propose', content, async ({ by }) => {
-      const proposed = storable({ ...content, by }, 'The action');
-      const answer = this.#taken(await ports.sessions.propose(this.id, by, proposed, digestOf(proposed)), by);
-      if (answer.isNew)
-        emitter.emit('agent.action.proposed', {
-          session: this.id,
-          action: answer.id,
-          type: checked.type,
-          target: checked.target,
-          agent: by,
-          requires_approval: requires,
-        });
-      return answer.id;
+    const { task } = this.#participant;
+    // What the proposer says about approval does not make it another action. The field is part of stored digests.
+    const same = storable({ type, target, parameters, requires_approval: type === 'modify' }, 'The action');
+    const content = { ...same, requires_approval: asks ?? same.requires_approval, ask_again: asksAgain };
+    return this.#once('propose', content, async ({ by }) => {
+      const proposed = storable({ ...same, requires_approval: asks === true, by, task }, 'The action');
+      const options = { alias: task && digestOf({ ...same, task }), user, asksAgain };
+      const answer = await ports.sessions.propose(this.id, by, proposed, digestOf({ ...same, by }), options);
+      const { id, isNew } = this.#taken(answer, by);
+      if (!isNew) return id;
+      const { requires_approval } = await this.#action(id);
+      emitter.emit('agent.action.proposed', {
+        session: this.id,
+        action: id,
+        type,
+        target,
+        agent: by,
+        requires_approval,
+      });
+      return id;
     });
-    return this.#action(id);
   }
 
   /** Actions in the order in which they were proposed. Their status is that of now. */
@@ -273,12 +323,12 @@ export class Session {
     return { actions, next: actions.at(-1)?.id ?? after };
   }
 
-  /** Approves a proposed action. Rejects with ACTION_NOT_FOUND or ACTION_DECIDED. */
+  /** Approves a proposed action. Rejects with ACTION_NOT_FOUND or ACTION_DECIDED, and with OWN_ACTION if the calling agent or task proposed it. */
   approve(action: string): Promise<Action> {
     return this.#move(action, { from: 'proposed', to: 'approved', details: {} }, 'decided_by');
   }
 
-  /** Rejects a proposed action: nobody may carry it out. */
+  /** Rejects a proposed action: nobody may carry it out, and from now on every action on its target needs approval. */
   reject(action: string, reason: string): Promise<Action> {
     const checked = validate(contract.reason, reason, 'The reason');
     return this.#move(action, { from: 'proposed', to: 'rejected', details: { reason: checked } }, 'decided_by');
@@ -294,7 +344,7 @@ export class Session {
   }
 
   /**
-   * Completes the session with its outcome. `right`: the ids of the findings that were right, at most 1000. With it, all findings are judged:
+   * Completes the session with its outcome. `right`: the ids of the findings that were right. With it, all findings are judged:
    * from then on, those of agents that were often right have more weight. It is deleted after the retention time (MUSTER_RETENTION_MS).
    */
   async complete(end: { readonly outcome: string; readonly right?: readonly string[] }): Promise<void> {
@@ -348,8 +398,13 @@ export class Session {
     const { ports, emitter } = this.#instance;
     const { to } = step;
     await this.#once('move', [id, step], async ({ by }) => {
+      const before = await this.#action(id);
+      const { identity, isAgent, task } = this.#participant;
+      const isProposer = [by, identity].includes(before.by) || (task !== undefined && before.task === task);
+      if (to === 'approved' && before.status === 'proposed' && isAgent && isProposer) throw OwnAction(this.id, id);
       const answer = await ports.sessions.move(this.id, id, {
         ...step,
+        ...(to === 'rejected' && { guards: before.target }),
         details: { [authorField]: by, ...step.details },
       });
       if (answer.outcome === 'unknown') throw SessionNotFound(this.id);
@@ -358,9 +413,17 @@ export class Session {
         const { status } = answer;
         throw ActionDecided(id, status, status === to ? `${status} again, with other details` : to);
       }
-      if (!answer.moved || (to !== 'completed' && to !== 'failed')) return;
-      const { type } = await this.#action(id);
-      emitter.emit('agent.action.completed', { session: this.id, action: id, type, agent: by, status: to });
+      if (!answer.moved) return;
+      if (to === 'completed' || to === 'failed')
+        emitter.emit('agent.action.completed', {
+          session: this.id,
+          action: id,
+          type: before.type,
+          agent: by,
+          status: to,
+        });
+      else if (!isAgent && before.task !== undefined)
+        emitter.emit('person.decided', { deed: to === 'approved' ? 'approved' : 'refused', task: before.task });
     });
     return this.#action(id);
   }
@@ -368,7 +431,8 @@ export class Session {
   async #action(id: string): Promise<Action> {
     const found = await this.#instance.ports.sessions.actions(this.id, { after: Number(id) - 1, limit: 1 });
     if (found === undefined) throw SessionNotFound(this.id);
-    return found[0]!;
+    if (found[0] === undefined) throw ActionNotFound(this.id, id);
+    return found[0];
   }
 
   async #stored(): Promise<StoredSession> {
@@ -441,6 +505,7 @@ export function toSession(stored: StoredSession): SessionRecord {
     ...toSummary(stored),
     context: stored.context as SessionRecord['context'],
     version: stored.version,
+    ...(stored.policy !== undefined && { require_approval: [...stored.policy] }),
     confidence: confidenceOf(weights, expertise),
     participants: participants.map(({ name, joinedAt, focus }) => ({
       ...{ name, joined_at: isoTime(joinedAt) },

@@ -6,7 +6,7 @@
 --   outcome
 --   digest: by which the same completion by the same caller is known
 --   is_judged: 1 | 0
---   numbers of the findings that were right
+--   numbers of the findings that were right, separated by spaces
 -- Reply: {"done", 1 if this call completed it | 0, number of findings, ms when it was started, {participants}}
 --   | {"missing", number}: there is no such finding | {"unknown"} | {"completed"}
 local outcome, digest, is_judged = unpack(ARGV, 6, 8)
@@ -20,12 +20,12 @@ end
 
 -- '<category>:<name>' -> how many of its findings were right
 local right = {}
-for i = 9, #ARGV do
-  local of = redis.call('HGET', FINDINGS, 'o' .. ARGV[i])
+for number in string.gmatch(ARGV[9], '%d+') do
+  local of = redis.call('HGET', FINDINGS, 'o' .. number)
   if not of then
     -- There is none, or an earlier version stored it.
-    local json = redis.call('HGET', FINDINGS, ARGV[i])
-    if not json then return { 'missing', ARGV[i] } end
+    local json = redis.call('HGET', FINDINGS, number)
+    if not json then return { 'missing', number } end
     local finding = cjson.decode(json)
     of = finding.category .. ':' .. finding.by
   end

@@ -8,7 +8,8 @@ export const MOST_EVIDENCE = 10;
 export const MOST_BYTES = 65_536;
 /** What one call reads. */
 export const MOST_READ = 100;
-export const MOST_RIGHT = 1000;
+/** As many as a session can hold. */
+export const MOST_RIGHT = 100_000;
 const MOST_CLAIM_S = 86_400;
 
 export const CATEGORIES = ['observation', 'hypothesis', 'conclusion'] as const;
@@ -96,6 +97,13 @@ export const finding = z.strictObject({
 export type Finding = z.infer<typeof finding>;
 
 export const ACTION_TYPES = ['query', 'modify', 'notify', 'escalate'] as const;
+export type ActionType = (typeof ACTION_TYPES)[number];
+/** The types of actions that need approval, unless the session has its own policy. propose.lua has the same default. */
+export const DEFAULT_POLICY: readonly ActionType[] = ['modify'];
+export const policy = z.array(z.enum(ACTION_TYPES)).max(ACTION_TYPES.length).meta({
+  description:
+    'The types of actions that need approval. Default: `modify`. An agent can add types, but cannot leave `modify` out.',
+});
 export const ACTION_STATUSES = ['proposed', 'approved', 'rejected', 'completed', 'failed'] as const;
 export type ActionStatus = (typeof ACTION_STATUSES)[number];
 
@@ -107,7 +115,13 @@ export const newAction = z.strictObject({
   requires_approval: z
     .boolean()
     .optional()
-    .meta({ description: 'Whether a person must approve it first. Default: only for `modify`.' }),
+    .meta({ description: 'true: ask for approval although the session does not require it. false has no effect.' }),
+  ask_again: z
+    .boolean()
+    .optional()
+    .meta({
+      description: 'true: if the same action was rejected, ask for a new decision instead of returning the rejection.',
+    }),
 });
 export type NewAction = z.input<typeof newAction>;
 
@@ -116,6 +130,7 @@ export const action = z.strictObject({
   id: entryId,
   at: z.string(),
   by: z.string(),
+  task: z.string().optional().meta({ description: 'The task whose handler proposed it.' }),
   type: z.enum(ACTION_TYPES),
   target: z.string(),
   parameters: z.record(z.string(), json),
@@ -194,6 +209,9 @@ export const session = z.strictObject({
   confidence: z
     .number()
     .meta({ description: 'The mean confidence of the findings, weighted by expertise and evidence; 0 without any.' }),
+  require_approval: policy
+    .optional()
+    .meta({ description: 'The types of actions that need approval. Missing: `modify`.' }),
   participants: z.array(participant),
   questions: z
     .array(claimed)

@@ -48,3 +48,9 @@ export const ActionDecided = defineError(
   (id: string, status: string, wanted: string) =>
     `Action '${id}' is ${status}, and cannot become ${wanted}. It was left as it is; propose another action if it is still needed.`,
 );
+export const OwnAction = defineError(
+  'OWN_ACTION',
+  { status: 403, retryable: false },
+  (session: string, id: string) =>
+    `An agent cannot approve action '${id}', which it or its task proposed. The action still waits; a person can run 'muster session approve ${session} ${id}'.`,
+);

@@ -22,7 +22,7 @@ export const sessionKeys = {
   ),
   sessionActions: key(
     (session: string) => `session-actions:${session}`,
-    'hash per session; number -> JSON of an action; s<number> -> JSON of its status; d<digest> -> number; u<call> -> the version that an update by a handler made',
+    'hash per session; number -> JSON of an action; s<number> -> JSON of its status; d<digest> -> number; x<number> -> who used its approval; r<target> -> an action on it was rejected; u<call> -> the version that an update by a handler made',
   ),
   sessionQuestions: key(
     (session: string) => `session-questions:${session}`,
@@ -45,6 +45,7 @@ export const SESSION = defineHash('SESSION', {
   version: number('v', 'of the context'),
   update: text('u', 'the name of its last update: one that the connection repeats is known by it'),
   digest: text('d', 'of what it was started with: a repeated start is known by it'),
+  policy: json('p', 'the types of actions that need approval; not set: modify'),
   started_by: text('sb', 'who started it'),
   started_at: time('sa', 'ms since 1970'),
   changed_at: time('ca', 'ms since 1970'),

@@ -1,7 +1,14 @@
 // The SessionStore in memory. The same tests run on it and on the one on Redis.
 import { type Clock, isoTime } from '../../base/clock.js';
 import type { MemoryRegistryWorld } from '../registry/memory-world.js';
-import type { Action, ActionStatus, Category, Finding } from './contract.js';
+import {
+  type Action,
+  type ActionStatus,
+  type ActionType,
+  type Category,
+  DEFAULT_POLICY,
+  type Finding,
+} from './contract.js';
 import { areAttempts, isBefore, weightedOf, weightOf } from './rules.js';
 import {
   type Claim,
@@ -24,6 +31,10 @@ interface Session {
   readonly id: string;
   readonly topic: string;
   readonly digest: string;
+  readonly policy: readonly ActionType[] | undefined;
+  /** By number of an action: who used its approval. */
+  readonly users: Map<string, string>;
+  readonly rejectedTargets: Set<string>;
   readonly startedBy: string;
   readonly startedAt: number;
   changedAt: number;
@@ -52,7 +63,7 @@ export class MemorySessionStore implements SessionStore {
     this.#retentionMs = options.retentionMs ?? DAY_MS;
   }
 
-  async start(...[id, by, { topic, context, digest, focus }]: Parameters<SessionStore['start']>) {
+  async start(...[id, by, { topic, context, digest, focus, policy }]: Parameters<SessionStore['start']>) {
     const known = this.#at(id);
     if (known !== undefined) return known.digest === digest ? 'repeated' : 'exists';
     for (const other of [...this.#sessions.keys()]) this.#at(other);
@@ -60,6 +71,9 @@ export class MemorySessionStore implements SessionStore {
     const session: Session = {
       ...{ id, topic, digest, startedBy: by, startedAt: now, changedAt: now },
       ...{ context: structuredClone(context), version: 1 },
+      policy: policy && [...policy],
+      users: new Map(),
+      rejectedTargets: new Set(),
       ...{ participants: new Map(), findings: [], actions: [], known: new Map(), questions: new Map() },
     };
     this.#sessions.set(id, session);
@@ -127,9 +141,11 @@ export class MemorySessionStore implements SessionStore {
     if ('outcome' in session) return session;
     const { findings, known, questions } = session;
     const before = known.get(`finding ${digest}`);
-    if (before !== undefined) return { outcome: 'done' as const, joined: false, id: before, isNew: false };
     const { tests, holds, answers } = finding;
     const tested = tests === undefined ? undefined : findings[Number(tests) - 1];
+    const result = holds === true ? 'validated' : 'refuted';
+    if (before !== undefined && (tests === undefined || tested?.status === result))
+      return { outcome: 'done' as const, joined: false, id: before, isNew: false };
     if (tests !== undefined && tested?.category !== 'hypothesis') return { outcome: 'missing' as const };
     if (this.#isCrowded(session, by)) return CROWDED;
     if (findings.length >= MOST.findings) return { outcome: 'full' as const, of: 'findings' as const };
@@ -137,28 +153,49 @@ export class MemorySessionStore implements SessionStore {
     const status = finding.category === 'hypothesis' ? { status: 'proposed' as const } : {};
     findings.push({ id: number, at: isoTime(this.#clock.now()), ...structuredClone(finding), ...status });
     known.set(`finding ${digest}`, number);
-    if (tested !== undefined) tested.status = holds === true ? 'validated' : 'refuted';
+    if (tested !== undefined) tested.status = result;
     if (question !== undefined) questions.set(question, { question: answers!, by, finding: number });
     return { ...this.#change(session, by), id: number, isNew: true };
   }
 
-  async propose(...[id, by, action, digest]: Parameters<SessionStore['propose']>) {
+  async propose(
+    ...[id, by, action, digest, { alias, user, asksAgain = false } = {}]: Parameters<SessionStore['propose']>
+  ) {
     const session = this.#open(id);
     if ('outcome' in session) return session;
-    const { actions, known } = session;
-    const before = actions[Number(known.get(`action ${digest}`)) - 1];
-    if (before?.status === 'proposed' || before?.status === 'approved')
-      return { outcome: 'done' as const, joined: false, id: before.id, isNew: false };
+    const { actions, known, users, policy = DEFAULT_POLICY, rejectedTargets } = session;
+    const names = (alias === undefined ? [digest] : [alias, digest]).map((each) => `action ${each}`);
+    const remember = (number: string): void => {
+      for (const name of names) known.set(name, number);
+    };
+    for (const name of names) {
+      const before = actions[Number(known.get(name)) - 1];
+      if (before === undefined) continue;
+      const isUsable = before.status === 'approved' && (users.get(before.id) ?? user) === user;
+      if (before.status === 'proposed' || isUsable || (before.status === 'rejected' && !asksAgain)) {
+        remember(before.id);
+        return { outcome: 'done' as const, joined: false, id: before.id, isNew: false };
+      }
+    }
     if (this.#isCrowded(session, by)) return CROWDED;
     if (actions.length >= MOST.actions) return { outcome: 'full' as const, of: 'actions' as const };
     const number = String(actions.length + 1);
-    const status: ActionStatus = action.requires_approval ? 'proposed' : 'approved';
-    actions.push({ id: number, at: isoTime(this.#clock.now()), ...structuredClone(action), status });
-    known.set(`action ${digest}`, number);
+    const requires_approval =
+      action.requires_approval || asksAgain || policy.includes(action.type) || rejectedTargets.has(action.target);
+    const status: ActionStatus = requires_approval ? 'proposed' : 'approved';
+    actions.push({ id: number, at: isoTime(this.#clock.now()), ...structuredClone(action), requires_approval, status });
+    remember(number);
     return { ...this.#change(session, by), id: number, isNew: true };
   }
 
-  async move(...[id, number, { from, to, details }]: Parameters<SessionStore['move']>) {
+  async use(id: string, action: string, user: string): Promise<boolean> {
+    const session = this.#at(id);
+    if (session?.actions[Number(action) - 1] === undefined) return false;
+    if (!session.users.has(action)) session.users.set(action, user);
+    return session.users.get(action) === user;
+  }
+
+  async move(...[id, number, { from, to, details, guards }]: Parameters<SessionStore['move']>) {
     const session = this.#at(id);
     if (session === undefined) return { outcome: 'unknown' as const };
     const action = session.actions[Number(number) - 1];
@@ -170,6 +207,7 @@ export class MemorySessionStore implements SessionStore {
     if (status === to && same) return { outcome: 'done' as const, moved: false };
     if (status !== from) return { outcome: 'conflict' as const, status };
     Object.assign(action, structuredClone(details), { status: to });
+    if (guards !== undefined) session.rejectedTargets.add(guards);
     this.#keep(session);
     return { outcome: 'done' as const, moved: true };
   }
@@ -195,7 +233,7 @@ export class MemorySessionStore implements SessionStore {
   async find(id: string): Promise<StoredSession | undefined> {
     const session = this.#at(id);
     if (session === undefined) return undefined;
-    const { context, version, participants, findings, questions, end } = session;
+    const { context, version, policy, participants, findings, questions, end } = session;
     const weights = weightsOf(findings);
     const known = [...questions.values()].filter(
       ({ finding, ends = 0 }) => finding === undefined && ends >= this.#clock.now(),
@@ -204,6 +242,7 @@ export class MemorySessionStore implements SessionStore {
       ...toSummary(session),
       context: structuredClone(context),
       version,
+      ...(policy !== undefined && { policy }),
       participants: [...participants.values()].sort((a, b) => a.joinedAt - b.joinedAt || (a.name < b.name ? -1 : 1)),
       weights,
       expertise: new Map(weights.map(({ name }) => [name, this.#expertiseOf(name)])),

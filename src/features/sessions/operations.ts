@@ -41,12 +41,18 @@ const startSession = operation({
   params: ofSession,
   input: takes(
     'NewSession',
-    z.strictObject({ topic: contract.topic.optional(), context: contract.context.optional(), focus }),
+    z.strictObject({
+      topic: contract.topic.optional(),
+      context: contract.context.optional(),
+      focus,
+      require_approval: contract.policy.optional(),
+    }),
   ),
   output: session,
   answer: 'The session.',
   errors: ['SESSION_EXISTS'],
-  run: async ({ client }, { session_id: id, ...options }) => (await client.sessions.start(id, options)).read(),
+  run: async ({ client }, { session_id: id, require_approval: requireApproval, ...options }) =>
+    (await client.sessions.start(id, { ...options, requireApproval })).read(),
 });
 
 export const listSessions = storeQuery({
@@ -216,7 +222,8 @@ const proposeAction = operation({
   command: 'session propose',
   role: 'agent',
   summary: 'Propose an action',
-  description: 'It may be carried out once its status is `approved`: at once, or after a person has approved it.',
+  description:
+    'It may be carried out once its status is `approved`. The session decides whether that needs a person. Repeating the request returns the same action with its current status, until it was carried out.',
   params: ofSession,
   input: takes('NewAction', contract.newAction),
   output: action,
@@ -290,6 +297,10 @@ const finishAction = operation({
   output: action,
   answer: 'The action.',
   errors: ['SESSION_NOT_FOUND', 'ACTION_NOT_FOUND', 'ACTION_DECIDED'],
+  async owners({ sessions }, { session_id: id }) {
+    const stored = await sessions.find(id);
+    return stored && { agents: stored.participants.map(({ name }) => name), are: 'the participants of the session' };
+  },
   run: ({ client }, { session_id: id, action_id: number, ...end }) => client.sessions.at(id).finish(number, end),
 });
 
@@ -303,6 +314,10 @@ const completeSession = operation({
   input: takes('SessionEnd', contract.completion),
   answer: 'The session is completed.',
   errors: ['SESSION_NOT_FOUND', 'SESSION_COMPLETED', 'FINDING_NOT_FOUND'],
+  async owners({ sessions }, { session_id: id }) {
+    const stored = await sessions.find(id);
+    return stored && { agents: [stored.startedBy], are: 'the agent that started the session' };
+  },
   run: ({ client }, { session_id: id, ...end }) => client.sessions.at(id).complete(end),
 });
 

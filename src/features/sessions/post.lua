@@ -17,7 +17,9 @@ local category, digest, finding, weight, weighted, question, answer, tested, res
 local refused = refusal()
 if refused then return refused end
 local known = redis.call('HGET', FINDINGS, 'd' .. digest)
-if known then return { 'done', 0, tonumber(known), 0 } end
+-- A test counts again if another one has overturned its result since.
+local is_overturned = tested ~= '' and redis.call('HGET', FINDINGS, 's' .. tested) ~= result
+if known and not is_overturned then return { 'done', 0, tonumber(known), 0 } end
 if tested ~= '' and not redis.call('ZSCORE', category_key('hypothesis'), tested) then return { 'missing' } end
 if is_crowded() then return { 'full', 'participants' } end
 if tonumber(redis.call('HGET', SESSION_KEY, SESSION.findings) or 0) >= MOST_FINDINGS then

@@ -1,20 +1,42 @@
-#!lua
--- Adds an action. If the caller has proposed the same one, and it has not ended, that one is returned.
+-- Adds an action, and decides whether it needs approval. If the proposer has the same action waiting, approved and
+-- not used by another, or rejected, that one is returned.
 --
--- ARGV[6..]: digest, action: JSON, status: "proposed" | "approved"
+-- ARGV[6..]:
+--   action: JSON, without requires_approval
+--   type, target
+--   asks: 1 if the proposer asks for approval | 0
+--   ask_again: 1 to add it although the same action was rejected | 0
+--   user: who would use an approval, as in use.lua | ''
+--   digests by which the same action of this proposer is known
 -- Reply: {"done", 1 if the caller is a new participant | 0, number of the action, 1 if it is new | 0}
 --   | {"unknown"} | {"completed"} | {"full", "participants" | "actions"}
-local digest, action, status = unpack(ARGV, 6, 8)
+local action, type, target, asks, ask_again, user = unpack(ARGV, 6, 11)
 local refused = refusal()
 if refused then return refused end
-local known = redis.call('HGET', ACTIONS, 'd' .. digest)
-local known_status = known and redis.call('HGET', ACTIONS, 's' .. known)
-if known_status == 'proposed' or known_status == 'approved' then return { 'done', 0, tonumber(known), 0 } end
+
+local function remember(number)
+  for i = 12, #ARGV do redis.call('HSET', ACTIONS, 'd' .. ARGV[i], number) end
+end
+
+for i = 12, #ARGV do
+  local known = redis.call('HGET', ACTIONS, 'd' .. ARGV[i])
+  local status = known and redis.call('HGET', ACTIONS, 's' .. known)
+  local is_usable = status == 'approved' and (redis.call('HGET', ACTIONS, 'x' .. known) or user) == user
+  if status == 'proposed' or is_usable or status == 'rejected' and ask_again == '0' then
+    remember(known)
+    return { 'done', 0, tonumber(known), 0 }
+  end
+end
 if is_crowded() then return { 'full', 'participants' } end
 if tonumber(redis.call('HGET', SESSION_KEY, SESSION.actions) or 0) >= MOST_ACTIONS then return { 'full', 'actions' } end
 
+local policy = redis.call('HGET', SESSION_KEY, SESSION.policy) or '["modify"]'
+local needs_approval = asks == '1' or ask_again == '1' or string.find(policy, '"' .. type .. '"', 1, true) ~= nil
+  or redis.call('HEXISTS', ACTIONS, 'r' .. target) == 1
+action = '{"requires_approval":' .. tostring(needs_approval) .. ',' .. string.sub(action, 2)
 local number = redis.call('HINCRBY', SESSION_KEY, SESSION.actions, 1)
-redis.call('HSET', ACTIONS, number, numbered(number, action), 'd' .. digest, number, 's' .. number, status)
+redis.call('HSET', ACTIONS, number, numbered(number, action), 's' .. number, needs_approval and 'proposed' or 'approved')
+remember(number)
 local is_new = take_part('')
 keep()
 return { 'done', is_new, number, 1 }

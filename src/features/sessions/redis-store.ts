@@ -5,7 +5,14 @@ import { readHash } from '../../base/redis/fields.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../list.js';
-import { type Action, type ActionStatus, CATEGORIES, type Category, type Finding } from './contract.js';
+import {
+  type Action,
+  type ActionStatus,
+  type ActionType,
+  CATEGORIES,
+  type Category,
+  type Finding,
+} from './contract.js';
 import { SESSION } from './keys.js';
 import { isBefore, weightedOf, weightOf } from './rules.js';
 import type {
@@ -29,6 +36,7 @@ const scripts = {
   release: script('release'),
   post: script('post'),
   propose: script('propose'),
+  use: script('use'),
   move: script('move'),
   complete: script('complete'),
 };
@@ -77,8 +85,14 @@ export class RedisSessionStore implements SessionStore {
     return read(reply);
   }
 
-  async start(...[id, by, { topic, context, digest, focus }]: Parameters<SessionStore['start']>) {
-    const reply = await this.#run('start', id, by, [topic, JSON.stringify(context), digest, textOf(focus)]);
+  async start(...[id, by, { topic, context, digest, focus, policy }]: Parameters<SessionStore['start']>) {
+    const reply = await this.#run('start', id, by, [
+      topic,
+      JSON.stringify(context),
+      digest,
+      textOf(focus),
+      textOf(policy),
+    ]);
     return reply as 'started' | 'repeated' | 'exists';
   }
 
@@ -118,14 +132,27 @@ export class RedisSessionStore implements SessionStore {
     );
   }
 
-  propose(...[id, by, action, digest]: Parameters<SessionStore['propose']>) {
-    const status = action.requires_approval ? 'proposed' : 'approved';
-    return this.#ask('propose', id, by, [digest, jsonForLua(action), status], added);
+  propose(...[id, by, proposed, digest, { alias, user = '', asksAgain } = {}]: Parameters<SessionStore['propose']>) {
+    const { requires_approval: asks, ...action } = proposed;
+    const terms = [action.type, action.target, asks ? 1 : 0, asksAgain ? 1 : 0, user];
+    const digests = alias === undefined ? [digest] : [alias, digest];
+    return this.#ask('propose', id, by, [jsonForLua(action), ...terms, ...digests], added);
   }
 
-  async move(...[id, action, { from, to, details }]: Parameters<SessionStore['move']>) {
+  async use(id: string, action: string, user: string): Promise<boolean> {
+    return (await this.#run('use', id, '', [action, user])) === 1;
+  }
+
+  async move(...[id, action, { from, to, details, guards = '' }]: Parameters<SessionStore['move']>) {
     const part = to === 'approved' || to === 'rejected' ? 'p' : 'e';
-    const reply = (await this.#run('move', id, '', [action, from, to, part, JSON.stringify(details)])) as Reply[];
+    const reply = (await this.#run('move', id, '', [
+      action,
+      from,
+      to,
+      part,
+      JSON.stringify(details),
+      guards,
+    ])) as Reply[];
     const [outcome, value] = reply;
     if (outcome === 'done') return { outcome, moved: value === 1 } as const;
     if (outcome === 'conflict') return { outcome, status: value as ActionStatus } as const;
@@ -133,7 +160,7 @@ export class RedisSessionStore implements SessionStore {
   }
 
   complete(...[id, by, { outcome, right, digest }]: Parameters<SessionStore['complete']>) {
-    const args = [outcome, digest, right === undefined ? 0 : 1, ...(right ?? [])];
+    const args = [outcome, digest, right === undefined ? 0 : 1, (right ?? []).join(' ')];
     return this.#ask('complete', id, by, args, (reply) => {
       if (reply[0] === 'missing') return { outcome: 'missing' as const, finding: String(reply[1]) };
       const [, isNew, findings, startedAt, participants] = reply;
@@ -157,7 +184,7 @@ export class RedisSessionStore implements SessionStore {
     )) as [Hash, Hash, string[]];
     const summary = toSummary(id, hash);
     if (summary === undefined) return undefined;
-    const { context, version, outcome, completed_by } = readHash(SESSION, hash);
+    const { context, version, policy, outcome, completed_by } = readHash(SESSION, hash);
     const { participants, weights } = readMembers(members);
     const names = [...new Set(weights.map(({ name }) => name))];
     const [claims, ...known] = (await this.#all((all) => {
@@ -169,6 +196,7 @@ export class RedisSessionStore implements SessionStore {
       ...summary,
       context: context as StoredSession['context'],
       version: version!,
+      ...(policy !== undefined && { policy: policy as ActionType[] }),
       participants,
       weights,
       expertise: new Map(names.map((name, i) => [name, readExpertise(known[i]!)])),
@@ -254,7 +282,7 @@ export class RedisSessionStore implements SessionStore {
   }
 }
 
-const textOf = (text: string | undefined): string => (text === undefined ? '' : JSON.stringify(text));
+const textOf = (value: unknown): string => (value === undefined ? '' : JSON.stringify(value));
 const done = (reply: readonly Reply[]) => ({ outcome: 'done' as const, joined: reply[1] === 1 });
 const added = (reply: readonly Reply[]) => ({ ...done(reply), id: String(reply[2]), isNew: reply[3] === 1 });
 const following = (after: number, limit: number): string[] =>

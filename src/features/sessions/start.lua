@@ -1,14 +1,16 @@
 #!lua
 -- Starts a session, with the caller as its first participant.
 --
--- ARGV[6..]: topic, context: JSON, digest of what it is started with, focus: JSON | ''
+-- ARGV[6..]: topic, context: JSON, digest of what it is started with, focus: JSON | '',
+--   policy: JSON | ''
 -- Reply: "started" | "repeated": the same caller started it with the same before | "exists"
-local topic, context, digest, focus = unpack(ARGV, 6, 9)
+local topic, context, digest, focus, policy = unpack(ARGV, 6, 10)
 local session = HMGET(SESSION_KEY, SESSION.digest, SESSION.started_at)
 if session.started_at then return session.digest == digest and 'repeated' or 'exists' end
 redis.call('ZREMRANGEBYSCORE', SESSIONS, '-inf', ms(now - retention_ms))
 redis.call('HSET', SESSION_KEY, SESSION.topic, topic, SESSION.context, context, SESSION.version, 1,
   SESSION.digest, digest, SESSION.started_by, who, SESSION.started_at, ms(now))
+if policy ~= '' then redis.call('HSET', SESSION_KEY, SESSION.policy, policy) end
 take_part(focus)
 keep()
 return 'started'

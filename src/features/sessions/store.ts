@@ -1,5 +1,5 @@
 // The interface of the store of sessions.
-import type { Action, ActionStatus, Category, Finding } from './contract.js';
+import type { Action, ActionStatus, ActionType, Category, Finding } from './contract.js';
 
 /** What a session holds at most; `common.lua` has the same numbers. */
 export const MOST = { participants: 500, findings: 100_000, actions: 10_000, questions: 10_000 } as const;
@@ -12,6 +12,8 @@ export interface NewSession {
   /** Of topic, context and caller: a repeated start is known by it. */
   readonly digest: string;
   readonly focus?: string | undefined;
+  /** The types of actions that need approval. Default: DEFAULT_POLICY. */
+  readonly policy?: readonly ActionType[] | undefined;
 }
 
 /** Why a session takes nothing. `full`: more than MOST. */
@@ -46,12 +48,24 @@ export interface PostedFinding {
   readonly question?: string | undefined;
 }
 
-export type ProposedAction = Pick<Action, 'by' | 'type' | 'target' | 'parameters' | 'requires_approval'>;
+/** `requires_approval`: the proposer asks for approval. The store may require it too. */
+export type ProposedAction = Pick<Action, 'by' | 'task' | 'type' | 'target' | 'parameters' | 'requires_approval'>;
+
+export interface ProposeOptions {
+  /** A second digest of the same action, which is tried first. */
+  readonly alias?: string | undefined;
+  /** Who would use an approval, as in use(). */
+  readonly user?: string | undefined;
+  /** Adds the action although the same one was rejected. It then needs approval. */
+  readonly asksAgain?: boolean | undefined;
+}
 
 /** A step of an action from one status to the next, and who did it. */
 export interface ActionStep {
   readonly from: ActionStatus;
   readonly to: ActionStatus;
+  /** The target of an action that is rejected. Later actions on it need approval. */
+  readonly guards?: string;
   readonly details: Partial<Pick<Action, 'decided_by' | 'reason' | 'ended_by' | 'result' | 'error'>>;
 }
 
@@ -88,6 +102,7 @@ export interface StoredSummary {
 export interface StoredSession extends StoredSummary {
   readonly context: Readonly<Record<string, unknown>>;
   readonly version: number;
+  readonly policy?: readonly ActionType[];
   readonly participants: readonly Participant[];
   readonly weights: readonly Weight[];
   /** By name, of everybody who reported a finding. */
@@ -141,19 +156,28 @@ export interface SessionStore {
   ): Promise<(Done & { readonly granted: boolean; readonly claim: Claim }) | Refusal>;
   /** `released` is false if the caller had not claimed it, or if it has an answer. */
   release(id: string, by: string, digest: string): Promise<(Done & { readonly released: boolean }) | Refusal>;
-  /** A finding that the same caller posted before is not stored again. 'missing': there is no hypothesis `finding.tests`. */
+  /**
+   * A finding that the same caller posted before is not stored again, except a test whose result was overturned since. 'missing': there
+   * is no hypothesis `finding.tests`.
+   */
   post(
     id: string,
     by: string,
     posted: PostedFinding,
   ): Promise<(Done & { readonly id: string; readonly isNew: boolean }) | { readonly outcome: 'missing' } | Refusal>;
-  /** An action that the same caller proposed before, and that has not ended, is not stored again. */
+  /**
+   * Returns the earlier action with this digest if it waits, was rejected, or has an approval that no other user has. A new action needs
+   * approval if the proposer asks for it, if the policy lists its type, or if an action on its target was rejected.
+   */
   propose(
     id: string,
     by: string,
     action: ProposedAction,
     digest: string,
+    options?: ProposeOptions,
   ): Promise<(Done & { readonly id: string; readonly isNew: boolean }) | Refusal>;
+  /** Gives the approval of an action to the first user that asks. false: another user has it, or there is no such action. */
+  use(id: string, action: string, user: string): Promise<boolean>;
   /** `moved` is false if the same step was made before. 'conflict': the action has another status. */
   move(
     id: string,

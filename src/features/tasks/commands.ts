@@ -64,7 +64,14 @@ export interface Origin {
   readonly caller?: string;
   /** The name of an authenticated HTTP caller in sessions, votes and threads: its agent, or its credentials. Unset for SDK clients. */
   readonly author?: string;
+  /** The author is an agent that has no instance of its own: one with an API key or token, or a model over MCP. */
+  readonly isAgent?: boolean;
+  /** The task whose handler acts. */
+  readonly parent?: string;
 }
+
+/** Stored with a task, so that an agent can later show that it started a workflow. */
+const submitterOf = ({ isAgent, author }: Origin): string | undefined => (isAgent === true ? author : undefined);
 
 export interface Submitted {
   readonly id: string;
@@ -127,7 +134,9 @@ export class TaskCommands {
     const id = this.#newRun([spec], origin, idempotencyKey);
     checkBeside(id, [spec]);
     const { budget } = spec;
-    const task = prepareTask(id, spec, origin.traceparent, this.#parts.limits);
+    const submitted_by = submitterOf(origin);
+    const template = submitted_by === undefined ? spec : { ...spec, submitted_by };
+    const task = prepareTask(id, template, origin.traceparent, this.#parts.limits);
     const { backup } = this.#parts;
     if (backup !== undefined) await backup.prepare(task, idempotencyKey !== undefined);
     if (budget !== undefined) await this.#openBudget(id, origin, budget, idempotencyKey !== undefined);
@@ -226,6 +235,7 @@ export class TaskCommands {
         task: task.id,
         capability: task.capability,
         priority: PRIORITIES[task.priority],
+        ...(origin.parent !== undefined && { parent: origin.parent }),
       });
       // An adopted task needs no new message: the caller has it.
       if (answer.ready !== undefined && !adopted) dispatcher.dispatch([answer.ready]);
@@ -266,6 +276,7 @@ export class TaskCommands {
       origin.traceparent,
       this.#parts.limits,
       joined?.keys,
+      submitterOf(origin),
     );
     const repeatable = key !== undefined || id !== undefined;
     const context = this.#context(run, origin, { counts: true });
@@ -287,7 +298,11 @@ export class TaskCommands {
     if (answer.outcome === 'too_many') throw this.#tooMany(origin);
     switch (answer.outcome) {
       case 'accepted':
-        this.#parts.emitter.emit('run.submitted', { run, tasks: prepared.length });
+        this.#parts.emitter.emit('run.submitted', {
+          run,
+          tasks: prepared.length,
+          ...(origin.parent !== undefined && { parent: origin.parent }),
+        });
         // The rest of a large run is released in the background. If this process dies, a manager continues.
         inBackground(
           this.#parts.emitter,

@@ -162,6 +162,7 @@ export const taskMessage = z.looseObject({
   workflow_type: labelText.optional().meta({
     description: 'The label `workflow_type` of its run. Spans and metrics of the task have it too.',
   }),
+  submitted_by: z.string().optional().meta({ description: 'The agent that submitted the task over HTTP or MCP.' }),
   event_source: z.string().optional().meta({ description: 'The source of the CloudEvent that submitted the task.' }),
   traceparent: traceparent.optional(),
 });

@@ -12,7 +12,8 @@ const nameOfApproval = ({ task, approval }: { readonly task: string; readonly ap
   approval === undefined ? `task ${task}` : `'${approval}' of task ${task}`;
 
 export const taskEvents = {
-  'task.submitted': event<OfTask & { readonly priority: string }>({
+  /** `parent`: the task whose handler submitted it. */
+  'task.submitted': event<OfTask & { readonly priority: string; readonly parent?: string }>({
     level: 'debug',
     message: (e) => `task ${e.task} submitted`,
   }),
@@ -119,7 +120,7 @@ export const taskEvents = {
     level: 'debug',
     message: (e) => `duplicate message of task ${e.task} dropped, the task is ${e.state}`,
   }),
-  'run.submitted': event<{ readonly run: string; readonly tasks: number }>({
+  'run.submitted': event<{ readonly run: string; readonly tasks: number; readonly parent?: string }>({
     level: 'info',
     message: (e) => `run ${e.run} submitted, ${e.tasks} ${e.tasks === 1 ? 'task' : 'tasks'}`,
   }),

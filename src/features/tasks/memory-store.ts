@@ -24,6 +24,7 @@ import {
   waitingForApproval,
 } from './memory-views.js';
 import { forgetOpenings } from './model/assign.js';
+import { handoffsOf } from './model/handoffs.js';
 import { apply, type Command, type CommandName } from './model/machine.js';
 import { APPROVAL, emptyModel, type TaskModel } from './model/model.js';
 import { QUESTION } from './rules/approvals.js';
@@ -253,7 +254,7 @@ class MemoryTaskStore implements TaskStore {
   }
 
   async handoffs(id: string): ReturnType<TaskStore['handoffs']> {
-    return structuredClone(this.#model.tasks.get(id)?.handoffs ?? []);
+    return handoffsOf(this.#model, id);
   }
 
   async cancel(...[id, how]: Parameters<TaskStore['cancel']>): ReturnType<TaskStore['cancel']> {

@@ -28,7 +28,7 @@ export interface Limits {
 }
 
 type TaskTemplate = Omit<SingleTaskSpec, 'key' | 'after' | 'on_failure'> &
-  Pick<TaskMessage, 'schedule' | 'workflow_type' | 'event_source'>;
+  Pick<TaskMessage, 'schedule' | 'workflow_type' | 'event_source' | 'submitted_by'>;
 
 /** In the order of the schema. Messages are stored and compared as text, so their fields must always have the same order. */
 const OPTIONAL_FIELDS = Object.keys(taskMessage.shape).filter(
@@ -135,6 +135,7 @@ export function prepareRun(
   traceparent: string,
   limits: Limits,
   existing: ReadonlySet<string> = new Set(),
+  submitted_by?: string,
 ): NewTask[] {
   const taken = new Set(spec.tasks.map((task) => task.key).filter((key) => key !== undefined));
   const keyed = spec.tasks.map((task) => ({ ...task, key: task.key ?? freeKey(task.capability, taken) }));
@@ -153,7 +154,8 @@ export function prepareRun(
   );
   const workflow_type = spec.labels?.workflow_type;
   return keyed.map((task, i) => {
-    const spec = workflow_type === undefined ? task : { ...task, workflow_type };
+    const spec =
+      workflow_type === undefined && submitted_by === undefined ? task : { ...task, workflow_type, submitted_by };
     return toNewTask(joinTaskId(run, task.key), spec, unique(dependencies[i]!), traceparent, limits);
   });
 }

@@ -341,6 +341,8 @@ export interface TaskTimes {
 export interface StoredHandoff {
   readonly request: string;
   readonly answer?: string;
+  /** It has no answer, and the task no longer waits for one. */
+  readonly isExpired?: true;
 }
 
 /**

@@ -4,7 +4,7 @@ import { type Json, json } from '../../base/json.js';
 import { identity, MOST_TOGETHER, messageId, name, runId, taskId } from '../../base/names.js';
 
 const LONGEST_TEXT = 32_768;
-const MOST_METADATA = 16_384;
+export const MOST_METADATA = 16_384;
 export const THREAD_STATES = ['open', 'closed', 'archived'] as const;
 export type ThreadState = (typeof THREAD_STATES)[number];
 

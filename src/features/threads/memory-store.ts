@@ -1,7 +1,9 @@
 // The ThreadStore in memory. All clients of one world share it.
+
 import type { Cancel, Clock } from '../../base/clock.js';
 import { digestOf } from '../../base/digest.js';
 import { MOST_TOGETHER } from '../../base/names.js';
+import { notifyLater } from '../../base/notify-later.js';
 import { placeInTime } from '../../base/paging.js';
 import { IDLE_MS, isWanted, MOST_BYTES, MOST_MESSAGES } from './rules.js';
 import type {
@@ -31,6 +33,7 @@ interface Kept {
 type Listener = (thread: string, number: number) => void;
 
 export class MemoryThreadStore implements ThreadStore {
+  readonly #notify = notifyLater();
   readonly #clock: Clock;
   readonly #retentionMs: number;
   readonly #idleMs: number;
@@ -86,9 +89,8 @@ export class MemoryThreadStore implements ThreadStore {
 
   #deliver({ thread: { id }, unread }: Kept, number: number, who: string): void {
     unread.set(who, (unread.get(who) ?? new Set()).add(number));
-    // Later, as from a socket: after the call that sent the message has returned.
     for (const { listener } of [...this.#listeners].filter((one) => one.who === who))
-      queueMicrotask(() => listener(id, number));
+      this.#notify(() => listener(id, number));
   }
 
   async close(id: string, by: string): Promise<boolean | undefined> {

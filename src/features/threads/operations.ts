@@ -81,6 +81,10 @@ export const closeThread = operation({
   output: storedThread,
   answer: 'The thread.',
   errors: ['THREAD_NOT_FOUND'],
+  async owners({ threads }, { id }) {
+    const stored = await threads.find(id);
+    return stored && { agents: stored.participants, are: 'the participants of the thread' };
+  },
   changes: ({ id: object }, caller) => (isAgent(caller) ? undefined : { action: 'thread.close', object }),
   async run({ client }, { id }) {
     await client.threads.close(id);

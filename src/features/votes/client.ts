@@ -6,6 +6,7 @@ import { digestOf } from '../../base/digest.js';
 import { onAbort } from '../../base/on-abort.js';
 import { checkOptions, type NamesOf } from '../../base/options.js';
 import { listLimit } from '../../base/paging.js';
+import type { Participant } from '../../base/participant.js';
 import { reportFailure } from '../../base/service.js';
 import { validate } from '../../base/validate.js';
 import type { LimitedAwait, WaitOptions } from '../../base/waiting.js';
@@ -46,9 +47,7 @@ const POLL_MS = 2000;
 type VoteRef = string | { readonly id: string };
 const idOf = (vote: VoteRef): string => (typeof vote === 'string' ? vote : vote.id);
 
-interface VotesParts {
-  /** In whose name ballots are cast. */
-  readonly identity: string;
+interface VotesParts extends Participant {
   /** Idempotency keys are separate for each caller. */
   readonly caller: string | undefined;
   readonly calls: Calls;
@@ -89,8 +88,10 @@ export class Votes {
       ...(key === undefined ? {} : { digest: digestOf(spec) }),
     });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
-    if (outcome === 'opened')
-      emitter.emit('vote.opened', { vote: id, voters, quorum, closes_at: iso((await this.#found(id)).closesAt) });
+    if (outcome !== 'opened') return id;
+    const { task } = this.#parts;
+    const closes_at = iso((await this.#found(id)).closesAt);
+    emitter.emit('vote.opened', { vote: id, voters, quorum, closes_at, ...(task !== undefined && { task }) });
     return id;
   }
 
@@ -118,6 +119,7 @@ export class Votes {
       case 'cast':
         throw BallotCast(identity, id);
       case 'counted':
+        if (!this.#parts.isAgent) this.#instance.emitter.emit('person.decided', { deed: 'voted', vote: id });
         if (answer.ended !== undefined) announceEnded(this.#instance, answer.ended);
     }
   }

@@ -8,6 +8,8 @@ export const voteEvents = {
     readonly voters: readonly string[];
     readonly quorum: Quorum;
     readonly closes_at: string;
+    /** The task whose handler opened it. */
+    readonly task?: string;
   }>({
     level: 'info',
     message: (e) => `vote ${e.vote} opened for ${e.voters.length} voters`,

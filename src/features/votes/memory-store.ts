@@ -1,5 +1,7 @@
 // The VoteStore in memory. All clients of one world share it.
+
 import type { Cancel, Clock } from '../../base/clock.js';
+import { notifyLater } from '../../base/notify-later.js';
 import { placeInTime } from '../../base/paging.js';
 import type { BallotSpec, Decision } from './contract.js';
 import { type Counts, decide } from './rules.js';
@@ -21,6 +23,7 @@ interface Kept {
 }
 
 export class MemoryVoteStore implements VoteStore {
+  readonly #notify = notifyLater();
   readonly #clock: Clock;
   readonly #retentionMs: number;
   readonly #votes = new Map<string, Kept>();
@@ -38,7 +41,7 @@ export class MemoryVoteStore implements VoteStore {
     const openedAt = this.#clock.now();
     const stored = { ...structuredClone(vote), openedAt, closesAt: openedAt + timeoutMs };
     this.#votes.set(vote.id, { vote: stored, digest, ballots: new Map(), readers: new Set() });
-    for (const { voter, listener } of this.#voters) if (vote.voters.includes(voter)) queueMicrotask(listener);
+    for (const { voter, listener } of this.#voters) if (vote.voters.includes(voter)) this.#notify(listener);
     return 'opened';
   }
 
@@ -121,8 +124,7 @@ export class MemoryVoteStore implements VoteStore {
     const { id } = kept.vote;
     const vote = { ...kept.vote, result: { decision, endedAt: this.#clock.now(), ...countsOf(kept) } };
     this.#votes.set(id, { ...kept, vote });
-    // Later, as from a socket: after the call that ended the vote has returned.
-    for (const listener of this.#listeners) queueMicrotask(() => listener(id));
+    for (const listener of this.#listeners) this.#notify(() => listener(id));
     return structuredClone(vote);
   }
 }

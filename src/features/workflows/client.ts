@@ -2,9 +2,11 @@
 import { sleep } from '../../base/clock.js';
 import { errorRecord } from '../../base/error-record.js';
 import { InvalidInput } from '../../base/errors.js';
+import { Forbidden } from '../../base/http-errors.js';
 import { name as nameSchema, taskId } from '../../base/names.js';
 import { checkOptions } from '../../base/options.js';
 import { listLimit } from '../../base/paging.js';
+import type { Participant } from '../../base/participant.js';
 import { validate } from '../../base/validate.js';
 import type { Instance } from '../instance.js';
 import type { SubmitOptions, TaskHandle } from '../tasks/client.js';
@@ -55,9 +57,7 @@ export interface Conversation extends Omit<SubmitOptions, 'idempotencyKey' | 'un
   readonly input?: unknown;
 }
 
-export interface WorkflowsDeps {
-  /** Who changes workflows. */
-  readonly identity: string;
+export interface WorkflowsDeps extends Participant {
   readonly submit: (capability: string, input: unknown, options: SubmitOptions) => Promise<TaskHandle>;
 }
 
@@ -72,12 +72,14 @@ const MAX_RETRY_MS = 1000;
 export class Workflows {
   readonly #instance: Instance;
   readonly #identity: string;
+  readonly #isAgent: boolean;
   readonly #submit: WorkflowsDeps['submit'];
 
   /** Use client.workflows. */
-  constructor(instance: Instance, { identity, submit }: WorkflowsDeps) {
+  constructor(instance: Instance, { identity, isAgent, submit }: WorkflowsDeps) {
     this.#instance = instance;
     this.#identity = identity;
+    this.#isAgent = isAgent;
     this.#submit = submit;
   }
 
@@ -147,6 +149,7 @@ export class Workflows {
       if (version !== undefined && version !== before.version) break;
       if (before.hasTask && status !== undefined)
         throw InvalidInput('The status', `it follows from the task of workflow '${id}'; pause, resume or cancel it`);
+      const pause = status === undefined ? {} : this.#pauseChange(before, status === 'paused');
       const state = checkedState(
         typeof change === 'function' ? await change(structuredClone(before.state)) : { ...before.state, ...change },
       );
@@ -164,7 +167,7 @@ export class Workflows {
         state,
         ...doing,
         // resume() ends the pause, and the workflow is running again.
-        ...(status && { status: status === 'paused' ? 'running' : status, isPaused: status === 'paused' }),
+        ...(status && { status: status === 'paused' ? 'running' : status, ...pause }),
         ...(agents && { agents }),
       };
       const written = await this.#tryWrite(id, { version: before.version, entries: [JSON.stringify(entry)], set });
@@ -197,9 +200,12 @@ export class Workflows {
   async restoreCheckpoint(workflow: WorkflowRef, step: string | number): Promise<WorkflowState> {
     const id = idOf(workflow);
     const write = (change: Change): Promise<StoredWorkflow> => this.#write(id, change);
-    return this.#view(
-      await restore(this.#instance, { workflow: await this.#find(id), step, by: this.#identity, write }),
-    );
+    const before = await this.#find(id);
+    // A restore ends a pause.
+    this.#pauseChange(before, false);
+    const restored = await restore(this.#instance, { workflow: before, step, by: this.#identity, write });
+    this.#noteDecision(restored, 'restored');
+    return this.#view(restored);
   }
 
   /** Lets a workflow stop before its next step, until somebody resumes it. Steps under way go on. */
@@ -278,7 +284,25 @@ export class Workflows {
     if (isOver(status)) throw WorkflowEnded(id, status);
     const isResumed = stored.hasTask && stored.isPaused && !isPaused;
     const entries = isResumed ? [JSON.stringify({ kind: 'resume' } satisfies Entry)] : [];
-    return this.#write(id, { entries, set: { isPaused } });
+    const written = await this.#write(id, { entries, set: this.#pauseChange(stored, isPaused) });
+    if (isPaused && !stored.isPaused) this.#noteDecision(written, 'paused');
+    return written;
+  }
+
+  /** What to write to begin or end a pause. Throws FORBIDDEN if an agent would end the pause of a person. */
+  #pauseChange(before: StoredWorkflow, isPaused: boolean): NonNullable<Change['set']> {
+    if (!this.#isAgent) return { isPaused, isHeld: isPaused || null };
+    if (!isPaused && before.isPaused && before.isHeld === true)
+      throw Forbidden(
+        `Changing the status of workflow '${before.id}'`,
+        `an operator paused it, and must run 'muster workflow resume ${before.id}' first`,
+      );
+    // Writing an unchanged value could undo a pause that began after `before` was read.
+    return isPaused === before.isPaused ? {} : { isPaused, isHeld: null };
+  }
+
+  #noteDecision({ id, hasTask }: StoredWorkflow, deed: 'paused' | 'restored'): void {
+    if (hasTask && !this.#isAgent) this.#instance.emitter.emit('person.decided', { deed, task: id });
   }
 
   async #view(stored: StoredWorkflow): Promise<WorkflowState> {

@@ -44,6 +44,7 @@ export const WORKFLOW = defineHash('WORKFLOW', {
   waits: json('wa', 'JSON; what its steps in progress wait for'),
   unread: json('ur', 'true: a caller has added an entry that no attempt may have read'),
   saved: json('sv', 'true: the store has the submission of its task; only PostgreSQL does'),
+  held: json('hl', 'true: a person paused it, so an agent cannot change its status'),
   approved: json('ap', 'true: the approval that its task needs before it runs was given'),
   initial_state: json('d0', 'JSON of the state that it was created with, unless that was empty'),
   started_at: time('t0', 'ms when it started'),

@@ -11,6 +11,7 @@ import { schemaChecks } from '../dead-letters/schema.js';
 import { operation, storeQuery } from '../operation.js';
 import { conversationKey, stateData, stepName, workflow, workflowStep } from './contract.js';
 import { WorkflowNotFound } from './errors.js';
+import { ownersOfWorkflow as owners } from './owners.js';
 import { findWorkflow, readTimeline, viewWorkflow } from './view.js';
 
 const stored = gives('Workflow', workflow);
@@ -27,7 +28,7 @@ export const startWorkflow = operation({
   id: 'startWorkflow',
   path: 'POST /api/v1/workflows',
   command: 'workflow start',
-  role: 'operator',
+  role: 'agent',
   summary: 'Start a workflow',
   description:
     'The same as submitting a task of its capability. `muster agent list` shows which agents offer workflows.',
@@ -182,6 +183,7 @@ export const sendWorkflowEvent = operation({
   ),
   answer: 'Whether it was sent.',
   errors: ended,
+  owners,
   changes: ({ workflow_id: object, event }) => ({ action: 'workflow.send', object, details: { event } }),
   run: async ({ client }, { workflow_id: id, event, data }) => ({ sent: await client.workflows.send(id, event, data) }),
 });
@@ -207,6 +209,7 @@ const postWorkflowMessage = operation({
   answer: 'Whether it was posted.',
   idempotency: REPEATED_MESSAGE,
   errors: ended,
+  owners,
   changes: ({ workflow_id: object, inbox }) => ({ action: 'workflow.post', object, details: { inbox } }),
   run: async ({ client, idempotencyKey }, { workflow_id: id, inbox, data }) => ({
     posted: await client.workflows.post(id, inbox, data, { idempotencyKey }),
@@ -302,6 +305,7 @@ const updateWorkflow = operation({
   output: stored,
   answer: 'The workflow.',
   errors: changed,
+  owners,
   changes: ({ workflow_id: object }) => ({ action: 'workflow.update', object }),
   run: ({ client }, { workflow_id: id, state, ...rest }) => client.workflows.updateState(id, state, rest),
 });
@@ -317,6 +321,7 @@ const checkpointWorkflow = operation({
   output: stored,
   answer: 'The workflow.',
   errors: changed,
+  owners,
   changes: changeOf('checkpoint'),
   run: ({ client }, { workflow_id: id, name: checkpoint }) => client.workflows.checkpoint(id, checkpoint),
 });

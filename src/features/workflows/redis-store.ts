@@ -164,6 +164,7 @@ const DETAIL_FIELDS = {
   isUnread: 'unread',
   isSaved: 'saved',
   isApproved: 'approved',
+  isHeld: 'held',
   initialState: 'initial_state',
 } as const satisfies Record<keyof Details, keyof typeof WORKFLOW>;
 

@@ -32,6 +32,8 @@ export interface Details {
   readonly isSaved?: true;
   /** The approval that its task needs before it runs was given. */
   readonly isApproved?: true;
+  /** A person paused it, so an agent cannot change its status. Only meaningful while it is paused. */
+  readonly isHeld?: true;
   /** The state that createWorkflow() was given, unless it was empty. A restore to the beginning returns to it. */
   readonly initialState?: StateData;
 }
@@ -44,6 +46,7 @@ export const DETAILS = [
   'isUnread',
   'isSaved',
   'isApproved',
+  'isHeld',
   'initialState',
 ] as const;
 

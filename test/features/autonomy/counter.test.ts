@@ -95,6 +95,49 @@ it('a run needed a person if one of its tasks did; a failed one that is replayed
   });
 });
 
+const submitted = (task: string, parent: string) => said('task.submitted', { task, parent });
+
+it('counts a decision for every task that waited for it, even if its end arrives first', async () => {
+  const seen = await shares([
+    submitted('inner', 'outer'),
+    said('run.submitted', { run: 'r', parent: 'inner' }),
+    submitted('sibling', 'outer'),
+    said('vote.opened', { vote: 'v', task: 'opener' }),
+    said('task.suspended', { task: 'reader', waiting_for: 'x, #vote:v' }),
+    ...['r.a', 'inner', 'sibling', 'outer', 'opener', 'reader'].map(completed),
+    approved('r.a'),
+    said('person.decided', { vote: 'v', deed: 'voted' }),
+  ]);
+  expect(seen.tasks).toMatchObject({
+    ended: 6,
+    by_itself: 1,
+    deeds: [
+      { deed: 'approved', times: 3 },
+      { deed: 'voted', times: 2 },
+    ],
+  });
+});
+
+it.each([
+  ['survives', [completed('parent')]],
+  ['dies later', [dead('parent'), redriven('parent'), completed('parent')]],
+])('counts a task once whose subtask is replayed and that %s', async (_, end) => {
+  const seen = await shares([
+    submitted('child', 'parent'),
+    dead('child'),
+    redriven('child'),
+    completed('child'),
+    ...end,
+  ]);
+  expect(seen.tasks).toEqual(numbers(2, 0));
+});
+
+it('counts a decision for the root of a task that was submitted before the counter started', async () => {
+  const rootOf = async (task: string) => (task === 'step' ? 'flow' : undefined);
+  counter = new AutonomyCounter({ store, clock, names: systemNames, emitter: { emit: () => undefined }, rootOf });
+  expect((await shares([approved('step'), completed('step')], [completed('flow')])).tasks).toEqual(numbers(2, 0));
+});
+
 it('has the numbers of each day', async () => {
   await shares([completed('a')]);
   clock.advance(DAY_MS);

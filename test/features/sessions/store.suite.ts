@@ -281,8 +281,60 @@ export function testSessionStore(make: () => Promise<SessionStoreWorld>): void {
       expect(await status()).toMatchObject({ status: 'completed', decided_by: 'eve', ended_by: 'ann', result: [] });
     });
 
+    it('stays rejected, and makes every action on its target need approval', async () => {
+      const query = { ...restart, type: 'query', requires_approval: false } as const;
+      await store.propose('s', 'ann', restart, 'd');
+      await store.move('s', '1', {
+        from: 'proposed',
+        to: 'rejected',
+        details: { reason: 'no' },
+        guards: restart.target,
+      });
+      expect(await store.propose('s', 'ann', restart, 'd')).toMatchObject({ id: '1', isNew: false });
+      await store.propose('s', 'bob', query, 'e');
+      await store.propose('s', 'bob', { ...query, target: 'other' }, 'f');
+      await store.propose('s', 'ann', restart, 'd', { asksAgain: true });
+      const actions = await store.actions('s', { after: 0, limit: 9 });
+      expect(actions!.map((one) => one.status)).toEqual(['rejected', 'proposed', 'approved', 'proposed']);
+    });
+
+    it('needs approval if the policy of its session says so, whatever the proposer says', async () => {
+      await store.start('t', 'eve', { topic: 't', context: {}, digest: 't', policy: ['notify'] });
+      const needs = async (id: string) => {
+        for (const type of ['modify', 'notify'] as const)
+          await store.propose(id, 'ann', { ...restart, type, requires_approval: false }, type);
+        return (await store.actions(id, { after: 0, limit: 9 }))!.map((one) => [one.requires_approval, one.status]);
+      };
+      expect(await needs('s')).toEqual([
+        [true, 'proposed'],
+        [false, 'approved'],
+      ]);
+      expect(await needs('t')).toEqual([
+        [false, 'approved'],
+        [true, 'proposed'],
+      ]);
+      expect(await store.find('t')).toMatchObject({ policy: ['notify'] });
+    });
+
+    it('has one user of its approval, who finds it from any agent', async () => {
+      await store.propose('s', 'ann', restart, 'of ann', { alias: 'of t1', user: 't1' });
+      await store.move('s', '1', { from: 'proposed', to: 'approved', details: {} });
+      expect([
+        await store.use('s', '1', 't1'),
+        await store.use('s', '1', 't2'),
+        await store.use('s', '2', 't1'),
+      ]).toEqual([true, false, false]);
+      expect(await store.propose('s', 'bob', restart, 'of bob', { alias: 'of t1', user: 't1' })).toMatchObject({
+        id: '1',
+      });
+      expect(await store.propose('s', 'ann', restart, 'of ann', { alias: 'of t2', user: 't2' })).toMatchObject({
+        id: '2',
+        isNew: true,
+      });
+    });
+
     it('may be proposed again after its end', async () => {
-      const query = { ...restart, requires_approval: false };
+      const query = { ...restart, type: 'query', requires_approval: false } as const;
       await store.propose('s', 'ann', query, 'd');
       expect(await status()).toMatchObject({ status: 'approved' });
       await store.move('s', '1', { from: 'approved', to: 'failed', details: { ended_by: 'ann', error: 'no' } });

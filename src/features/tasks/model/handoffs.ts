@@ -1,5 +1,5 @@
 // Handing tasks over to other capabilities or agents. The model of hand-off.lua and answer-handoff.lua.
-import type { HandoffAnswer, HandoffAnswered, HandoffNoted, HandoffRequest } from '../store-types.js';
+import type { HandoffAnswer, HandoffAnswered, HandoffNoted, HandoffRequest, StoredHandoff } from '../store-types.js';
 import type { TaskModel, TaskRecord } from './model.js';
 import { newChanges } from './moves.js';
 import { targetEnded } from './suspended.js';
@@ -27,6 +27,15 @@ export function answerHandoff(model: TaskModel, { id, number, answer, transfer }
   const changes = newChanges();
   targetEnded(model, id, target, changes);
   return { outcome: 'answered', ready: changes.ready };
+}
+
+export function handoffsOf(model: TaskModel, id: string): readonly StoredHandoff[] {
+  const record = model.tasks.get(id);
+  return (record?.handoffs ?? []).map((stored, i) =>
+    stored.answer !== undefined || waitsFor(record!, i + 1, `#handoff:${i + 1}`)
+      ? { ...stored }
+      : { ...stored, isExpired: true },
+  );
 }
 
 /** Also if the attempt that asked has not ended yet. */

@@ -74,14 +74,27 @@ export class TaskQueries {
 
   handoffs(id: string): Promise<readonly StoredHandoff[]> {
     return query('handoffs', async () => {
-      const stored = await this.redis.hgetall(this.keys.handoffs(id));
-      const numbers = Object.keys(stored).filter((name) => !name.endsWith(':answer'));
-      return numbers
-        .sort((a, b) => Number(a) - Number(b))
-        .map((number) => {
-          const answer = stored[`${number}:answer`];
-          return { request: stored[number]!, ...(answer === undefined ? {} : { answer }) };
-        });
+      const read = async (): Promise<StoredHandoff[]> => {
+        const stored = await this.redis.hgetall(this.keys.handoffs(id));
+        const numbers = Object.keys(stored).filter((name) => !name.endsWith(':answer'));
+        return numbers
+          .sort((a, b) => Number(a) - Number(b))
+          .map((number) => {
+            const answer = stored[`${number}:answer`];
+            return { request: stored[number]!, ...(answer === undefined ? {} : { answer }) };
+          });
+      };
+      const found = await read();
+      if (found.every(({ answer }) => answer !== undefined)) return found;
+      // The same conditions as in answer-handoff.lua.
+      const { state, token, asks } = readHash(TASK, await this.redis.hgetall(this.keys.task(id)));
+      const open = state === 'suspended' ? await this.redis.smembers(this.keys.open(id)) : [];
+      const isAwaited = (number: number): boolean =>
+        open.includes(`#handoff:${number}`) || (state === 'running' && asks === `${number} ${token}`);
+      // Read again, since an answer that came meanwhile also ends the wait.
+      return (await read()).map((one, i) =>
+        one.answer !== undefined || i >= found.length || isAwaited(i + 1) ? one : { ...one, isExpired: true },
+      );
     });
   }
 

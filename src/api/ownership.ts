@@ -1,0 +1,19 @@
+// Checks that an agent owns the object of an operation.
+import { Forbidden } from '../base/http-errors.js';
+import type { Principal } from '../features/access/contract.js';
+import { isOnly, missingOwnership } from '../features/access/rules.js';
+import type { Operation, StoreQuery } from '../features/operation.js';
+import type { Stores } from '../features/stores.js';
+
+/** Rejects with FORBIDDEN if the caller is an agent that does not own the object of the operation. */
+export async function requireOwnership(
+  { id, owners }: Operation | StoreQuery,
+  principal: Principal,
+  stores: Stores,
+  given: never,
+): Promise<void> {
+  if (owners === undefined || !isOnly(principal, 'agent')) return;
+  const found = await owners(stores, given);
+  const why = found && missingOwnership(principal, found);
+  if (why !== undefined) throw Forbidden(`'${id}'`, why);
+}

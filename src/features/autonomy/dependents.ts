@@ -1,0 +1,44 @@
+// Which tasks depend on a decision: those that submitted the task it was made for, and those that opened or await a vote.
+import { splitTaskId } from '../../base/names.js';
+import type { Said } from '../events/said.js';
+
+/** Beyond this number, the oldest links are dropped. */
+const MAX_LINKS = 100_000;
+export const VOTE = '#vote:';
+
+/** Kept in memory, since a stored link would cost every subtask a write, while few of them ever need a person. */
+export class Dependents {
+  /** By id of a task or run, or by `#vote:<id>`. */
+  readonly #links = new Map<string, readonly string[]>();
+
+  /** Records the links that an event states. */
+  note(event: string, said: () => Said): void {
+    if (event === 'task.submitted') this.#link(said().task, said().parent);
+    else if (event === 'run.submitted') this.#link(said().run, said().parent);
+    else if (event === 'vote.opened') this.#link(`${VOTE}${said().vote}`, said().task);
+    else if (event === 'task.suspended')
+      for (const target of String(said().waiting_for).split(/[\s,]+/))
+        if (target.startsWith(VOTE)) this.#link(target, said().task);
+  }
+
+  /** The id itself, and all tasks that depend on it directly or through others. */
+  including(id: string): readonly string[] {
+    const found = new Set([id]);
+    for (const each of found) {
+      const ofRun = each.startsWith(VOTE) ? undefined : this.#links.get(splitTaskId(each).run);
+      for (const dependent of [...(this.#links.get(each) ?? []), ...(ofRun ?? [])]) found.add(dependent);
+    }
+    return [...found];
+  }
+
+  forget(id: string): void {
+    this.#links.delete(id);
+  }
+
+  #link(id: unknown, dependent: unknown): void {
+    if (typeof id !== 'string' || typeof dependent !== 'string') return;
+    const known = this.#links.get(id) ?? [];
+    if (!known.includes(dependent)) this.#links.set(id, [...known, dependent]);
+    if (this.#links.size > MAX_LINKS) this.#links.delete(this.#links.keys().next().value!);
+  }
+}

@@ -1,0 +1,67 @@
+-- Adds a party to a round of a sync point. store.ts has the rules.
+--
+-- ARGV[4..]:
+--   party
+--   parties: JSON list
+--   at_least
+--   terms: digest of the last two
+--   timeout_ms, retention_ms
+--   call: an idempotency key | ''
+--   task | ''
+-- Reply: {"arrived", number of the round, ms when it closes, 1 if it is new | 0, JSON list of the parties if it passes now}
+--   | {"stranger"} | {"conflict"}
+local party, parties, at_least, terms, timeout_ms, retention_ms, call, task = unpack(ARGV, 4, 11)
+local function ms(value) return string.format('%.0f', value) end
+local function has(list, wanted)
+  for _, each in ipairs(list) do if each == wanted then return true end end
+  return false
+end
+
+local repeated = call ~= '' and redis.call('GET', key_of('sync-call', call))
+if repeated then return { 'arrived', tonumber(repeated), read_round(repeated).closes_at, 0 } end
+
+parties = cjson.decode(parties)
+local earlier = task ~= '' and redis.call('GET', key_of('sync-party', task))
+if earlier and has(parties, earlier) then party = earlier end
+if not has(parties, party) then return { 'stranger' } end
+
+local key = PREFIX .. ':sync:' .. id
+local sync = HMGET(key, SYNC.terms, SYNC.rounds, SYNC.first, SYNC.closes_at)
+local rounds, first, all_close_at = tonumber(sync.rounds or 0), tonumber(sync.first or 1), tonumber(sync.closes_at or 0)
+if now >= all_close_at then
+  first = rounds + 1
+elseif sync.terms ~= terms then
+  return { 'conflict' }
+end
+while first <= rounds and read_round(first).closes_at <= now do first = first + 1 end
+
+local last = tonumber(redis.call('HGET', key, 'p:' .. party) or 0)
+local number, round = math.max(first, last), nil
+while number <= rounds do
+  round = read_round(number)
+  if round.closes_at > now and not (number == last and round.passed) then break end
+  number = number + 1
+end
+local is_new = number > rounds
+if is_new then round = { closes_at = now + tonumber(timeout_ms), arrived = '[]' } end
+
+local round_key, completes = key_of('sync-round', number), nil
+local kept_ms = ms(round.closes_at - now + tonumber(retention_ms))
+if not round.passed and number ~= last then
+  local arrived = cjson.decode(round.arrived)
+  arrived[#arrived + 1] = party
+  redis.call('HSET', round_key, ROUND.closes_at, ms(round.closes_at), ROUND.arrived, cjson.encode(arrived))
+  redis.call('PEXPIRE', round_key, kept_ms)
+  if #arrived >= tonumber(at_least) then
+    completes = cjson.encode(arrived)
+    redis.call('HSET', round_key, ROUND.passed, 1)
+    redis.call('PUBLISH', PREFIX .. ':sync-passed:' .. id, number)
+  end
+end
+all_close_at = math.max(all_close_at, round.closes_at)
+redis.call('HSET', key, SYNC.terms, terms, SYNC.rounds, math.max(rounds, number), SYNC.first, first,
+  SYNC.closes_at, ms(all_close_at), 'p:' .. party, number)
+redis.call('PEXPIRE', key, ms(all_close_at - now + tonumber(retention_ms)))
+if call ~= '' then redis.call('SET', key_of('sync-call', call), number, 'PX', kept_ms) end
+if task ~= '' then redis.call('SET', key_of('sync-party', task), party, 'PX', kept_ms) end
+return { 'arrived', number, round.closes_at, is_new and 1 or 0, completes }

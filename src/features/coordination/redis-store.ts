@@ -1,0 +1,62 @@
+// The SyncStore on Redis. The scripts are in this folder.
+import type { Redis } from 'ioredis';
+import type { Cancel } from '../../base/clock.js';
+import { digestOf } from '../../base/digest.js';
+import { Channels } from '../../base/redis/channels.js';
+import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
+import type { Keys } from '../list.js';
+import type { Arrival, Arrived, RoundRef, RoundState, SyncStore } from './store.js';
+
+const script = (name: string) => loadScript('features/coordination', name, ['common']);
+const scripts = { arrive: script('arrive'), read: script('read') };
+
+export interface SyncStoreOptions {
+  /** How long a round is kept after it has closed, in ms. Default: a day. */
+  readonly retentionMs?: number;
+  /** For tests only: the time for the scripts, in ms. */
+  readonly now?: () => number;
+}
+
+export class RedisSyncStore implements SyncStore {
+  readonly #redis: Redis;
+  readonly #keys: Keys;
+  readonly #options: SyncStoreOptions;
+  readonly #notices: Channels<string>;
+
+  /** `redis` runs commands, `subscriber` is a second connection in subscribe mode. */
+  constructor(redis: Redis, subscriber: Redis, keys: Keys, options: SyncStoreOptions = {}) {
+    this.#redis = redis;
+    this.#keys = keys;
+    this.#options = options;
+    this.#notices = new Channels(subscriber, (round) => [round]);
+  }
+
+  async arrive({ id, party, parties, atLeast, timeoutMs, key = '', task = '' }: Arrival): Promise<Arrived> {
+    const { retentionMs = 86_400_000 } = this.#options;
+    const terms = [jsonForLua(parties), atLeast, digestOf([parties, atLeast])];
+    const reply = await this.#run('arrive', id, [party, ...terms, timeoutMs, retentionMs, key, task]);
+    const [outcome, number, closesAt, isFirst, completes] = reply;
+    if (outcome === 'stranger' || outcome === 'conflict') return { outcome };
+    return {
+      outcome: 'arrived',
+      round: { number: Number(number), closesAt: Number(closesAt) },
+      isFirst: isFirst === 1,
+      ...(typeof completes === 'string' && { completes: JSON.parse(completes) as string[] }),
+    };
+  }
+
+  async read(id: string, { number, closesAt }: RoundRef): Promise<RoundState> {
+    const [status, value] = await this.#run('read', id, [number, closesAt]);
+    if (status === 'passed') return { status, arrived: JSON.parse(String(value)) as string[] };
+    return status === 'waiting' ? { status, leftMs: Number(value) } : { status: 'expired' };
+  }
+
+  onPassed(id: string, listener: () => void): Promise<Cancel> {
+    return this.#notices.listen(this.#keys.syncChannel(id), listener);
+  }
+
+  async #run(name: keyof typeof scripts, id: string, args: readonly Argument[]): Promise<readonly Reply[]> {
+    const now = this.#options.now?.() ?? '';
+    return (await runScript(this.#redis, scripts[name], [this.#keys.prefix, now, id, ...args])) as Reply[];
+  }
+}

@@ -1,0 +1,144 @@
+// coordination.sync(): arrives at a sync point, and waits for the end of its round.
+import type { Calls } from '../../base/calls.js';
+import { digestOf } from '../../base/digest.js';
+import { InvalidInput } from '../../base/errors.js';
+import { onAbort } from '../../base/on-abort.js';
+import { checkOptions } from '../../base/options.js';
+import type { Participant } from '../../base/participant.js';
+import { reportFailure } from '../../base/service.js';
+import { validate } from '../../base/validate.js';
+import type { Await } from '../../base/waiting.js';
+import type { Instance } from '../instance.js';
+import { IdempotencyConflict } from '../tasks/errors.js';
+import type { Votes } from '../votes/client.js';
+import { announceEnded } from '../votes/closer.js';
+import { voteSpec } from '../votes/contract.js';
+import type { RoundRef, RoundState } from './store.js';
+
+export interface SyncOptions {
+  /** Who can arrive: ids of agents, or names of people and programs as in the journal. At most 100, the same in each call, in any order. */
+  readonly parties: readonly string[];
+  /** How many of them have to arrive. Default: all. */
+  readonly atLeast?: number;
+  /** How long a round accepts arrivals, from its first one. Default: 5 minutes. */
+  readonly timeoutMs?: number;
+}
+
+export interface SyncDeps extends Participant {
+  readonly votes: Votes;
+  readonly calls: Calls;
+  readonly wait: Await;
+}
+
+/** How often a round is read, since notifications can be lost. */
+const POLL_MS = 2000;
+
+export async function sync(
+  instance: Instance,
+  deps: SyncDeps,
+  name: string,
+  options: SyncOptions,
+): Promise<readonly string[] | undefined> {
+  const { parties, atLeast, timeoutMs } = checked(name, options);
+  const { ports, emitter } = instance;
+  const { identity, task, calls } = deps;
+  const id = `sync-${digestOf([name])}`;
+  if (await arriveAtVote(instance, deps, id)) {
+    const { decision, ballots = [] } = await deps.votes.result(id);
+    return decision === 'approved' ? ballots.map(({ voter }) => voter) : undefined;
+  }
+
+  const sorted = parties.toSorted();
+  const arrival = { name: 'coordination.arrive', content: [name, sorted, atLeast], by: identity };
+  const round = await calls.once(arrival, async ({ by, key }) => {
+    const answer = await ports.syncs.arrive({ id, party: by, parties: sorted, atLeast, timeoutMs, key, task });
+    if (answer.outcome !== 'arrived')
+      throw answer.outcome === 'conflict'
+        ? IdempotencyConflict(name)
+        : InvalidInput('The sync point', `'${by}' is none of its parties: ${parties.join(', ')}`);
+    const { isFirst, completes } = answer;
+    if (isFirst) emitter.emit('coordination.sync.created', { sync: name, parties, at_least: atLeast });
+    if (completes !== undefined)
+      emitter.emit('coordination.sync.ready', {
+        sync: name,
+        arrived: parties.filter((party) => completes.includes(party)),
+      });
+    return answer.round;
+  });
+  // Recorded too, since a handler may run again after the retention of the round.
+  const ended = await calls.once({ name: 'coordination.pass', content: [name, round], by: identity }, () =>
+    deps.wait(id, (signal) => endOf(instance, id, round, signal)),
+  );
+  return ended.status === 'passed' ? parties.filter((party) => ended.arrived.includes(party)) : undefined;
+}
+
+function checked(name: string, options: SyncOptions): Required<SyncOptions> {
+  checkOptions('coordination.sync', options, { parties: true, atLeast: true, timeoutMs: true });
+  if (typeof name !== 'string' || name === '') throw InvalidInput('The sync point', 'its name is not a string');
+  if (!Array.isArray(options?.parties) || options.parties.length === 0)
+    throw InvalidInput('The sync point', "list the agents and clients that can arrive in 'parties'");
+  const { timeoutMs: timeout_ms = 300_000 } = options;
+  // Parties and timeout have the same limits as the voters and the timeout of a vote.
+  const spec = validate(
+    voteSpec,
+    { question: `sync point ${name}`, voters: [...options.parties], timeout_ms },
+    'The sync point',
+  );
+  const parties = [...new Set(spec.voters)];
+  const { atLeast = parties.length } = options;
+  if (!(Number.isInteger(atLeast) && atLeast >= 1 && atLeast <= parties.length))
+    throw InvalidInput('The sync point', `'atLeast' is no number from 1 to ${parties.length}, the number of parties`);
+  return { parties, atLeast, timeoutMs: spec.timeout_ms };
+}
+
+/**
+ * Earlier versions stored a sync point as a vote. Arrives at such a vote if it is still open, or if the calling task may have passed it in
+ * an earlier attempt. false: there is no such vote.
+ */
+async function arriveAtVote(instance: Instance, { identity, task }: Participant, id: string): Promise<boolean> {
+  const { votes, tasks } = instance.ports;
+  const vote = await votes.find(id);
+  if (vote === undefined) return false;
+  if (vote.result !== undefined) {
+    const [times] = task === undefined ? [] : await tasks.taskTimes([task]);
+    return times !== undefined && times.submittedAt <= vote.result.endedAt;
+  }
+  const cast = await votes.cast(id, identity, { choice: 'yes' });
+  if (cast.outcome === 'counted' && cast.ended !== undefined) announceEnded(instance, cast.ended);
+  return cast.outcome !== 'stranger';
+}
+
+async function endOf(
+  instance: Instance,
+  id: string,
+  round: RoundRef,
+  signal: AbortSignal | undefined,
+): Promise<RoundState> {
+  const { ports, emitter, ending } = instance;
+  let wake = (): void => undefined;
+  const offs = [
+    await ports.syncs.onPassed(id, () => wake()),
+    ...[signal, ending].map((each) => onAbort(each, () => wake())),
+  ];
+  try {
+    for (;;) {
+      // Before the read: the round may pass right after it.
+      const woken = new Promise<void>((resolve) => {
+        wake = resolve;
+      });
+      signal?.throwIfAborted();
+      ending.throwIfAborted();
+      const state = await ports.syncs.read(id, round).catch((error): RoundState => {
+        if ((error as { code?: unknown }).code !== 'STORE_UNAVAILABLE') throw error;
+        reportFailure(emitter, 'sync points', error);
+        return { status: 'waiting', leftMs: POLL_MS };
+      });
+      if (state.status !== 'waiting') return state;
+      const timers = [ports.clock.after(POLL_MS, wake, 'poll'), ports.clock.after(state.leftMs, wake)];
+      await woken;
+      for (const cancel of timers) cancel();
+    }
+  } finally {
+    for (const off of offs) off();
+  }
+}

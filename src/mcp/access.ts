@@ -1,0 +1,56 @@
+// Who may call the MCP server over HTTP. The credentials and roles are those of the HTTP API.
+import { InvalidConfig } from '../base/errors.js';
+import { Forbidden } from '../base/http-errors.js';
+import { keyPrefix, openRedis } from '../base/redis/client.js';
+import { clientTls } from '../base/tls.js';
+import type { Client } from '../client/client.js';
+import type { Principal, Role } from '../features/access/contract.js';
+import { openAccess } from '../features/access/open.js';
+import { type KeyStore, RedisKeyStore } from '../features/access/redis-store.js';
+import { allowedCapabilities, forbiddenCapability, missingPermission } from '../features/access/rules.js';
+import type { Credentials } from '../features/access/store.js';
+import { keysFor } from '../features/list.js';
+
+export interface McpAccess {
+  /** Rejects like an authenticator, and with FORBIDDEN if the credentials may not act for the agent of the server. */
+  admit(credentials: Credentials): Promise<Principal>;
+  close(): void;
+}
+
+const NO_KEYS: KeyStore = { find: async () => undefined, list: async () => [], replace: async () => false };
+
+/** Rejects with INVALID_CONFIG if credentials are required and none could be valid. */
+export async function openMcpAccess({ instance }: Client, agentId: string, inMemory: boolean): Promise<McpAccess> {
+  const { config, ports } = instance;
+  const { MUSTER_PREFIX: prefix, REDIS_URL: url } = config;
+  const redis =
+    inMemory || url === undefined
+      ? undefined
+      : await openRedis({ url, tls: clientTls(config), prefix, name: 'muster-mcp-keys' });
+  if (redis === undefined && config.MUSTER_AUTH === 'required' && config.MUSTER_OIDC_ISSUER === undefined)
+    throw InvalidConfig(
+      'MUSTER_AUTH is required, but API keys are stored in Redis; use SWARM_BACKEND=redis, or set MUSTER_OIDC_ISSUER',
+    );
+  const keys = redis === undefined ? NO_KEYS : new RedisKeyStore(redis, keysFor(keyPrefix(redis, prefix)));
+  const authenticator = openAccess(config, keys, ports.clock, true);
+  return {
+    async admit(credentials) {
+      const principal = await authenticator.authenticate(credentials);
+      requirePermission(principal, 'Calling this MCP server', 'agent', { agent: agentId });
+      return principal;
+    },
+    close: () => redis?.disconnect(),
+  };
+}
+
+/** Throws FORBIDDEN. `principal` is undefined over stdio, where the client has all rights of the settings. */
+export function requirePermission(
+  principal: Principal | undefined,
+  what: string,
+  role: Role,
+  { agent, offers = [] }: { readonly agent?: string | undefined; readonly offers?: readonly string[] | undefined } = {},
+): void {
+  if (principal === undefined) return;
+  const why = missingPermission(principal, role, agent) ?? forbiddenCapability(allowedCapabilities(principal), offers);
+  if (why !== undefined) throw Forbidden(what, why);
+}

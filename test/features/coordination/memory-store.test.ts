@@ -1,0 +1,14 @@
+// The SyncStore in memory keeps the promises of the interface.
+import { ManualClock } from '../../../src/base/manual-clock.js';
+import { MemorySyncStore } from '../../../src/features/coordination/memory-store.js';
+import { RETENTION_MS, testSyncStore } from './store.suite.js';
+
+testSyncStore(async () => {
+  const clock = new ManualClock();
+  return {
+    store: new MemorySyncStore(clock, { retentionMs: RETENTION_MS }),
+    now: () => clock.now(),
+    pass: (ms) => clock.advance(ms),
+    close: async () => undefined,
+  };
+});

@@ -1,0 +1,72 @@
+// Who can answer a handoff, and what remains of one that nobody answers, in memory and on real servers.
+import type { Client } from '../../../src/client/client.js';
+import { agent, capability, connect } from '../../../src/index.js';
+import { eventually } from '../../support/eventually.js';
+import { world } from '../../support/world.js';
+
+describe.each(['memory', 'servers'])('in %s', (mode) => {
+  let client: Client;
+  let agents: Record<string, { readonly client: Client; stop(): Promise<unknown> }>;
+  let close: () => Promise<unknown>;
+  beforeEach(async () => {
+    const fleet = mode === 'servers' ? await world() : undefined;
+    await fleet?.manager();
+    client = fleet?.client ?? (await connect({ memory: true }));
+    close = () => (fleet ?? client).close();
+    const review = capability('review').handle((options, context) =>
+      context.handOff('audit', { reason: 'login', ask: true, ...(options as object) }),
+    );
+    agents = {
+      ann: await agent('ann', review).start(client),
+      ben: await agent(
+        'ben',
+        capability('audit').handle(() => 'audited'),
+      ).start(client),
+    };
+  });
+  afterEach(async () => {
+    for (const each of Object.values(agents)) await each.stop();
+    await close();
+  });
+
+  async function asked(options: object) {
+    const task = await client.submit('review', options, { retry: { max_attempts: 1 } });
+    await eventually(
+      () => client.task(task.id),
+      (seen) => seen?.status === 'suspended',
+    );
+    return { task, handoff: (await client.handoffs.list(task))[0]! };
+  }
+
+  it('an agent without the capability cannot decline', async () => {
+    const { task, handoff } = await asked({});
+    expect(handoff.status).toBe('requested');
+    await expect(agents.ann!.client.handoffs.decline(handoff.id)).rejects.toMatchObject({ code: 'NOT_ASKED' });
+    await agents.ben!.client.handoffs.decline(handoff.id, 'busy');
+    expect(await client.result(task)).toEqual({ accepted: false, by: 'ben', reason: 'busy' });
+  });
+
+  it('a context that is too large for a message stays with the handoff', async () => {
+    const context = { diff: 'x'.repeat(20_000) };
+    const { task, handoff } = await asked({ agent: 'ben', context });
+    expect(handoff.context).toEqual(context);
+    expect(await agents.ben!.client.threads.unread()).toMatchObject([
+      { metadata: { handoff: handoff.id, context_omitted: true } },
+    ]);
+    await agents.ben!.client.handoffs.accept(handoff.id);
+    expect(await client.result(task)).toBe('audited');
+  });
+
+  it('a handoff expires with its time, and its thread is closed', async () => {
+    const task = await client.submit('review', { agent: 'ben', expiresMs: 50 });
+    expect(await client.result(task)).toMatchObject({ accepted: false });
+    expect(await client.handoffs.list(task)).toMatchObject([{ status: 'expired' }]);
+    expect(await client.threads.list({ task: task.id })).toMatchObject([{ status: 'closed' }]);
+  });
+
+  it('a handoff expires when its task is cancelled', async () => {
+    const { task } = await asked({});
+    await client.cancel(task);
+    expect(await client.handoffs.list(task)).toMatchObject([{ status: 'expired' }]);
+  });
+});
