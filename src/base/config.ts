@@ -215,7 +215,8 @@ export const settings = z.object({
     .optional()
     .meta({ description: "RabbitMQ's management API, with its login. `muster access apply` and `doctor` use it." }),
   MUSTER_AUTH: z.enum(['auto', 'required']).default('auto').meta({
-    description: 'auto: on loopback nobody is asked who he is; elsewhere everybody. required: everybody everywhere.',
+    description:
+      'For the HTTP API and MCP over HTTP. auto: callers on loopback need no credentials, all others do. required: every caller needs them.',
   }),
   MUSTER_OIDC_ISSUER: z
     .url()

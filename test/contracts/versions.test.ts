@@ -48,6 +48,7 @@ const task = {
   },
   ...{ locks: ['db:orders'], tenant: 'acme', retry, not_before: AT, deadline_at: AT, unique: { key: 'k', for: 60 } },
   ...{ schedule: { name: 'nightly', at: AT }, workflow_type: 'release', event_source: '/shop' },
+  submitted_by: 'planner',
   traceparent: `00-${'ab'.repeat(16)}-${'cd'.repeat(8)}-01`,
 };
 const refused = { code: 'ECONNREFUSED', message: 'refused' };

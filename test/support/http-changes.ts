@@ -1,5 +1,9 @@
 // An HTTP API as programs know it, made of its OpenAPI document; and what breaks those programs in a later one.
+import { ROLES } from '../../src/features/access/contract.js';
 import { type Direction, type Schema, schemaChanges } from './schema-changes.js';
+
+/** A higher role includes the lower ones. -1: no role is needed. */
+const rankOf = (role: string | undefined): number => (ROLES as readonly unknown[]).indexOf(role);
 
 interface Content {
   readonly content?: Readonly<Record<string, { readonly schema: Schema }>>;
@@ -96,9 +100,7 @@ export function httpChanges(before: HttpSurface, now: HttpSurface): string[] {
         return changes.map((change) => `${kind === 'body' ? 'body ' : ''}${type}: ${change}`);
       });
     return [
-      ...([old.role, undefined].includes(current.role)
-        ? []
-        : [`needs the role ${current.role}, and needed ${old.role}`]),
+      ...(rankOf(current.role) <= rankOf(old.role) ? [] : [`needs the role ${current.role}, and needed ${old.role}`]),
       ...compare(old.parameters, current.parameters, 'sent'),
       ...contents('body', 'sent'),
       ...contents('answers', 'received'),

@@ -168,6 +168,7 @@ it('keeps tasks and requests at debug, trouble at warn, comings and goings at in
       'letter.redriven',
       'lock.acquired',
       'lock.released',
+      'person.decided',
       'registry.lookup',
       'request.answered',
       'request.sent',

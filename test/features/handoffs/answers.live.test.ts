@@ -1,4 +1,5 @@
 // Who can answer a handoff, and what remains of one that nobody answers, in memory and on real servers.
+import { httpAgentsOf } from '../../../src/agent/http/agents.js';
 import type { Client } from '../../../src/client/client.js';
 import { agent, capability, connect } from '../../../src/index.js';
 import { eventually } from '../../support/eventually.js';
@@ -62,6 +63,19 @@ describe.each(['memory', 'servers'])('in %s', (mode) => {
     expect(await client.result(task)).toMatchObject({ accepted: false });
     expect(await client.handoffs.list(task)).toMatchObject([{ status: 'expired' }]);
     expect(await client.threads.list({ task: task.id })).toMatchObject([{ status: 'closed' }]);
+  });
+
+  it('the thread of an expired handoff of an agent over HTTP is closed too', async () => {
+    const http = httpAgentsOf(client.instance);
+    await http.register({ agent_id: 'hal', agent_name: 'hal', capabilities: [{ name: 'count' }] });
+    const { id } = await client.submit('count', {});
+    const claim = async () => {
+      const { tasks } = await http.claim('hal', { max: 1, waitMs: 10_000, holding: [] }, new AbortController().signal);
+      return { agent: 'hal', task: id, token: tasks[0]!.token };
+    };
+    await http.askHandoff(await claim(), { capability: 'audit', reason: 'login' }, 50);
+    await http.complete(await claim(), 1);
+    expect(await client.threads.list({ task: id })).toMatchObject([{ status: 'closed' }]);
   });
 
   it('a handoff expires when its task is cancelled', async () => {
