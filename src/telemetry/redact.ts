@@ -96,15 +96,15 @@ const hasString = (value: unknown): boolean =>
 
 /** The same for a text that may be JSON. It is returned unchanged if there is nothing to hide. */
 export function redactBody(text: string): string {
-  let value: unknown;
   try {
-    value = JSON.parse(text);
+    const value: unknown = JSON.parse(text);
+    const shown = JSON.stringify(redactPayload(value));
+    // If two fields have the same name, `value` has only the last one, while the text has both.
+    return shown === JSON.stringify(value) && redactText(text) === text ? text : shown;
   } catch {
+    // It is not JSON, or is nested too deeply to walk.
     return redactText(text);
   }
-  const shown = JSON.stringify(redactPayload(value));
-  // If two fields have the same name, `value` has only the last one, while the text has both.
-  return shown === JSON.stringify(value) && redactText(text) === text ? text : shown;
 }
 
 /**

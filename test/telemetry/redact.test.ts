@@ -89,3 +89,9 @@ it('hides secrets in the text of events before any listener gets them', () => {
   emitter.emit('loop.failed', { loop: 'token:refresh', error: 'SECRET_KEY=hunter2' });
   expect(seen).toMatchObject([{ loop: 'token:refresh', error: 'SECRET_KEY=[redacted]' }]);
 });
+
+it('keeps JSON inside a string of a payload valid, and copes with any depth of it', () => {
+  expect(redactPayload({ body: '{"password":"hunter2"}' })).toEqual({ body: '{"password":"[redacted]"}' });
+  const nested = (inner: string) => `${'['.repeat(50_000)}"${inner}"${']'.repeat(50_000)}`;
+  expect(redactPayload(nested('password=hunter2'))).toBe(nested('password=[redacted]'));
+});
