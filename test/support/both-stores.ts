@@ -1,5 +1,6 @@
 // Carries out commands on the scripts and on the model side by side, and finds what they disagree about: an answer, something
 // stored, a notice, or what is left in the end. Shortens a sequence that shows it.
+import { handoffsOf } from '../../src/features/tasks/model/handoffs.js';
 import { isDeepStrictEqual } from 'node:util';
 import type { Redis } from 'ioredis';
 import { type Reply, runScript } from '../../src/base/redis/script.js';
@@ -209,7 +210,7 @@ async function compareState(live: LiveTasks, model: TaskModel): Promise<string |
     async ([id, record]) =>
       difference(`find ${id}`, await store.find(id), views.viewTask(model, record)) ??
       difference(`history of ${id}`, await store.history(id), record.history) ??
-      difference(`handoffs of ${id}`, await store.handoffs(id), record.handoffs ?? []) ??
+      difference(`handoffs of ${id}`, await store.handoffs(id), handoffsOf(model, id)) ??
       difference(`dependencies of ${id}`, await store.dependencies(id), views.dependencyOutcomes(model, id)),
   );
   const first = abouts.find((about) => about !== undefined);
