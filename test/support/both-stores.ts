@@ -1,6 +1,6 @@
 // Carries out commands on the scripts and on the model side by side, and finds what they disagree about: an answer, something
 // stored, a notice, or what is left in the end. Shortens a sequence that shows it.
-import { handoffsOf } from '../../src/features/tasks/model/handoffs.js';
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Redis } from 'ioredis';
 import { type Reply, runScript } from '../../src/base/redis/script.js';
@@ -8,6 +8,7 @@ import type { Keys } from '../../src/features/list.js';
 import { MemoryLockStore, MemoryLockWorld } from '../../src/features/locks/memory-store.js';
 import { MemoryRegistryWorld } from '../../src/features/registry/memory-world.js';
 import * as views from '../../src/features/tasks/memory-views.js';
+import { handoffsOf } from '../../src/features/tasks/model/handoffs.js';
 import { locksOf, useLocks } from '../../src/features/tasks/model/locks.js';
 import { apply, type Command } from '../../src/features/tasks/model/machine.js';
 import { emptyModel, type Index, type TaskModel } from '../../src/features/tasks/model/model.js';

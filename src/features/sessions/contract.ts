@@ -116,12 +116,9 @@ export const newAction = z.strictObject({
     .boolean()
     .optional()
     .meta({ description: 'true: ask for approval although the session does not require it. false has no effect.' }),
-  ask_again: z
-    .boolean()
-    .optional()
-    .meta({
-      description: 'true: if the same action was rejected, ask for a new decision instead of returning the rejection.',
-    }),
+  ask_again: z.boolean().optional().meta({
+    description: 'true: if the same action was rejected, ask for a new decision instead of returning the rejection.',
+  }),
 });
 export type NewAction = z.input<typeof newAction>;
 
