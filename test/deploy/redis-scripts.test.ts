@@ -178,6 +178,48 @@ describe('in a group', () => {
     servers.set(first, empty);
     await eventually(keys, (all) => all.every((one) => one === 'acknowledged,acknowledged'), LONG);
   });
+
+  it('a replica is promoted after the password was changed', async () => {
+    const hosts = ['127.0.0.5', '127.0.0.6', '127.0.0.7'];
+    const running = new Map<string, Started>();
+    /** As `docker compose up`: replaces the servers, and then the Sentinels. */
+    const deploy = async (password: string): Promise<void> => {
+      for (const script of ['start.sh', 'sentinel.sh'] as const) {
+        await Promise.all(hosts.map((host) => running.get(`${script} ${host}`)?.kill()));
+        for (const host of hosts) {
+          const isPrimary = script === 'start.sh' && host === hosts[0];
+          const environment = {
+            REDISCLI_AUTH: password,
+            REDIS_SENTINELS: hosts.join(' '),
+            REDIS_ANNOUNCE: host,
+            ...(!isPrimary && { REDIS_PRIMARY: hosts[0]! }),
+          };
+          running.set(`${script} ${host}`, await started(script, host, environment));
+        }
+        if (script === 'start.sh') await written(running.get(`start.sh ${hosts[0]}`)!, password, 2);
+      }
+    };
+    const watchers = () => hosts.map((host) => running.get(`sentinel.sh ${host}`)!);
+
+    await deploy('old');
+    await eventually(
+      () => Promise.all(watchers().map(({ redis }) => redis.info('sentinel'))),
+      (infos) => infos.every((info) => info.includes('slaves=2,sentinels=3')),
+      LONG,
+    );
+    await deploy('new');
+    await running.get(`start.sh ${hosts[0]}`)!.kill();
+
+    const promoted = await eventually(
+      () => primaryOf(watchers()[0]!),
+      (host) => host !== hosts[0],
+      LONG,
+    );
+    const primary = running.get(`start.sh ${promoted}`)!;
+    await written(primary, 'after', 1);
+    expect(await primary.redis.mget('old', 'new')).toEqual(['acknowledged', 'acknowledged']);
+    await expect(primary.redis.call('AUTH', 'old')).rejects.toThrow('WRONGPASS');
+  });
 });
 
 it('one script starts Redis, wherever it runs', () => {
