@@ -16,11 +16,27 @@ const stat = (title, description, unit, expr, thresholds) => ({
   thresholds,
 });
 const logs = (title, description, expr) => ({ type: 'logs', title, description, unit: 'none', queries: [['', expr]] });
-const rate = (metric, by, where = '') => `sum by (${by}) (rate(${metric}${where}${RATE}))`;
+const heatmap = (title, description, unit, histogram) => ({
+  type: 'heatmap',
+  title,
+  description,
+  unit,
+  queries: [['{{le}}', `sum by (le) (${perSecond(`${histogram}_bucket`)})`]],
+});
+
+// A series does not exist before its first count, and rate() and increase() ignore its first sample. So a series that began within the
+// window counts with its whole value. `before`: how long it must have been absent, so that a few missed scrapes do not make it new.
+const newSeries = (series, window, before) =>
+  `(max_over_time(${series}[${window}]) unless present_over_time(${series}[${before}] offset ${window}))`;
+const increase = (series, window) => `${newSeries(series, window, window)} or increase(${series}[${window}])`;
+const perSecond = (series) =>
+  `${newSeries(series, '$__rate_interval', '15m')} * 1000 / $__rate_interval_ms or rate(${series}${RATE})`;
+const rate = (metric, by, where = '') => `sum by (${by}) (${perSecond(`${metric}${where}`)})`;
 const quantile = (q, metric, by, where = '') =>
-  `histogram_quantile(${q}, sum by (${['le', ...(by === '' ? [] : [by])].join(', ')}) (rate(${metric}_bucket${where}${RATE})))`;
+  `histogram_quantile(${q}, ${rate(`${metric}_bucket`, by === '' ? 'le' : `le, ${by}`, where)})`;
 
 const of = '{capability=~"$capability"}';
+const RETRIED = `${rate('muster_tasks_retried_total', 'capability', of)} / (${rate('muster_tasks_started_total', 'capability', of)} > 0)`;
 
 const DASHBOARDS = {
   'agent-fleet': {
@@ -60,13 +76,13 @@ const DASHBOARDS = {
           'Started',
           'Attempts started per second, by all agents.',
           'ops',
-          'sum(capability:muster_tasks_started:rate5m)',
+          `sum(${perSecond('muster_tasks_started_total')})`,
         ),
         stat(
           'Taken back',
           'Tasks taken from agents that vanished, within an hour.',
           'none',
-          'sum(increase(muster_tasks_rescued_total{cause!="handed_back"}[1h]))',
+          `sum(${increase('muster_tasks_rescued_total{cause!="handed_back"}', '1h')})`,
           [1, 20],
         ),
       ],
@@ -94,9 +110,9 @@ const DASHBOARDS = {
           'Comings and goings',
           'Agents that joined and left, per minute.',
           'none',
-          ['joined', `60 * sum(rate(muster_agents_joined_total${RATE}))`],
+          ['joined', `60 * sum(${perSecond('muster_agents_joined_total')})`],
           ['left: {{reason}}', `60 * ${rate('muster_agents_left_total', 'reason')}`],
-          ['stale', `60 * sum(rate(muster_agents_stale_total${RATE}))`],
+          ['stale', `60 * sum(${perSecond('muster_agents_stale_total')})`],
         ),
         chart('Blocked event loops', 'Times that a handler blocked the event loop of its agent, per minute.', 'none', [
           '{{instance}}',
@@ -163,7 +179,7 @@ const DASHBOARDS = {
           'Runs that failed',
           'Share of the runs that finished within an hour.',
           'percentunit',
-          'sum(increase(workflow_failures_total[1h])) / (sum(increase(workflow_duration_seconds_count[1h])) > 0)',
+          `sum(${increase('workflow_failures_total', '1h')}) / (sum(${increase('workflow_duration_seconds_count', '1h')}) > 0)`,
           [0.01, 0.05],
         ),
         stat(
@@ -184,7 +200,7 @@ const DASHBOARDS = {
           'Wait of urgent tasks, p95',
           'From ready to started, class P0.',
           's',
-          'priority:muster_task_wait_seconds:p95_5m{priority="P0"}',
+          quantile(0.95, 'muster_task_wait_seconds', '', '{priority="P0"}'),
           [5, 30],
         ),
       ],
@@ -193,7 +209,7 @@ const DASHBOARDS = {
           'Runs',
           'Submitted and finished, per minute.',
           'none',
-          ['submitted', `60 * sum(rate(muster_runs_submitted_total${RATE}))`],
+          ['submitted', `60 * sum(${perSecond('muster_runs_submitted_total')})`],
           ['{{status}}', `60 * ${rate('workflow_duration_seconds_count', 'status')}`],
         ),
         chart('Under way, by type', 'Runs that are not over, by their label workflow_type.', 'none', [
@@ -217,7 +233,7 @@ const DASHBOARDS = {
         ]),
         chart('Failures, by type', 'Runs that ended with a task dead or cancelled, per hour.', 'none', [
           '{{workflow_type}}',
-          'sum by (workflow_type) (increase(workflow_failures_total[1h]))',
+          `sum by (workflow_type) (${increase('workflow_failures_total', '1h')})`,
         ]),
       ],
       Tasks: [
@@ -234,32 +250,29 @@ const DASHBOARDS = {
           'Road of tasks',
           'How many pass each hop per second. Lines that part show where work piles up.',
           'ops',
-          ['submitted', `sum(rate(muster_tasks_submitted_total${of}${RATE}))`],
-          ['dispatched', `sum(rate(muster_tasks_dispatched_total${of}${RATE}))`],
-          ['started', `sum(rate(muster_tasks_started_total${of}${RATE}))`],
-          ['completed', `sum(rate(muster_tasks_completed_total${of}${RATE}))`],
+          ['submitted', `sum(${perSecond(`muster_tasks_submitted_total${of}`)})`],
+          ['dispatched', `sum(${perSecond(`muster_tasks_dispatched_total${of}`)})`],
+          ['started', `sum(${perSecond(`muster_tasks_started_total${of}`)})`],
+          ['completed', `sum(${perSecond(`muster_tasks_completed_total${of}`)})`],
         ),
         chart(
           'What does not go well',
           'Attempts that failed, tasks given up, cancelled, taken back, put off at a breaker.',
           'ops',
-          ['retried', `sum(rate(muster_tasks_retried_total${of}${RATE}))`],
-          ['given up', `sum(rate(muster_tasks_dead_total${of}${RATE}))`],
-          ['cancelled', `sum(rate(muster_tasks_cancelled_total${of}${RATE}))`],
-          ['taken back', `sum(rate(muster_tasks_rescued_total${of}${RATE}))`],
-          ['put off', `sum(rate(muster_tasks_put_off_total${of}${RATE}))`],
+          ['retried', `sum(${perSecond(`muster_tasks_retried_total${of}`)})`],
+          ['given up', `sum(${perSecond(`muster_tasks_dead_total${of}`)})`],
+          ['cancelled', `sum(${perSecond(`muster_tasks_cancelled_total${of}`)})`],
+          ['taken back', `sum(${perSecond(`muster_tasks_rescued_total${of}`)})`],
+          ['put off', `sum(${perSecond(`muster_tasks_put_off_total${of}`)})`],
         ),
-        chart('Attempts that fail', 'Share of attempts, by capability.', 'percentunit', [
-          '{{capability}}',
-          `capability:muster_tasks_retried:ratio5m${of}`,
-        ]),
+        chart('Attempts that fail', 'Share of attempts, by capability.', 'percentunit', ['{{capability}}', RETRIED]),
         chart(
           'Duplicates and latecomers',
           'Messages that were dropped, reports that changed nothing: the price of at-least-once.',
           'ops',
-          ['duplicate messages', `sum(rate(muster_tasks_duplicate_total${of}${RATE}))`],
-          ['late reports', `sum(rate(muster_tasks_stale_total${of}${RATE}))`],
-          ['submitted again', `sum(rate(muster_tasks_deduplicated_total${of}${RATE}))`],
+          ['duplicate messages', `sum(${perSecond(`muster_tasks_duplicate_total${of}`)})`],
+          ['late reports', `sum(${perSecond(`muster_tasks_stale_total${of}`)})`],
+          ['submitted again', `sum(${perSecond(`muster_tasks_deduplicated_total${of}`)})`],
         ),
       ],
       Schedules: [
@@ -273,7 +286,7 @@ const DASHBOARDS = {
         ]),
         chart('Moments given up', 'Missed, or met by a task of the same schedule that still ran; per hour.', 'none', [
           '{{schedule}}: {{reason}}',
-          'sum by (schedule, reason) (increase(muster_schedules_skipped_total[1h]))',
+          `sum by (schedule, reason) (${increase('muster_schedules_skipped_total', '1h')})`,
         ]),
       ],
       Logs: [
@@ -287,7 +300,7 @@ const DASHBOARDS = {
   },
   resources: {
     title: 'Resource Management',
-    description: 'What work waits for: limits, breakers, the broker, the store, and the processes themselves.',
+    description: 'What work waits for: locks, limits, breakers, the broker, the store, and the processes themselves.',
     variables: [],
     rows: {
       Now: [
@@ -312,9 +325,37 @@ const DASHBOARDS = {
           'Failures of loops',
           'Of background loops, within an hour. They go on by themselves.',
           'none',
-          'sum(increase(muster_loop_failures_total[1h]))',
+          `sum(${increase('muster_loop_failures_total', '1h')})`,
           [1, 50],
         ),
+      ],
+      Locks: [
+        heatmap(
+          'Lock contention',
+          'Locks acquired per second, by how long the caller waited for them.',
+          's',
+          'resource_lock_wait_seconds',
+        ),
+        chart(
+          'Contended locks',
+          'Requests per minute that found the lock held, timed out or would have deadlocked, by resource type.',
+          'none',
+          ['{{resource_type}}: held', `60 * ${rate('resource_lock_contentions_total', 'resource_type')}`],
+          ['{{resource_type}}: timeout', `60 * ${rate('resource_lock_timeouts_total', 'resource_type')}`],
+          ['{{resource_type}}: deadlock', `60 * ${rate('resource_lock_deadlocks_total', 'resource_type')}`],
+        ),
+      ],
+      State: [
+        chart(
+          'State storage',
+          "Memory that the Redis server uses, and disk space of Muster's tables in PostgreSQL.",
+          'bytes',
+          ['{{store}}', 'max by (store) (muster_state_storage_bytes)'],
+        ),
+        chart('Checkpoint frequency', 'Checkpoints of workflows and graphs stored per minute.', 'none', [
+          '{{kind}}',
+          `60 * ${rate('muster_checkpoints_total', 'kind')}`,
+        ]),
       ],
       'Limits and breakers': [
         chart('Slots of limits', 'Held by tasks that are ready or running.', 'none', [
@@ -409,7 +450,7 @@ const DASHBOARDS = {
           'What telemetry loses',
           'Spans without a collector, and gauges missing from scrapes, per minute.',
           'none',
-          ['spans', `60 * sum(rate(muster_spans_lost_total${RATE}))`],
+          ['spans', `60 * sum(${perSecond('muster_spans_lost_total')})`],
           ['gauges: {{source}}', `60 * ${rate('muster_scrape_failures_total', 'source')}`],
         ),
       ],
@@ -429,21 +470,21 @@ const DASHBOARDS = {
     rows: {
       Now: [
         stat('Kept', 'Dead letters that nobody has decided on.', 'none', 'fleet:muster_dead_letters:max', [1, 100]),
-        stat('New', 'Within an hour.', 'none', 'sum(increase(muster_letters_kept_total[1h]))', [1, 50]),
-        stat('Tried anew', 'Within a day.', 'none', 'sum(increase(muster_letters_redriven_total[24h]))'),
-        stat('Discarded', 'Within a day.', 'none', 'sum(increase(muster_letters_discarded_total[24h]))'),
+        stat('New', 'Within an hour.', 'none', `sum(${increase('muster_letters_kept_total', '1h')})`, [1, 50]),
+        stat('Tried anew', 'Within a day.', 'none', `sum(${increase('muster_letters_redriven_total', '24h')})`),
+        stat('Discarded', 'Within a day.', 'none', `sum(${increase('muster_letters_discarded_total', '24h')})`),
         stat(
           'Unreadable',
           'Messages that could not be read, within a day.',
           'none',
-          'sum(increase(muster_messages_malformed_total[24h]))',
+          `sum(${increase('muster_messages_malformed_total', '24h')})`,
           [1, 10],
         ),
         stat(
           'Parked',
           'Messages for which no agent was there, within a day.',
           'none',
-          'sum(increase(muster_messages_parked_total[24h]))',
+          `sum(${increase('muster_messages_parked_total', '24h')})`,
           [1, 10],
         ),
       ],
@@ -464,7 +505,7 @@ const DASHBOARDS = {
         ),
         chart('Attempts that fail', 'Share of attempts: what may die soon.', 'percentunit', [
           '{{capability}}',
-          `capability:muster_tasks_retried:ratio5m${of}`,
+          RETRIED,
         ]),
       ],
       'Going back': [
@@ -484,8 +525,8 @@ const DASHBOARDS = {
           'Parked and forwarded',
           'Messages that waited for somebody to offer their capability, per minute.',
           'none',
-          ['parked', `60 * sum(rate(muster_messages_parked_total${RATE}))`],
-          ['forwarded', `60 * sum(rate(muster_messages_forwarded_total${RATE}))`],
+          ['parked', `60 * sum(${perSecond('muster_messages_parked_total')})`],
+          ['forwarded', `60 * sum(${perSecond('muster_messages_forwarded_total')})`],
         ),
       ],
       Logs: [
@@ -499,8 +540,8 @@ const DASHBOARDS = {
   },
 };
 
-const WIDTH = { stat: 4, timeseries: 12, logs: 24 };
-const HEIGHT = { stat: 4, timeseries: 8, logs: 10 };
+const WIDTH = { stat: 4, timeseries: 12, heatmap: 12, logs: 24 };
+const HEIGHT = { stat: 4, timeseries: 8, heatmap: 8, logs: 10 };
 
 function panelsOf(rows) {
   const panels = [];
@@ -548,6 +589,22 @@ function panelOf({ type, title, description, unit, queries, thresholds }) {
       targets,
       fieldConfig: { defaults: { unit }, overrides: [] },
       options: { showTime: true, enableLogDetails: true, sortOrder: 'Descending' },
+    };
+  if (type === 'heatmap')
+    return {
+      type,
+      title,
+      description,
+      datasource,
+      // Converts cumulative buckets to one row each.
+      targets: targets.map((target) => ({ ...target, format: 'heatmap' })),
+      fieldConfig: { defaults: { unit }, overrides: [] },
+      options: {
+        calculate: false,
+        yAxis: { unit },
+        cellValues: { unit: 'ops' },
+        color: { mode: 'scheme', scheme: 'Oranges' },
+      },
     };
   const colours = [{ color: 'green', value: null }];
   if (thresholds !== undefined)

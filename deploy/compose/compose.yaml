@@ -56,6 +56,10 @@ x-muster: &muster
     retries: 4
     start_period: 30s
 
+# Prometheus scrapes every container with this alias: give it to each service of agents.
+x-scraped: &scraped
+  default: { aliases: [agents] }
+
 # The servers run as the user that their image makes, who owns the directory that a new volume is filled from.
 x-rabbitmq: &rabbitmq
   <<: *safe
@@ -150,6 +154,7 @@ services:
       <<: *build
       target: agents
     entrypoint: [sh, -c, 'exec node /app/dist/cli/reference-agent.js greeter "greeter-$$(hostname)"']
+    networks: *scraped
     depends_on: *after-topology
     environment:
       <<: *environment
@@ -166,6 +171,7 @@ services:
     image: muster-agents:local
     build: *agents-build
     entrypoint: [sh, -c, 'exec node /app/dist/cli/reference-agent.js code-review "code-review-$$(hostname)"']
+    networks: *scraped
     depends_on: *after-topology
     environment:
       <<: *environment

@@ -1,11 +1,13 @@
 // agent(): defines an agent and starts it.
 
+import type { Config } from '../base/config.js';
 import { errorMessage } from '../base/error-record.js';
 import { name as nameSchema } from '../base/names.js';
 import { checkOptions } from '../base/options.js';
 import { validate } from '../base/validate.js';
 import type { Client } from '../client/client.js';
 import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, watchOffers } from '../client/connect.js';
+import { isPoolUser, poolUser } from '../features/access/identity.js';
 import { Instance } from '../features/instance.js';
 import { RunningAgent } from './agent.js';
 import { AGENT_OPTIONS, type AgentOptions } from './agent-options.js';
@@ -46,7 +48,7 @@ export function agent(id: string, offers: Offer | readonly Offer[], options: Age
       }
       checkOptions('start', over, CONNECT_OPTIONS);
       const config = configOf(over);
-      const ports = await openPorts(config, id, over.memory, 'agent');
+      const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id);
       try {
         const instance = await Instance.open(ports, config, id);
         watchOffers(instance);
@@ -64,6 +66,12 @@ export function agent(id: string, offers: Offer | readonly Offer[], options: Age
       }
     },
   };
+}
+
+/** The pool whose login the process uses at RabbitMQ, if any. */
+function poolOf({ AMQP_URL, MUSTER_PREFIX }: Config): string | undefined {
+  const user = /^amqps?:\/\/([^:@/]+)[^/]*@/.exec(AMQP_URL ?? '')?.[1] ?? '';
+  return isPoolUser(MUSTER_PREFIX, user) ? user.slice(poolUser(MUSTER_PREFIX, '').length) : undefined;
 }
 
 /** Serves /metrics and probes for an agent with a process of its own. The returned function stops that. */

@@ -206,6 +206,11 @@ export const settings = z.object({
   MUSTER_QUEUE_IDLE_MS: number(10_000, 1000, 2_592_000_000).meta({
     description: 'How long nobody offers a capability before managers remove its queues. Queues with messages stay.',
   }),
+  MUSTER_KEEP_QUEUES: capabilities
+    .refine((text) => text !== '*', 'must be names of capabilities, separated by commas')
+    .meta({
+      description: 'Capabilities whose queues managers keep while no agent offers them, for pools that scale to zero.',
+    }),
   MUSTER_IDENTITY: z.enum(['auto', 'required', 'off']).default('auto').meta({
     description:
       "auto: messages say the broker's user who sends them; who speaks as another agent is refused. required: and who does not say. off: neither.",

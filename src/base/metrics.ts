@@ -22,6 +22,8 @@ export interface GeneralSources {
   /** By agent of this process. */
   slots?(): Now<ReadonlyMap<string, SlotReading>>;
   lostSpans?(): Now<number>;
+  /** Bytes in use, by store. */
+  storage?(): Now<Readonly<Record<string, number>>>;
 }
 
 const read = readingFrom<GeneralSources>();
@@ -114,6 +116,12 @@ export const spansLost = counter(
   'Spans that could not be delivered to a collector.',
   {},
   read('lostSpans', (n) => [[{}, n]]),
+);
+export const stateStorage = gauge(
+  'muster_state_storage_bytes',
+  "Memory that the Redis server uses, and disk space of Muster's tables in PostgreSQL.",
+  { store: ['redis', 'postgres'] },
+  read('storage', (sizes) => Object.entries(sizes).map(([store, bytes]) => [{ store }, bytes])),
 );
 export const scrapeFailures = counter(
   'muster_scrape_failures_total',

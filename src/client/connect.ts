@@ -25,6 +25,7 @@ import { Client } from './client.js';
 import { noteInMemory } from './memory-note.js';
 import { openPartitions } from './partitions.js';
 import { endOnSignal } from './signals.js';
+import { storageUse } from './storage-use.js';
 
 export interface ConnectOptions {
   /** Settings by their names in docs/settings.md. They override environment variables. */
@@ -86,10 +87,19 @@ export function configOf({ settings: given = {}, signals }: ConnectOptions): Con
   return loadConfig({ ...process.env, ...Object.fromEntries(set.map(([name, value]) => [name, String(value)])) });
 }
 
-/** Opens the connections that the settings ask for. `component`: the kind of process, for the labels of its log lines in Loki. */
-export async function openPorts(config: Config, name: string, memory = false, component = 'client'): Promise<Ports> {
+/**
+ * Opens the connections that the settings ask for. `component`: the kind of process, for the labels of its log lines in Loki. `service`: the
+ * name that its traces share with other copies of the same program.
+ */
+export async function openPorts(
+  config: Config,
+  name: string,
+  memory = false,
+  component = 'client',
+  service = name,
+): Promise<Ports> {
   const mode = traceMode(config);
-  const tracing = mode === 'none' ? undefined : await openTracing(config, mode, name);
+  const tracing = mode === 'none' ? undefined : await openTracing(config, mode, service);
   const level = logLevelOf(config);
   const logSink = level === 'silent' ? undefined : await openSink(config, component);
   const log = createLog({ level, also: logSink });
@@ -268,6 +278,7 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
       prefixes: [prefix, ...partitions.prefixes],
     },
     ...(postgres === undefined ? {} : { postgres }),
+    storageUse: () => storageUse(redis, postgres),
     observe(emitter) {
       observe(emitter);
       emitters.add(emitter);

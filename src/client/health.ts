@@ -51,8 +51,8 @@ interface Process {
   readonly ports: Parameters<typeof missingServers>[0];
 }
 
-/** The probes of a manager or an agent. */
-export function probesOf(instance: Process): Probes {
+/** The probes of a process. `needs`: the only server that readiness depends on. Default: both. */
+export function probesOf(instance: Process, needs?: Missing['what']): Probes {
   return {
     // An answer shows that the event loop runs. Broker and Redis are not checked, since a restart would not help when they are down.
     alive: () => ({
@@ -61,7 +61,7 @@ export function probesOf(instance: Process): Probes {
     }),
     async ready() {
       const lacks = await missingServers(instance.ports);
-      const ok = lacks.length === 0 && !instance.closed;
+      const ok = !lacks.some(({ what }) => what === (needs ?? what)) && !instance.closed;
       const status = ok ? 'ready' : instance.closed ? 'closed' : 'not_ready';
       return { ok, body: { status, instance: instance.id, broker: instance.ports.bus.state, missing: lacks } };
     },

@@ -101,6 +101,7 @@ export async function metricsOf(
             (await ports.triggers.list()).filter(({ stoppedAt }) => stoppedAt !== undefined).length,
           limits: () => ports.limits.list(),
           autonomy: async () => readAutonomy(ports.autonomy, ports.clock.now(), 2),
+          ...(ports.storageUse !== undefined && { storage: ports.storageUse }),
           activeLocks: () => ports.locks.count(),
           openBreakers: async () =>
             (await ports.breakers.list()).filter(({ state }) => state?.state !== 'closed').length,

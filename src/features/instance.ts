@@ -59,6 +59,8 @@ export interface Ports extends Stores {
   readonly logSink?: LogSink;
   /** The number of spans that no collector accepted; undefined without tracing. */
   readonly lostSpans?: () => number;
+  /** Bytes in use, by store; undefined in memory. */
+  readonly storageUse?: () => Promise<Record<string, number>>;
   close(): Promise<void>;
 }
 

@@ -34,6 +34,7 @@ import { replayKeys } from './dead-letters/replays/keys.js';
 import { eventKeys } from './events/keys.js';
 import type * as eventMetrics from './events/metrics.js';
 import * as graphErrors from './graphs/errors.js';
+import { graphEvents } from './graphs/events.js';
 import { graphKeys } from './graphs/keys.js';
 import * as handoffErrors from './handoffs/errors.js';
 import { handoffEvents } from './handoffs/events.js';
@@ -161,6 +162,7 @@ export const EVENTS = {
   ...riskEvents,
   ...routingEvents,
   ...workflowEvents,
+  ...graphEvents,
   ...coordinationEvents,
   ...triggerEvents,
   ...generalEvents,

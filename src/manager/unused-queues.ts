@@ -1,5 +1,5 @@
 // Removes the queues of capabilities that no agent offers any more (five for each), and the inboxes of agents that left. Otherwise queues would
-// pile up in fleets that use names like `review-pr-17`. Queues with messages stay.
+// pile up in fleets that use names like `review-pr-17`. Queues with messages stay, and so do those of MUSTER_KEEP_QUEUES.
 // Every manager runs this. The store assigns each capability to one of them at a time.
 
 import type { Delivery, Subscription } from '../base/bus/port.js';
@@ -26,6 +26,8 @@ const GIVE_UP_MS = 10_000;
 const ARRIVAL_MS = 1000;
 /** Queues with dead letters are checked less often, since people handle those. */
 const LETTERS_MS = 60_000;
+/** Agents that join wait for a check, so queues that are never removed are checked less often too. */
+const KEPT_MS = 60_000;
 const PREFETCH = 200;
 /** Messages of ended tasks are removed once they are this share of their queue, or after SWEEP_MS. */
 const SWEEP_SHARE = 1 / 10;
@@ -38,6 +40,8 @@ export interface UnusedQueuesParts extends AgentQueuesParts {
   readonly isOffered: (capability: string) => boolean;
   /** How long a capability must not be offered before its queues are removed. */
   readonly idleMs: number;
+  /** Capabilities whose queues must exist even if no agent offers them. */
+  readonly kept: readonly string[];
   /** Capabilities that may have queues, but for which the store does not know when they were last needed: see known-queues.ts. */
   readonly known: () => Promise<readonly string[]>;
 }
@@ -49,6 +53,7 @@ export function unusedQueues(instance: Instance): Service {
     emitter,
     prefix: config.MUSTER_PREFIX,
     idleMs: config.MUSTER_QUEUE_IDLE_MS,
+    kept: config.MUSTER_KEEP_QUEUES.split(',').filter((name) => name !== ''),
     isOffered: (capability) => registry.isOfferedNow(capability),
     known: () => capabilitiesWithQueues(instance),
   }).service();
@@ -71,8 +76,8 @@ export class UnusedQueues {
   }
 
   async #checkAll(signal: AbortSignal): Promise<void> {
-    const { agents, idleMs, known } = this.#parts;
-    if (!this.#isKnownStored) await agents.needQueues(await known());
+    const { agents, idleMs, known, kept } = this.#parts;
+    if (!this.#isKnownStored) await agents.needQueues([...(await known()), ...kept]);
     this.#isKnownStored = true;
     const unneeded = await agents.unneededQueues(idleMs, HOLD_MS, MAX_AT_ONCE);
     await waitForAll(unneeded.map((one) => this.#check(one, signal)));
@@ -82,6 +87,8 @@ export class UnusedQueues {
   async #check({ capability, ended }: UnneededQueues, signal: AbortSignal): Promise<void> {
     const { bus, prefix, agents, letters: index } = this.#parts;
     const letters = deadLetterQueue(prefix, capability);
+    const isKept = this.#parts.kept.includes(capability);
+    if (isKept) await this.#declare(capability);
     const existing: string[] = [];
     /** Messages and consumers, without those of dead letters. */
     let used = 0;
@@ -98,6 +105,10 @@ export class UnusedQueues {
       // Before the sweep, which may take long: agents that need the queues must not wait for it.
       await agents.lookedAtQueues(capability, { laterMs: 0, swept: isToSweep });
       if (isToSweep) for (const queue of existing) if (queue !== letters) await this.#sweep(queue, signal);
+      return;
+    }
+    if (isKept) {
+      await agents.lookedAtQueues(capability, { laterMs: KEPT_MS, swept: true });
       return;
     }
     const removed = existing.length === 0 || (await this.#remove(capability, existing));

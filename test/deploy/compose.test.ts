@@ -26,6 +26,7 @@ interface Service {
     readonly read_only?: boolean;
   }[];
   readonly ports?: readonly { readonly target: number; readonly host_ip?: string }[];
+  readonly networks?: { readonly default?: { readonly aliases?: readonly string[] } };
   readonly pid?: string;
   readonly network_mode?: string;
 }
@@ -243,6 +244,12 @@ it('every Redis of the group knows the Sentinels to ask', () => {
     const asked = String(compose.services[name]!.environment!.REDIS_SENTINELS).split(' ');
     expect([name, asked]).toEqual([name, Object.keys(compose.services).filter((one) => one.startsWith('sentinel-'))]);
   }
+});
+
+it('Prometheus finds every pool under one name, so a copied service is scraped too', () => {
+  const pools = Object.values(compose.services).filter(({ image }) => image === 'muster-agents:local');
+  expect(pools.map(({ networks }) => networks?.default?.aliases)).toEqual([['agents'], ['agents']]);
+  expect(read('deploy/compose/prometheus/prometheus.yml')).toContain('names: [manager, api, agents]');
 });
 
 it('addresses and ports agree', () => {

@@ -1,7 +1,8 @@
 // The Grafana dashboards: every panel says what it shows, from a source that is provisioned. Their queries are in monitoring.test.ts.
 import { parse } from 'yaml';
 import { dashboards, panelsOf } from './monitoring.js';
-import { read } from './tools.js';
+import { filledIn } from './promql.js';
+import { expectQueries, itWith, read } from './tools.js';
 
 describe('dashboards', () => {
   it('are the three of the requirements and one for dead letters', () => {
@@ -43,6 +44,45 @@ describe('dashboards', () => {
     );
     expect(new Set(cells).size).toBe(cells.length);
     expect(dashboard.panels.every(({ gridPos: { x, w } }) => x + w <= 24)).toBe(true);
+  });
+
+  const queryOf = (title: string): string =>
+    filledIn(dashboards.flatMap(([, one]) => panelsOf(one)).find((panel) => panel.title === title)!.targets![0]!.expr);
+
+  itWith('promtool')('count the first burst of a counter, also after its process has ended, and only once', () => {
+    const series = {
+      'muster_letters_kept_total{capability="a",instance="m1"}': '_x20 20x200',
+      'muster_letters_kept_total{capability="a",instance="m2"}': '_x20 12x3',
+      'muster_checkpoints_total{kind="graph"}': '_x20 30x200',
+      // Six scrapes are missing.
+      'muster_checkpoints_total{kind="workflow"}': '900x14 _x6 900x200',
+      'resource_lock_wait_seconds_bucket{le="0.1"}': '_x20 150x200',
+      'resource_lock_wait_seconds_bucket{le="+Inf"}': '_x20 300x200',
+    };
+    expectQueries(series, [
+      [queryOf('New'), '50m', { '{}': 32 }],
+      [queryOf('New'), '100m', { '{}': 0 }],
+      [queryOf('Checkpoint frequency'), '23m', { '{kind="graph"}': 6, '{kind="workflow"}': 0 }],
+      [queryOf('Checkpoint frequency'), '30m', { '{kind="graph"}': 0, '{kind="workflow"}': 0 }],
+      [queryOf('Lock contention'), '23m', { '{le="0.1"}': 0.5, '{le="+Inf"}': 1 }],
+    ]);
+  });
+
+  it("correct every rate and increase of Muster's counters for the first burst", () => {
+    const counted = dashboards
+      .flatMap(([, one]) => panelsOf(one).flatMap(({ targets }) => targets!))
+      .flatMap(({ expr }) => [...expr.matchAll(/(?:or )?\b(?:rate|increase)\((?!rabbitmq_|process_)\w+/g)].flat());
+    expect(counted.length).toBeGreaterThan(50);
+    expect(counted.filter((text) => !text.startsWith('or '))).toEqual([]);
+  });
+
+  it('Resource Management shows lock contention, state storage and checkpoint frequency', () => {
+    const [, resources] = dashboards.find(([, { title }]) => title === 'Resource Management')!;
+    expect(Object.fromEntries(panelsOf(resources).map(({ title, type }) => [title, type]))).toMatchObject({
+      'Lock contention': 'heatmap',
+      'State storage': 'timeseries',
+      'Checkpoint frequency': 'timeseries',
+    });
   });
 
   it('ask for exemplars where there are some, and nowhere else', () => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { wrongCore } from './core-resources.js';
 import { wrongCustom } from './custom-resources.js';
 import { build, problems, type Resource } from './kubernetes.js';
-import { copyWithSecrets, itWith, read } from './tools.js';
+import { copyWithSecrets, expectQueries, itWith, read } from './tools.js';
 
 // Programs judge the files, one after the other.
 jest.setTimeout(180_000);
@@ -25,12 +25,17 @@ components:
   - ../../components/external-postgres
   - ../../components/network-policies
 `;
-const OVERLAYS = ['dev', 'prod', 'elsewhere'];
+const OVERLAYS = ['dev', 'prod', 'elsewhere', 'one-login'];
 const built = new Map<string, readonly Resource[]>();
 
 beforeAll(() => {
   mkdirSync(join(copy, 'k8s/overlays/elsewhere'));
   writeFileSync(join(copy, 'k8s/overlays/elsewhere/kustomization.yaml'), ELSEWHERE);
+  mkdirSync(overlay('one-login'));
+  writeFileSync(
+    join(overlay('one-login'), 'kustomization.yaml'),
+    ELSEWHERE.replace('external-redis', 'external-redis-one-login'),
+  );
 });
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
 
@@ -54,7 +59,7 @@ const wrong = (resource: Resource): string[] =>
 
 describe('kustomize', () => {
   withKustomize('builds every overlay', () => {
-    expect(OVERLAYS.map((name) => resources(name).length > 10)).toEqual([true, true, true]);
+    expect(OVERLAYS.filter((name) => resources(name).length <= 10)).toEqual([]);
     const kinds = new Set(OVERLAYS.flatMap((name) => resources(name).map(({ kind }) => kind)));
     for (const kind of [
       'RabbitmqCluster',
@@ -63,7 +68,6 @@ describe('kustomize', () => {
       'PrometheusRule',
       'NetworkPolicy',
       'PodDisruptionBudget',
-      'Job',
     ])
       expect([...kinds]).toContain(kind);
   });
@@ -303,9 +307,9 @@ describe('what we ask beyond', () => {
 
   withKustomize.each<[string, Spoil]>([
     [
-      'Job muster-topology: RABBITMQ_PASSWORD is used before it is set',
+      'Deployment muster-topology: RABBITMQ_PASSWORD is used before it is set',
       (_, __, all) => {
-        named(all, 'Job', 'muster-topology').spec.template.spec.initContainers[0].env.reverse();
+        named(all, 'Deployment', 'muster-topology').spec.template.spec.initContainers[0].env.reverse();
       },
     ],
     [
@@ -325,6 +329,13 @@ describe('what we ask beyond', () => {
       (_, __, all) => {
         named(all, 'ScaledObject', 'muster-agents-code-review').spec.triggers.at(-1).metadata.query =
           'max(fleet:waits)';
+      },
+    ],
+    [
+      'ScaledObject muster-agents-code-review: managers remove the queues of code-review when it has no pods',
+      (_, __, all) => {
+        const settings = all.find(({ data = {} }) => 'MUSTER_KEEP_QUEUES' in data)!.data as Record<string, string>;
+        settings.MUSTER_KEEP_QUEUES = 'greet';
       },
     ],
     [
@@ -433,13 +444,40 @@ describe('what we ask beyond', () => {
     expect(problems(all)).toContain(problem);
   });
 
-  withKustomize.each(OVERLAYS)('what the Job of %s needs is applied with it, before the rest', (name) => {
+  withKustomize.each(OVERLAYS)('what muster-topology of %s needs is applied with it, before the rest', (name) => {
     const first = resources(name).filter(({ metadata }) =>
       ['settings', 'topology'].includes(String(metadata.labels?.['app.kubernetes.io/component'])),
     );
-    expect(new Set(first.map(({ kind }) => kind))).toEqual(new Set(['ConfigMap', 'Secret', 'Job']));
+    expect(new Set(first.map(({ kind }) => kind))).toEqual(new Set(['ConfigMap', 'Secret', 'Deployment']));
     expect(problems(first)).toEqual([]);
     expect(read('docs/kubernetes.md')).toContain("-l 'app.kubernetes.io/component in (settings, topology)'");
+  });
+
+  withKustomize.each(OVERLAYS)('%s has no Job, which could not be applied again after a change', (name) => {
+    expect(resources(name).filter(({ kind }) => kind === 'Job')).toEqual([]);
+  });
+
+  withKustomize('with one login at Redis, no Redis users are created', () => {
+    const argsOf = (name: string): string[] =>
+      named(resources(name), 'Deployment', 'muster-topology').spec.template.spec.initContainers[0].args;
+    expect(argsOf('elsewhere')).toContain('--redis');
+    expect(argsOf('one-login')).toEqual(argsOf('elsewhere').filter((word) => word !== '--redis'));
+  });
+
+  withKustomize('a pool without pods has no busy slots, unless Prometheus sees no manager either', () => {
+    const { query } = named(resources('prod'), 'ScaledObject', 'muster-agents-code-review').spec.triggers.at(
+      -1,
+    ).metadata;
+    const series = {
+      'muster_agent_busy_slots{agent="muster-agents-code-review-a"}': '3x5',
+      'muster_agent_busy_slots{agent="muster-agents-greeter-a"}': '1x20',
+      'agent_registry_size{status="active"}': '2x20',
+    };
+    expectQueries(series, [
+      [query, '3m', { '{}': 3 }],
+      [query, '15m', { '{}': 0 }],
+      [query, '30m', {}],
+    ]);
   });
 
   withKustomize('no pool watches the queues of another', () => {

@@ -242,11 +242,12 @@ function wrongMuster(workload: Resource, pod: PodSpec, container: Container, all
   const wrong = wrongCommand([entry, ...(container.args ?? [])]);
   if (wrong !== undefined) found.push(wrong);
   if (container.args?.[0] !== 'access') found.push(...wrongUser(workload, container, all));
-  if (workload.kind === 'Job') return found;
+  if (workload.metadata.name === 'muster-topology') return found;
 
   if (container.livenessProbe?.httpGet?.path !== '/healthz')
     found.push('it is restarted for something else than itself');
-  if (container.readinessProbe?.httpGet?.path !== '/readyz') found.push('it is not asked whether it is ready');
+  const readiness = container.args?.[0] === 'api' ? '/readyz?needs=store' : '/readyz';
+  if (container.readinessProbe?.httpGet?.path !== readiness) found.push('it is not asked whether it is ready');
   const served = container.args?.[0] === 'api' ? env.MUSTER_API_PORT : env.MUSTER_METRICS_PORT;
   for (const probe of [container.startupProbe, container.livenessProbe, container.readinessProbe]) {
     const port = container.ports?.find(({ name }) => name === probe?.httpGet?.port)?.containerPort;
@@ -293,6 +294,12 @@ function wrongScaling({ metadata, spec }: Resource, all: readonly Resource[]): s
   const triggers = spec.triggers as any[];
   const watched = triggers.filter(({ type }) => type === 'rabbitmq').map(({ metadata: one }) => one.queueName);
   if (watched.join() !== queues.join()) found.push(say(`it watches ${watched.join(', ')}`));
+  const kept = all
+    .filter(({ metadata: one }) => one.name === 'muster-manager')
+    .flatMap(({ spec: one }) => (one.template?.spec.containers ?? []) as Container[])
+    .flatMap((manager) => environmentOf(manager, all).MUSTER_KEEP_QUEUES?.split(',') ?? []);
+  for (const { name } of agent?.definition.offers ?? [])
+    if (!kept.includes(name)) found.push(say(`managers remove the queues of ${name} when it has no pods`));
   const recorded = [...rules.flatMap(({ record }) => record ?? []), ...loadMetrics().metrics.map(({ name }) => name)];
   const asked = triggers.filter(({ type }) => type === 'prometheus').map(({ metadata: one }) => one);
   for (const { query } of asked) {

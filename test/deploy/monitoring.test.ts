@@ -149,6 +149,8 @@ async function known(): Promise<Set<string>> {
       slots: () => new Map(),
       streams: () => ({ open: { sse: 0, websocket: 0 }, most: 0 }),
       lostSpans: nothing,
+      activeLocks: nothing,
+      storage: () => ({}),
     },
   });
   const names = new Set(['up', ...rules.flatMap(({ record }) => record ?? [])]);
@@ -248,8 +250,7 @@ describe('alerts', () => {
     const all = alerts.map(({ expr }) => expr).join('\n');
     for (const { job_name: job, dns_sd_configs: found } of jobs) {
       expect(all).toMatch(new RegExp(`up\\{job="${job}"\\}\\)? == 0`));
-      // Nobody is woken for the demonstration.
-      const named = found.flatMap(({ names }) => names).filter((name) => name !== 'greeter');
+      const named = found.flatMap(({ names }) => names);
       const services = job === 'muster' ? named : [undefined];
       for (const service of services) {
         const labels = service === undefined ? `job="${job}"` : `job="${job}", component="${service}"`;

@@ -4,7 +4,7 @@ import type { Container, EnvVar, Labels, Resource } from './kubernetes.js';
 interface Rule {
   readonly from?: readonly Peer[];
   readonly to?: readonly Peer[];
-  readonly ports?: readonly { readonly port: number }[];
+  readonly ports?: readonly { readonly port: number; readonly endPort?: number }[];
 }
 interface Peer {
   readonly podSelector?: { readonly matchLabels?: Labels };
@@ -28,8 +28,8 @@ export const SECRETS_FROM_OUTSIDE: Readonly<Record<string, readonly string[]>> =
 const BY_SECRET: Readonly<Record<string, readonly number[]>> = {
   // Without TLS and with it.
   AMQP_URL: [5672, 5671],
-  // Without TLS and with it; Sentinels.
-  REDIS_URL: [6379, 6380, 26379],
+  // Without TLS and with it; Sentinels; the endpoint of Azure Managed Redis, and its first and last shard.
+  REDIS_URL: [6379, 6380, 26379, 10000, 8500, 8599],
   MUSTER_POSTGRES_URL: [5432],
 };
 const MANAGEMENT = [15672, 15671];
@@ -97,7 +97,8 @@ export function wrongPolicies(all: readonly Resource[]): string[] {
   const pods = podsOf(all);
   const rulesFor = (pod: Pod, way: 'ingress' | 'egress'): Rule[] =>
     policies.filter(({ spec }) => has(pod.labels, spec.podSelector.matchLabels)).flatMap(({ spec }) => spec[way] ?? []);
-  const opens = ({ ports }: Rule, port: number): boolean => ports?.some((one) => one.port === port) === true;
+  const opens = ({ ports }: Rule, port: number): boolean =>
+    ports?.some((one) => one.port <= port && port <= (one.endPort ?? one.port)) === true;
   const letsIn = (rule: Rule, from: Pod): boolean =>
     rule.from?.some(
       ({ podSelector, namespaceSelector }) =>

@@ -4,7 +4,7 @@ const WORDS = new Set(['and', 'or', 'unless', 'bool', 'offset', 'inf', 'nan', 's
 
 /** The names of metrics in an expression. */
 export function metricsIn(expr: string): string[] {
-  const bare = expr
+  const bare = filledIn(expr)
     .replace(/"(?:[^"\\]|\\.)*"/g, '')
     .replace(/\{[^}]*\}/g, ' ')
     .replace(/\[[^\]]*\]/g, ' ')
@@ -17,6 +17,7 @@ export function metricsIn(expr: string): string[] {
 /** As Grafana would send it. */
 export const filledIn = (expr: string): string =>
   expr
+    .replaceAll('$__rate_interval_ms', '300000')
     .replaceAll('$__rate_interval', '5m')
     .replaceAll('$__range', '1h')
     .replace(/\$[a-z]+/g, '.*');

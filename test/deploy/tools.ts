@@ -71,5 +71,24 @@ export function inFolder<T>(files: Readonly<Record<string, string>>, check: (fol
   }
 }
 
+/** Evaluates queries with promtool. `series`: one sample a minute, in its notation. `samples`: the expected values by labels. */
+export function expectQueries(
+  series: Readonly<Record<string, string>>,
+  queries: readonly (readonly [expr: string, at: string, samples: Readonly<Record<string, number>>])[],
+): void {
+  const test = {
+    interval: '1m',
+    input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
+    promql_expr_test: queries.map(([expr, at, samples]) => ({
+      expr,
+      eval_time: at,
+      exp_samples: Object.entries(samples).map(([labels, value]) => ({ labels, value })),
+    })),
+  };
+  inFolder({ 'test.yml': JSON.stringify({ tests: [test] }) }, (cwd) =>
+    expect(run('promtool', ['test', 'rules', 'test.yml'], { cwd }).said).toContain('SUCCESS'),
+  );
+}
+
 /** The API's is the default of its setting; for metrics every manifest uses the same, which the Dockerfile opens. */
 export const DEFAULT_PORTS = { api: Number(settings.shape.MUSTER_API_PORT.parse(undefined)), metrics: 9464 };

@@ -162,6 +162,7 @@ it('keeps tasks and requests at debug, trouble at warn, comings and goings at in
       'coordination.sync.created',
       'coordination.sync.ready',
       'finding.reported',
+      'graph.checkpointed',
       'http.served',
       'hypothesis.proposed',
       'letter.kept',

@@ -593,6 +593,7 @@ interface Events {
     silent: number;
     duration_ms: number;
   };
+  'graph.checkpointed': { thread: string; checkpoint: string };
   'workflow.started': { workflow: string; workflow_type: string; agent: string };
   'workflow.step.completed': {
     workflow: string;

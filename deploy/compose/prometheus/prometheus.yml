@@ -7,10 +7,10 @@ rule_files:
   - /etc/prometheus/rules/*.yml
 
 scrape_configs:
-  # Every copy of a service has an address of its own under the service's name.
+  # Every copy of a service has an address of its own under the service's name. `agents` is a network alias of all pools.
   - job_name: muster
     dns_sd_configs:
-      - names: [manager, api, agents, greeter]
+      - names: [manager, api, agents]
         type: A
         port: 9464
         refresh_interval: 15s

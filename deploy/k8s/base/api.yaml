@@ -56,8 +56,8 @@ spec:
           # Itself alone: an outage of broker or store must not restart the fleet.
           startupProbe: { httpGet: { path: /healthz, port: http }, periodSeconds: 2, failureThreshold: 60 }
           livenessProbe: { httpGet: { path: /healthz, port: http }, periodSeconds: 15, timeoutSeconds: 5, failureThreshold: 4 }
-          # Broker and store, now.
-          readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 10, timeoutSeconds: 3, failureThreshold: 2 }
+          # Only Redis: while RabbitMQ is down, the API and the dashboard must stay reachable.
+          readinessProbe: { httpGet: { path: '/readyz?needs=store', port: http }, periodSeconds: 10, timeoutSeconds: 3, failureThreshold: 2 }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

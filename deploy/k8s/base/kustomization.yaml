@@ -32,5 +32,5 @@ secretGenerator:
   - name: muster-users
     envs: [users.env]
 generatorOptions:
-  # An upgrade applies them with the topology's Job, before everything else.
+  # An upgrade applies them with muster-topology, before everything else.
   labels: { app.kubernetes.io/component: settings }

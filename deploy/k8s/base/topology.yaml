@@ -1,20 +1,20 @@
-# Makes the logins of managers and pools, as an administrator, whom no other pod knows. Then declares exchanges and queues before a new
-# version runs, and fails where the broker holds something different. A Job cannot be changed: an upgrade deletes it first
-# (docs/kubernetes.md).
-apiVersion: batch/v1
-kind: Job
+# Creates the logins of managers and pools, with the administrator's login that no other pod has. Then declares exchanges and queues,
+# and fails if the broker has them with other arguments. The pod is ready once both have succeeded, and then stays idle.
+# A Deployment rather than a Job, whose pod template is immutable: each new password, pool or image must run these commands again.
+apiVersion: apps/v1
+kind: Deployment
 metadata:
   name: muster-topology
   labels: { app.kubernetes.io/name: muster-topology, app.kubernetes.io/component: topology }
 spec:
-  backoffLimit: 10
-  activeDeadlineSeconds: 900
-  ttlSecondsAfterFinished: 86400
+  replicas: 1
+  # An old pod that restarted beside the new one would set the old passwords again.
+  strategy: { type: Recreate }
+  selector: { matchLabels: { app.kubernetes.io/name: muster-topology } }
   template:
     metadata:
       labels: { app.kubernetes.io/name: muster-topology, app.kubernetes.io/component: topology }
     spec:
-      restartPolicy: OnFailure
       serviceAccountName: muster
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -46,6 +46,7 @@ spec:
       containers:
         - name: topology
           image: muster:0.1.0
+          command: [sh, -c, 'trap exit TERM; muster "$@" || exit; touch /tmp/applied; sleep infinity & wait', sh]
           args: [topology, apply, --agents, /etc/muster/agents.yaml]
           envFrom:
             - configMapRef: { name: muster-settings }
@@ -54,6 +55,7 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: MUSTER_PASSWORD
               valueFrom: { secretKeyRef: { name: muster-users, key: MUSTER_MANAGER_PASSWORD } }
+          readinessProbe: { exec: { command: [test, -e, /tmp/applied] }, periodSeconds: 5 }
           resources: *resources
           securityContext: *safe
           volumeMounts: *mounts

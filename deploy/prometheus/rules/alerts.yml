@@ -20,10 +20,11 @@ groups:
           summary: '{{ $labels.instance }} does not answer on /metrics.'
           runbook: docs/runbooks.md#musterprocessdown
       # A container that is gone takes its target with it: there is no `up` left to be 0. Each job of deploy/compose/prometheus/prometheus.yml.
+      # Pools may be scaled to zero, so missing agents count only while tasks wait.
       - alert: MusterTargetsAbsent
         expr: >-
           absent(up{job="muster", component="api"})
-          or absent(up{job="muster", component="agents"})
+          or (absent(up{job="muster", component="agents"}) and on () sum(muster_queue_ready) > 0)
           or absent(up{job="rabbitmq"})
           or absent(up{job="rabbitmq-queues"})
           or sum by (job) (up{job="rabbitmq-queues"}) == 0

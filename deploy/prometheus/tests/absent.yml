@@ -29,9 +29,26 @@ tests:
             exp_annotations:
               runbook: 'docs/runbooks.md#mustertargetsabsent'
               summary: 'No container of muster api is there to be scraped.'
+  - name: agents, scaled to zero while no task waits
+    interval: 1m
+    input_series:
+      - series: 'muster_queue_ready{instance="m1:9464",job="muster",priority="P2"}'
+        values: '0x30'
+      - series: 'up{component="api",instance="p1:9464",job="muster"}'
+        values: '1x30'
+      - series: 'up{instance="r1:15692",job="rabbitmq"}'
+        values: '1x30'
+      - series: 'up{instance="r1:15692",job="rabbitmq-queues"}'
+        values: '1x30'
+    alert_rule_test:
+      - alertname: MusterTargetsAbsent
+        eval_time: 20m
+        exp_alerts: []
   - name: agents
     interval: 1m
     input_series:
+      - series: 'muster_queue_ready{instance="m1:9464",job="muster",priority="P2"}'
+        values: '3x30'
       - series: 'up{component="api",instance="p1:9464",job="muster"}'
         values: '1x30'
       - series: 'up{component="agents",instance="a1:9464",job="muster"}'

@@ -36,13 +36,19 @@ export const healthRoutes: readonly Route[] = [
     tag: 'health',
     summary: 'Whether the process can serve requests now, for readiness probes and load balancers',
     role: 'anyone',
+    // Not strict: load balancers may add parameters of their own.
+    query: z.object({
+      needs: z.literal('store').optional().meta({
+        description: 'store: ready while Redis is available, even if RabbitMQ is down. Most of the API works then.',
+      }),
+    }),
     responses: {
-      200: { description: 'It is connected to RabbitMQ and Redis.', schema: ready },
+      200: { description: 'It is connected to RabbitMQ and Redis, or to the one that `needs` names.', schema: ready },
       503: { description: 'A connection is missing: `missing` names it. Muster reconnects by itself.', schema: ready },
     },
     errors: [],
-    async handle({ client }) {
-      const { ok: isReady, body } = await probesOf(client.instance).ready();
+    async handle({ client, query }) {
+      const { ok: isReady, body } = await probesOf(client.instance, query.needs).ready();
       return { status: isReady ? 200 : 503, body };
     },
   }),

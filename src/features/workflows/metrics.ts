@@ -1,10 +1,22 @@
-// Which events of workflows count in the metrics that they share with runs (features/tasks/metrics.ts).
+// Metrics of workflows and graphs. Those that workflows share with runs are in features/tasks/metrics.ts.
 import type { Counts } from '../../base/define-event.js';
+import { counter } from '../../base/define-metric.js';
+import type { graphEvents } from '../graphs/events.js';
 import { workflowDurationSeconds, workflowFailures, workflowSteps } from '../tasks/metrics.js';
 import type { workflowEvents } from './events.js';
 
-export const counts: Counts<typeof workflowEvents> = {
-  'workflow.step.completed': (e, m) => m.add(workflowSteps, { workflow_type: e.workflow_type }),
+export const checkpoints = counter(
+  'muster_checkpoints_total',
+  'Checkpoints stored: one for each completed step of a workflow, and each saved state of a graph.',
+  { kind: ['workflow', 'graph'] },
+);
+
+export const counts: Counts<typeof workflowEvents & typeof graphEvents> = {
+  'workflow.step.completed': (e, m) => {
+    m.add(workflowSteps, { workflow_type: e.workflow_type });
+    m.add(checkpoints, { kind: 'workflow' });
+  },
+  'graph.checkpointed': (_, m) => m.add(checkpoints, { kind: 'graph' }),
   'workflow.ended': (e, m) => {
     const { workflow_type, status } = e;
     m.observeMs(workflowDurationSeconds, { workflow_type, status }, e.duration_ms);

@@ -12,7 +12,7 @@ import { aCapability, aCard } from '../registry/store-world.js';
 const PREFIX = 'unused';
 const QUEUE = taskQueue(PREFIX, 'build', 2);
 
-function stage() {
+function stage(kept: readonly string[] = []) {
   const clock = new ManualClock();
   const world = new MemoryWorld({ clock });
   const ports = portsOf(world);
@@ -22,6 +22,7 @@ function stage() {
   const isOffered = (capability: string): boolean => world.agents.offering(capability) > 0;
   const unused = new UnusedQueues({
     ...{ ...ports, emitter, isOffered, prefix: PREFIX, idleMs: 0, known: async () => ['build'] },
+    kept,
   }).service();
   /** Moves time on until it is so. */
   const until = (holds: () => Promise<boolean> | boolean) =>
@@ -70,4 +71,19 @@ it('keeps the queues of an agent that came without asking, as those of earlier v
   await unused.stop();
   expect(told.filter(({ event }) => event === 'queue.removed')).toEqual([]);
   expect(await bus.inspect(QUEUE)).toEqual({ messages: 1, consumers: 0 });
+});
+
+it('keeps the queues of pools that scale to zero, and declares them if they are missing', async () => {
+  const { ports, unused, told, until } = stage(['review', 'deploy']);
+  const { bus } = ports;
+  await bus.declare(baseTopology(PREFIX));
+  for (const capability of ['build', 'review']) await bus.declare(capabilityTopology(PREFIX, capability));
+  const kept = ['review', 'deploy'].flatMap((name) => ([0, 1, 2, 3] as const).map((p) => taskQueue(PREFIX, name, p)));
+  unused.start();
+  await until(() => told.some(({ event }) => event === 'queue.removed'));
+  const later = ports.clock.now() + 3 * 60_000;
+  await until(() => ports.clock.now() > later);
+  await unused.stop();
+  expect(told).toMatchObject([{ event: 'queue.removed', capability: 'build' }]);
+  for (const queue of kept) expect([queue, await bus.inspect(queue)]).toEqual([queue, { messages: 0, consumers: 0 }]);
 });

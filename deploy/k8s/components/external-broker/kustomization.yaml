@@ -5,9 +5,7 @@ kind: Component
 patches:
   - path: env.yaml
     target: { kind: Deployment, labelSelector: app.kubernetes.io/part-of=muster }
-  - path: env.yaml
-    target: { kind: Job, labelSelector: app.kubernetes.io/part-of=muster }
-  - target: { kind: Job, name: muster-topology }
+  - target: { kind: Deployment, name: muster-topology }
     patch: |-
       - op: add
         path: /spec/template/spec/initContainers/0/envFrom/-

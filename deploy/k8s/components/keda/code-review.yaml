@@ -6,7 +6,7 @@ metadata:
   name: muster-agents-code-review
 spec:
   scaleTargetRef: { name: muster-agents-code-review }
-  # Never none: the first task of the day would wait for an image to be pulled.
+  # With 0, the first task after an idle period waits for a pod to start.
   minReplicaCount: 2
   maxReplicaCount: 50
   pollingInterval: 15
@@ -61,11 +61,12 @@ spec:
         mode: QueueLength
         value: '20'
     # What the pool's agents hold: three of the four slots of each (WORKER_CONCURRENCY). No pod goes while the others could not hold what runs.
-    # Without an answer the pool stays as it is: to see nobody busy is not to know that nobody is.
+    # A pool without pods has no series, which counts as 0 while Prometheus scrapes the managers. Otherwise the empty result is an
+    # error, and the pool does not shrink.
     - type: prometheus
       name: busy
       metadata:
         serverAddress: http://prometheus-operated.monitoring.svc:9090
-        query: sum(muster_agent_busy_slots{agent=~"muster-agents-code-review-.+"})
+        query: sum(muster_agent_busy_slots{agent=~"muster-agents-code-review-.+"}) or 0 * max(agent_registry_size)
         threshold: '3'
         ignoreNullValues: 'false'

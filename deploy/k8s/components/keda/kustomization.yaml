@@ -5,6 +5,12 @@ kind: Component
 resources:
   - trigger-authentication.yaml
   - code-review.yaml
+configMapGenerator:
+  - name: muster-settings
+    behavior: merge
+    literals:
+      # The capabilities of all scaled pools, separated by commas. KEDA treats a missing queue as an error.
+      - MUSTER_KEEP_QUEUES=code-review
 patches:
   - target: { kind: Deployment, name: muster-agents-code-review }
     patch: |-

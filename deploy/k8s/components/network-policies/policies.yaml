@@ -29,6 +29,9 @@ spec:
         - { protocol: TCP, port: 5671 }
         - { protocol: TCP, port: 6379 }
         - { protocol: TCP, port: 6380 }
+        # Azure Managed Redis: its endpoint and its shards. Add the ports of any other service here.
+        - { protocol: TCP, port: 10000 }
+        - { protocol: TCP, port: 8500, endPort: 8599 }
         - { protocol: TCP, port: 5432 }
         - { protocol: TCP, port: 26379 }
     - to:

@@ -66,7 +66,7 @@ spec:
             summary: "{{ $labels.instance }} does not answer on /metrics."
             runbook: docs/runbooks.md#musterprocessdown
         - alert: MusterTargetsAbsent
-          expr: absent(up{job="muster", component="api"}) or absent(up{job="muster", component="agents"}) or absent(up{job="rabbitmq"}) or absent(up{job="rabbitmq-queues"}) or sum by (job) (up{job="rabbitmq-queues"}) == 0
+          expr: absent(up{job="muster", component="api"}) or (absent(up{job="muster", component="agents"}) and on () sum(muster_queue_ready) > 0) or absent(up{job="rabbitmq"}) or absent(up{job="rabbitmq-queues"}) or sum by (job) (up{job="rabbitmq-queues"}) == 0
           for: 5m
           labels:
             severity: critical

@@ -16,4 +16,4 @@ configMapGenerator:
       - MUSTER_INSECURE=allow
 patches:
   - path: access.yaml
-    target: { kind: Job, name: muster-topology }
+    target: { kind: Deployment, name: muster-topology }
