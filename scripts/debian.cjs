@@ -7,10 +7,10 @@ const { join } = require('node:path');
 const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
 
 /** Why packages of a suite cannot be had here; undefined: they can. */
-function obstacleTo(suite, programs = ['apt-get', 'dpkg']) {
+function obstacleTo(suite) {
   if (!/^[a-z]+$/.test(suite ?? '')) return `'${suite}' is not the name of a suite`;
   if (process.platform !== 'linux' || !existsSync('/etc/debian_version')) return 'this is not Debian';
-  for (const program of programs) if (!has(program)) return `there is no ${program} here`;
+  for (const program of ['apt-get', 'dpkg']) if (!has(program)) return `there is no ${program} here`;
   if (mirror() === undefined) return "this machine's apt names no Debian mirror";
   if (!existsSync(KEYRING)) return `there is no ${KEYRING} to check packages with`;
   return undefined;

@@ -56,7 +56,12 @@ export async function findServices(options: FindOptions): Promise<Partial<Record
   return found;
 }
 
-function findBinary(service: ServiceName, env: NodeJS.ProcessEnv, log: (line: string) => void): Found | undefined {
+/** The first suitable program of a service on this machine. */
+export function findBinary(
+  service: ServiceName,
+  env: NodeJS.ProcessEnv,
+  log: (line: string) => void,
+): Found | undefined {
   const candidates = service === 'rabbitmq' ? rabbitCandidates(env) : redisCandidates(env);
   for (const path of candidates) {
     if (!isExecutable(path)) continue;
@@ -122,11 +127,13 @@ function onPath(name: string, env: NodeJS.ProcessEnv): string[] {
 // Read from directory names, since `rabbitmq-server --version` would have to start an Erlang VM.
 function rabbitVersion(path: string): string | undefined {
   const real = realpathSync(path);
-  const beside = ['..', '../lib'].flatMap((step) => {
+  const beside = ['..', '../lib', '../plugins'].flatMap((step) => {
     const directory = join(dirname(real), step);
     return existsSync(directory) ? readdirSync(directory) : [];
   });
-  return [real, ...beside].map((text) => /rabbitmq(?:_server-|\/)(\d+\.\d+\.\d+)/.exec(text)?.[1]).find(Boolean);
+  return [real, ...beside]
+    .map((text) => /(?:rabbitmq(?:_server-|\/)|^rabbit-)(\d+\.\d+\.\d+)/.exec(text)?.[1])
+    .find(Boolean);
 }
 
 function redisVersion(path: string): string | undefined {

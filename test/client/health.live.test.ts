@@ -134,6 +134,30 @@ it('serves the API the same way, beside its own port, and not where the port is 
   await expect(probe('/healthz', own)).rejects.toThrow('fetch failed');
 });
 
+it('the API is ready for `needs=store` while the broker is down, but not while Redis is', async () => {
+  const api = await freePort();
+  const served = await serveApi({
+    settings: { ...w.settings, AMQP_URL: broker.url, REDIS_URL: store.url, MUSTER_API_PORT: api },
+  });
+  const storeReadiness = (status: number) =>
+    eventually(
+      () => probe('/readyz?needs=store', api),
+      (one) => one.status === status,
+    );
+  try {
+    broker.refuse(true);
+    broker.cut();
+    expect(await readiness(['broker'], api)).toMatchObject({ status: 503 });
+    expect((await storeReadiness(200)).body).toMatchObject({ status: 'ready', missing: [{ what: 'broker' }] });
+    store.freeze();
+    expect((await storeReadiness(503)).body.status).toBe('not_ready');
+  } finally {
+    broker.refuse(false);
+    store.thaw();
+    await served.stop();
+  }
+});
+
 it('`muster health` fails where nobody answers, and where it cannot know whom to ask', async () => {
   const free = await freePort();
   expect(await json(['health', '--url', `http://127.0.0.1:${free}`], {})).toMatchObject({

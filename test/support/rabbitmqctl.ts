@@ -5,7 +5,12 @@ import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import type { Services } from '../../src/local/services.js';
 
-const PLACES = ['/usr/lib/rabbitmq/bin/rabbitmqctl', '/usr/sbin/rabbitmqctl'];
+const HOME = process.env.MUSTER_RABBITMQ_HOME;
+const PLACES = [
+  ...(HOME ? [`${HOME}/sbin/rabbitmqctl`] : []),
+  '/usr/lib/rabbitmq/bin/rabbitmqctl',
+  '/usr/sbin/rabbitmqctl',
+];
 
 /** undefined: not possible here, as for a broker in a container. */
 export function rabbitmqctlOf(services: Services): ((...args: string[]) => Promise<unknown>) | undefined {

@@ -1,0 +1,42 @@
+// Programs for the optional test commands, from conda-forge. They are installed once below .muster/, if micromamba is on PATH.
+const { accessSync, constants, existsSync, writeFileSync } = require('node:fs');
+const { delimiter, join } = require('node:path');
+const { fail, root, run, say } = require('./prepare.cjs');
+
+/** The path of a program on PATH, or undefined. */
+function onPath(program) {
+  return (process.env.PATH ?? '')
+    .split(delimiter)
+    .map((directory) => join(directory, program))
+    .find(isExecutable);
+}
+
+function isExecutable(path) {
+  try {
+    accessSync(path, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Returns the directory of an environment with these packages, or exits with an error that names `missing`. */
+function condaEnvironment(name, packages, missing) {
+  const prefix = join(root, '.muster/conda', name);
+  // Written last, so that an interrupted installation is repeated.
+  const complete = join(prefix, '.complete');
+  if (existsSync(complete)) return prefix;
+  const problem = `Not found on PATH: ${missing.join(', ')}.`;
+  if (onPath('micromamba') === undefined)
+    fail(
+      `${problem} Nothing was tested.\nNext: add them to PATH, or install micromamba, with which this command gets ${packages.join(', ')} from conda-forge.`,
+    );
+  say(`${problem} Installing ${packages.join(', ')} from conda-forge in ${prefix}`);
+  const args = ['create', '--yes', '--quiet', '--prefix', prefix, '--override-channels', '--channel', 'conda-forge'];
+  if (run('micromamba', [...args, ...packages]) !== 0)
+    fail(`micromamba could not install them. Nothing was tested.\nNext: add ${missing.join(', ')} to PATH.`);
+  writeFileSync(complete, '');
+  return prefix;
+}
+
+module.exports = { condaEnvironment, onPath };
