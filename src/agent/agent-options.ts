@@ -5,7 +5,7 @@ import type { AgentCard } from '../features/registry/contract.js';
 import type { DrainMode } from './intake.js';
 
 export interface AgentOptions {
-  /** A name for people. Default: the id. */
+  /** A name for people, and of the agent's service in traces. Default: the id. */
   readonly name?: string;
   /**
    * The version of your program. It is shown with the agent and in dead letters, and compared when a capability

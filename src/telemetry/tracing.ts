@@ -2,7 +2,7 @@
 // Without an SDK each function only does a check and a call: it allocates nothing, and passes traceparents through unchanged.
 import type { Attributes, Context, Link, Span, SpanContext, Tracer, TracerProvider } from '@opentelemetry/api';
 import type { Random } from '../base/clock.js';
-import { errorRecord } from '../base/error-record.js';
+import { type ErrorRecord, errorRecord } from '../base/error-record.js';
 import { redactError } from './redact.js';
 
 type Api = typeof import('@opentelemetry/api');
@@ -175,6 +175,26 @@ export function withSpan<T>(
       throw error;
     },
   ) as T;
+}
+
+/** Adds a span for something that has already ended, as a child of `traceparent`. `from` and `to`: ms since 1970. */
+export function addPastSpan(
+  name: string,
+  traceparent: string,
+  attributes: Attributes,
+  { from, to, error }: { readonly from: number; readonly to: number; readonly error?: ErrorRecord | undefined },
+): void {
+  const span = activeTracer()?.startSpan(
+    name,
+    { startTime: new Date(from), attributes },
+    parentContext(traceparent, true),
+  );
+  if (span === undefined) return;
+  if (error !== undefined) {
+    span.setAttribute('error.type', error.code);
+    span.setStatus({ code: api.SpanStatusCode.ERROR, message: redactError(error).message });
+  }
+  span.end(new Date(to));
 }
 
 function parentContext(traceparent: string | undefined, detached: boolean): Context {

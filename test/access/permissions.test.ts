@@ -1,16 +1,19 @@
 // Agents under users of their own, on real servers: all that an agent does works, and nothing that it must not.
+
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { resolve as resolvePath } from 'node:path';
 import type { Channel, ChannelModel, Options } from 'amqplib';
 import { Redis } from 'ioredis';
 import { capability } from '../../src/agent/capability.js';
+import { agent as defineAgent } from '../../src/agent/define.js';
 import { deadLetterQueue, exchangeName, inboxQueue, malformedQueue, taskQueue } from '../../src/base/bus/topology.js';
 import type { Client } from '../../src/client/client.js';
 import { keysFor } from '../../src/features/list.js';
 import { type Environment, json, muster } from '../cli/terminal.js';
 import { missing } from '../protocol/foreign.js';
 import { eventually } from '../support/eventually.js';
+import { JaegerCollector } from '../support/jaeger-collector.js';
 import { printed, root, run } from '../support/muster-program.js';
 import { LockedWorld } from './locked-world.js';
 // On the same servers, each under a prefix of its own.
@@ -229,6 +232,27 @@ describe('within its rights', () => {
     );
     await held.release();
     expect(await client.result(task)).toBe('number');
+  });
+
+  it('the traces of an agent without a name have the service of its pool', async () => {
+    const collector = await JaegerCollector.start();
+    const settings = {
+      ...locked.settings('pool.web'),
+      MUSTER_TRACES: 'jaeger',
+      MUSTER_JAEGER_ENDPOINT: collector.jaegerEndpoint,
+    };
+    const page = capability('page').handle(() => 'served');
+    try {
+      locked.w.note('web-traced', ['page']);
+      const running = await defineAgent('web-traced', page).start({
+        settings: { ...locked.w.settings, ...settings },
+        signals: false,
+      });
+      await locked.w.client.result(await locked.w.client.submit('page', {})).finally(() => running.stop());
+      expect(new Set(collector.jaegerSpans().map(({ service }) => service))).toEqual(new Set(['muster-web']));
+    } finally {
+      collector.stop();
+    }
   });
 
   it('the agents of a pool share its user, however many there are', async () => {

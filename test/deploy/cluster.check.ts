@@ -32,11 +32,12 @@ afterAll(async () => {
 class Installation {
   readonly folder = copyWithSecrets(USERS, SERVERS);
   readonly #overlay = join(this.folder, 'k8s/overlays/test');
+  readonly namespace: string;
+  readonly parts: object;
 
-  constructor(
-    readonly namespace: string,
-    readonly parts: { readonly resources: readonly string[]; readonly components?: readonly string[] },
-  ) {
+  constructor(namespace: string, parts: { resources: readonly string[]; components?: readonly string[] }) {
+    this.namespace = namespace;
+    this.parts = parts;
     copies.push(this.folder);
     mkdirSync(this.#overlay);
     this.setVersion('0.1.0');

@@ -9,7 +9,13 @@ import { readRoster } from '../../src/features/access/roster.js';
 import { deployableAgents } from '../../src/reference/agents.js';
 
 /** Of OpenTelemetry's SDK, which reads its own. */
-const OTHERS = ['OTEL_SERVICE_NAME', 'OTEL_RESOURCE_ATTRIBUTES', 'OTEL_EXPORTER_OTLP_PROTOCOL', 'NODE_EXTRA_CA_CERTS'];
+const OTHERS = [
+  'OTEL_SERVICE_NAME',
+  'OTEL_RESOURCE_ATTRIBUTES',
+  'OTEL_EXPORTER_OTLP_PROTOCOL',
+  'OTEL_EXPORTER_OTLP_HEADERS',
+  'NODE_EXTRA_CA_CERTS',
+];
 
 export const isSetting = (name: string): boolean => name in settings.shape || OTHERS.includes(name);
 

@@ -15,10 +15,14 @@ export interface Span {
   readonly logs: readonly string[];
   /** Spans it has to do with and does not descend from: their ids. */
   readonly links: readonly string[];
+  /** ms since 1970; only for OTLP. */
+  readonly from?: number;
+  readonly to?: number;
 }
 interface Post {
   readonly path: string;
   readonly type: string | undefined;
+  readonly headers: http.IncomingHttpHeaders;
   readonly body: Buffer;
 }
 
@@ -53,7 +57,8 @@ export class JaegerCollector {
       used.add(request.socket);
       const chunks: Buffer[] = [];
       for await (const chunk of request) chunks.push(chunk as Buffer);
-      this.posts.push({ path: request.url!, type: request.headers['content-type'], body: Buffer.concat(chunks) });
+      const { headers } = request;
+      this.posts.push({ path: request.url!, type: headers['content-type'], headers, body: Buffer.concat(chunks) });
       this.onPost?.();
       if (this.answers)
         response.writeHead(request.url === '/broken' ? 500 : 200, { 'content-type': 'application/json' }).end('{}');
@@ -124,6 +129,8 @@ export class JaegerCollector {
             service: tags(resource.resource.attributes)['service.name'] as string,
             logs: span.events.map((event: Decoded) => event.name),
             links: (span.links ?? []).map((link: Decoded) => link.spanId),
+            from: Number(BigInt(span.startTimeUnixNano) / 1_000_000n),
+            to: Number(BigInt(span.endTimeUnixNano) / 1_000_000n),
           })),
         ),
       );

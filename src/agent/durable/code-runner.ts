@@ -8,6 +8,7 @@ import type { Host } from './host.js';
 import { throughOutages } from './outage.js';
 import { retryDelayMs } from './run-code.js';
 import type { CodeStep, StepEnd } from './step.js';
+import { traceCode } from './step-spans.js';
 import { encodePartially, encodeValue } from './values.js';
 
 /** How long an attempt that fails waits for code that may have lost a race. */
@@ -80,7 +81,8 @@ export class CodeRunner {
     const about = { agent: host.agent, ...(retry !== undefined && { attempts }) };
     let value: unknown;
     try {
-      value = await throughOutages(instance, host.signal, () => host.calls.within(key, () => step.act(key)));
+      const act = () => host.calls.within(key, () => step.act(key));
+      value = await traceCode(host, name, attempts, () => throughOutages(instance, host.signal, act));
     } catch (error) {
       // After the attempt has ended, an error is most likely caused by its signal.
       if (host.signal.aborted) return this.#withdraw(step);

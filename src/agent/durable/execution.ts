@@ -30,6 +30,7 @@ import { canOutrun, repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { defersTask } from './run-code.js';
 import { Sequencer } from './sequencer.js';
 import type { CodeStep, Engine, Step, StepEnd, UpdateStep, WaitStep } from './step.js';
+import { traceWaits } from './step-spans.js';
 import { type OutsideWait, Suspender } from './suspender.js';
 import { TaskView } from './task-view.js';
 import { ErrorClasses } from './values.js';
@@ -505,6 +506,7 @@ export class Execution implements Engine {
     const slot = this.#isOver ? undefined : this.#suspender.reclaim();
     if (slot !== undefined) await slot;
     await this.#history.append(entries);
+    traceWaits(this.#host, entries);
     for (const wait of waits) if (wait !== undefined) this.#registrar.release(wait);
     this.#suspender.update();
   }

@@ -14,6 +14,8 @@ export interface Host {
   readonly attempt: number;
   readonly agent: string;
   readonly capability: string;
+  /** The trace context of the task's submission. */
+  readonly traceparent: string;
   readonly client: Client;
   readonly log: Log;
   /** Aborts when the attempt ends, for whatever reason. */
