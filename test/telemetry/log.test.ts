@@ -70,6 +70,7 @@ it('lets an event say the agent that the fields of every line name otherwise', (
 
 // Everything an event may hold, so that each line of the table can be said.
 const everything = {
+  checkpoint: 'c1',
   as: 'running',
   waiting_for: 'r2',
   task: 'r1.a',
