@@ -759,8 +759,10 @@ describe('every error', () => {
       const inPath = operation.parameters.find((parameter) => parameter.in === 'path');
       if (inPath !== undefined)
         await meets(main.api.url, id, 'INVALID_INPUT', { path: { ...PATH, [inPath.name]: '..' + '/x' } });
+      // The readiness probe ignores unknown parameters, which load balancers may add.
+      const query = { [id === 'isReady' ? 'needs' : 'no_such_parameter']: 1 };
       if (operation.parameters.some((parameter) => parameter.in === 'query'))
-        await meets(main.api.url, id, 'INVALID_INPUT', { query: { no_such_parameter: 1 } });
+        await meets(main.api.url, id, 'INVALID_INPUT', { query });
       if (operation.requestBody !== undefined)
         await meets(main.api.url, id, 'INVALID_INPUT', {
           body: known.id === 'importDeadLetters' ? 'no letter' : { no_such_field: 1 },
