@@ -3,6 +3,8 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { nodeCheck } from './checkers.js';
+import { type CheckReport, runChecker } from './checks.js';
 import { type CommandResult, runCommand } from './command.js';
 import {
   commitFields,
@@ -16,8 +18,7 @@ import {
 } from './context.js';
 import { type Dependencies, provideDependencies, readManifest } from './dependencies.js';
 import { quoted, ReferenceFailure } from './errors.js';
-import { changedFiles, checkout, listFiles, mergeBase, openRepository, resolveCommit } from './repository.js';
-import { type CheckReport, syntaxCheck } from './syntax-check.js';
+import { changedFiles, checkout, listFiles, mergeBase, resolveCommit } from './repository.js';
 import { testCounts, testCountsSchema } from './test-counts.js';
 
 export const runTestsInput = z.object({
@@ -67,9 +68,7 @@ const programs: Readonly<Record<string, string>> = { node: process.execPath, npm
 export async function runTests(input: RunTestsInput, context: ReferenceContext): Promise<RunTestsOutput> {
   const { signal } = context;
   if (input.command !== undefined) assertAllowed(input.command);
-  const target = await targetOf(input, context);
-  const source = await openRepository(target.repo, signal);
-  const commit = await resolveCommit(source, target.head, signal);
+  const { source, commit } = await targetOf(input, context);
   const since = input.base === undefined ? null : await resolveCommit(source, input.base, signal);
   const base = since === null ? null : ((await mergeBase(source, since, commit, signal)) ?? since);
   const directory = join(context.workspace, 'checkout');
@@ -94,6 +93,11 @@ export async function runTests(input: RunTestsInput, context: ReferenceContext):
   context.log.info('ran tests', { commit, status: verdict.status, ...verdict.tests });
   await context.progress(1, verdict.reason);
   return { repo: source.path, commit, dependencies: packages.note, ...verdict, files: log === null ? [] : [log] };
+}
+
+/** Whether a result shows neither a failure nor that any test passed. A test command can succeed without finding a test. */
+export function isUntested({ status, tests }: Pick<RunTestsOutput, 'status' | 'tests'>): boolean {
+  return status === 'checked' || status === 'not_run' || (status === 'passed' && tests?.passed === 0);
 }
 
 /** The command to run, or the reason why there is none. */
@@ -166,11 +170,23 @@ async function checkInstead(
   const scratch = join(workspace, 'scratch');
   await mkdir(scratch, { recursive: true });
   const startedAt = performance.now();
-  const check = await syntaxCheck({ checkout: at.directory, scratch, files, dependencies: at.packages, signal });
+  const check = await runChecker(nodeCheck, {
+    checkout: at.directory,
+    scratch,
+    files,
+    dependencies: at.packages,
+    execute: false,
+    isChanged: () => true,
+    signal,
+  });
   const status = statusOf(check);
   return {
     status,
-    reason: `${why} Instead, the syntax was checked: ${check.note}`,
+    reason: [
+      why,
+      ...(check.status === 'done' ? [`Instead, the syntax was checked: ${check.note}`] : []),
+      ...check.unchecked,
+    ].join(' '),
     command: check.status === 'done' ? ['node', '--check'] : [],
     exitCode: check.status === 'done' ? Number(status === 'failed') : null,
     tests: null,
