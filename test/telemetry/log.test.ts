@@ -72,6 +72,7 @@ it('lets an event say the agent that the fields of every line name otherwise', (
 const everything = {
   effect: 'tasks wait',
   next: 'muster doctor',
+  checkpoint: 'c1',
   as: 'running',
   deed: 'voted',
   waiting_for: 'r2',
@@ -165,6 +166,7 @@ it('keeps tasks and requests at debug, trouble at warn, comings and goings at in
       'coordination.sync.created',
       'coordination.sync.ready',
       'finding.reported',
+      'graph.checkpointed',
       'http.served',
       'hypothesis.proposed',
       'letter.kept',

@@ -32,6 +32,7 @@ import { canOutrun, repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { defersTask } from './run-code.js';
 import { Sequencer } from './sequencer.js';
 import type { CodeStep, Engine, Step, StepEnd, UpdateStep, WaitStep } from './step.js';
+import { traceWaits } from './step-spans.js';
 import { type OutsideWait, Suspender } from './suspender.js';
 import { TaskView } from './task-view.js';
 import { ErrorClasses } from './values.js';
@@ -535,6 +536,7 @@ export class Execution implements Engine {
     if (slot !== undefined) await slot;
     const withinOf = (entry: StepEntry): StepEntry => ({ ...entry, within: this.#within.get(entry.name) });
     await this.#history.append(this.#within.size === 0 ? entries : entries.map(withinOf));
+    traceWaits(this.#host, entries);
     for (const wait of waits) if (wait !== undefined) this.#registrar.release(wait);
     this.#suspender.update();
   }
