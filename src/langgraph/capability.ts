@@ -9,7 +9,7 @@ import { NotSupported } from '../base/errors.js';
 import { name as nameSchema } from '../base/names.js';
 import { validate } from '../base/validate.js';
 import type { CapabilityOptions } from '../client/contract.js';
-import { GRAPH_TAG } from '../features/graphs/store.js';
+import { GRAPH_TAG } from '../features/tasks/rules/of-workflow.js';
 import { setHost } from './contexts.js';
 import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
 import { GraphRun } from './run.js';

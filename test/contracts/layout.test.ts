@@ -42,6 +42,8 @@ const ORDER = [
 /** Files that are allowed to import what comes after them, with the reason. */
 const EXCEPTIONS: Readonly<Record<string, string>> = {
   'client/connect.ts -> manager/manager.ts': 'a bus in memory needs a manager; it is loaded then',
+  'features/dead-letters/plan.ts -> features/workflows/forgotten-steps.ts':
+    'only the history shows what a late replay repeats',
   'features/tasks/events.ts -> features/tasks/rules/unoffered.ts': 'the words of a warning',
 };
 

@@ -19,7 +19,7 @@ import { Activity } from './activity.js';
 import { CodeRunner } from './code-runner.js';
 import { isSameRequest, lateMessage, type OpenWait } from './completions.js';
 import { shortKey } from './context-steps.js';
-import { afterMicrotasks, Deliveries } from './deliveries.js';
+import { Deliveries } from './deliveries.js';
 import { errorOf, Failures, failedWith } from './failures.js';
 import { History, lose } from './history.js';
 import type { Host, Suspension } from './host.js';
@@ -31,11 +31,12 @@ import { Registrar } from './registrar.js';
 import { canOutrun, repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { defersTask } from './run-code.js';
 import { Sequencer } from './sequencer.js';
-import type { CodeStep, Engine, Step, StepEnd, UpdateStep, WaitStep } from './step.js';
+import { type CodeStep, type Engine, isWork, type Step, type StepEnd, type UpdateStep, type WaitStep } from './step.js';
 import { traceWaits } from './step-spans.js';
 import { type OutsideWait, Suspender } from './suspender.js';
 import { TaskView } from './task-view.js';
 import { ErrorClasses } from './values.js';
+import { WaitRunner } from './wait-runner.js';
 
 /** What sets a workflow apart from a plain handler that waits. */
 export interface WorkflowTraits {
@@ -85,6 +86,7 @@ export class Execution implements Engine {
   readonly #activity: Activity;
   readonly #time: LogicalTime;
   readonly #code: CodeRunner;
+  readonly #waits: WaitRunner;
   readonly #asked = new Map<string, { readonly step: Step; readonly ended: Promise<StepEntry> }>();
   /** What the code of steps threw in this attempt. The code gets the original, which may have more than was stored. */
   readonly #thrown = new Map<string, unknown>();
@@ -94,10 +96,6 @@ export class Execution implements Engine {
   readonly #overtaking: Overtaking;
   /** Steps that are being registered, created or started. */
   readonly #starting = new Set<Promise<void>>();
-  /** The part of `#starting` before a wait is known to the sequencer. */
-  readonly #registering = new Set<Promise<unknown>>();
-  /** Waits whose task or vote is being created. */
-  readonly #creating = new Set<string>();
   readonly #outside = new Set<OutsideWait>();
   readonly #holds = new Set<{ readonly covers: ((step: Step) => boolean) | undefined }>();
   readonly #offs: Cancel[] = [];
@@ -146,13 +144,26 @@ export class Execution implements Engine {
       view,
       observer,
       quiescent: () => this.#quiescent(),
-      isRegistering: () => this.#registering.size > 0,
+      isRegistering: () => this.#waits.opening.size > 0,
       isPaused: () => this.#paused !== undefined,
       record: (entries) => this.#record(entries),
-      repair: (wait, problem) => this.#repair(wait, problem),
+      repair: (wait, problem) => this.#waits.repair(wait, problem),
       onError: this.#interrupt,
     });
     this.#registrar = new Registrar({ host, history, view, poke: this.#sequencer.poke });
+    this.#waits = new WaitRunner({
+      host,
+      isWorkflow: workflow !== undefined,
+      registrar: this.#registrar,
+      sequencer: this.#sequencer,
+      activity: this.#activity,
+      time: this.#time,
+      now: () => view.now(),
+      beforeUndoable: () => workflow!.beforeUndoable(),
+      track: (work) => this.#track(this.#starting, work),
+      fail: (step, error, at) => this.#finish(step, this.#failure(step.name, error), at),
+      onOpened: () => this.#suspender.update(),
+    });
     this.#suspender = new Suspender({
       host,
       isWorkflow: workflow !== undefined,
@@ -372,6 +383,12 @@ export class Execution implements Engine {
     for (const name of steps) this.#classes.warnIfUndeclared(this.#failures.errorOf(name), this.#host.log);
   }
 
+  #resume(step: WaitStep, entry: Numbered<WaitEntry>): void {
+    this.#noteReplayed();
+    this.#overtaking.onBegan(step.name);
+    this.#waits.resume(step, entry);
+  }
+
   #start(step: Step): void {
     this.#noteReplayed();
     this.#overtaking.onBegan(step.name);
@@ -381,7 +398,7 @@ export class Execution implements Engine {
       if (refusal !== undefined) return this.#finish(step, this.#failure(step.name, refusal), this.now());
       if (step.kind === 'step') return this.#code.start(step);
       if (step.kind === 'update') return this.#update(step);
-      return this.#register(step);
+      return this.#waits.start(step);
     };
     this.#track(this.#starting, start);
   }
@@ -432,77 +449,6 @@ export class Execution implements Engine {
   #finish({ kind, name }: Step, end: StepEnd, beganAt: number): Promise<void> {
     const at = Math.max(beganAt, this.now());
     return this.#sequencer.finish({ kind, name, ...end, at, ms: at - beganAt });
-  }
-
-  async #register(step: WaitStep): Promise<void> {
-    this.#creating.add(step.name);
-    const wait = await this.#open(async () => {
-      if (step.undo !== undefined) await this.#workflow!.beforeUndoable();
-      // A plain handler may repeat effects between its steps, so its timers count from the present.
-      const isLogical = this.#workflow !== undefined && !isWork(step);
-      // The code may begin work together with this timer.
-      if (isLogical) await new Promise<void>(afterMicrotasks);
-      const at = isLogical ? this.#time.read(this.now()) : this.now();
-      return this.#registrar.register(step, at, (entry) => this.#activity.began(step.name, entry));
-    });
-    await this.#create(wait);
-  }
-
-  #resume(step: WaitStep, entry: Numbered<WaitEntry>): void {
-    const wait = { step, entry };
-    this.#noteReplayed();
-    this.#overtaking.onBegan(step.name);
-    if (isWork(step)) this.#time.onWorkBegan(entry.at);
-    this.#activity.began(step.name, entry);
-    this.#track(this.#starting, async () => {
-      const exists = this.#registrar.resume(wait);
-      await this.#open(() => exists.then(() => wait));
-      // The sequencer would notice this too, but not if the code ends without awaiting the step.
-      if (!(await exists) && this.#registrar.canCreate(wait)) this.#repair(wait, 'missing');
-    });
-  }
-
-  /** No completion is recorded until the sequencer knows the wait, since this one may have ended earlier. */
-  async #open(make: () => Promise<OpenWait>): Promise<OpenWait> {
-    const opening = make().then(async (wait) => {
-      await this.#registrar.subscribe(wait);
-      this.#sequencer.add(wait);
-      return wait;
-    });
-    this.#registering.add(opening);
-    try {
-      return await opening;
-    } finally {
-      this.#registering.delete(opening);
-      this.#suspender.update();
-    }
-  }
-
-  async #create(wait: OpenWait): Promise<void> {
-    const { step, entry } = wait;
-    try {
-      if (!this.#host.signal.aborted && (await this.#registrar.create(wait))) this.#sequencer.poke();
-    } catch (error) {
-      if (this.#host.signal.aborted) throw error;
-      await this.#finish(step, this.#failure(step.name, error), entry.at);
-    } finally {
-      this.#creating.delete(step.name);
-    }
-  }
-
-  #repair(wait: OpenWait, problem: 'missing' | 'void'): void {
-    const { step } = wait;
-    if (this.#creating.has(step.name)) return;
-    this.#creating.add(step.name);
-    if (problem === 'missing' && this.#registrar.canCreate(wait)) {
-      this.#track(this.#starting, () => this.#create(wait));
-      return;
-    }
-    this.#sequencer.waits.delete(step.name);
-    // An answer that does not count does not extend the time limit.
-    const { until } = wait.entry;
-    const limit = problem === 'void' && until !== undefined ? new Date(until) : step.limit;
-    this.#track(this.#starting, () => this.#register({ ...step, limit }));
   }
 
   #deferWhilePaused(step: Step): void {
@@ -597,9 +543,9 @@ export class Execution implements Engine {
 
   async #quiescent(): Promise<void> {
     do {
-      await settled(this.#registering);
+      await settled(this.#waits.opening);
       await this.#deliveries.caughtUp();
-    } while (this.#registering.size > 0);
+    } while (this.#waits.opening.size > 0);
   }
 
   #track(set: Set<Promise<void>>, work: () => Promise<unknown>): void {
@@ -643,9 +589,6 @@ export class Execution implements Engine {
     this.#reject(error);
   };
 }
-
-/** Whether the step needs code, an agent or a person to start. */
-const isWork = ({ kind }: Step): boolean => kind !== 'sleep' && kind !== 'event' && kind !== 'update';
 
 /** Resolves when the set is empty. */
 async function settled(set: ReadonlySet<Promise<unknown>>): Promise<void> {

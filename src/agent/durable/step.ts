@@ -112,3 +112,6 @@ export function beginExposed<T>(engine: Engine, make: () => Step<T>): Promise<T>
     return engine.expose(Promise.reject(error), []);
   }
 }
+
+/** Whether the step needs code, an agent or a person to start. */
+export const isWork = ({ kind }: Step): boolean => kind !== 'sleep' && kind !== 'event' && kind !== 'update';

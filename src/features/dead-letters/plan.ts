@@ -3,10 +3,10 @@
 
 import type { IncomingMessage } from '../../base/bus/port.js';
 import { Memoized } from '../../base/memoized.js';
-import { GRAPH_TAG } from '../graphs/store.js';
 import type { AgentRecord } from '../registry/contract.js';
 import type { Task } from '../tasks/contract.js';
-import { readProgress } from '../workflows/read-progress.js';
+import { GRAPH_TAG } from '../tasks/rules/of-workflow.js';
+import { forgottenSteps } from '../workflows/forgotten-steps.js';
 import type { DeadLetter } from './contract.js';
 import { type LetterParts, readBodies } from './find.js';
 import { type Planned, planLetter, revivedWith } from './rules/plan.js';
@@ -111,18 +111,6 @@ async function hasBegunWorkflow({ workflows }: LetterParts, id: string): Promise
   if (history === undefined || history.isHidden === true) return false;
   // Format 1 records no version.
   return history.codeVersion !== undefined || Object.keys(history.doing).length > 0;
-}
-
-/** The steps of an expired task that may have taken effect since its death, and whose tasks have expired too. */
-async function forgottenSteps({ workflows, tasks }: LetterParts, id: string): Promise<string[]> {
-  const history = await workflows.find(id);
-  if (history === undefined) return [];
-  const { waits, failedTasks } = await readProgress(workflows, history);
-  const steps = new Map<string, string>(Array.from(failedTasks, ([name, task]) => [task, name]));
-  for (const wait of waits.values()) if (wait.for === 'task') steps.set(wait.target!, wait.step);
-  if (history.undo !== undefined) steps.set(history.undo, 'undo');
-  const missing = steps.size === 0 ? [] : await tasks.missing([...steps.keys()]);
-  return missing.map((task) => `'${steps.get(task)}' (${task})`);
 }
 
 /** The message of a task, with its parameters. undefined: the body is not a JSON object. */

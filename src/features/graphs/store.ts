@@ -75,6 +75,3 @@ export interface GraphStore {
   /** Keeps a thread for so long from now on. */
   keep(thread: string, ms: number): Promise<void>;
 }
-
-/** Capabilities that are graphs have this tag. */
-export const GRAPH_TAG = 'langgraph';

@@ -13,3 +13,6 @@ export function undoneBy(input: unknown): string | undefined {
 export function retiredText(workflow: string): string {
   return `workflow '${workflow}' repeats this step with a new task, so a replay would do the work twice`;
 }
+
+/** Capabilities that are graphs have this tag. */
+export const GRAPH_TAG = 'langgraph';
