@@ -48,6 +48,8 @@ x-muster: &muster
     MUSTER_DRAIN_MS: '30000'
     MUSTER_LOKI_URL: ${MUSTER_LOKI_URL-}
     OTEL_EXPORTER_OTLP_ENDPOINT: ${OTEL_EXPORTER_OTLP_ENDPOINT-}
+    OTEL_EXPORTER_OTLP_PROTOCOL: ${OTEL_EXPORTER_OTLP_PROTOCOL-}
+    OTEL_EXPORTER_OTLP_HEADERS: ${OTEL_EXPORTER_OTLP_HEADERS-}
     MUSTER_TRACE_SAMPLE: ${MUSTER_TRACE_SAMPLE:-1}
   healthcheck: &healthcheck
     test: [CMD, muster, health, --ready]
@@ -55,6 +57,10 @@ x-muster: &muster
     timeout: 10s
     retries: 4
     start_period: 30s
+
+# Prometheus scrapes every container with this alias: give it to each service of agents.
+x-scraped: &scraped
+  default: { aliases: [agents] }
 
 # The servers run as the user that their image makes, who owns the directory that a new volume is filled from.
 x-rabbitmq: &rabbitmq
@@ -150,6 +156,7 @@ services:
       <<: *build
       target: agents
     entrypoint: [sh, -c, 'exec node /app/dist/cli/reference-agent.js greeter "greeter-$$(hostname)"']
+    networks: *scraped
     depends_on: *after-topology
     environment:
       <<: *environment
@@ -166,6 +173,7 @@ services:
     image: muster-agents:local
     build: *agents-build
     entrypoint: [sh, -c, 'exec node /app/dist/cli/reference-agent.js code-review "code-review-$$(hostname)"']
+    networks: *scraped
     depends_on: *after-topology
     environment:
       <<: *environment

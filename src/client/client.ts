@@ -8,6 +8,7 @@ import { Closed, InvalidInput } from '../base/errors.js';
 import { splitTaskId } from '../base/names.js';
 import { checkOptions } from '../base/options.js';
 import { listLimit } from '../base/paging.js';
+import type { Participant } from '../base/participant.js';
 import { validate } from '../base/validate.js';
 import type { Await, WaitOptions } from '../base/waiting.js';
 import type { Autonomy } from '../features/autonomy/client.js';
@@ -55,6 +56,8 @@ import { waitWith } from './wait-options.js';
 export { type ApproveOptions, type RefuseOptions, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions };
 
 const merelyWait: Await = (_id, wait, signal) => wait(signal);
+
+const runIdOf = (run: RunHandle | string): string => String((run as Partial<RunHandle> | undefined)?.id ?? run);
 
 export class Client {
   readonly #instance: Instance;
@@ -156,7 +159,7 @@ export class Client {
       const { Workflows } =
         require('../features/workflows/client.js') as typeof import('../features/workflows/client.js');
       this.#workflows = new Workflows(this.#instance, {
-        identity: this.identity,
+        ...this.#participant,
         submit: (capability, input, options) => this.submit(capability, input, options),
       });
     }
@@ -168,10 +171,10 @@ export class Client {
     if (this.#coordination === undefined) {
       const { Coordination } =
         require('../features/coordination/client.js') as typeof import('../features/coordination/client.js');
-      const { identity, votes } = this;
       this.#coordination = new Coordination(this.#instance, {
-        identity,
-        votes,
+        ...this.#participant,
+        votes: this.votes,
+        wait: this.#await,
         calls: this.#calls,
         run: (spec) => this.run(spec),
       });
@@ -193,7 +196,7 @@ export class Client {
     if (this.#votes === undefined) {
       const { Votes } = require('../features/votes/client.js') as typeof import('../features/votes/client.js');
       this.#votes = new Votes(this.#instance, {
-        identity: this.identity,
+        ...this.#participant,
         caller: this.#origin?.caller,
         calls: this.#calls,
         wait: (id, options, wait, stateOf) =>
@@ -211,13 +214,18 @@ export class Client {
     return this.#origin?.author ?? this.#instance.identity;
   }
 
+  get #participant(): Participant {
+    const isAgent = this.#origin?.isAgent ?? this.#instance.agentId !== undefined;
+    return { identity: this.identity, isAgent, task: this.#origin?.parent };
+  }
+
   /** Sessions, in which agents investigate something together. */
   get sessions(): Sessions {
     if (this.#sessions === undefined) {
       // Loaded at first use: most processes have no sessions.
       const { Sessions } = require('../features/sessions/client.js') as typeof import('../features/sessions/client.js');
       const { task, began } = this.#holder ?? {};
-      this.#sessions = new Sessions(this.#instance, this.identity, task && `${task}/${began}/`, this.#calls);
+      this.#sessions = new Sessions(this.#instance, this.#participant, task && `${task}/${began}/`, this.#calls);
     }
     return this.#sessions;
   }
@@ -311,10 +319,11 @@ export class Client {
   }
 
   /** Waits for all tasks of a run. Rejects like outcome(). */
-  async runOutcome(run: string, options?: WaitOptions | AbortSignal): Promise<RunOutcome> {
+  async runOutcome(run: RunHandle | string, options?: WaitOptions | AbortSignal): Promise<RunOutcome> {
     this.#checkOpen();
-    return waitWith(this.#instance, run, options, (signal) =>
-      this.#await(run, (until) => this.#instance.outcomes.waitForRun(run, until), signal),
+    const id = runIdOf(run);
+    return waitWith(this.#instance, id, options, (signal) =>
+      this.#await(id, (until) => this.#instance.outcomes.waitForRun(id, until), signal),
     );
   }
 
@@ -324,8 +333,8 @@ export class Client {
   }
 
   /** Cancels every task of a run that has not ended. Resolves to how many there were. */
-  async cancelRun(run: string): Promise<number> {
-    return this.#instance.taskCommands.cancelRun(run, this.identity);
+  async cancelRun(run: RunHandle | string): Promise<number> {
+    return this.#instance.taskCommands.cancelRun(runIdOf(run), this.identity);
   }
 
   /**
@@ -360,8 +369,8 @@ export class Client {
   }
 
   /** Everything stored about a task; undefined if it does not exist or its retention is over. */
-  task(id: string): Promise<Task | undefined> {
-    return this.#instance.ports.tasks.find(id);
+  task(id: TaskHandle | string): Promise<Task | undefined> {
+    return this.#instance.ports.tasks.find(String(id));
   }
 
   /** Stored tasks, the newest first, at most `limit` (default 100). Can be filtered by run, state or capability. */
@@ -380,8 +389,8 @@ export class Client {
   }
 
   /** The progress of a run; undefined if it does not exist or its retention is over. */
-  runState(id: string): Promise<Run | undefined> {
-    return this.#instance.ports.tasks.findRun(id);
+  runState(id: RunHandle | string): Promise<Run | undefined> {
+    return this.#instance.ports.tasks.findRun(runIdOf(id));
   }
 
   /** Agents by capabilities, tags and words, the best match first, with a score and its reasons. */

@@ -12,6 +12,7 @@ import { type NamesOf, namesBelow } from '../base/redis/keys.js';
 import * as accessErrors from './access/errors.js';
 import { accessKeys } from './access/keys.js';
 import { auditEvents } from './audit/events.js';
+import { autonomyEvents } from './autonomy/events.js';
 import { autonomyKeys } from './autonomy/keys.js';
 import type * as autonomyMetrics from './autonomy/metrics.js';
 import * as riskErrors from './autonomy/risk/errors.js';
@@ -26,6 +27,7 @@ import type * as breakerMetrics from './breakers/metrics.js';
 import * as budgetErrors from './budgets/errors.js';
 import { budgetKeys } from './budgets/keys.js';
 import { coordinationEvents } from './coordination/events.js';
+import { syncKeys } from './coordination/keys.js';
 import * as letterErrors from './dead-letters/errors.js';
 import { letterEvents } from './dead-letters/events.js';
 import { letterKeys } from './dead-letters/keys.js';
@@ -34,6 +36,7 @@ import { replayKeys } from './dead-letters/replays/keys.js';
 import { eventKeys } from './events/keys.js';
 import type * as eventMetrics from './events/metrics.js';
 import * as graphErrors from './graphs/errors.js';
+import { graphEvents } from './graphs/events.js';
 import { graphKeys } from './graphs/keys.js';
 import * as handoffErrors from './handoffs/errors.js';
 import { handoffEvents } from './handoffs/events.js';
@@ -43,6 +46,7 @@ import { lockEvents } from './locks/events.js';
 import { lockKeys } from './locks/keys.js';
 import type * as lockMetrics from './locks/metrics.js';
 import type { Operation, StoreQuery } from './operation.js';
+import { overviewEvents } from './overview/events.js';
 import * as patternErrors from './patterns/errors.js';
 import * as registryErrors from './registry/errors.js';
 import { registryEvents } from './registry/events.js';
@@ -123,6 +127,7 @@ export const KEYS = {
   ...eventKeys,
   ...accessKeys,
   ...voteKeys,
+  ...syncKeys,
   ...budgetKeys,
   ...graphKeys,
   ...threadKeys,
@@ -158,11 +163,14 @@ export const EVENTS = {
   ...voteEvents,
   ...threadEvents,
   ...handoffEvents,
+  ...autonomyEvents,
   ...riskEvents,
   ...routingEvents,
   ...workflowEvents,
+  ...graphEvents,
   ...coordinationEvents,
   ...triggerEvents,
+  ...overviewEvents,
   ...generalEvents,
 };
 

@@ -1,5 +1,5 @@
 // Removes the queues of capabilities that no agent offers any more (five for each), and the inboxes of agents that left. Otherwise queues would
-// pile up in fleets that use names like `review-pr-17`. Queues with messages stay.
+// pile up in fleets that use names like `review-pr-17`. Queues with messages stay, and so do those of MUSTER_KEEP_QUEUES.
 // Every manager runs this. The store assigns each capability to one of them at a time.
 
 import type { Delivery, Subscription } from '../base/bus/port.js';
@@ -26,6 +26,11 @@ const GIVE_UP_MS = 10_000;
 const ARRIVAL_MS = 1000;
 /** Queues with dead letters are checked less often, since people handle those. */
 const LETTERS_MS = 60_000;
+/** How long a queue that was missing is not asked for again, while another one of its capability has messages. */
+const MISSING_MS = 600_000;
+const MAX_REMEMBERED = 1000;
+/** Agents that join wait for a check, so queues that are never removed are checked less often too. */
+const KEPT_MS = 60_000;
 const PREFETCH = 200;
 /** Messages of ended tasks are removed once they are this share of their queue, or after SWEEP_MS. */
 const SWEEP_SHARE = 1 / 10;
@@ -38,8 +43,20 @@ export interface UnusedQueuesParts extends AgentQueuesParts {
   readonly isOffered: (capability: string) => boolean;
   /** How long a capability must not be offered before its queues are removed. */
   readonly idleMs: number;
+  /** Capabilities whose queues must exist even if no agent offers them. */
+  readonly kept: readonly string[];
   /** Capabilities that may have queues, but for which the store does not know when they were last needed: see known-queues.ts. */
   readonly known: () => Promise<readonly string[]>;
+}
+
+interface Usage {
+  /** Without a dead-letter queue that has messages. */
+  readonly existing: string[];
+  readonly missing: string[];
+  /** Messages and consumers, without those of dead letters. */
+  used: number;
+  /** How much later to check again because of dead letters. */
+  lettersMs: number;
 }
 
 export function unusedQueues(instance: Instance): Service {
@@ -49,6 +66,7 @@ export function unusedQueues(instance: Instance): Service {
     emitter,
     prefix: config.MUSTER_PREFIX,
     idleMs: config.MUSTER_QUEUE_IDLE_MS,
+    kept: config.MUSTER_KEEP_QUEUES.split(',').filter((name) => name !== ''),
     isOffered: (capability) => registry.isOfferedNow(capability),
     known: () => capabilitiesWithQueues(instance),
   }).service();
@@ -58,6 +76,8 @@ export class UnusedQueues {
   readonly #parts: UnusedQueuesParts;
   /** By capability: when messages of ended tasks were last removed from its queues, or were first found there. */
   readonly #swept = new Map<string, number>();
+  /** By capability: its queues that do not exist, and until when that is assumed. */
+  readonly #missing = new Map<string, { readonly queues: readonly string[]; readonly until: number }>();
   /** Whether the capabilities of `known` are in the store. */
   #isKnownStored = false;
 
@@ -71,8 +91,8 @@ export class UnusedQueues {
   }
 
   async #checkAll(signal: AbortSignal): Promise<void> {
-    const { agents, idleMs, known } = this.#parts;
-    if (!this.#isKnownStored) await agents.needQueues(await known());
+    const { agents, idleMs, known, kept } = this.#parts;
+    if (!this.#isKnownStored) await agents.needQueues([...(await known()), ...kept]);
     this.#isKnownStored = true;
     const unneeded = await agents.unneededQueues(idleMs, HOLD_MS, MAX_AT_ONCE);
     await waitForAll(unneeded.map((one) => this.#check(one, signal)));
@@ -80,19 +100,11 @@ export class UnusedQueues {
 
   /** Removes the queues of a capability if they are empty. If they hold messages of ended tasks, removes those. */
   async #check({ capability, ended }: UnneededQueues, signal: AbortSignal): Promise<void> {
-    const { bus, prefix, agents, letters: index } = this.#parts;
+    const { prefix, agents, letters: index } = this.#parts;
     const letters = deadLetterQueue(prefix, capability);
-    const existing: string[] = [];
-    /** Messages and consumers, without those of dead letters. */
-    let used = 0;
-    let lettersMs = 0;
-    for (const queue of topologiesOf(prefix, capability).flatMap((part) => part.queues.map(({ name }) => name))) {
-      const state = await bus.inspect(queue);
-      if (state === undefined) continue;
-      if (queue === letters && state.messages > 0) lettersMs = LETTERS_MS;
-      else existing.push(queue);
-      if (queue !== letters) used += state.messages + state.consumers;
-    }
+    const isKept = this.#parts.kept.includes(capability);
+    if (isKept) await this.#declare(capability);
+    const { existing, used, lettersMs } = await this.#inspect(capability, ended);
     if (used > 0) {
       const isToSweep = this.#isToSweep(capability, ended, used);
       // Before the sweep, which may take long: agents that need the queues must not wait for it.
@@ -100,11 +112,47 @@ export class UnusedQueues {
       if (isToSweep) for (const queue of existing) if (queue !== letters) await this.#sweep(queue, signal);
       return;
     }
+    if (isKept) {
+      await agents.lookedAtQueues(capability, { laterMs: KEPT_MS, swept: true });
+      return;
+    }
     const removed = existing.length === 0 || (await this.#remove(capability, existing));
     const found = removed && lettersMs === 0 ? 'gone' : { laterMs: lettersMs, swept: removed };
     if (found === 'gone') await index.forgetSuccess(capability);
     // An agent that offers the capability may have joined during the removal.
     if (await agents.lookedAtQueues(capability, found)) await this.#declare(capability);
+  }
+
+  /**
+   * RabbitMQ logs an error for each question about a queue that does not exist. Those are skipped if the others already show that nothing
+   * is to be removed or swept.
+   */
+  async #inspect(capability: string, ended: number): Promise<Usage> {
+    const now = this.#parts.clock.monotonic();
+    const known = this.#missing.get(capability);
+    if (known !== undefined && now < known.until && ended === 0) {
+      const usage = await this.#usageOf(capability, known.queues);
+      if (usage.used > 0 || (usage.lettersMs > 0 && usage.existing.length === 0)) return usage;
+    }
+    const usage = await this.#usageOf(capability, []);
+    if (this.#missing.size >= MAX_REMEMBERED) this.#missing.clear();
+    if (usage.missing.length === 0 || usage.used + usage.lettersMs === 0) this.#missing.delete(capability);
+    else this.#missing.set(capability, { queues: usage.missing, until: now + MISSING_MS });
+    return usage;
+  }
+
+  async #usageOf(capability: string, skipped: readonly string[]): Promise<Usage> {
+    const { bus, prefix } = this.#parts;
+    const letters = deadLetterQueue(prefix, capability);
+    const usage: Usage = { existing: [], missing: [], used: 0, lettersMs: 0 };
+    for (const queue of topologiesOf(prefix, capability).flatMap((part) => part.queues.map(({ name }) => name))) {
+      const state = skipped.includes(queue) ? undefined : await bus.inspect(queue);
+      if (state === undefined) usage.missing.push(queue);
+      else if (queue === letters && state.messages > 0) usage.lettersMs = LETTERS_MS;
+      else usage.existing.push(queue);
+      if (state !== undefined && queue !== letters) usage.used += state.messages + state.consumers;
+    }
+    return usage;
   }
 
   /** Removes the queues if they are empty and unused. Otherwise restores them, and resolves to false. */

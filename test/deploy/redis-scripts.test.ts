@@ -1,7 +1,16 @@
 // The scripts that start Redis and its Sentinels in deploy/, run with a real Redis: what they write is taken, and is what Muster needs.
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -106,6 +115,53 @@ it('one server keeps everything, evicts nothing, and has its password in a file 
   await expect(again.redis.call('AUTH', 's3cret')).rejects.toThrow('WRONGPASS');
 });
 
+describe('a snapshot in an empty volume', () => {
+  const environment = { REDISCLI_AUTH: 's3cret' };
+  let snapshot: Buffer;
+  const volume = (host: string, content: Buffer): string => {
+    const data = join(folder, `start.sh-${host}`);
+    mkdirSync(data);
+    writeFileSync(join(data, 'dump.rdb'), content);
+    return data;
+  };
+  beforeAll(async () => {
+    const { redis, kill } = await started('start.sh', '127.0.0.5', environment);
+    await redis.set('kept', 'yes');
+    await redis.save();
+    snapshot = readFileSync(join(folder, 'start.sh-127.0.0.5/dump.rdb'));
+    await kill();
+  });
+
+  it('is loaded once, and kept unchanged', async () => {
+    const data = volume('127.0.0.6', snapshot);
+    const first = await started('start.sh', '127.0.0.6', environment);
+    await first.redis.set('later', 'yes');
+    await first.redis.save();
+    await first.kill();
+    const again = await started('start.sh', '127.0.0.6', environment);
+    expect(await again.redis.mget('kept', 'later')).toEqual(['yes', 'yes']);
+    const kept = readdirSync(data).filter((name) => name.startsWith('restored-'));
+    expect(kept.map((name) => readFileSync(join(data, name, 'snapshot.rdb')))).toEqual([snapshot]);
+  });
+
+  it.each([
+    ['that is truncated', '127.0.0.7', -12, {}, 'Redis cannot load it'],
+    ['of a replica', '127.0.0.8', undefined, { REDIS_PRIMARY: '127.0.0.1' }, 'this server follows 127.0.0.1'],
+  ])('%s is refused at every start, and kept', (_, host, end, more, reason) => {
+    const data = volume(host, snapshot.subarray(0, end));
+    const script = read('deploy/redis/start.sh')
+      .replaceAll('/data', data)
+      .replace(/\b6379\b/g, String(redisPort))
+      .replace(/^exec redis-server.*$/m, 'exit 0');
+    for (let starts = 0; starts < 2; starts++) {
+      const env = { PATH: process.env.PATH, ...environment, ...more };
+      const ended = spawnSync('sh', ['-c', script], { env, encoding: 'utf8' });
+      expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining(reason) });
+    }
+    expect(readFileSync(join(data, 'restore.rdb'))).toEqual(snapshot.subarray(0, end));
+  });
+});
+
 describe('in a group', () => {
   const HOSTS = ['127.0.0.2', '127.0.0.3', '127.0.0.4'];
   const [first] = HOSTS as [string];
@@ -177,6 +233,48 @@ describe('in a group', () => {
     expect(await users(empty)).toEqual(await users(servers.get(second)!));
     servers.set(first, empty);
     await eventually(keys, (all) => all.every((one) => one === 'acknowledged,acknowledged'), LONG);
+  });
+
+  it('a replica is promoted after the password was changed', async () => {
+    const hosts = ['127.0.0.5', '127.0.0.6', '127.0.0.7'];
+    const running = new Map<string, Started>();
+    /** As `docker compose up`: replaces the servers, and then the Sentinels. */
+    const deploy = async (password: string): Promise<void> => {
+      for (const script of ['start.sh', 'sentinel.sh'] as const) {
+        await Promise.all(hosts.map((host) => running.get(`${script} ${host}`)?.kill()));
+        for (const host of hosts) {
+          const isPrimary = script === 'start.sh' && host === hosts[0];
+          const environment = {
+            REDISCLI_AUTH: password,
+            REDIS_SENTINELS: hosts.join(' '),
+            REDIS_ANNOUNCE: host,
+            ...(!isPrimary && { REDIS_PRIMARY: hosts[0]! }),
+          };
+          running.set(`${script} ${host}`, await started(script, host, environment));
+        }
+        if (script === 'start.sh') await written(running.get(`start.sh ${hosts[0]}`)!, password, 2);
+      }
+    };
+    const watchers = () => hosts.map((host) => running.get(`sentinel.sh ${host}`)!);
+
+    await deploy('old');
+    await eventually(
+      () => Promise.all(watchers().map(({ redis }) => redis.info('sentinel'))),
+      (infos) => infos.every((info) => info.includes('slaves=2,sentinels=3')),
+      LONG,
+    );
+    await deploy('new');
+    await running.get(`start.sh ${hosts[0]}`)!.kill();
+
+    const promoted = await eventually(
+      () => primaryOf(watchers()[0]!),
+      (host) => host !== hosts[0],
+      LONG,
+    );
+    const primary = running.get(`start.sh ${promoted}`)!;
+    await written(primary, 'after', 1);
+    expect(await primary.redis.mget('old', 'new')).toEqual(['acknowledged', 'acknowledged']);
+    await expect(primary.redis.call('AUTH', 'old')).rejects.toThrow('WRONGPASS');
   });
 });
 

@@ -3,7 +3,7 @@
 
 import { sleep } from '../../base/clock.js';
 import { errorMessage, errorRecord } from '../../base/error-record.js';
-import { InvalidInput } from '../../base/errors.js';
+import { InvalidInput, NotSupported } from '../../base/errors.js';
 import { agentOf } from '../../base/instances.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { CannotUndo, UndoIncomplete } from '../../features/workflows/errors.js';
@@ -21,7 +21,7 @@ import { encodePartially, encodeValue } from '../durable/values.js';
 import { taskEnd } from '../durable/waits.js';
 import { undoContext } from './undo-context.js';
 import { findSteps } from './undo-replay.js';
-import { undoTaskOf } from './undo-task.js';
+import { hasUndone, undoTaskOf } from './undo-task.js';
 import type { WorkflowCode } from './workflow.js';
 
 /** How long after the end of the workflow a step that still runs delays the undoing of earlier steps. */
@@ -50,9 +50,18 @@ export async function undoSteps(
   await throughOutages(client.instance, signal, () => recordEnd(client.instance, id));
   const history = await History.of(attempt.steps.host, id);
   const task = await throughOutages(client.instance, signal, () => client.task(id));
-  // An earlier attempt finished the work, and was lost before it could complete the task.
-  if (attempt.attempt > 1 && history !== undefined && undoTaskOf(history) !== attempt.id)
+  // An earlier attempt finished the work, and was lost before it could complete the task; or Redis has forgotten that attempt.
+  if (
+    history !== undefined &&
+    undoTaskOf(history) !== attempt.id &&
+    (attempt.attempt > 1 || hasUndone(history, attempt.id))
+  )
     return { undone: history.progress.lastUndone };
+  if (history !== undefined && undoTaskOf(history) === attempt.id && task === undefined)
+    throw NotSupported(
+      `Workflow '${id}' has expired, and with it the record of which steps were undone`,
+      `Undo the remaining steps by hand: 'muster workflow steps ${id}' lists them`,
+    );
   // Any client may submit a task with this input.
   if (history === undefined || undoTaskOf(history) !== attempt.id || task === undefined)
     throw InvalidInput('The input', `it asks to undo workflow '${id}', which has another task for that`);
