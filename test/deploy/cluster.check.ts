@@ -12,7 +12,7 @@ import { type Services, startServices } from '../../src/local/services.js';
 import { eventually } from '../support/eventually.js';
 import { ControlPlane } from './control-plane.js';
 import type { Container, Resource } from './kubernetes.js';
-import { copyWithSecrets, ROOT } from './tools.js';
+import { copyWithSecrets, ROOT, read } from './tools.js';
 
 jest.setTimeout(300_000);
 
@@ -211,6 +211,58 @@ describe.each(['dev', 'prod'])('the overlay %s', (name) => {
     await site.apply();
     expect((await site.nextTopology(topology)).spec.containers[0].image).toMatch(/:0\.1\.0$/);
   });
+});
+
+it('the restore functions of docs/kubernetes.md wait for draining pods, and start the managers before the agents', async () => {
+  const site = new Installation('muster', { resources: ['../prod'] });
+  await site.apply();
+  const [, functions] = /<!-- functions -->\n```sh\n([^`]+)/.exec(read('docs/kubernetes.md'))!;
+  const shell = (commands: string) =>
+    plane.shell(`${functions}\noverlay=${site.folder}/k8s/overlays/test\n${commands}`);
+  const patch = (pod: Resource, change: object, ...args: string[]) =>
+    plane.kubectl(
+      'patch',
+      'pod',
+      pod.metadata.name,
+      '-n',
+      'muster',
+      '--type=merge',
+      '-p',
+      JSON.stringify(change),
+      ...args,
+    );
+  const podsOf = (name: string, holds = (pods: Resource[]) => pods.length > 0) =>
+    eventually(() => site.pods(name), holds, { everyMs: 300 });
+  const replicas = async () => {
+    const { items } = await site.get<{ items: Resource[] }>('deployments');
+    return Object.fromEntries(items.map(({ metadata, spec }) => [metadata.name, spec.replicas]));
+  };
+  const before = await replicas();
+
+  // A finalizer keeps the pod, as a draining agent does.
+  const [draining] = await podsOf('muster-agents-greeter');
+  await patch(draining!, { metadata: { finalizers: ['muster.dev/draining'] } });
+  const stopped = shell('kubectl -n muster delete scaledobject --all; stop_all');
+  const alone = podsOf('muster-manager', (pods) => pods.length === 0).then(replicas);
+  expect(await Promise.race([stopped.then(() => 'stopped'), alone.then(() => 'draining')])).toBe('draining');
+  await patch(draining!, { metadata: { finalizers: null } });
+  await stopped;
+  expect(await site.get('pods')).toMatchObject({ items: [] });
+  await shell('stop_all');
+
+  const started = shell('start_managers');
+  for (const name of [TOPOLOGY, 'muster-manager']) {
+    const [pod] = await podsOf(name);
+    if (name === TOPOLOGY) expect(await replicas()).toMatchObject({ 'muster-manager': 0 });
+    const conditions = [{ type: 'Ready', status: 'True', lastTransitionTime: '2020-01-01T00:00:00Z' }];
+    await patch(pod!, { status: { phase: 'Running', conditions } }, '--subresource=status');
+  }
+  await started;
+  const idle = { 'muster-api': 0, 'muster-agents-greeter': 0, 'muster-agents-code-review': 0 };
+  expect(await replicas()).toEqual({ ...idle, [TOPOLOGY]: 1, 'muster-manager': 1 });
+
+  await shell('kubectl apply -k "$overlay"; kubectl -n muster get scaledobject muster-agents-code-review');
+  expect(await replicas()).toEqual({ ...before, 'muster-agents-code-review': 0 });
 });
 
 describe('with real servers', () => {

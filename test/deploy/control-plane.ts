@@ -83,6 +83,12 @@ export class ControlPlane {
     return (await promisify(execFile)('kubectl', [...own, '--warnings-as-errors', ...args], { env })).stdout;
   }
 
+  /** Runs a shell script whose kubectl uses this API server. */
+  async shell(script: string): Promise<void> {
+    const env = { PATH: process.env.PATH, HOME: this.#folder, KUBECONFIG: join(this.#folder, 'kubeconfig') };
+    await promisify(execFile)('sh', ['-ec', script], { env });
+  }
+
   apply(...items: readonly object[]): Promise<string> {
     return this.kubectl('apply', '-f', this.#write('objects.json', { apiVersion: 'v1', kind: 'List', items }));
   }
