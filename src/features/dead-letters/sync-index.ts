@@ -28,6 +28,8 @@ export class IndexSync {
   #waitMs = TURN_MS;
   /** The difference at the last check. Counts lag behind, so a new difference is not repaired yet. */
   #lastDifference = 0;
+  /** Queues that do not exist, and until when that is assumed: RabbitMQ logs an error for each question about one. */
+  readonly #missing = new Map<string, number>();
 
   constructor(parts: IndexSyncParts) {
     this.#parts = parts;
@@ -44,11 +46,14 @@ export class IndexSync {
 
   /** Compares counts, and repairs if two checks in a row found a difference. */
   async check(signal?: AbortSignal): Promise<void> {
-    const { bus, letters } = this.#parts;
-    if (bus.state !== 'ready') return;
+    if (this.#parts.bus.state !== 'ready') return;
     const queues = await this.queues();
-    const depths = await Promise.all(queues.map(async (queue) => (await bus.inspect(queue))?.messages ?? 0));
-    const difference = depths.reduce((sum, depth) => sum + depth, 0) - (await letters.count());
+    let difference = await this.#difference(queues);
+    // A queue that was missing may exist again.
+    if (difference < 0 && this.#missing.size > 0) {
+      this.#missing.clear();
+      difference = await this.#difference(queues);
+    }
     const isNew = this.#lastDifference === 0 || difference === 0;
     if (isNew) this.#waitMs = TURN_MS;
     else {
@@ -56,6 +61,20 @@ export class IndexSync {
       this.#waitMs = difference === this.#lastDifference ? Math.min(MAX_TURN_MS, this.#waitMs * 2) : TURN_MS;
     }
     this.#lastDifference = difference;
+  }
+
+  /** Messages in the queues minus entries of the index. */
+  async #difference(queues: readonly string[]): Promise<number> {
+    const { bus, letters, clock } = this.#parts;
+    const now = clock.monotonic();
+    for (const [queue, until] of this.#missing) if (until <= now) this.#missing.delete(queue);
+    const depthOf = async (queue: string): Promise<number> => {
+      const state = await bus.inspect(queue);
+      if (state === undefined) this.#missing.set(queue, now + MAX_TURN_MS);
+      return state?.messages ?? 0;
+    };
+    const depths = await Promise.all(queues.filter((queue) => !this.#missing.has(queue)).map(depthOf));
+    return depths.reduce((sum, depth) => sum + depth, 0) - (await letters.count());
   }
 
   /** All dead-letter queues that the registry or the index knows. */

@@ -247,3 +247,18 @@ it('loses no letter when the connection is cut while it looks at them', async ()
   expect(cuts).toBeGreaterThan(1);
   expect(await names()).toEqual(['t-1:1', 't-2:1', 't-3:1']);
 });
+
+it('does not keep asking for a queue that was removed, until the index has a dead letter in it', async () => {
+  const { bus, look, die, letters, world } = await stage();
+  await bus.removeQueue(SHELF);
+  const inspect = jest.spyOn(bus, 'inspect');
+  await look(5);
+  expect(inspect.mock.calls.filter(([queue]) => queue === SHELF)).toHaveLength(1);
+
+  await bus.declare(capabilityTopology(PREFIX, 'build'));
+  await die('t-1');
+  await look();
+  world.letters.letters.clear();
+  await look(TWICE);
+  expect(await letters.count()).toBe(1);
+});
