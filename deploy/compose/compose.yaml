@@ -30,7 +30,7 @@ x-muster: &muster
     sentinel-2: { condition: service_healthy, required: false }
     sentinel-3: { condition: service_healthy, required: false }
   environment: &environment
-    AMQP_URL: amqp://rabbitmq:5672
+    AMQP_URL: ${MUSTER_AMQP_URL:-amqp://rabbitmq:5672}
     REDIS_URL: ${MUSTER_REDIS_URL:-redis://redis:6379}
     # Without it, states of workflows and graphs are in Redis.
     MUSTER_POSTGRES_URL: ${MUSTER_POSTGRES_URL-}

@@ -77,6 +77,16 @@ describe('docker-compose', () => {
     writeFileSync(at('.env'), made);
   });
 
+  withCompose('gives processes the address of every broker and Sentinel with the settings for a cluster', () => {
+    writeFileSync(at('.env'), made.replace(/^#(?=MUSTER_(AMQP|REDIS)_URL=)/gm, ''));
+    const { services } = JSON.parse(config('cluster').out) as Compose;
+    writeFileSync(at('.env'), made);
+    const { AMQP_URL, REDIS_URL } = services.manager!.environment!;
+    expect(`${AMQP_URL},${REDIS_URL}`.match(/[a-z]+-\d(?=:)/g)).toEqual(
+      Object.keys(services).filter((name) => /^(rabbitmq|sentinel)-/.test(name)),
+    );
+  });
+
   withCompose('refuses a key that it does not know', () => {
     const wrong = read('deploy/compose/compose.yaml').replace(
       'healthcheck: { disable: true }',
@@ -197,7 +207,7 @@ withCompose.each([
     'MUSTER_USER: muster.pool.code-review',
     "greeter: greeter-0123456789ab may not speak as itself: the message was sent by the user 'muster.pool.code-review'",
   ],
-  ['AMQP_URL: amqp://rabbitmq', 'AMQP_URL: amqp://muster:${RABBITMQ_PASSWORD}@rabbitmq', 'agents: it is told AMQP_URL'],
+  [':-amqp://rabbitmq', ':-amqp://muster:${RABBITMQ_PASSWORD}@rabbitmq', 'agents: it is told AMQP_URL'],
 ])('a mistake is found: %s -> %s', (right, wrong, problem) => {
   const text = read('deploy/compose/compose.yaml');
   expect(text).toContain(right);
