@@ -123,3 +123,31 @@ it('status and doctor report a task that waits beside an agent that takes nothin
     await own.close();
   }
 });
+
+it('a slot that is reserved for P0 is not free for other tasks', async () => {
+  const own = await world();
+  let finish = (): void => undefined;
+  const finished = new Promise<void>((resolve) => {
+    finish = resolve;
+  });
+  try {
+    await own.join('ann', [capability('slow').handle(() => finished)], { concurrency: 2, reserveP0: 1 });
+    const first = await own.client.submit('slow');
+    await eventually(
+      () => own.client.instance.ports.agents.find('ann'),
+      (ann) => ann?.in_flight === 1,
+    );
+    const second = await own.client.submit('slow');
+    await own.redis.hincrby(keysFor(own.keyPrefix).task(second.id), TASK.ready_at.stored, -60_000);
+    const { needs } = (await json(['status'], environmentOf(own))).document;
+    expect(needs.filter(({ kind }: Need) => kind === 'stalled')).toEqual([]);
+    expect((await json(['doctor'], environmentOf(own))).document.findings).toContainEqual(
+      expect.objectContaining({ check: 'capability', level: 'ok' }),
+    );
+    finish();
+    await Promise.all([first, second].map((task) => own.client.result(task)));
+  } finally {
+    finish();
+    await own.close();
+  }
+});

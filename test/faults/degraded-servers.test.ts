@@ -1,5 +1,8 @@
 // Servers that answer, but are degraded or restricted like managed ones: `muster status` and `muster doctor` say so.
+import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { type AddressInfo, createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { openRedis } from '../../src/base/redis/client.js';
@@ -84,6 +87,28 @@ it('a dead replica, a dead Sentinel and a Sentinel with an old password are repo
   ]);
 });
 
+it('a backup that the Sentinels mistook for a replica is not reported', async () => {
+  const group = await SentinelGroup.open();
+  cleanups.push(() => group.stop());
+  const w = await open({ redisUrl: group.url });
+  const primary = await group.primary();
+  // Keeps the transfer waiting until each Sentinel has asked the primary for its replicas.
+  await group.ask(primary, (redis) => redis.config('SET', 'repl-diskless-sync-delay', '120'));
+  const backup = createConnection(primary, '127.0.0.1').resume();
+  cleanups.push(async () => backup.destroy());
+  // What `redis-cli --rdb` sends.
+  backup.write(`AUTH ${group.password}\r\nREPLCONF capa eof\r\nREPLCONF rdb-only 1\r\n`);
+  await once(backup, 'data');
+  backup.write('SYNC\r\n');
+  await eventually(
+    () => group.ask(group.sentinels[0]!, (redis) => redis.call('SENTINEL', 'REPLICAS', 'muster'), { login: false }),
+    (replicas) => (replicas as unknown[]).length === 3,
+    { everyMs: 200 },
+  );
+  backup.destroy();
+  expect((await warnings(w)).filter(({ check }) => check === 'store failover')).toEqual([]);
+});
+
 it('a dead node of a Redis Cluster is reported, and a proxy that hides the cluster is refused', async () => {
   const cluster = await RedisCluster.open();
   cleanups.push(() => cluster.stop());
@@ -114,6 +139,31 @@ it('a RabbitMQ address that is down is reported, and doctor finds the limit of m
   const sizes = async (more: Settings) => (await warnings(w, more)).filter(({ check }) => check === 'message size');
   expect(await sizes({})).toMatchObject([{ next: expect.stringContaining('MUSTER_MAX_PAYLOAD=524288') }]);
   expect(await sizes({ MUSTER_MAX_PAYLOAD: '524288' })).toEqual([]);
+});
+
+it('a RabbitMQ node that the management API lists as down is reported; without that API, addresses are tried', async () => {
+  const w = await open({});
+  const nodes = [1, 2, 3].map((n) => ({ name: `rabbit@${n}`, running: true }));
+  let response: [status: number, body: unknown] = [200, nodes];
+  const api = createServer((request, reply) => {
+    const [status, body] = request.url!.startsWith('/api/nodes') ? response : [404, {}];
+    reply.writeHead(status).end(JSON.stringify(body));
+  });
+  await once(api.listen(0, '127.0.0.1'), 'listening');
+  cleanups.push(() => once(api.close(), 'close'));
+  const MUSTER_MANAGEMENT_URL = `http://user:secret@127.0.0.1:${(api.address() as AddressInfo).port}`;
+  await expectDegraded(w, [], { MUSTER_MANAGEMENT_URL });
+  nodes[1]!.running = false;
+  await expectDegraded(w, ['RabbitMQ node rabbit@2 is down'], { MUSTER_MANAGEMENT_URL });
+
+  const [closed] = await freePorts([undefined]);
+  const AMQP_URL = `${w.amqpUrl},${w.amqpUrl.replace(/:\d+(?=\/|$)/, `:${closed}`)}`;
+  // A user without the tag `monitoring`, and an address that leads to another service.
+  for (response of [
+    [401, { error: 'not_authorised' }],
+    [200, { status: 'ok' }],
+  ] as (typeof response)[])
+    await expectDegraded(w, [`RabbitMQ node 127.0.0.1:${closed} is down`], { MUSTER_MANAGEMENT_URL, AMQP_URL });
 });
 
 it('a Redis without ACL SETUSER is refused with the way around it', async () => {

@@ -19,7 +19,7 @@ import { keysFor } from '../../features/list.js';
 import { ReadyCount } from '../../features/overview/ready-count.js';
 import { REDIS_CLI } from '../../features/overview/server-rules.js';
 import { serverProblems } from '../../features/overview/servers.js';
-import { stallsOf } from '../../features/overview/stalls.js';
+import { readReserved, stallsOf } from '../../features/overview/stalls.js';
 import { redisStores, type Stores } from '../../features/stores.js';
 import { countReady } from '../../features/tasks/ready.js';
 import { checkBroker, checkStore, readPartitions } from '../connections.js';
@@ -215,6 +215,7 @@ async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: 
     nowMs,
     broker: bus === undefined ? 'unreachable' : 'ready',
     agents,
+    reserved: await readReserved(stores.overviews, waiting, nowMs),
     waiting,
     paused,
     breakers,

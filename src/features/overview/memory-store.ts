@@ -33,6 +33,12 @@ export class MemoryOverviewStore implements OverviewStore {
     return this.#count(instances.flatMap((instance) => [...(this.#tasks.model.held.get(instance) ?? [])]));
   }
 
+  async reservedSlots(capability: string): Promise<ReadonlyMap<string, number>> {
+    this.#tasks.checkAvailable();
+    const openings = [...(this.#tasks.model.openings.get(capability) ?? [])];
+    return new Map(openings.flatMap(([agent, { slots, urgent }]) => (urgent > slots ? [[agent, urgent - slots]] : [])));
+  }
+
   async countApprovals(): Promise<number> {
     this.#tasks.checkAvailable();
     return waitingForApproval(this.#tasks.model, Number.POSITIVE_INFINITY).tasks.length;

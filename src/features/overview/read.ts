@@ -8,6 +8,7 @@ import { ReadyCount } from './ready-count.js';
 import { type Fleet, MINUTES, MOST_NEEDS, type WaitingVote } from './rules.js';
 import type { ServerProblem } from './server-rules.js';
 import { serverProblems } from './servers.js';
+import { readReserved } from './stalls.js';
 
 /** How many open votes are looked at for people who have not answered, and for how many of these. */
 const MOST_VOTES = 200;
@@ -70,6 +71,7 @@ export class FleetReader {
       ...{ nowMs, broker, managers: managers.length, agents: records, waiting, running, paused, breakers: states },
       ...failures,
       servers,
+      reserved: await readReserved(overviews, waiting, nowMs),
       successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
       approvals: asking.tasks,
       approvalCount,

@@ -56,6 +56,22 @@ export class RedisOverviewStore implements OverviewStore {
     return sums;
   }
 
+  reservedSlots(capability: string): Promise<ReadonlyMap<string, number>> {
+    return withStoreErrors(async () => {
+      const openings = await this.#redis.hgetall(this.#keys.openings(capability)).catch((error: Error) => {
+        // Users of an earlier release may lack the key.
+        if (!error.message.startsWith('NOPERM')) throw error;
+        return {};
+      });
+      const reserved = new Map<string, number>();
+      for (const [agent, opening] of Object.entries<string>(openings)) {
+        const [slots, urgent] = opening.split(' ', 2).map(Number) as [number, number];
+        if (urgent > slots) reserved.set(agent, urgent - slots);
+      }
+      return reserved;
+    }, 'openings');
+  }
+
   countApprovals(): Promise<number> {
     return withStoreErrors(() => this.#redis.zcard(this.#keys.approvals), 'approvals');
   }

@@ -57,6 +57,8 @@ export interface Fleet {
   readonly servers: readonly ServerProblem[];
   readonly managers: number;
   readonly agents: readonly AgentRecord[];
+  /** By agent: its slots that only P0 tasks may use. */
+  readonly reserved: ReadonlyMap<string, number>;
   readonly waiting: ReadonlyMap<string, Waiting>;
   readonly running: ReadonlyMap<string, number>;
   readonly paused: ReadonlyMap<string, Pause>;

@@ -91,7 +91,8 @@ export function sentinelProblems(views: readonly SentinelView[]): ServerProblem[
       'a failover of Redis needs a majority of the Sentinels',
       "start the Sentinel; if it was removed, run 'SENTINEL RESET *' at the others, and correct REDIS_URL",
     );
-  const replicas = seeing.flatMap((view) => view.replicas);
+  // Sentinels permanently list a backup by `redis-cli --rdb` as a replica with port 0.
+  const replicas = seeing.flatMap((view) => view.replicas).filter(({ port }) => port !== '0');
   const broken = unique(replicas.filter((one) => isDown(one) || one['master-link-status'] !== 'ok').map(placeOf));
   if (broken.length > 0)
     add(

@@ -1,5 +1,6 @@
 // Finds servers that answer, but may lose data or not survive the next failure. For the overview, `muster doctor` and the log of managers.
 import { Redis } from 'ioredis';
+import { z } from 'zod';
 import { dial } from '../../base/bus/dial.js';
 import type { Config } from '../../base/config.js';
 import { errorMessage } from '../../base/error-record.js';
@@ -21,6 +22,7 @@ import type { OverviewStore } from './store.js';
 type SentinelAddress = Extract<RedisAddress, { kind: 'sentinel' }>;
 
 const TIMEOUT_MS = 3000;
+const brokerNodes = z.array(z.object({ name: z.string(), running: z.boolean() }));
 
 /** Rejects with STORE_UNAVAILABLE if Redis does not answer. */
 export async function serverProblems(overviews: OverviewStore, config: Config): Promise<ServerProblem[]> {
@@ -88,5 +90,5 @@ async function tryBrokers(config: Config): Promise<BrokerNode[]> {
 async function listBrokers({ MUSTER_MANAGEMENT_URL: url }: Config): Promise<BrokerNode[] | undefined> {
   if (url === undefined) return undefined;
   const nodes = openManagement(url, TIMEOUT_MS).get('/nodes?columns=name,running');
-  return (await nodes.catch(() => undefined)) as BrokerNode[] | undefined;
+  return brokerNodes.safeParse(await nodes.catch(() => undefined)).data;
 }

@@ -26,6 +26,8 @@ export interface OverviewStore {
   countReady(skip: number, limit: number): Promise<ReadyPage>;
   /** Counts the tasks that these instances run. */
   countRunning(instances: readonly string[]): Promise<TaskCounts>;
+  /** By agent that offers this capability: its slots that only P0 tasks may use. No entry for an agent without such slots. */
+  reservedSlots(capability: string): Promise<ReadonlyMap<string, number>>;
   /** How many tasks wait for a person to approve them. */
   countApprovals(): Promise<number>;
   /** The newest dead letters of the index. Some may not be valid any more. */

@@ -114,6 +114,7 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
       };
     },
     countRunning: async (instances) => total(await routes.all((store) => store.countRunning(instances))),
+    reservedSlots: async (capability) => total(await routes.all((store) => store.reservedSlots(capability))),
     async countApprovals() {
       return (await routes.all((store) => store.countApprovals())).reduce((sum, count) => sum + count, 0);
     },
