@@ -14,12 +14,17 @@ const SECRET_WORDS = [
   'authorization',
   'cookie',
   'credential',
-  '(?:api|private|access|account|signing|encryption|master)[-_]?key',
+  'api key',
+  '(?:api|private|access|account|signing|encryption|master|subscription|license|openai|anthropic)[-_]?key',
   '(?:_pass|_auth|pwd)(?![\\w-])',
 ].join('|');
 const SECRET_NAME = new RegExp(SECRET_WORDS, 'i');
-// Matches user:password@ up to the last '@' (passwords may contain '/' and '@'), and user@.
-const URL_CREDENTIALS = /([a-z][a-z0-9+.-]{0,30}:\/\/)(?:[^\s/?#@:"']*:[^\s"']*@|[^\s/?#"']*@)/gi;
+/** The fields for a login in HTTP and mail clients. They are also ordinary words, so only their strings are hidden. */
+const LOGIN_NAME = /^(?:pass|auth)$/i;
+const LOGIN_FIELD = /(?<![\w-])((?:pass|auth)\\?["']?\s*:\s*)(?:\\".*?(?:\\"|$)|"(?:[^"\\]|\\.)*"?|'[^']*'?)/gis;
+// Matches user:password@ up to the last '@' (passwords may contain '/' and '@'), and user@. It ends at the next URL, or a list of URLs
+// would take quadratic time.
+const URL_CREDENTIALS = /([a-z][a-z0-9+.-]{0,30}:\/\/)(?:[^\s/?#@:"']*:(?:(?!:\/\/)[^\s"'])*@|[^\s/?#"']*@)/gi;
 /** Names that are too common to be hidden anywhere but in the query of a URL. */
 const URL_PARAMETER = /([?&](?:key|sig|(?:x-[a-z]{1,10}-)?signature)=)[^\s"'&#]+/gi;
 const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----.*?(?:-----END [A-Z ]{0,20}PRIVATE KEY-----|$)/gs;
@@ -30,13 +35,31 @@ const VALUE = [
   /"(?:[^"\\]|\\.)*"?/,
   /'[^']*'?/,
   /\[[^\]]*\]?/,
+  /\{(?:[^{}]|\{[^{}]*\})*\}?/,
   /[^\s"',;&)}\]]+/,
 ].map(({ source }) => source);
+/** Does not match the class of an error, as in 'TokenExpiredError: jwt expired'. */
 const ASSIGNMENT = new RegExp(
-  String.raw`((?:${SECRET_WORDS})[\w-]{0,40})(\\?["']?\s*(?:=>|[=:])\s*)((?:(?:bearer|basic)\s+)?(?:${VALUE.join('|')}))`,
+  String.raw`((?:${SECRET_WORDS})[\w-]{0,40})(?!(?<=Error|Exception):)(\\?["']?\s*(?:=>|[=:])\s*)((?:(?:bearer|basic|token|api-?key|bot|negotiate)\s+)?(?:${VALUE.join('|')}))`,
   'gis',
 );
-const BEARER = /\b(bearer|basic)\s+[a-z0-9._~+/=-]{8,}/gi;
+/** Secrets without a separator after their name. The first group of each stays. */
+const OTHER_FORMS = [
+  // Options of a command line, which a failed child process has in its message.
+  new RegExp(
+    String.raw`(--[\w-]{0,40}(?:password|passphrase|token|secret|api-?key) +)(?!-)(?:${VALUE.join('|')})`,
+    'gis',
+  ),
+  /(\s(?:-u|--user)[ =]["']?[^\s:"']{1,100}:)(?!\d+(?:\s|$))[^\s"']+/g,
+  new RegExp(String.raw`(<[\w:-]{0,40}(?:${SECRET_WORDS})[\w-]{0,40}>)[^<]+(?=</)`, 'gi'),
+  // Keys that their issuers mark with a prefix.
+  /(\b)(?:sk-(?=[\w-]{0,80}\d)|[sr]k_live_|gh[opsu]_|github_pat_|glpat-|xox[abp]-)[\w-]{20,}/g,
+];
+/** The cookies after the first one of a header. */
+const MORE_COOKIES = /(cookie\s*[=:]\s*\[redacted\])(?:; ?[\w.-]+=[^\s"';]*)+/gi;
+const BEARER = /\b(bearer|basic)\s+([a-z0-9._~+/=-]{8,})/gi;
+/** As in 'Basic authentication failed'. */
+const PLAIN_WORD = /^[A-Z]?[a-z]{1,17}\.*$/;
 
 /** Hides credentials in URLs, `name=value` secrets, private keys and bearer tokens. Redacting a string twice changes nothing more. */
 export function redactText(text: string): string {
@@ -44,15 +67,17 @@ export function redactText(text: string): string {
   if (out.includes('://')) out = out.replace(URL_CREDENTIALS, `$1${REDACTED}@`);
   if (out.includes('=')) out = out.replace(URL_PARAMETER, `$1${REDACTED}`);
   if (out.includes('-----')) out = out.replace(PRIVATE_KEY, REDACTED);
-  if (SECRET_NAME.test(out)) out = out.replace(ASSIGNMENT, redactAssignment);
-  return out.replace(BEARER, `$1 ${REDACTED}`);
+  if (SECRET_NAME.test(out)) out = out.replace(ASSIGNMENT, redactAssignment).replace(MORE_COOKIES, '$1');
+  for (const form of [LOGIN_FIELD, ...OTHER_FORMS]) out = out.replace(form, `$1${REDACTED}`);
+  return out.replace(BEARER, (whole, scheme, value) => (PLAIN_WORD.test(value) ? whole : `${scheme} ${REDACTED}`));
 }
 
-/** `name` begins at the secret word. Keeps 'TokenExpiredError: jwt expired', and counts such as 'max_tokens: 500'. */
+/** `name` begins at the secret word. Keeps counts such as 'max_tokens: 500'. */
 function redactAssignment(_: string, name: string, separator: string, value: string): string {
-  const isErrorClass = /(Error|Exception)$/.test(name) && separator.startsWith(':');
   const isCount = /^token./i.test(name) && /^\d{1,9}\.?$/.test(value);
-  return name + separator + (isErrorClass || isCount ? redactText(value) : REDACTED);
+  // Such as the usage of a model, `tokens: { spent: 5 }`.
+  const hasOnlyCounts = /^tokens/i.test(name) && value.startsWith('{') && !/:\s*[^\s\d{]/.test(value);
+  return name + separator + (isCount || hasOnlyCounts ? value : REDACTED);
 }
 
 interface ErrorText {
@@ -86,10 +111,12 @@ export function redactPayload(value: unknown): unknown {
   return Object.fromEntries(
     Object.entries(value).map(([name, inner]) => [
       name,
-      SECRET_NAME.test(name) && hasString(inner) ? REDACTED : redactPayload(inner),
+      (SECRET_NAME.test(name) && hasString(inner)) || isLogin(name, inner) ? REDACTED : redactPayload(inner),
     ]),
   );
 }
+
+const isLogin = (name: string, value: unknown): boolean => typeof value === 'string' && LOGIN_NAME.test(name);
 
 const hasString = (value: unknown): boolean =>
   typeof value === 'string' || (typeof value === 'object' && value !== null && Object.values(value).some(hasString));
@@ -131,6 +158,6 @@ export function redact(value: unknown, copies = new Map<object, unknown>()): unk
   const out = (Array.isArray(value) ? [] : {}) as Record<string, unknown>;
   copies.set(value, out);
   for (const [name, inner] of Object.entries(value))
-    out[name] = SECRET_NAME.test(name) ? REDACTED : redact(inner, copies);
+    out[name] = SECRET_NAME.test(name) || isLogin(name, inner) ? REDACTED : redact(inner, copies);
   return out;
 }

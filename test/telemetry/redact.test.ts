@@ -63,8 +63,25 @@ it.each([
   'key: -----BEGIN RSA PRIVATE KEY-----\nabc\nhunter2\n-----END RSA PRIVATE KEY-----',
   'a truncated message: {"password": "hunter2',
   'TokenError: password=hunter2',
+  'CredentialsError: password: "hunter2"',
+  'Authorization: Token hunter2',
+  'authorization=ApiKey hunter2',
+  'Cookie: theme=dark; session=hunter2',
+  'Command failed: mysql --password hunter2 -h db',
+  "Command failed: vault login --client-secret 'two hunter2'",
+  'Command failed: curl -s -u admin:hunter2 https://example.test',
+  'OPENAI_KEY=hunter2',
+  'Ocp-Apim-Subscription-Key: hunter2',
+  'Invalid API key: hunter2',
+  'Incorrect API key provided: sk-proj-hunter2hunter2hunter2',
+  '{"user":"ann","pass":"hunter2"}',
+  '{"auth":"ann:hunter2"}',
+  "credentials: { user: 'ann', key: 'hunter2' }",
+  '<Password>hunter2</Password>',
 ])('hides the secret in %j', (text) => {
-  expect(redactText(text)).not.toContain('hunter2');
+  const shown = redactText(text);
+  expect(shown).not.toContain('hunter2');
+  expect(redactText(shown)).toBe(shown);
 });
 
 it.each([
@@ -73,8 +90,31 @@ it.each([
   'at verify (/app/src/tokens.js:12:5)',
   'tokenizer: unknown model',
   'invalid signature: wrong length',
+  'Basic authentication failed',
+  'A basic introduction to bearer instruments.',
+  'docker login --password-stdin registry.example.test',
+  '# pass: 12, bypass: none, author: ann',
+  'PARTITION_KEY=orders',
+  'docker run -u 1000:1000 image',
+  '{"tokens":{"spent":1,"limit":10}}',
 ])('keeps %j', (text) => {
   expect(redactText(text)).toBe(text);
+  expect(redactPayload({ text })).toEqual({ text });
+});
+
+it('hides the logins in options of HTTP and mail clients', () => {
+  for (const hide of [redact, redactPayload])
+    expect(JSON.stringify(hide({ auth: 'ann:hunter2', smtp: { user: 'ann', pass: 'hunter2' } }))).not.toContain(
+      'hunter2',
+    );
+  expect(redact({ pass: 12, fail: 0 })).toEqual({ pass: 12, fail: 0 });
+});
+
+it('takes linear time for a long list of URLs with ports', () => {
+  const text = 'http://a:1,'.repeat(20_000);
+  const before = process.cpuUsage();
+  expect(redactText(text) === text).toBe(true);
+  expect(process.cpuUsage(before).user).toBeLessThan(2_000_000);
 });
 
 it('keeps counts in payloads', () => {
