@@ -168,10 +168,15 @@ export class MemorySessionStore implements SessionStore {
     const remember = (number: string): void => {
       for (const name of names) known.set(name, number);
     };
+    const requires_approval =
+      action.requires_approval || asksAgain || policy.includes(action.type) || rejectedTargets.has(action.target);
     for (const name of names) {
       const before = actions[Number(known.get(name)) - 1];
       if (before === undefined) continue;
-      const isUsable = before.status === 'approved' && (users.get(before.id) ?? user) === user;
+      const isUsable =
+        before.status === 'approved' &&
+        (users.get(before.id) ?? user) === user &&
+        (before.requires_approval || !requires_approval);
       if (before.status === 'proposed' || isUsable || (before.status === 'rejected' && !asksAgain)) {
         remember(before.id);
         return { outcome: 'done' as const, joined: false, id: before.id, isNew: false };
@@ -180,8 +185,6 @@ export class MemorySessionStore implements SessionStore {
     if (this.#isCrowded(session, by)) return CROWDED;
     if (actions.length >= MOST.actions) return { outcome: 'full' as const, of: 'actions' as const };
     const number = String(actions.length + 1);
-    const requires_approval =
-      action.requires_approval || asksAgain || policy.includes(action.type) || rejectedTargets.has(action.target);
     const status: ActionStatus = requires_approval ? 'proposed' : 'approved';
     actions.push({ id: number, at: isoTime(this.#clock.now()), ...structuredClone(action), requires_approval, status });
     remember(number);

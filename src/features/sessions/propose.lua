@@ -1,5 +1,6 @@
 -- Adds an action, and decides whether it needs approval. If the proposer has the same action waiting, approved and
--- not used by another, or rejected, that one is returned.
+-- not used by another, or rejected, that one is returned. An action that nobody decided about is not
+-- returned once it needs approval.
 --
 -- ARGV[6..]:
 --   action: JSON, without requires_approval
@@ -18,10 +19,15 @@ local function remember(number)
   for i = 12, #ARGV do redis.call('HSET', ACTIONS, 'd' .. ARGV[i], number) end
 end
 
+local policy = redis.call('HGET', SESSION_KEY, SESSION.policy) or '["modify"]'
+local needs_approval = asks == '1' or ask_again == '1' or string.find(policy, '"' .. type .. '"', 1, true) ~= nil
+  or redis.call('HEXISTS', ACTIONS, 'r' .. target) == 1
+
 for i = 12, #ARGV do
   local known = redis.call('HGET', ACTIONS, 'd' .. ARGV[i])
   local status = known and redis.call('HGET', ACTIONS, 's' .. known)
   local is_usable = status == 'approved' and (redis.call('HGET', ACTIONS, 'x' .. known) or user) == user
+    and (not needs_approval or redis.call('HEXISTS', ACTIONS, 'p' .. known) == 1)
   if status == 'proposed' or is_usable or status == 'rejected' and ask_again == '0' then
     remember(known)
     return { 'done', 0, tonumber(known), 0 }
@@ -30,9 +36,6 @@ end
 if is_crowded() then return { 'full', 'participants' } end
 if tonumber(redis.call('HGET', SESSION_KEY, SESSION.actions) or 0) >= MOST_ACTIONS then return { 'full', 'actions' } end
 
-local policy = redis.call('HGET', SESSION_KEY, SESSION.policy) or '["modify"]'
-local needs_approval = asks == '1' or ask_again == '1' or string.find(policy, '"' .. type .. '"', 1, true) ~= nil
-  or redis.call('HEXISTS', ACTIONS, 'r' .. target) == 1
 action = '{"requires_approval":' .. tostring(needs_approval) .. ',' .. string.sub(action, 2)
 local number = redis.call('HINCRBY', SESSION_KEY, SESSION.actions, 1)
 redis.call('HSET', ACTIONS, number, numbered(number, action), 's' .. number, needs_approval and 'proposed' or 'approved')

@@ -167,7 +167,8 @@ export interface SessionStore {
   ): Promise<(Done & { readonly id: string; readonly isNew: boolean }) | { readonly outcome: 'missing' } | Refusal>;
   /**
    * Returns the earlier action with this digest if it waits, was rejected, or has an approval that no other user has. A new action needs
-   * approval if the proposer asks for it, if the policy lists its type, or if an action on its target was rejected.
+   * approval if the proposer asks for it, if the policy lists its type, or if an action on its target was rejected. An earlier action
+   * that needed no approval is not returned if a new one would need it.
    */
   propose(
     id: string,

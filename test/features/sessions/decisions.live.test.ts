@@ -66,6 +66,21 @@ describe.each(['memory', 'servers'])('in %s', (mode) => {
     expect((await Promise.all([act(), act(), act()])).sort()).toEqual(['approved', 'proposed', 'proposed']);
   });
 
+  it.each([
+    ['the proposer asks for approval', true],
+    ['an action on its target was rejected', false],
+  ])('an action that once needed no approval needs one when %s', async (_, asks) => {
+    const session = client.sessions.at('s');
+    const read = { ...drop, type: 'query' } as const;
+    expect(await session.propose(read)).toMatchObject({ id: '1', status: 'approved' });
+    if (!asks) await session.reject((await session.propose(drop)).id, 'hands off');
+    const again = { ...read, requires_approval: asks };
+    const { id, status } = await session.propose(again);
+    expect(status).toBe('proposed');
+    await session.approve(id);
+    expect(await session.propose(again)).toMatchObject({ id, status: 'approved' });
+  });
+
   it('a hypothesis has the result of its latest test', async () => {
     const session = client.sessions.at('s');
     const guess = await session.post({ category: 'hypothesis', content: 'the replica lags', confidence: 0.5 });
