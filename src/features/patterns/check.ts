@@ -7,7 +7,7 @@ import { validateRun } from '../tasks/rules/graph.js';
 import { KINDS, type Pattern, type PatternStep, pattern as patternSchema } from './contract.js';
 import { ancestors, dependenciesOf, type Steps } from './order.js';
 import { inputShape, objectOf, resultShape, type Shape, shapeAt } from './shapes.js';
-import { expressionsIn, parseExpression } from './template.js';
+import { type Expression, expressionsIn, parseExpression } from './template.js';
 
 interface Issue {
   readonly path: readonly string[];
@@ -21,6 +21,8 @@ const MOST_STEPS = 200;
 const CONDITION = /^((\$\{[^}'][^}]*\})+|true|false)$/;
 /** Of a gate: its value is a result too, and two templates make a text of it, such as 'falsefalse'. */
 const GATE = /^(\$\{[^}'][^}]*\}|true|false)$/;
+/** An operator outside a template is only a part of a string. */
+const OPERATOR = /\}\s*(&&|\|\||[=!]=|[<>]=?\s)|^!\s*\$\{/;
 /** JavaScript and many JSON libraries move such keys to the front of an object, in numeric order. */
 const INTEGER = /^(0|[1-9]\d{0,9})$/;
 /** What belongs to which kind of step. Fields that are not here belong to all. */
@@ -117,7 +119,7 @@ function checkSteps(steps: Steps, at: readonly string[], outer: Place, isLoop = 
     checkKind(step, here, issues);
     // A gate may have fixed texts beside its conditions, since its values are its result.
     const gate = Object.values(step.gate ?? {});
-    const fixed = gate.some((value) => GATE.test(value)) ? [] : gate;
+    const fixed = gate.some((value) => GATE.test(value)) ? gate.filter((value) => OPERATOR.test(value)) : gate;
     const conditions = [step.when, step.repeat?.until].filter((text) => text !== undefined);
     for (const condition of [...conditions.filter((text) => !CONDITION.test(text)), ...fixed])
       issues.push({
@@ -127,6 +129,11 @@ function checkSteps(steps: Steps, at: readonly string[], outer: Place, isLoop = 
     // In a loop, a later step has the result of the round before.
     const place = withResults(outer, steps, isLoop ? names : ancestors(name, after));
     const { repeat, after: _, when, each, ...own } = step;
+    checkVotes(
+      [when, ...gate.filter((value) => GATE.test(value))],
+      here,
+      withResults(outer, steps, ancestors(name, after)),
+    );
     checkReads([when, each], here, place);
     checkReads(own, here, each === undefined ? place : withVariables(place, { item: 'unknown', index: 'scalar' }));
     if (repeat === undefined) continue;
@@ -134,6 +141,7 @@ function checkSteps(steps: Steps, at: readonly string[], outer: Place, isLoop = 
     checkOrder(repeat.steps, [...here, 'repeat', 'steps'], inLoop, false);
     checkSteps(repeat.steps, [...here, 'repeat', 'steps'], inLoop, true);
     checkReads(repeat.until, [...here, 'repeat', 'until'], withResults(inLoop, repeat.steps));
+    checkVotes(repeat.until, [...here, 'repeat', 'until'], withResults(inLoop, repeat.steps));
   }
 }
 
@@ -153,16 +161,52 @@ function checkKind(step: PatternStep, path: readonly string[], issues: Issue[]):
 
 function checkReads(value: unknown, path: readonly string[], place: Place): void {
   for (const text of expressionsIn(value)) {
-    const problems = parseExpression(text)?.paths.flatMap((read) => readProblem(read, place) ?? []) ?? [
+    const expression = parseExpression(text);
+    const problems = expression?.paths.flatMap((read) => readProblem(read, place) ?? []) ?? [
       `'\${${text}}' is no template; write a path such as \${steps.review.approved}. ${ESCAPE_HINT}`,
     ];
-    for (const message of problems) place.issues.push({ path, message });
+    const mismatch = expression && comparisonProblem(expression, place);
+    for (const message of mismatch === undefined ? problems : [mismatch]) place.issues.push({ path, message });
   }
+}
+
+function comparisonProblem({ paths, compared }: Expression, place: Place): string | undefined {
+  if (compared === undefined || compared.with === null) return undefined;
+  const shapes = paths.map((read) => shapeOf(read, place));
+  if (!shapes.every((shape) => typeof shape === 'object' && 'values' in shape)) return undefined;
+  const values = [...new Set(shapes.flatMap((shape) => shape.values))];
+  if (values.includes(compared.with)) return undefined;
+  const listed = values.map((value) => JSON.stringify(value)).join(', ');
+  return `'${paths[0]!.join('.')}' is never ${JSON.stringify(compared.with)}; it is one of ${listed}`;
+}
+
+/** Refuses conditions that a rejected vote would meet like an approved one. */
+function checkVotes(conditions: unknown, path: readonly string[], place: Place): void {
+  const expressions = [...expressionsIn(conditions)].flatMap((text) => parseExpression(text) ?? []);
+  const reads = (isCompared: boolean): (readonly string[])[] =>
+    expressions.filter(({ compared }) => (compared !== undefined) === isCompared).flatMap(({ paths }) => paths);
+  for (const read of reads(false)) {
+    const shape = shapeOf(read, place);
+    if (typeof shape !== 'object' || 'item' in shape || shape.isVote !== true) continue;
+    const decision = ('fields' in shape ? [...read, 'decision'] : read).join('.');
+    // A gate may pass the vote on beside a condition on it.
+    if (reads(true).some((other) => other.join('.') === decision)) continue;
+    const message = `'${read.join('.')}' is true for a rejected vote too; write \${${decision} == 'approved'}`;
+    place.issues.push({ path, message });
+  }
+}
+
+const scopeShape = ({ results, variables }: Place): Shape => objectOf([...variables, ['steps', objectOf(results)]]);
+
+function shapeOf(read: readonly string[], place: Place): Shape {
+  const found = shapeAt(scopeShape(place), read);
+  return 'shape' in found ? found.shape : 'unknown';
 }
 
 const ESCAPE_HINT = "For a literal '${', write ${'$'}{";
 
-function readProblem(read: readonly string[], { results, variables }: Place): string | undefined {
+function readProblem(read: readonly string[], place: Place): string | undefined {
+  const { results, variables } = place;
   const [first = '', second = ''] = read;
   if (first === 'steps') {
     if (!results.has(second)) return `step '${second}' has not ended by then; name it in 'after'`;
@@ -171,6 +215,6 @@ function readProblem(read: readonly string[], { results, variables }: Place): st
       ? `'${first}' exists only in 'task', 'input' and 'agent' of a step with 'each'; 'when' decides about the whole step, so filter the list in an earlier task`
       : `'${first}' is not there; a template begins with ${[...variables.keys(), 'steps'].join(', ')}. ${ESCAPE_HINT}`;
   }
-  const found = shapeAt(objectOf([...variables, ['steps', objectOf(results)]]), read);
+  const found = shapeAt(scopeShape(place), read);
   return 'problem' in found ? `'${read.join('.')}' never has a value: ${found.problem}` : undefined;
 }

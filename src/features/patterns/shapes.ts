@@ -1,11 +1,21 @@
 // Describes what is known about a value before a pattern runs, so that the check can refuse paths that never have a value.
-import { vote } from '../votes/contract.js';
+import { DECISIONS, vote } from '../votes/contract.js';
 import type { PatternStep } from './contract.js';
 
-/** 'scalar' has no fields. `fields` lists all fields that an object can have. */
-export type Shape = 'unknown' | 'scalar' | { readonly item: Shape } | { readonly fields: ReadonlyMap<string, Shape> };
+/**
+ * 'scalar' has no fields, and `values` lists all that a scalar can be besides null. `fields` lists all fields that an object can have.
+ * `isVote`: a vote or its decision, which is true even if the vote was rejected.
+ */
+export type Shape =
+  | 'unknown'
+  | 'scalar'
+  | { readonly values: readonly unknown[]; readonly isVote?: boolean }
+  | { readonly item: Shape }
+  | { readonly fields: ReadonlyMap<string, Shape>; readonly isVote?: boolean };
 
-const SCALAR_TYPES: readonly unknown[] = ['string', 'number', 'integer', 'boolean', 'null'];
+const BOOLEAN: Shape = { values: [true, false] };
+
+const SCALAR_TYPES: readonly unknown[] = ['string', 'number', 'integer', 'null'];
 /** With one of these keywords, a JSON Schema may declare fields outside of `properties`. */
 const OPEN_KEYWORDS = ['patternProperties', 'allOf', 'anyOf', 'oneOf', 'if', '$ref', 'dependencies'];
 
@@ -18,7 +28,7 @@ const withFields = (names: readonly string[]): Shape => objectOf(names.map((name
  */
 export function inputShape(schema: Readonly<Record<string, unknown>>, given: unknown): Shape {
   const shape = schemaShape({ additionalProperties: schema.properties === undefined, ...schema });
-  if (typeof shape === 'string' || 'item' in shape) return shape;
+  if (typeof shape === 'string' || !('fields' in shape)) return shape;
   const required = Array.isArray(schema.required) ? schema.required.map(String) : [];
   const passed = [...required, ...Object.keys(given ?? {})].map((name) => [name, 'unknown'] as const);
   return objectOf([...passed, ...shape.fields]);
@@ -27,6 +37,7 @@ export function inputShape(schema: Readonly<Record<string, unknown>>, given: unk
 function schemaShape(schema: unknown): Shape {
   if (typeof schema !== 'object' || schema === null) return 'unknown';
   const { type, items, properties, additionalProperties } = schema as Record<string, unknown>;
+  if (type === 'boolean') return BOOLEAN;
   if (SCALAR_TYPES.includes(type)) return 'scalar';
   if (type === 'array') return { item: 'prefixItems' in schema ? 'unknown' : schemaShape(items) };
   if (additionalProperties !== false || OPEN_KEYWORDS.some((keyword) => keyword in schema)) return 'unknown';
@@ -34,14 +45,19 @@ function schemaShape(schema: unknown): Shape {
 }
 
 export function resultShape(step: PatternStep): Shape {
-  if (step.approval !== undefined) return 'scalar';
-  if (step.vote !== undefined) return withFields(Object.keys(vote.shape));
+  if (step.approval !== undefined) return BOOLEAN;
+  if (step.vote !== undefined) {
+    // A condition may ask whether a vote with `when` took place.
+    const isVote = step.when === undefined;
+    const fields = new Map<string, Shape>(Object.keys(vote.shape).map((name) => [name, 'unknown']));
+    return { fields: fields.set('decision', { values: DECISIONS, isVote }), isVote };
+  }
   if (step.session !== undefined) return objectOf([['session_id', 'scalar']]);
   if (step.gate !== undefined) return withFields(Object.keys(step.gate));
   if (step.each !== undefined) return { item: 'unknown' };
   if (step.repeat !== undefined) {
     const inner = Object.entries(step.repeat.steps).map(([name, one]) => [name, resultShape(one)] as const);
-    return objectOf([['rounds', 'scalar'], ['is_met', 'scalar'], ...inner]);
+    return objectOf([['rounds', 'scalar'], ['is_met', BOOLEAN], ...inner]);
   }
   const { value } = step;
   return typeof value === 'object' && value !== null && !Array.isArray(value)
@@ -65,13 +81,13 @@ export function shapeAt(
 
 function fieldOf(shape: Shape, name: string): Shape | undefined {
   if (shape === 'unknown') return shape;
-  if (shape === 'scalar') return undefined;
+  if (shape === 'scalar' || 'values' in shape) return undefined;
   if ('fields' in shape) return shape.fields.get(name);
   return name === 'length' ? 'scalar' : /^\d+$/.test(name) ? shape.item : undefined;
 }
 
 function describe(shape: Shape): string {
-  if (typeof shape === 'string') return 'has no fields';
+  if (typeof shape === 'string' || 'values' in shape) return 'has no fields';
   if ('item' in shape) return "is a list, which has only 'length' and positions from 0";
   return `has only these fields: ${[...shape.fields.keys()].join(', ') || 'none'}`;
 }

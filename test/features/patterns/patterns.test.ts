@@ -40,6 +40,12 @@ describe('refuses', () => {
     ['a loop without an end', { a: { repeat: { until: '${steps.b}', steps: { b: ask } } } }, 'most'],
     ['a condition that is always true', { a: { ...ask, when: 'steps.b.approved' } }, 'is always true'],
     ['a gate that never closes', { a: { gate: { ready: 'steps.b.approved' } } }, 'is always true'],
+    [
+      'operators between the templates of a gate',
+      { a: { gate: { built: '${input.a}', tested: '${input.b} && ${input.c}' } } },
+      'is always true',
+    ],
+    ['a comparison outside a template', { a: { gate: { a: '${input.a}', b: "${input.b} == 'ok'" } } }, 'always true'],
     ['an item in a condition', { a: { ...ask, each: '${input.x}', when: '${!item.safe}' } }, "'item' exists only in"],
     ['an item in its own list', { a: { ...ask, each: '${item}' } }, "'item' exists only in"],
     ['a field of an approval', { a: { approval: 'Go?' }, b: { value: '${steps.a.ok}' } }, "'steps.a' has no fields"],
@@ -54,6 +60,52 @@ describe('refuses', () => {
     ['a dollar sign as a condition', { a: { ...ask, when: "${'$'}" } }, 'is always true'],
     ['no steps', {}, 'there must be 1 to 200 steps'],
   ])('%s', (_, steps, why) => expect(() => checkPattern({ pattern: 'p', steps })).toThrow(why));
+});
+
+describe('a condition on a decision', () => {
+  const decisions = { vote: { vote: 'Go?', voters: ['ann'] }, ok: { approval: 'Go?' } };
+  const checks = (condition: string) =>
+    [
+      { task: 'ship', when: condition },
+      { gate: { go: condition } },
+      { repeat: { most: 2, until: condition, steps: { ship: { task: 'ship' } } } },
+    ].map((next) => () => checkPattern({ pattern: 'p', steps: { ...decisions, next } }));
+
+  it.each([
+    ['${steps.vote}', "decision == 'approved'"],
+    ['${steps.vote.decision}', "decision == 'approved'"],
+    ['${!steps.vote.decision}', "decision == 'approved'"],
+    ["${steps.vote.decision != 'denied'}", 'is one of "approved", "rejected", "expired"'],
+    ['${steps.vote.decision != false}', 'is one of'],
+    ["${steps.ok != 'rejected'}", 'is one of true, false'],
+    ["${steps.ok == 'true'}", 'is one of true, false'],
+  ])('is refused if a refusal cannot change it: %s', (condition, why) => {
+    for (const check of checks(condition)) expect(check).toThrow(why);
+  });
+
+  it.each(["${steps.vote.decision == 'approved'}", '${steps.ok}', '${steps.ok != false}', '${steps.ok == null}'])(
+    'is accepted: %s',
+    (condition) => {
+      for (const check of checks(condition)) expect(check).not.toThrow();
+    },
+  );
+
+  it('may ask whether a vote has taken place', () => {
+    const next = { task: 'revise', when: '${steps.vote}' };
+    const repeat = { most: 2, until: 'false', steps: { next, vote: decisions.vote } };
+    for (const steps of [{ vote: { ...decisions.vote, when: '${input.asks}' }, next }, { loop: { repeat } }])
+      expect(() => checkPattern({ pattern: 'p', steps })).not.toThrow();
+  });
+
+  it('may have the whole vote beside it, as a result of a gate', () => {
+    const gate = { go: "${steps.vote.decision == 'approved'}", vote: '${steps.vote}' };
+    expect(() => checkPattern({ pattern: 'p', steps: { ...decisions, next: { gate } } })).not.toThrow();
+  });
+});
+
+it('refuses to compare a boolean input with a string', () => {
+  const steps = { clean: { task: 'delete', when: "${input.dry_run != 'true'}" } };
+  expect(() => checkPattern({ pattern: 'p', input: { dry_run: 'bool' }, steps })).toThrow('is never "true"');
 });
 
 it('refuses an input field that is neither declared nor passed', () => {
@@ -223,6 +275,22 @@ describe('the patterns that come with Muster', () => {
       (isRefused) => isRefused,
     );
     expect(await client.outcome(task)).toMatchObject(outcome);
+  });
+
+  it('show an object as the question of an approval, and continue once it is approved', async () => {
+    const steps = {
+      plan: { value: { hosts: ['a', 'ü'] } },
+      ok: { approval: '${steps.plan}' },
+      next: { value: 'next' },
+    };
+    const task = await client.submit('run-pattern', { pattern: { pattern: 'release', steps } });
+    const [waiting] = await eventually(
+      () => client.approvals(),
+      (found) => found.length > 0,
+    );
+    expect(waiting).toMatchObject({ questions: { ok: '{"hosts":["a","ü"]}' } });
+    await client.approve(task);
+    expect(await client.result(task)).toBe('next');
   });
 
   it('stop after a rejected vote that nothing reads', async () => {
