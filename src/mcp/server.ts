@@ -70,7 +70,8 @@ export function mcpServers(options: McpOptions): (request?: McpRequestContext) =
       // Clients of 2026 name themselves in each request, older ones when they connect.
       const envelope = mcpReq.envelope as { readonly [CLIENT_INFO_META_KEY]?: { readonly name?: string } } | undefined;
       const { name = '' } = envelope?.[CLIENT_INFO_META_KEY] ?? server.getClientVersion() ?? {};
-      const refuses = REFUSE_DOTS.test(name);
+      // Over HTTP, each request has its own server, which has not seen an older client connect.
+      const refuses = REFUSE_DOTS.test(name || (request?.requestInfo?.headers.get('user-agent') ?? ''));
       const isPlain = options.names === 'underscores' || (options.names === 'auto' && refuses);
       return { tools: isPlain ? plain : dotted };
     });

@@ -92,6 +92,15 @@ describe('over HTTP', () => {
     expect(await once(child, 'exit')).toEqual([0, null]);
   });
 
+  it.each(['2025', '2026'] as const)('a client of %s that refuses dots gets names without them', async (revision) => {
+    const requestInit = { headers: { 'user-agent': 'Cursor/1.7.0 (linux x64)' } };
+    const transport = new StreamableHTTPClientTransport(new URL(url), { requestInit });
+    const { client } = await callerOver(transport, revision, 'cursor-vscode');
+    const { tools } = await client.listTools();
+    await client.close();
+    expect(tools.map(({ name }) => name)).toContain('swarm_vote');
+  });
+
   it.each(['2025', '2026'] as const)('a client of %s calls tools', async (revision) => {
     const bob = await callerOver(new StreamableHTTPClientTransport(new URL(url)), revision);
     expect((await bob.client.listTools()).tools).toHaveLength(7);
