@@ -205,8 +205,11 @@ export class OpenCapabilities {
     const { breaker = {} } = gate.offer;
     // A successful compensation does not show that the workflow itself works.
     const isUndone = end !== 'abandoned' && end.kind === 'returned' && undoneBy(message.parameters) !== undefined;
+    // The submitter allowed less time than the capability says that it needs.
+    const allowedMs = (message.constraints?.timeout ?? Number.POSITIVE_INFINITY) * 1000;
+    const isRushed = end !== 'abandoned' && end.kind === 'timed_out' && allowedMs < (gate.offer.timeoutMs ?? 0);
     const ignore = breaker === false ? [] : breaker.ignore;
-    const [result, error]: CountedResult = isUndone ? ['released'] : breakerResult(end, ignore);
+    const [result, error]: CountedResult = isUndone || isRushed ? ['released'] : breakerResult(end, ignore);
     if (gate.probe?.task === id) {
       void this.#finish(gate, gate.probe.delivery, result, error);
       return;

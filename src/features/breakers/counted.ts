@@ -25,10 +25,12 @@ const AGENT_LOST = 'AGENT_LOST';
 /** 'released': does not count either way. `error`: that of a failed call. */
 export type CountedResult = readonly [result: ProbeResult, error?: ErrorRecord];
 
-/** Whether a failure counts for the breakers of a capability. Handlers often wrap errors, so the causes are checked too. */
+/** Whether a failure counts for the breakers of a capability. Handlers often wrap errors, so causes and inner errors are checked too. */
 export function isCounted(error: ErrorRecord, ignore: readonly string[] = []): boolean {
-  for (let at: ErrorRecord | undefined = error; at !== undefined; at = at.cause)
+  for (let at: ErrorRecord | undefined = error; at !== undefined; at = at.cause) {
     if (at.code === AGENT_LOST || (errorTable.has(at.code) && !CAPABILITY_FAULTS.has(at.code))) return false;
+    if (at.errors?.length && !at.errors.some((inner) => isCounted(inner, ignore))) return false;
+  }
   return !isNamedIn(ignore, error);
 }
 

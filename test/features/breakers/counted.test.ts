@@ -32,6 +32,12 @@ it('treats a wrapped error like its cause', () => {
   expect(codes.filter((code) => isCounted(wrapped(code)))).toEqual(counted);
 });
 
+it('treats an AggregateError like the errors in it', () => {
+  const all = (...inner: Error[]) => isCounted(errorRecord(new AggregateError(inner, 'All promises were rejected')));
+  expect(codes.filter((code) => all(errorOf(code), errorOf(code)))).toEqual(counted);
+  expect(all(errorOf('BUDGET_SPENT'), new Error('The model is down.'))).toBe(true);
+});
+
 describe('with an agent', () => {
   const limits = { volume: 2, openMs: 100_000 };
   let client: Client;
@@ -39,6 +45,19 @@ describe('with an agent', () => {
     client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
   });
   afterEach(() => client.close());
+
+  it('tasks with a timeout of their own that is too short do not stop other tasks', async () => {
+    const research = capability('research', { breaker: limits, timeoutMs: 60_000 }).handle(
+      (isSlow, { signal }) => isSlow !== true || new Promise((resolve) => signal.addEventListener('abort', resolve)),
+    );
+    const worker = await agent('worker', research).start(client);
+    for (let run = 0; run < 5; run++) {
+      const task = await client.submit('research', true, { timeoutMs: 1, retry: { max_attempts: 1 } });
+      expect((await client.outcome(task, { timeoutMs: 3000 })).error?.code).toBe('TIMED_OUT');
+    }
+    expect(await client.result(await client.submit('research', false), { timeoutMs: 3000 })).toBe(true);
+    await worker.stop();
+  });
 
   it('runs that exceed their budgets do not stop other runs', async () => {
     const research = capability('research', { breaker: limits }).handle((_, context) =>
