@@ -7,6 +7,7 @@ import { Closed } from '../base/errors.js';
 import { Memoized } from '../base/memoized.js';
 import { readCapabilities } from '../base/names.js';
 import type { Postgres } from '../base/postgres/client.js';
+import { reportFailure } from '../base/service.js';
 import type { ClientTls } from '../base/tls.js';
 import { waitForAll } from '../base/wait-for-all.js';
 import { createEmitter, type Emitter } from '../telemetry/emitter.js';
@@ -16,6 +17,7 @@ import { Breakers } from './breakers/breakers.js';
 import { limitsOf } from './breakers/capability.js';
 import { EventFeed } from './events/publish.js';
 import type { FeedStore } from './events/store.js';
+import { Handoffs } from './handoffs/client.js';
 import { currentActor } from './journal/actor.js';
 import type { LockKeeper } from './locks/keeper.js';
 import { Registry } from './registry/registry.js';
@@ -148,6 +150,8 @@ export class Instance {
       bus,
       budgets: ports.budgets,
       history: historyRecorder(this),
+      closeHandoffs: (task) =>
+        new Handoffs(this, id).closeExpired(task).catch((error) => reportFailure(emitter, 'close handoffs', error)),
       backup: this.backup,
       partitions: ports.partitions,
       spreads: readCapabilities(config.MUSTER_SPREAD),

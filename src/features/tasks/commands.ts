@@ -105,6 +105,8 @@ export interface TaskCommandsParts {
   readonly limits: Limits & { readonly maxHops: number; readonly maxDescendants: number };
   readonly budgets: BudgetStore;
   readonly history: HistoryRecorder;
+  /** Closes the threads of the handoffs that an ended task still waited for. Never rejects. */
+  readonly closeHandoffs: (task: string) => Promise<void>;
   /** Set with PostgreSQL. */
   readonly backup?: TaskBackup | undefined;
   readonly partitions?: Partitioning | undefined;
@@ -409,6 +411,7 @@ export class TaskCommands {
       this.#parts.emitter.emit('task.cancelled', { task: id, capability, reason, ...(by !== undefined && { by }) });
     else this.#parts.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: reason });
     await Promise.all([this.#parts.history.end(id), this.follow(answer.released)]);
+    if (answer.state === 'suspended' || answer.state === 'running') await this.#parts.closeHandoffs(id);
     return { cancelled: true, state };
   }
 

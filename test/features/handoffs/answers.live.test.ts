@@ -78,9 +78,10 @@ describe.each(['memory', 'servers'])('in %s', (mode) => {
     expect(await client.threads.list({ task: id })).toMatchObject([{ status: 'closed' }]);
   });
 
-  it('a handoff expires when its task is cancelled', async () => {
+  it.each(['cancel', 'cancelRun'] as const)('a handoff expires, and its thread is closed, after %s()', async (end) => {
     const { task } = await asked({});
-    await client.cancel(task);
+    await client[end](task.id);
+    expect(await client.threads.list({ task: task.id })).toMatchObject([{ status: 'closed' }]);
     expect(await client.handoffs.list(task)).toMatchObject([{ status: 'expired' }]);
   });
 });
