@@ -19,6 +19,10 @@ const REFUSALS: Readonly<Record<string, readonly [why: string, next: string]>> =
   BUSY: ['a script keeps it busy', 'wait, or end the script with SCRIPT KILL'],
 };
 
+/** Within a script, Redis words a refusal by its ACL differently from version to version. */
+const NO_PERMISSION = /^NOPERM|user executing the script can't|ACL failure in script/;
+const GRANT_HINT = "the Redis user lacks a permission; after an upgrade, run 'muster access apply --redis'";
+
 /** The error for a command or script that failed. `what` it was for goes before the cause. */
 export function storeError(error: unknown, what?: string): MusterError {
   if (error instanceof MusterError) return error;
@@ -27,7 +31,8 @@ export function storeError(error: unknown, what?: string): MusterError {
   // From within a script, the error may come after a first change.
   const word = text.split(' ', 1)[0]!;
   const refusal = text.includes('@user_script') ? undefined : REFUSALS[word];
-  if (refusal === undefined) return StoreUnavailable(why, { cause: error });
+  if (refusal === undefined)
+    return StoreUnavailable(NO_PERMISSION.test(text) ? `${GRANT_HINT} (${why})` : why, { cause: error });
   return StoreReadOnly(`${refusal[0]} (${why})`, refusal[1], {
     cause: error,
     details: { takes_changes: false, refusal: word },
