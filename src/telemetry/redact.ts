@@ -108,13 +108,22 @@ export function redactPayload(value: unknown): unknown {
   if (typeof value === 'string') return /^\s*[{[]/.test(value) ? redactBody(value) : redactText(value);
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map(redactPayload);
+  const { approvals } = value as { approvals?: unknown };
   return Object.fromEntries(
-    Object.entries(value).map(([name, inner]) => [
-      name,
-      (SECRET_NAME.test(name) && hasString(inner)) || isLogin(name, inner) ? REDACTED : redactPayload(inner),
-    ]),
+    Object.entries(value).map(([name, inner]) => {
+      if (name === 'questions' && Array.isArray(approvals) && isRecord(inner)) return [name, redactQuestions(inner)];
+      const isSecret = (SECRET_NAME.test(name) && hasString(inner)) || isLogin(name, inner);
+      return [name, isSecret ? REDACTED : redactPayload(inner)];
+    }),
   );
 }
+
+/** The names are keys of approvals, such as 'rotate-token', and a person must be able to read what they approve. */
+const redactQuestions = (questions: object): object =>
+  Object.fromEntries(Object.entries(questions).map(([key, question]) => [key, redactPayload(question)]));
+
+const isRecord = (value: unknown): value is object =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const isLogin = (name: string, value: unknown): boolean => typeof value === 'string' && LOGIN_NAME.test(name);
 

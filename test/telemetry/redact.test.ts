@@ -135,3 +135,9 @@ it('keeps JSON inside a string of a payload valid, and copes with any depth of i
   const nested = (inner: string) => `${'['.repeat(50_000)}"${inner}"${']'.repeat(50_000)}`;
   expect(redactPayload(nested('password=hunter2'))).toBe(nested('password=[redacted]'));
 });
+
+it('shows the question of an approval whose key only looks like a secret', () => {
+  const waiting = (question: string) => ({ approvals: ['rotate-token'], questions: { 'rotate-token': question } });
+  expect(redactPayload(waiting('Replace token=hunter2 now?'))).toEqual(waiting('Replace token=[redacted] now?'));
+  expect(redactPayload({ questions: { secret: 'hunter2' } })).toEqual({ questions: { secret: '[redacted]' } });
+});
