@@ -197,7 +197,12 @@ export class OpenCapabilities {
 
   /** Called when an attempt has ended: counts its result, or decides the probe. */
   ended(
-    { id, capability, message }: Pick<EndedAttempt, 'id' | 'capability' | 'message'>,
+    {
+      id,
+      capability,
+      message,
+      timeoutMs,
+    }: Pick<EndedAttempt, 'id' | 'capability' | 'message'> & { readonly timeoutMs: number | undefined },
     end: AttemptEnd | 'abandoned',
   ): void {
     const gate = this.#gates.get(capability);
@@ -206,7 +211,7 @@ export class OpenCapabilities {
     // A successful compensation does not show that the workflow itself works.
     const isUndone = end !== 'abandoned' && end.kind === 'returned' && undoneBy(message.parameters) !== undefined;
     // The submitter allowed less time than the capability says that it needs.
-    const allowedMs = (message.constraints?.timeout ?? Number.POSITIVE_INFINITY) * 1000;
+    const allowedMs = timeoutMs ?? Number.POSITIVE_INFINITY;
     const isRushed = end !== 'abandoned' && end.kind === 'timed_out' && allowedMs < (gate.offer.timeoutMs ?? 0);
     const ignore = breaker === false ? [] : breaker.ignore;
     const [result, error]: CountedResult = isUndone || isRushed ? ['released'] : breakerResult(end, ignore);
