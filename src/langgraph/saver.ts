@@ -129,7 +129,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       this.#token,
     );
     if (!stored) throw LeaseLost(thread);
-    this.#client.instance.emitter.emit('graph.checkpointed', { thread, checkpoint: checkpoint.id });
+    this.#client.instance.emitter?.emit('graph.checkpointed', { thread, checkpoint: checkpoint.id });
     return { configurable: { thread_id: thread, checkpoint_ns: namespace, checkpoint_id: checkpoint.id } };
   }
 

@@ -257,8 +257,10 @@ class Checker {
     const byToken = [...seen.begun].sort(([a], [b]) => a - b);
     for (const [i, [token, { attempt, times }]] of byToken.entries()) {
       if (times > 1) this.#fail('I4', id, `attempt ${attempt} with token ${token} was run ${times} times`);
-      const before = byToken[i - 1]?.[1];
-      if (before !== undefined && before.attempt >= attempt && !this.#isTouched(before.at))
+      const [earlier = 0, before] = byToken[i - 1] ?? [];
+      // A token is the time of its claim in microseconds. The handler of a forgotten claim may begin after the rewind.
+      const isForgotten = this.#rewinds.some(({ from, at }) => from <= earlier / 1000 && earlier / 1000 <= at);
+      if (before !== undefined && before.attempt >= attempt && !this.#isTouched(before.at) && !isForgotten)
         this.#fail('I6', id, `token ${token} of attempt ${attempt} is greater than that of attempt ${before.attempt}`);
     }
     const failed = seen.stored?.failed_attempts ?? 0;
