@@ -389,3 +389,39 @@ describe('after its retention, a dead workflow', () => {
     expect(await world.client.workflows.getState(id)).toBeUndefined();
   });
 });
+
+describe('a workflow that fails while a step awaits a step of the context', () => {
+  it.each(['running', 'later'])('waits for a context.once (%s), and repeats only what failed', async (when) => {
+    const log: string[] = [];
+    const { act } = flaky(new Error('busy'));
+    const code = (_: unknown, flow: Flow) => {
+      const book = async () => {
+        if (when === 'later') await delay(MINUTE);
+        await flow.context.once('seat', () => delay(MINUTE).then(() => log.push('seat')));
+        return log.push('booked');
+      };
+      return Promise.all([flow.step('book', book), flow.step('charge', act)]);
+    };
+    await offer(workflow('order', code));
+    const id = await start('order');
+    await world.advance(5 * MINUTE);
+    expect([(await world.client.task(id))?.status, log]).toEqual(['completed', ['seat', 'booked']]);
+  });
+
+  it.each(['running', 'later'])('does not wait for a context.subtask (%s), which runs once', async (when) => {
+    const log: string[] = [];
+    const { act } = flaky(new Error('busy'));
+    const code = (_: unknown, flow: Flow) => {
+      const book = async () => {
+        if (when === 'later') await delay(MINUTE);
+        return flow.context.subtask('seat', 'seat', {});
+      };
+      return Promise.all([flow.step('book', book), flow.step('charge', act)]);
+    };
+    const seat = capability('seat').handle(() => delay(MINUTE).then(() => log.push('seat')));
+    await offer(workflow('order', code), seat);
+    const id = await start('order');
+    await world.advance(5 * MINUTE);
+    expect([(await world.client.task(id))?.status, log]).toEqual(['completed', ['seat']]);
+  });
+});

@@ -32,6 +32,8 @@ export interface CodeRunnerDeps {
 export class CodeRunner {
   readonly running = new Set<Promise<void>>();
   readonly #deps: CodeRunnerDeps;
+  /** By step: ends the wait for its code. */
+  readonly #abandons = new Map<string, () => void>();
   #isOutrun = false;
 
   constructor(deps: CodeRunnerDeps) {
@@ -54,7 +56,17 @@ export class CodeRunner {
       await history.append([{ kind: 'wait', step: name, for: 'step', at, target, undo: true }]);
       if (host.signal.aborted) return this.#withdraw(step);
     }
-    this.#deps.track(this.running, () => this.#run(step, at));
+    const run = (): Promise<void> =>
+      new Promise<void>((resolve, reject) => {
+        this.#abandons.set(name, resolve);
+        this.#run(step, at).then(resolve, reject);
+      }).finally(() => this.#abandons.delete(name));
+    this.#deps.track(this.running, run);
+  }
+
+  /** The code of this step awaits something that will not end in this attempt, so drain() does not wait for it. */
+  abandon(name: string): void {
+    this.#abandons.get(name)?.();
   }
 
   /** A timer, event or approval has ended. Code that is running may have lost a race against it, and may never end. */

@@ -25,6 +25,7 @@ import { History, lose } from './history.js';
 import type { Host, Suspension } from './host.js';
 import { LogicalTime } from './logical-time.js';
 import { reinstateLostFailure, tagOfFailure } from './lost-failure.js';
+import { NestedSteps } from './nested-steps.js';
 import { Observer } from './observer.js';
 import { Overtaking } from './overtaking.js';
 import { Registrar } from './registrar.js';
@@ -90,8 +91,7 @@ export class Execution implements Engine {
   readonly #asked = new Map<string, { readonly step: Step; readonly ended: Promise<StepEntry> }>();
   /** What the code of steps threw in this attempt. The code gets the original, which may have more than was stored. */
   readonly #thrown = new Map<string, unknown>();
-  /** By step: the step whose code began it. */
-  readonly #within = new Map<string, string>();
+  readonly #nested: NestedSteps;
   #lastDelivered: Numbered<StepEntry> | undefined;
   readonly #overtaking: Overtaking;
   /** Steps that are being registered, created or started. */
@@ -138,6 +138,7 @@ export class Execution implements Engine {
       failure: (name, error) => this.#failure(name, error),
       finish: (step, end, at) => this.#finish(step, end, at),
     });
+    this.#nested = new NestedSteps(history.progress, (name) => this.#code.abandon(name));
     const observer = new Observer(host, history, view);
     this.#sequencer = new Sequencer({
       host,
@@ -195,8 +196,9 @@ export class Execution implements Engine {
   begin<T>(step: Step<T>): Promise<T> {
     if (this.#interruption !== undefined && this.#workflow === undefined)
       return Promise.reject(this.#interruption.error);
-    if (this.#isOver) return never();
-    const ended = this.#asked.get(step.name)?.ended ?? this.#ask(this.#workflow?.scoped(step) ?? step);
+    const ended = this.#isOver
+      ? this.#askAfterEnd(step)
+      : (this.#asked.get(step.name)?.ended ?? this.#ask(this.#workflow?.scoped(step) ?? step));
     return ended.then((entry) => {
       if (entry.error === undefined) return step.read(entry);
       const { name } = entry;
@@ -281,11 +283,12 @@ export class Execution implements Engine {
     return this.#workflow === undefined ? this.interrupted : never();
   }
 
-  /** The code has returned or thrown. Parts of it may still run, but no further step begins or returns. */
+  /** The code has returned or thrown. Parts of it may still run, but no further step begins or returns, except as in nested-steps.ts. */
   end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#deliveries.stop();
+    this.#nested.end();
     this.#sequencer.stop();
     this.#suspender.stop();
     this.#activity.stop();
@@ -360,9 +363,9 @@ export class Execution implements Engine {
     }
     if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures();
     const within = this.#workflow?.enclosingStep();
-    if (within !== undefined) this.#within.set(step.name, within);
     if (progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#interrupt);
-    const ended = this.#deliveries.ask(step.name);
+    const delivered = this.#deliveries.ask(step.name);
+    const ended = within === undefined ? delivered : this.#nested.add(step, within, delivered);
     this.#asked.set(step.name, { step, ended });
     const isCurrent =
       step.kind !== 'approval' || isSameRequest((recorded ?? wait)?.asked, this.#registrar.askedBy(step));
@@ -372,6 +375,18 @@ export class Execution implements Engine {
     // A pause lets a running step finish.
     else if (this.#history.workflow.isPaused && within === undefined) this.#deferWhilePaused(step);
     else this.#start(step);
+    return ended;
+  }
+
+  #askAfterEnd(given: Step): Promise<StepEntry> {
+    const within = this.#workflow?.enclosingStep();
+    if (within === undefined || this.#interruption !== undefined) return never();
+    const step = this.#workflow!.scoped(given);
+    const asked = this.#asked.get(step.name);
+    const ended = this.#nested.add(step, within, never());
+    if (asked !== undefined || step.kind !== 'step') return ended;
+    this.#asked.set(step.name, { step, ended });
+    if (!this.progress.steps.has(step.name)) this.#start(step);
     return ended;
   }
 
@@ -480,8 +495,7 @@ export class Execution implements Engine {
     for (const entry of entries) this.#activity.ended(entry);
     const slot = this.#isOver ? undefined : this.#suspender.reclaim();
     if (slot !== undefined) await slot;
-    const withinOf = (entry: StepEntry): StepEntry => ({ ...entry, within: this.#within.get(entry.name) });
-    await this.#history.append(this.#within.size === 0 ? entries : entries.map(withinOf));
+    await this.#history.append(this.#nested.marked(entries));
     traceWaits(this.#host, entries);
     for (const wait of waits) if (wait !== undefined) this.#registrar.release(wait);
     this.#suspender.update();
@@ -489,6 +503,7 @@ export class Execution implements Engine {
 
   #onRecorded(step: Numbered<StepEntry>): void {
     this.#deliveries.offer(step);
+    this.#nested.onRecorded(step);
     const { name, kind, error, ms = 0 } = step;
     if (error !== undefined || this.#workflow === undefined) return;
     // Otherwise a workflow of a month would be dead after a few failures or lost agents, however far apart.
