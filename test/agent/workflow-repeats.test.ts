@@ -425,3 +425,37 @@ describe('a workflow that fails while a step awaits a step of the context', () =
     expect([(await world.client.task(id))?.status, log]).toEqual(['completed', ['seat']]);
   });
 });
+
+describe('a context.once that fails within a step', () => {
+  it('runs again with that step, though other steps began before the code awaited it', async () => {
+    const { calls, act } = flaky(new Error('busy'));
+    const code = async (_: unknown, flow: Flow) => {
+      const paid = flow.step('pay', () => flow.context.once('charge', act));
+      await flow.step('pack', () => delay(MINUTE));
+      await flow.step('label', () => 'label');
+      return paid;
+    };
+    await offer(workflow('order', code));
+    expect([await result(await start('order')), calls]).toEqual(['charged', ['failed', 'charged']]);
+  });
+
+  it('runs again when the step is retried after a suspension', async () => {
+    const { calls, act } = flaky(new Error('busy'));
+    const retry = { max_attempts: 3, base_ms: HOUR, cap_ms: HOUR };
+    await offer(workflow('order', (_, flow) => flow.step('pay', () => flow.context.once('charge', act), { retry })));
+    expect([await result(await start('order')), calls]).toEqual(['charged', ['failed', 'charged']]);
+  });
+
+  it('is final once the code of the step has fallen back on another', async () => {
+    const { calls, act } = flaky(new Error('busy'));
+    const later = flaky(new Error('busy'));
+    const code = (_: unknown, { step, context }: Flow) =>
+      step('pay', async () => {
+        const paid = await context.once('card', act).catch(() => context.once('invoice', () => 'invoiced'));
+        await later.act();
+        return paid;
+      });
+    await offer(workflow('order', code));
+    expect([await result(await start('order')), calls]).toEqual(['invoiced', ['failed']]);
+  });
+});

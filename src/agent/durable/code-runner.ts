@@ -21,6 +21,8 @@ export interface CodeRunnerDeps {
   /** By the clock of the task store. */
   readonly now: () => number;
   readonly beforeUndoable: () => Promise<void>;
+  /** Drops the failures within a step, which would otherwise be all that it gets after a suspension. */
+  readonly beforeRetry: (name: string) => Promise<void>;
   /** Keeps the promise of the work in the set until it is settled, and interrupts the attempt if it rejects. */
   readonly track: (set: Set<Promise<void>>, work: () => Promise<void>) => void;
   /** Calls `next` at that time, unless the attempt has ended or was suspended. */
@@ -101,6 +103,7 @@ export class CodeRunner {
       const delayMs = retryDelayMs(error, retry, attempts, instance.ports.random);
       if (delayMs === undefined)
         return this.#deps.finish(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
+      await this.#deps.beforeRetry(name);
       const until = Math.ceil(now() + delayMs);
       await history.append([{ kind: 'retry', step: name, attempts, at: beganAt, until }]);
       return this.#deps.at(until, () => this.start(step));

@@ -133,6 +133,7 @@ export class Execution implements Engine {
       activity: this.#activity,
       now: () => view.now(),
       beforeUndoable: () => workflow!.beforeUndoable(),
+      beforeRetry: (name) => this.repeat(this.#nested.failedIn(name)),
       track: (set, work) => this.#track(set, work),
       at: (time, next) => this.#at(time, next),
       failure: (name, error) => this.#failure(name, error),
@@ -361,8 +362,8 @@ export class Execution implements Engine {
       this.#interrupt(WorkflowChanged(this.#history.workflow.type, step.name, KINDS[before], KINDS[step.kind]));
       return never();
     }
-    if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures();
     const within = this.#workflow?.enclosingStep();
+    if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures(within);
     if (progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#interrupt);
     const delivered = this.#deliveries.ask(step.name);
     const ended = within === undefined ? delivered : this.#nested.add(step, within, delivered);
@@ -390,9 +391,10 @@ export class Execution implements Engine {
     return ended;
   }
 
-  #finalizeFailures(): void {
+  #finalizeFailures(within: string | undefined): void {
     const { progress } = this.#history;
-    const steps = this.#failures.takeSeen().filter((name) => !progress.isFinal(name));
+    const seen = this.#failures.takeSeen((name) => this.#nested.mayReactTo(name, within));
+    const steps = seen.filter((name) => !progress.isFinal(name));
     if (steps.length === 0) return;
     this.#history.append([{ kind: 'final', steps }]).catch(this.#interrupt);
     for (const name of steps) this.#classes.warnIfUndeclared(this.#failures.errorOf(name), this.#host.log);

@@ -62,11 +62,12 @@ export class Failures {
     return exposed;
   }
 
-  /** Call it when a step begins. Returns the failures that are final from now on. */
-  takeSeen(): readonly string[] {
+  /** Call it when a step begins. Returns the failures that are final from now on: those that it may be a reaction to. */
+  takeSeen(mayReactTo: (step: string) => boolean): readonly string[] {
     const seen = this.#seen;
-    if (seen.length > 0) this.#seen = [];
-    return seen;
+    if (seen.length === 0) return seen;
+    this.#seen = seen.filter((step) => !mayReactTo(step));
+    return seen.filter(mayReactTo);
   }
 
   /** The steps whose errors the thrown value is, or has among its causes. */

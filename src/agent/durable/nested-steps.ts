@@ -39,6 +39,25 @@ export class NestedSteps {
     return entries.map((entry) => ({ ...entry, within: this.#within.get(entry.name) }));
   }
 
+  /**
+   * Whether a step that begins in the code of `within` may be a reaction to a failure. A nested failure reaches other code
+   * only through the end of the step around it.
+   */
+  mayReactTo(failed: string, within: string | undefined): boolean {
+    const around = this.#within.get(failed);
+    if (around === undefined || (within !== undefined && this.#outwards(within).includes(around))) return true;
+    const end = this.#progress.steps.get(around);
+    return end !== undefined && (end.error === undefined || this.#progress.isFinal(around));
+  }
+
+  /** The nested code that has failed within a step. */
+  failedIn(step: string): string[] {
+    return [...this.#within.keys()].filter((name) => {
+      const end = this.#progress.steps.get(name);
+      return end?.kind === 'step' && end.error !== undefined && this.#outwards(name).includes(step, 1);
+    });
+  }
+
   onRecorded({ name }: StepEntry): void {
     if (this.#isOver) for (const pending of this.#pending) if (pending.step.name === name) this.#conclude(pending);
   }
@@ -55,11 +74,14 @@ export class NestedSteps {
     if (step.kind === 'step' && recorded === undefined) return;
     this.#pending.delete(pending);
     if (step.kind === 'step') return resolve(recorded!);
+    for (const name of this.#outwards(within)) this.#abandon(name);
+  }
+
+  /** A step, and the steps around it. */
+  #outwards(step: string): string[] {
     // A set, since once() may be called with its own key.
-    const around = new Set([within]);
-    for (const name of around) {
-      this.#abandon(name);
-      around.add(this.#within.get(name) ?? name);
-    }
+    const names = new Set([step]);
+    for (const name of names) names.add(this.#within.get(name) ?? name);
+    return [...names];
   }
 }
