@@ -5,20 +5,19 @@ import type { Recording, WorkRun } from './offers.js';
 import { type Scenario, type Simulated, simulate, type Tamper } from './simulate.js';
 
 export interface Violation {
-  readonly rule: 'result' | 'replay' | 'effect' | 'key' | 'undo' | 'time' | 'leftover';
+  readonly rule: 'result' | 'replay' | 'effect' | 'key' | 'undo' | 'time' | 'leftover' | 'gap' | 'order';
   readonly text: string;
 }
 
 export interface Checked {
   readonly simulated: Simulated;
-  readonly expected: Expected;
   readonly violations: readonly Violation[];
 }
 
 /** How much later than in the plain interpreter work may begin if nothing is interrupted. */
 const MAX_DELAY_MS = 2500;
 
-export async function check(scenario: Scenario, tamper?: Tamper): Promise<Checked> {
+export async function check(scenario: Scenario, tamper?: Tamper): Promise<Checked & { readonly expected: Expected }> {
   const simulated = await simulate(scenario, tamper);
   const expected = await interpret(scenario.program, timingOf(simulated));
   const { outcome, recording, leftovers } = simulated;

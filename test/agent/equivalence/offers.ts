@@ -37,6 +37,8 @@ export interface WorkRun {
 export class Recording {
   /** For each run of the code: the results that it awaited, in order. */
   readonly runs: string[][] = [];
+  /** For each run of a workflow: how many entries its history had when it began. */
+  readonly beganAfter: number[] = [];
   readonly seen = new Set<string>();
   readonly work: WorkRun[] = [];
   readonly undos: { readonly name: string; readonly result: string; readonly process: Process }[] = [];
@@ -66,6 +68,7 @@ export function workerOffer(subjects: Subjects, process: Process): Offer {
     const { subject, name, work, input } = given as unknown as TaskInput;
     const run = beginWork(subjects(subject).recording, process, name, input.total);
     run.keys.push(name);
+    run.isDeclined = work.failures !== undefined;
     if (work.ms > 0) await process.sleep(work.ms);
     run.endedAt = process.now();
     if (work.failures !== undefined) throw Object.assign(new Declined(name, input.total), { retryable: false });
@@ -80,7 +83,11 @@ export function programOffers(subjects: Subjects, process: Process): Offer[] {
   const run = (number: number, context: Context, perform: Perform): Promise<number> => {
     const { program, recording } = subjects(number);
     const seen: string[] = [];
-    if (attempts.has(context)) recording.runs.push(seen);
+    if (attempts.has(context)) {
+      const run = recording.runs.push(seen) - 1;
+      const { workflows } = context.client.instance.ports;
+      void workflows.find(context.id).then((found) => Object.assign(recording.beganAfter, { [run]: found?.entries }));
+    }
     return execute(program, perform, (name, text) => {
       // The waiting steps of a handler reject when its attempt ends.
       const hasEnded = program.runsAs === 'handler' && context.signal.aborted;
@@ -129,11 +136,19 @@ function performWithFlow(flow: Flow, subject: number, recording: Recording, proc
   };
 
   const codeOf = (
-    { kind, name, ms, failures = 0, attempts = 1 }: Named & Work & { attempts?: number },
+    {
+      kind,
+      name,
+      ms,
+      under,
+      isFatal,
+      failures = 0,
+      attempts = 1,
+    }: Named & Work & { attempts?: number; isFatal?: true },
     total: number,
   ) => {
     let run: WorkRun | undefined;
-    return async (key: string): Promise<unknown> => {
+    const code = async (key: string): Promise<unknown> => {
       run ??= beginWork(recording, process, name, total);
       run.endedAt = undefined;
       run.keys.push(key);
@@ -143,13 +158,17 @@ function performWithFlow(flow: Flow, subject: number, recording: Recording, proc
       process.point(`in the code of ${name}`);
       if (ms > 0) await process.sleep(ms);
       if (!process.isDead) run.endedAt = process.now();
-      if (kind === 'flaky' && recording.work.find((each) => each.name === name) === run) throw new Transient();
+      if (kind === 'flaky' && recording.work.find((each) => each.name === name) === run) {
+        run.isDeclined = true;
+        throw Object.assign(new Transient(), isFatal && { retryable: false });
+      }
       if (run.isDeclined) throw new Declined(name, total);
       return resultOf(name, total);
     };
+    return under === 'once' ? (key: string) => flow.context.once(name, () => code(key)) : code;
   };
 
-  return (operation, input) => {
+  const perform: Perform = (operation, input) => {
     const { name } = operation;
     switch (operation.kind) {
       case 'flaky':
@@ -183,6 +202,12 @@ function performWithFlow(flow: Flow, subject: number, recording: Recording, proc
       default:
         return flow[operation.kind](name, { question: `${name}?`, ...expiryOf(operation) });
     }
+  };
+
+  return (operation, input) => {
+    if (!('under' in operation) || operation.under !== 'lock') return perform(operation, input);
+    const copy = { ...input };
+    return flow.context.lock('account', () => perform(operation, copy));
   };
 }
 

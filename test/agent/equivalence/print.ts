@@ -45,8 +45,16 @@ export function printFailure(seed: number, scenario: Scenario, { simulated, viol
     return `${kind} ${where}${downMs ? `, then no agent for ${downMs} ms` : ''}`;
   });
   const history = simulated.history.map((entry) => {
-    const { kind, name, step, topic, key, names, steps, at, until, error } = entry as Record<string, unknown>;
-    const about = [name ?? step ?? topic ?? key ?? names ?? steps, error && 'failed', until && `until ${until}`];
+    const { kind, name, step, topic, key, names, steps, at, until, error, place, to } = entry as Record<
+      string,
+      unknown
+    >;
+    const about = [
+      name ?? step ?? topic ?? key ?? names ?? steps,
+      error && 'failed',
+      until && `until ${until}`,
+      place ?? (kind === 'restore' && to),
+    ];
     return `${String(at ?? '').padStart(6)} ${kind} ${about.filter(Boolean).join(' ')}`;
   });
   return [
@@ -56,6 +64,7 @@ export function printFailure(seed: number, scenario: Scenario, { simulated, viol
     printBlock(scenario.program.body),
     'Faults:',
     ...indented(faults.length > 0 ? faults : ['none']),
+    ...(scenario.operator === undefined ? [] : [`The operator: ${JSON.stringify(scenario.operator)}`]),
     'History:',
     ...indented(history),
   ].join('\n');

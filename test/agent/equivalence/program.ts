@@ -6,13 +6,15 @@ export interface Work {
   /** How many calls in a row throw. */
   readonly failures?: number;
   readonly undo?: true;
+  /** The step runs under a lock, or its code runs within `context.once`. The plain interpreter has neither. */
+  readonly under?: 'lock' | 'once';
 }
 
 export type Operation =
   /** `attempts`: of the option `retry`. */
   | ({ readonly kind: 'step'; readonly attempts?: number } & Work)
-  /** A step that fails once and is not caught, so that the workflow needs another attempt. */
-  | ({ readonly kind: 'flaky' } & Work)
+  /** A step that fails once and is not caught, so that the workflow needs another attempt, or a replay. */
+  | ({ readonly kind: 'flaky'; readonly isFatal?: true } & Work)
   | ({ readonly kind: 'task' } & Work)
   | {
       readonly kind: 'fanOut';

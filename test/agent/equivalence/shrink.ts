@@ -10,12 +10,16 @@ export interface Failure {
 
 const MAX_RUNS = 400;
 
-export async function shrink(failure: Failure, tamper?: Tamper): Promise<Failure> {
+export async function shrink(
+  failure: Failure,
+  tamper?: Tamper,
+  judge: (scenario: Scenario, tamper?: Tamper) => Promise<Checked> = check,
+): Promise<Failure> {
   const { rule } = failure.checked.violations[0]!;
   let runs = 0;
   const attempt = (scenario: Scenario): Promise<Checked> => {
     runs += 1;
-    return check(scenario, tamper);
+    return judge(scenario, tamper);
   };
   const fails = (checked: Checked): boolean =>
     hasFailed(checked) && checked.violations.some((each) => each.rule === rule);
@@ -46,7 +50,7 @@ export async function shrink(failure: Failure, tamper?: Tamper): Promise<Failure
 function* smallerScenarios(scenario: Scenario): Iterable<Scenario> {
   const { program, faults, suspendsEarly } = scenario;
   for (const i of faults.keys()) yield { ...scenario, faults: faults.toSpliced(i, 1) };
-  if (suspendsEarly) yield { program, faults };
+  if (suspendsEarly) yield { ...scenario, suspendsEarly: false };
   for (const body of smallerBlocks(program.body)) yield { ...scenario, program: { ...program, body } };
 }
 
@@ -69,7 +73,7 @@ function* replacementsOf(statement: Statement): Iterable<Block> {
 }
 
 function* simplerOperations(operation: Named): Iterable<Named> {
-  for (const option of ['undo', 'failures', 'attempts', 'isRefused'])
+  for (const option of ['undo', 'failures', 'attempts', 'isRefused', 'under'])
     if (option in operation)
       yield Object.fromEntries(Object.entries(operation).filter(([key]) => key !== option)) as Named;
   if (operation.kind === 'fanOut' && operation.tasks.length > 1)

@@ -1,9 +1,10 @@
 // Runs a program on a simulated fleet in virtual time, and interrupts the agent that runs it.
 import { StoreUnavailable } from '../../../src/base/errors.js';
 import type { Client } from '../../../src/client/client.js';
+import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
 import type { Ports } from '../../../src/features/instance.js';
 import { isFinalState } from '../../../src/features/tasks/rules/states.js';
-import type { Entry } from '../../../src/features/workflows/history.js';
+import { type Entry, isInternal, Progress } from '../../../src/features/workflows/history.js';
 import { Fleet, type Self } from '../../../src/testing/simulation/fleet.js';
 import { Chance } from '../../../src/testing/simulation/seeded-random.js';
 import { NO_LATENCY } from '../../../src/testing/simulation/wire.js';
@@ -29,6 +30,8 @@ export interface Scenario {
   readonly faults: readonly Fault[];
   /** The task has a time limit, with which the engine suspends it sooner. */
   readonly suspendsEarly?: boolean;
+  /** What an operator does once, `afterMs` after the workflow has died. `restores`: the index of a step that has ended. */
+  readonly operator?: { readonly afterMs: number; readonly restores?: number };
 }
 
 export interface Simulated {
@@ -104,7 +107,7 @@ class Simulation {
   }
 
   async run(): Promise<Simulated> {
-    const { program, faults, suspendsEarly } = this.#scenario;
+    const { program, faults, suspendsEarly, operator } = this.#scenario;
     const { time, tasks } = this.#world;
     this.#fleet.startAll();
     await this.#pass(START_MS);
@@ -118,12 +121,33 @@ class Simulation {
     const isOver = (): boolean =>
       [...tasks.model.tasks.values()].every(({ state }) => isFinalState(state)) &&
       this.#recording.work.every(({ endedAt, process }) => endedAt !== undefined || process.isDead);
-    do await this.#pass(CHECK_MS);
-    while (!isOver() && this.#now < this.#activeAt + IDLE_MS);
+    const finish = async (isDone: () => boolean): Promise<void> => {
+      do await this.#pass(CHECK_MS);
+      while (!isDone() && this.#now < this.#activeAt + IDLE_MS);
+    };
+    const isDead = (): boolean => tasks.model.tasks.get(this.#id!)?.state === 'dead';
+    await finish(() => isOver() || (operator !== undefined && isDead()));
+    if (operator !== undefined && isDead()) {
+      await this.#pass(operator.afterMs);
+      this.#activeAt = Math.max(this.#activeAt, this.#now);
+      this.#inBackground(() => this.#revive(operator.restores));
+      await finish(isOver);
+    }
     const result = await this.#result();
     this.#fleet.end();
     if (this.#errors.length > 0) throw this.#errors[0];
     return result;
+  }
+
+  async #revive(restores: number | undefined): Promise<void> {
+    const { workflows, instance } = this.#client;
+    const id = this.#id!;
+    if (restores === undefined) return void (await (await DeadLetters.of(instance)).replay({ filter: { task: id } }));
+    const progress = new Progress();
+    for (const { text } of await this.#world.memory.workflows.log(id, 0, Number.POSITIVE_INFINITY))
+      progress.add(JSON.parse(text));
+    const steps = [...progress.steps.values()].filter(({ name, error }) => !isInternal(name) && error === undefined);
+    await workflows.restoreCheckpoint(id, steps[restores % steps.length]?.name ?? 0);
   }
 
   async #result(): Promise<Simulated> {
