@@ -73,8 +73,8 @@ export class NestedSteps {
     const recorded = this.#progress.steps.get(step.name);
     if (step.kind === 'step' && recorded === undefined) return;
     this.#pending.delete(pending);
-    if (step.kind === 'step') return resolve(recorded!);
-    for (const name of this.#outwards(within)) this.#abandon(name);
+    if (step.kind === 'step') resolve(recorded!);
+    else for (const name of this.#outwards(within)) this.#abandon(name);
   }
 
   /** A step, and the steps around it. */

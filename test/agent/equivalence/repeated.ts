@@ -68,10 +68,12 @@ export async function checkRepeated(scenario: Scenario): Promise<Checked> {
  * if an undone step is overtaken, the steps that follow it in the code and kept their results precede it in the order.
  */
 function mayAwaitGap({ history }: Simulated): boolean {
-  const has = (wanted: Entry['kind']): boolean => history.some(({ kind }) => kind === wanted);
   const repeated = history.flatMap((entry) => (entry.kind === 'repeat' ? entry.names : []));
-  return has('undo') && (has('overtake') || repeated.some((name) => name.startsWith('fanOut')));
+  return isOvertakenAfterUndo(history) || (has(history, 'undo') && repeated.some((name) => name.startsWith('fanOut')));
 }
+
+const has = (history: readonly Entry[], wanted: Entry['kind']): boolean => history.some(({ kind }) => kind === wanted);
+const isOvertakenAfterUndo = (history: readonly Entry[]): boolean => has(history, 'undo') && has(history, 'overtake');
 
 const dropsSteps = ({ kind }: Entry): boolean => ['repeat', 'reinstate', 'undo', 'restore'].includes(kind);
 
@@ -123,8 +125,9 @@ function* checkDeadlines({ history, recording }: Simulated): Iterable<Violation>
   }
 }
 
-/** Steps that were not dropped keep their order. */
+/** Steps that were not dropped keep their order, unless they may follow an undone step that was overtaken. */
 function* compareKept({ recording: { runs, beganAfter }, history }: Simulated): Iterable<Violation> {
+  if (isOvertakenAfterUndo(history)) return;
   const nameOf = (text: string): string => text.split(' ')[0]!;
   for (const [number, run] of runs.entries()) {
     const progress = new Progress();
