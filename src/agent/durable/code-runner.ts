@@ -21,6 +21,8 @@ export interface CodeRunnerDeps {
   /** By the clock of the task store. */
   readonly now: () => number;
   readonly beforeUndoable: () => Promise<void>;
+  /** Drops the failures within a step, which would otherwise be all that it gets after a suspension. */
+  readonly beforeRetry: (name: string) => Promise<void>;
   /** Keeps the promise of the work in the set until it is settled, and interrupts the attempt if it rejects. */
   readonly track: (set: Set<Promise<void>>, work: () => Promise<void>) => void;
   /** Calls `next` at that time, unless the attempt has ended or was suspended. */
@@ -32,6 +34,8 @@ export interface CodeRunnerDeps {
 export class CodeRunner {
   readonly running = new Set<Promise<void>>();
   readonly #deps: CodeRunnerDeps;
+  /** By step: ends the wait for its code. */
+  readonly #abandons = new Map<string, () => void>();
   #isOutrun = false;
 
   constructor(deps: CodeRunnerDeps) {
@@ -54,7 +58,17 @@ export class CodeRunner {
       await history.append([{ kind: 'wait', step: name, for: 'step', at, target, undo: true }]);
       if (host.signal.aborted) return this.#withdraw(step);
     }
-    this.#deps.track(this.running, () => this.#run(step, at));
+    const run = (): Promise<void> =>
+      new Promise<void>((resolve, reject) => {
+        this.#abandons.set(name, resolve);
+        this.#run(step, at).then(resolve, reject);
+      }).finally(() => this.#abandons.delete(name));
+    this.#deps.track(this.running, run);
+  }
+
+  /** The code of this step awaits something that will not end in this attempt, so drain() does not wait for it. */
+  abandon(name: string): void {
+    this.#abandons.get(name)?.();
   }
 
   /** A timer, event or approval has ended. Code that is running may have lost a race against it, and may never end. */
@@ -89,6 +103,7 @@ export class CodeRunner {
       const delayMs = retryDelayMs(error, retry, attempts, instance.ports.random);
       if (delayMs === undefined)
         return this.#deps.finish(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
+      await this.#deps.beforeRetry(name);
       const until = Math.ceil(now() + delayMs);
       await history.append([{ kind: 'retry', step: name, attempts, at: beganAt, until }]);
       return this.#deps.at(until, () => this.start(step));
