@@ -86,3 +86,19 @@ it('takes the results of all its dead subtasks that were replayed', async () => 
   for (const id of [...dead, undoTask]) await replay(id);
   expect(await result(undoTask)).toEqual({ undone: ['charge 3', 'charge 2', 'charge 1'] });
 });
+
+it('reports a step that was interrupted while it waited for a subtask', async () => {
+  await offer(
+    capability('charge').handle((_, context) => context.sleep('work', 60_000)),
+    workflow('order', (_, { step, context }) =>
+      step('pay', () => context.subtask('charge', 'charge'), { undo: () => 1 }),
+    ),
+  );
+  const id = await start('order');
+  await world.until(world.client.cancel(id));
+  const { error } = await outcome(`${id}.undo-1`);
+  expect(error).toMatchObject({
+    code: 'UNDO_INCOMPLETE',
+    message: expect.stringContaining("'pay' (it was interrupted"),
+  });
+});

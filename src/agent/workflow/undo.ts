@@ -100,7 +100,7 @@ class Compensation {
       const sinceMs = (await this.#call(() => schedules.now())) - endedAt;
       const pending: Pending[] = [];
       for (const wait of [...this.#history.progress.waits.values()]) {
-        const isOpen = wait.undo === true && !this.#missing.has(wait.step);
+        const isOpen = wait.undo === true && !this.#missing.has(wait.step) && !this.#failed.has(wait.step);
         const found = isOpen ? await this.#conclude(wait, sinceMs) : undefined;
         if (found !== undefined) pending.push(found);
       }
@@ -163,6 +163,12 @@ class Compensation {
       this.#attempt.calls.replaying(this.#task.id, key, () => step.act(key)),
     );
     this.#attempt.signal.throwIfAborted();
+    // Its code begins a step of `context`, which cannot run here. Whether it took effect is unknown, so it is reported.
+    if ('error' in ran && errorRecord(ran.error).code === 'NOT_SUPPORTED')
+      return void this.#failed.set(
+        name,
+        new Error('it was interrupted, and may have taken effect', { cause: ran.error }),
+      );
     const { agent } = this.#attempt;
     await this.#record(wait, { agent, ...('value' in ran ? undoableEnd(name, ran.value) : failedWith(ran.error)) });
   }
