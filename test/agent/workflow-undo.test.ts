@@ -99,6 +99,6 @@ it('reports a step that was interrupted while it waited for a subtask', async ()
   const { error } = await outcome(`${id}.undo-1`);
   expect(error).toMatchObject({
     code: 'UNDO_INCOMPLETE',
-    message: expect.stringContaining("'pay' (it was interrupted"),
+    message: expect.stringContaining("'pay' (It was interrupted"),
   });
 });

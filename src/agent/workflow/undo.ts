@@ -167,7 +167,7 @@ class Compensation {
     if ('error' in ran && errorRecord(ran.error).code === 'NOT_SUPPORTED')
       return void this.#failed.set(
         name,
-        new Error('it was interrupted, and may have taken effect', { cause: ran.error }),
+        NotSupported('It was interrupted, and may have taken effect', 'Check it by hand'),
       );
     const { agent } = this.#attempt;
     await this.#record(wait, { agent, ...('value' in ran ? undoableEnd(name, ran.value) : failedWith(ran.error)) });
