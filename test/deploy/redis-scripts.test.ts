@@ -236,7 +236,7 @@ describe('in a group', () => {
   });
 
   it('a replica is promoted after the password was changed', async () => {
-    const hosts = ['127.0.0.5', '127.0.0.6', '127.0.0.7'];
+    const hosts = ['127.0.0.9', '127.0.0.10', '127.0.0.11'];
     const running = new Map<string, Started>();
     /** As `docker compose up`: replaces the servers, and then the Sentinels. */
     const deploy = async (password: string): Promise<void> => {
