@@ -58,8 +58,12 @@ export function checkedWish(lock: string, options: LockOptions = {}): Omit<LockW
 export class Locks {
   readonly #instance: Instance;
   readonly #holder: LockHolder;
-  /** Tickets that were taken without a function. */
-  readonly #open = new Set<string>();
+  /** Tickets that were taken without a function, with their locks. */
+  readonly #open = new Map<string, string>();
+  /** How many calls without a function are waiting. */
+  #taking = 0;
+  /** Independent parts of a program use this client, such as the requests of a server. A caller then does not hold `#open`. */
+  #isShared = false;
 
   /** Use client.locks. */
   constructor(instance: Instance, holder: LockHolder = { priority: 2 }) {
@@ -76,8 +80,8 @@ export class Locks {
    */
   acquire<T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T>;
   /**
-   * Waits for a lock. Call release() when you are done. All locks that a client takes in this way count as those of one holder: if parts of
-   * a program work side by side, give a function instead.
+   * Waits for a lock. Call release() when you are done. In a handler, all locks taken in this way count as those of one holder. Elsewhere a
+   * second call for the same lock waits for the first, and deadlocks between such calls are then no longer detected.
    */
   acquire(lock: string, options?: LockOptions): Promise<HeldLock>;
   async acquire<T>(
@@ -101,8 +105,12 @@ export class Locks {
   }
 
   async #take(lock: string, options: LockOptions | undefined): Promise<HeldLock> {
-    const { ticket, ...held } = await this.#ask(lock, options, around.getStore() ?? []);
-    this.#open.add(ticket);
+    const asked = this.#ask(lock, options, around.getStore() ?? []);
+    this.#taking += 1;
+    const { ticket, ...held } = await asked.finally(() => {
+      this.#taking -= 1;
+    });
+    this.#open.set(ticket, lock);
     onAbort(held.signal, () => this.#open.delete(ticket));
     const release = async (): Promise<void> => {
       this.#open.delete(ticket);
@@ -112,8 +120,10 @@ export class Locks {
   }
 
   #ask(lock: string, options: LockOptions | undefined, outer: readonly string[]) {
-    const { within: own = [], workflow } = this.#holder;
-    const within = [...new Set([...own, ...(workflow?.within() ?? []), ...outer, ...this.#open])];
+    const { within: own = [], workflow, task } = this.#holder;
+    this.#isShared ||= task === undefined && (this.#taking > 0 || [...this.#open.values()].includes(lock));
+    const open = this.#isShared ? [] : this.#open.keys();
+    const within = [...new Set([...own, ...(workflow?.within() ?? []), ...outer, ...open])];
     return this.#instance.locks.acquire({ ...checkedWish(lock, options), within }, this.#holder);
   }
 

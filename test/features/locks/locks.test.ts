@@ -80,6 +80,26 @@ describe('client.locks', () => {
     expect(refused.reason).toMatchObject({ code: 'DEADLOCK', retryable: true });
   });
 
+  it('lets the requests of a server take turns with acquire() and release()', async () => {
+    const held = [await client.locks.acquire('account:1'), await client.locks.acquire('account:2')];
+    const waiting = ['account:1', 'account:2'].map((name) => client.locks.acquire(name));
+    for (const lock of held) await lock.release();
+    for (const [i, lock] of (await Promise.all(waiting)).entries()) {
+      expect(lock.token).toBeGreaterThan(held[i]!.token);
+      await lock.release();
+    }
+  });
+
+  it('detects a deadlock between two programs that use acquire() and release()', async () => {
+    const other = await connect({ memory: true, settings: client.instance.config });
+    const cross = async ({ locks }: typeof client, held: { release(): Promise<void> }, wanted: string) =>
+      locks.acquire(wanted, () => undefined).finally(() => held.release());
+    const [a, b] = [await client.locks.acquire('a:1'), await other.locks.acquire('a:2')];
+    const ends = await Promise.allSettled([cross(client, a, 'a:2'), cross(other, b, 'a:1')]);
+    expect(ends.filter(({ status }) => status === 'rejected')).toMatchObject([{ reason: { code: 'DEADLOCK' } }]);
+    await other.close();
+  });
+
   it('waits as long as it may', async () => {
     const lock = await client.locks.acquire('env:production');
     const other = await connect({ memory: true, settings: client.instance.config });
@@ -123,8 +143,6 @@ describe('client.locks', () => {
     const lock = await client.locks.acquire('env:production', { ttlMs: 50 });
     const order: string[] = [];
     lock.signal.addEventListener('abort', () => order.push(lock.signal.reason.code));
-    // All locks that a client takes without a function are those of one holder.
-    await expect(client.locks.acquire('env:production')).rejects.toMatchObject({ code: 'DEADLOCK' });
     const other = await connect({ memory: true, settings: client.instance.config });
     await other.locks.acquire('env:production', () => order.push('next'));
     expect(order).toEqual(['LOCK_LOST', 'next']);
