@@ -112,8 +112,9 @@ it.each([1, 2, 3])(
     figure(
       `${leader.name} killed: ${load.tasks.length} tasks completed once each, lost 0, ${again} run again, longest gap between completions ${Math.round(gap)} ms`,
     );
-    expect(gap).toBeLessThan(GAP_MS);
+    // First, so that a long gap does not leave the following tests without this node.
     await leader.server.restart();
+    expect(gap).toBeLessThan(GAP_MS);
     expect(await w.client.result(await w.client.submit('work'))).toBe('');
   },
   180_000,
