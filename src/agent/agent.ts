@@ -15,6 +15,8 @@ import type { Instance } from '../features/instance.js';
 import type { RegistryChange } from '../features/registry/store.js';
 import { TaskCancelled } from '../features/tasks/errors.js';
 import { rescueAll } from '../features/tasks/recovery/rescuer.js';
+import { wholeEnvironment } from '../base/process/config.js';
+import { redactorFor } from '../base/telemetry/own-secrets.js';
 import { createHandlerLog } from '../telemetry/handler-log.js';
 import { type AgentOptions, cardOf } from './agent-options.js';
 import type { Offer } from './capability.js';
@@ -73,7 +75,8 @@ export class RunningAgent {
     this.client = new Client(instance, () => this.stop());
     const { ports, config, emitter } = instance;
     const prefix = config.MUSTER_PREFIX;
-    const log = createHandlerLog(config.MUSTER_LOG_LEVEL, { component: 'handler', agent_id: id }, ports.logSink);
+    const hide = redactorFor(wholeEnvironment(), config);
+    const log = createHandlerLog(config.MUSTER_LOG_LEVEL, { component: 'handler', agent_id: id }, ports.logSink, hide);
     this.#intake = new Intake({
       instance,
       agentId: id,

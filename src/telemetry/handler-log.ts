@@ -1,5 +1,6 @@
-// The log for handlers: writes JSON lines to stderr, with the ids of task and trace. Pino is loaded with the first
-// line. A log call never throws, whatever its arguments are: it would fail the task that made it.
+// The log for handlers: writes JSON lines to stderr, with the ids of task and trace, and passes them on for storage.
+// Pino is loaded with the first line. A log call never throws, whatever its arguments are: it would fail the task that
+// made it.
 import { format, types } from 'node:util';
 import { errorMessage } from '../base/errors/record.js';
 import type { LogSink } from '../base/telemetry/log-sink.js';
@@ -29,41 +30,83 @@ export interface LogSubject {
   readonly [field: string]: unknown;
 }
 
-export interface HandlerLog extends Log {
-  /** A log whose lines also have these fields. */
-  about(subject: LogSubject): Log;
-}
-
-interface Line {
+/** A line without secrets. */
+export interface HandlerLine {
+  readonly level: Severity;
   readonly message: string;
   readonly fields: object;
 }
 
-/** `level`: MUSTER_LOG_LEVEL. `fields`: added to every line. `also`: gets every line too. */
-export function createHandlerLog(level: string, fields: Readonly<Record<string, string>>, also?: LogSink): HandlerLog {
+/** A second destination for the lines of one subject, with a level of its own. */
+export interface LineKeeper {
+  accepts(level: Severity): boolean;
+  /** Must not throw. */
+  keep(line: HandlerLine): void;
+}
+
+export interface HandlerLog extends Log {
+  /** A log whose lines also have these fields. */
+  about(subject: LogSubject, keeper?: LineKeeper): Log;
+}
+
+type Line = Omit<HandlerLine, 'level'>;
+type Hide = (text: string) => string;
+
+const WEIGHT: Readonly<Record<string, number>> = { trace: 0, debug: 1, info: 2, warn: 3, error: 4, silent: 5 };
+
+const logOf = (write: (severity: Severity, args: readonly unknown[]) => void): Log => ({
+  debug: (...args: unknown[]) => write('debug', args),
+  info: (...args: unknown[]) => write('info', args),
+  warn: (...args: unknown[]) => write('warn', args),
+  error: (...args: unknown[]) => write('error', args),
+});
+
+/** A log that ignores the calls made while `isMuted()`. */
+export const mutedWhile = (isMuted: () => boolean, log: Log): Log =>
+  logOf((severity, args) => isMuted() || Reflect.apply(log[severity], undefined, args));
+
+/**
+ * `level`: MUSTER_LOG_LEVEL. `fields`: added to every line. `also`: gets every line of stderr too. `hide`: removes the
+ * secrets from a string.
+ */
+export function createHandlerLog(
+  level: string,
+  fields: Readonly<Record<string, string>>,
+  also?: LogSink,
+  hide: Hide = redactText,
+): HandlerLog {
   let logger: import('pino').Logger | undefined;
 
-  function write(severity: Severity, { traceparent, ...subject }: LogSubject, args: readonly unknown[]): void {
-    if (level === 'silent') return;
+  function print(line: HandlerLine, { traceparent, ...subject }: LogSubject): void {
     logger ??= openLogger(level, also);
-    if (!logger.isLevelEnabled(severity)) return;
     const common = { ...fields, ...subject, trace_id: traceIdOf(traceparent) };
     try {
-      const line = lineOf(args);
-      logger[severity]({ ...common, ...shownFields(line.fields) }, redactText(line.message));
+      logger[line.level]({ ...common, ...withoutOwnNames(line.fields) }, line.message);
     } catch (error) {
-      const message = args.find((arg) => typeof arg === 'string') ?? '';
-      logger[severity]({ ...common, unreadable_fields: redactText(errorMessage(error)) }, redactText(message));
+      logger[line.level]({ ...common, unreadable_fields: hide(errorMessage(error)) }, line.message);
     }
   }
 
-  const about = (subject: LogSubject): Log => ({
-    debug: (...args: unknown[]) => write('debug', subject, args),
-    info: (...args: unknown[]) => write('info', subject, args),
-    warn: (...args: unknown[]) => write('warn', subject, args),
-    error: (...args: unknown[]) => write('error', subject, args),
-  });
+  const about = (subject: LogSubject, keeper?: LineKeeper): Log =>
+    logOf((severity, args) => {
+      const isPrinted = WEIGHT[severity]! >= WEIGHT[level]!;
+      const isKept = keeper?.accepts(severity) === true;
+      if (!isPrinted && !isKept) return;
+      const line = { level: severity, ...redactedLine(args, hide) };
+      if (isPrinted) print(line, subject);
+      if (isKept) keeper.keep(line);
+    });
   return { ...about({}), about };
+}
+
+function redactedLine(args: readonly unknown[], hide: Hide): Line {
+  try {
+    const { message, fields } = lineOf(args, hide);
+    return { message: hide(message), fields: toFields(redact(fields, hide)) };
+  } catch (error) {
+    const message = args.find((arg) => typeof arg === 'string') ?? '';
+    return { message: hide(message), fields: { unreadable_fields: hide(errorMessage(error)) } };
+  }
 }
 
 function openLogger(level: string, also: LogSink | undefined): import('pino').Logger {
@@ -81,20 +124,20 @@ function openLogger(level: string, also: LogSink | undefined): import('pino').Lo
   );
 }
 
-function lineOf([first, ...rest]: readonly unknown[]): Line {
+function lineOf([first, ...rest]: readonly unknown[], hide: Hide): Line {
   if (typeof first === 'string') {
     const [second] = rest;
     const isFields = typeof second === 'object' || !PLACEHOLDER.test(first);
     if (rest.length <= 1 && isFields) return { message: first, fields: toFields(second) };
-    return { message: formatted([first, ...rest]), fields: {} };
+    return { message: formatted([first, ...rest], hide), fields: {} };
   }
-  const message = rest.length > 0 ? formatted(rest) : isError(first) ? errorMessage(first) : '';
+  const message = rest.length > 0 ? formatted(rest, hide) : isError(first) ? errorMessage(first) : '';
   return { message, fields: toFields(first) };
 }
 
 /** Objects are redacted before formatting, while their field names are still available. */
-const formatted = (parts: readonly unknown[]): string =>
-  format(...parts.map((part) => (typeof part === 'object' ? redact(part) : part)));
+const formatted = (parts: readonly unknown[], hide: Hide): string =>
+  format(...parts.map((part) => (typeof part === 'object' ? redact(part, hide) : part)));
 
 const isError = (value: unknown): boolean => types.isNativeError(value) || value instanceof Error;
 
@@ -105,7 +148,7 @@ function toFields(given: unknown): object {
 }
 
 /** Renames fields that collide with the reserved ones, since a JSON parser would keep only the second value. */
-function shownFields(fields: object): object {
+function withoutOwnNames(fields: object): object {
   const entries = Object.entries(fields).map(([name, value]) => [OWN.has(name) ? `${name}_` : name, value]);
-  return redact(Object.fromEntries(entries)) as object;
+  return Object.fromEntries(entries);
 }

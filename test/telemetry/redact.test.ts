@@ -1,5 +1,6 @@
 // Secrets are hidden in every output, in any spelling of their name and any format.
 import fc from 'fast-check';
+import { redactorFor } from '../../src/base/telemetry/own-secrets.js';
 import { redact, redactPayload, redactText } from '../../src/base/telemetry/redact.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
 import { createEmitter } from '../../src/features/emitter.js';
@@ -78,6 +79,8 @@ it.each([
   '{"auth":"ann:hunter2"}',
   "credentials: { user: 'ann', key: 'hunter2' }",
   '<Password>hunter2</Password>',
+  'rejected eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.hunter2',
+  ...['hf_', 'gsk_', 'xai-', 'AIza', 'whsec_', 'mst_0123456789_'].map((prefix) => `with ${prefix}${'Ahunter2'.repeat(5)}`),
 ])('hides the secret in %j', (text) => {
   const shown = redactText(text);
   expect(shown).not.toContain('hunter2');
@@ -95,6 +98,7 @@ it.each([
   'docker login --password-stdin registry.example.test',
   '# pass: 12, bypass: none, author: ann',
   'PARTITION_KEY=orders',
+  'npm_package_devDependencies_typescript_eslint_parser',
   'docker run -u 1000:1000 image',
   '{"tokens":{"spent":1,"limit":10}}',
 ])('keeps %j', (text) => {
@@ -110,6 +114,47 @@ it('hides credentials in the options of HTTP and mail clients', () => {
   expect(redact({ pass: 12, fail: 0 })).toEqual({ pass: 12, fail: 0 });
 });
 
+it.each<[string, unknown]>([
+  ['a Map', new Map([['password', 'hunter2']])],
+  ['a Set', new Set(['password=hunter2'])],
+  ['Headers', new Headers({ authorization: 'hunter2' })],
+  ['a list of headers', [['x-api-key', 'hunter2']]],
+  ['a list of variables', [{ name: 'DB_PASSWORD', value: 'hunter2' }]],
+  ['the name of a field', { 'https://ann:hunter2@example.test': 1 }],
+  ['a field named __proto__', JSON.parse('{"__proto__":{"secret":"hunter2"}}')],
+  ['a field named tokens', { tokens: { refresh: 'hunter2' } }],
+])('hides the secret in %s', (_, value) => {
+  const shown = JSON.stringify(redact({ value }));
+  expect(shown).not.toContain('hunter2');
+  expect(shown).toContain('[redacted]');
+});
+
+it('shows only the size of binary data', () => {
+  expect(redact({ body: Buffer.from('password=hunter2') })).toEqual({ body: '[16 bytes]' });
+});
+
+it('hides the secrets of the process by value, in any spelling', () => {
+  const value = fc.stringMatching(/^Z9[A-Za-z0-9/+"\\%$&@ ]{6,20}z$/);
+  fc.assert(
+    fc.property(value, fc.constantFrom('STRIPE_KEY', 'MUSTER_PASSWORD', 'GH_TOKEN', 'DB'), (value, name) => {
+      const hide = redactorFor({ [name]: name === 'DB' ? `pg://ann:${encodeURIComponent(value)}@db/a` : value });
+      for (const spelt of [value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)])
+        for (const before of ['sent ', 'password=']) expect(hide(`${before}${spelt} twice`)).toBe(`${before}[redacted] twice`);
+    }),
+  );
+});
+
+it('keeps the values of variables that only resemble secrets', () => {
+  const variables = {
+    PWD: __dirname,
+    SECRET_NAME: 'production',
+    MAX_TOKENS: '10000000',
+    AMQP_URL: 'amqp://guest:guest@localhost',
+  };
+  const text = `a guest in production read 10000000 files of ${__dirname}`;
+  expect(redactorFor(variables)(text)).toBe(text);
+});
+
 it('takes linear time for a long list of URLs with ports', () => {
   const text = 'http://a:1,'.repeat(20_000);
   const before = process.cpuUsage();
@@ -117,9 +162,10 @@ it('takes linear time for a long list of URLs with ports', () => {
   expect(process.cpuUsage(before).user).toBeLessThan(2_000_000);
 });
 
-it('keeps counts in payloads', () => {
+it('keeps counts in payloads and log fields', () => {
   const usage = { max_tokens: 5, tokens: { spent: 1, limit: 10 } };
   expect(redactPayload(usage)).toEqual(usage);
+  expect(redact({ ...usage, token: 123456 })).toEqual({ ...usage, token: '[redacted]' });
 });
 
 it('hides secrets in the text of events before any listener gets them', () => {

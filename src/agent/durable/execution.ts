@@ -32,6 +32,7 @@ import { Observer } from './observer.js';
 import { Overtaking } from './overtaking.js';
 import { Registrar } from './registrar.js';
 import { canOutrun, repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
+import { ReplayTracker } from './replay-tracker.js';
 import { defersTask } from './run-code.js';
 import { Sequencer } from './sequencer.js';
 import { type CodeStep, type Engine, isWork, type Step, type StepEnd, type UpdateStep, type WaitStep } from './step.js';
@@ -100,6 +101,7 @@ export class Execution implements Engine {
   readonly #nested: NestedSteps;
   #lastDelivered: Numbered<StepEntry> | undefined;
   readonly #overtaking: Overtaking;
+  readonly #replay: ReplayTracker | undefined;
   /** Steps that are being registered, created or started. */
   readonly #starting = new Set<Promise<void>>();
   readonly #outside = new Set<OutsideWait>();
@@ -121,6 +123,7 @@ export class Execution implements Engine {
     this.#view = view;
     this.#workflow = workflow;
     this.#beganAt = beganAt;
+    this.#replay = workflow && new ReplayTracker(history, host.capability);
     this.interrupted = new Promise((_, reject) => {
       this.#reject = reject;
     });
@@ -237,6 +240,11 @@ export class Execution implements Engine {
 
   get progress(): Progress {
     return this.#history.progress;
+  }
+
+  /** Whether the calling code is workflow code, outside steps, that an earlier attempt has already run. */
+  get isReplaying(): boolean {
+    return this.#replay?.isReplaying === true && !this.#isOver && this.#workflow!.enclosingStep() === undefined;
   }
 
   /** A step that was undone must take effect again, so the keys that its code passes to `context` must be new too. */
@@ -422,6 +430,7 @@ export class Execution implements Engine {
   }
 
   #start(step: Step): void {
+    this.#replay?.onStarted(step.name);
     this.#measureReplay();
     this.#overtaking.onBegan(step.name);
     if (isWork(step)) this.#time.onWorkBegan(this.now());
@@ -534,6 +543,7 @@ export class Execution implements Engine {
 
   #onDelivered(step: Numbered<StepEntry>): void {
     this.#lastDelivered = step;
+    this.#replay?.onDelivered(step);
     this.#time.onDelivered(step);
     this.#overtaking.onDelivered(step);
     if (canOutrun(step.kind)) this.#code.onOutrun();

@@ -5,6 +5,7 @@ import { NotSupported } from '../../base/errors/errors.js';
 import { splitTaskId } from '../../base/names.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Progress, StepEntry } from '../../features/workflows/history.js';
+import { mutedWhile } from '../../telemetry/handler-log.js';
 import type { Attempt } from '../attempt/attempt.js';
 import type { Context } from '../attempt/context.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
@@ -151,6 +152,7 @@ class Replayer implements Engine {
       handOff: () => this.#block(),
       spend: () => this.#block(),
       reserve: () => this.#block(),
+      log: mutedWhile(() => !this.#isOver, context.log),
       id,
       key: splitTaskId(id).key,
       dependencies: () => dependenciesOf(context.client.instance.ports.tasks, id),

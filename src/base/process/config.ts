@@ -329,6 +329,10 @@ export const settings = z.object({
     .enum(['trace', 'debug', 'info', 'warn', 'error', 'silent'])
     .default('warn')
     .meta({ description: 'Minimum level of log lines on stderr.' }),
+  MUSTER_TASK_LOG_LEVEL: z
+    .enum(['debug', 'info', 'warn', 'error', 'silent'])
+    .default('info')
+    .meta({ description: 'Minimum level of the log lines that are stored with their task. silent: store none.' }),
 });
 export type Config = Readonly<z.infer<typeof settings>>;
 
@@ -426,6 +430,9 @@ export const withoutLineEnd = (text: string): string => text.replace(/[\r\n]+$/,
 /** An environment variable that is not a setting, such as the password of a user that `muster access apply` creates. */
 export const fromEnvironment = (name: string): string | undefined =>
   withoutLineEnd(process.env[name] ?? '') || undefined;
+
+/** All environment variables, so that the secrets among them can be kept out of logs. */
+export const wholeEnvironment = (): Readonly<Record<string, string | undefined>> => process.env;
 
 /**
  * Throws for an address on another machine without TLS, since passwords and payloads would cross the network in plain

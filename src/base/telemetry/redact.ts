@@ -22,6 +22,9 @@ const SECRET_WORDS = [
   '(?:_pass|_auth|pwd)(?![\\w-])',
 ].join('|');
 const SECRET_NAME = new RegExp(SECRET_WORDS, 'i');
+/** Such as `max_tokens` and `inputTokens`. */
+const COUNT_NAME = /tokens|token[-_]?(?:count|usage)/i;
+export const isSecretName = (name: string): boolean => SECRET_NAME.test(name);
 /** The fields for a login in HTTP and mail clients. They are also ordinary words, so only their strings are hidden. */
 const LOGIN_NAME = /^(?:pass|auth)$/i;
 const LOGIN_FIELD = /(?<![\w-])((?:pass|auth)\\?["']?\s*:\s*)(?:\\".*?(?:\\"|$)|"(?:[^"\\]|\\.)*"?|'[^']*'?)/gis;
@@ -59,6 +62,9 @@ const OTHER_FORMS = [
   new RegExp(String.raw`(<[\w:-]{0,40}(?:${SECRET_WORDS})[\w-]{0,40}>)[^<]+(?=</)`, 'gi'),
   // Keys that their issuers mark with a prefix.
   /(\b)(?:sk-(?=[\w-]{0,80}\d)|[sr]k_live_|gh[opsu]_|github_pat_|glpat-|xox[abp]-)[\w-]{20,}/g,
+  /(\b)(?:(?:hf|npm|gsk|r8|whsec|mst_[0-9a-z]{10})_|(?:xai|pplx|tvly)-|AIza)(?=[\w-]{0,80}[A-Z])(?=[\w-]{0,80}\d)[\w-]{30,}/g,
+  // JSON Web Tokens.
+  /()(?<![\w-])eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]*/g,
 ];
 /** The cookies after the first one of a header. */
 const MORE_COOKIES = /(cookie\s*[=:]\s*\[redacted\])(?:; ?[\w.-]+=[^\s"';]*)+/gi;
@@ -157,29 +163,62 @@ export function redactBody(text: string): string {
 }
 
 /**
- * A deep copy of a value in which every value whose name suggests a secret is hidden. Errors become records. `copies`
- * tracks visited objects, to handle cycles.
+ * A deep copy of a value in which every value whose name suggests a secret is hidden, except counts of tokens. Errors
+ * become records. `hide` is applied to every string, including the names of fields.
  */
-export function redact(value: unknown, copies = new Map<object, unknown>()): unknown {
-  if (typeof value === 'string') return redactText(value);
-  if (typeof value !== 'object' || value === null) return value;
-  if (copies.has(value)) return copies.get(value);
-  if (types.isNativeError(value) || value instanceof Error) return redactError(errorRecord(value));
-  copies.set(value, '[Circular]');
-  const { toJSON } = value as { toJSON?: unknown };
-  if (typeof toJSON === 'function') {
-    let copy: unknown;
-    try {
-      copy = redact(toJSON.call(value), copies);
-    } catch {
-      copy = '[unreadable]';
+export function redact(value: unknown, hide: (text: string) => string = redactText): unknown {
+  // By visited object, to handle cycles.
+  const copies = new Map<object, unknown>();
+
+  function copyOf(value: unknown): unknown {
+    if (typeof value === 'string') return hide(value);
+    if (typeof value !== 'object' || value === null) return value;
+    if (copies.has(value)) return copies.get(value);
+    copies.set(value, '[Circular]');
+    const plain = toPlain(value);
+    if (plain !== value) return copies.set(value, copyOf(plain)).get(value);
+    const out = Array.isArray(value) ? [] : {};
+    copies.set(value, out);
+    const hidden = secretOfPair(value);
+    for (const [name, inner] of Object.entries(value)) {
+      const shown = name === hidden || isSecretField(name, inner) ? REDACTED : copyOf(inner);
+      // An assignment to '__proto__' would not create a field.
+      const field = { value: shown, enumerable: true, writable: true, configurable: true };
+      Object.defineProperty(out, Array.isArray(out) ? name : hide(name), field);
     }
-    copies.set(value, copy);
-    return copy;
+    return out;
   }
-  const out = (Array.isArray(value) ? [] : {}) as Record<string, unknown>;
-  copies.set(value, out);
-  for (const [name, inner] of Object.entries(value))
-    out[name] = SECRET_NAME.test(name) || isLogin(name, inner) ? REDACTED : redact(inner, copies);
-  return out;
+  return copyOf(value);
+}
+
+/** The content of an object that does not keep it in its own fields. Any other object is returned as it is. */
+function toPlain(value: object): unknown {
+  if (types.isNativeError(value) || value instanceof Error) return errorRecord(value);
+  if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) return `[${value.byteLength} bytes]`;
+  if (types.isSet(value)) return [...value];
+  const { toJSON, [Symbol.toStringTag]: tag } = value as { toJSON?: unknown; [Symbol.toStringTag]?: unknown };
+  if (types.isMap(value) || tag === 'Headers') return Object.fromEntries(value as Iterable<[string, unknown]>);
+  if (typeof toJSON !== 'function') return value;
+  try {
+    return toJSON.call(value);
+  } catch {
+    return '[unreadable]';
+  }
+}
+
+function isSecretField(name: string, value: unknown): boolean {
+  return SECRET_NAME.test(name) ? !(COUNT_NAME.test(name) && isCount(value, 3)) : isLogin(name, value);
+}
+
+const isCount = (value: unknown, depth: number): boolean =>
+  typeof value === 'number' ||
+  value === undefined ||
+  (depth > 0 && isRecord(value) && Object.values(value).every((inner) => isCount(inner, depth - 1)));
+
+/** The field that holds the secret in `['x-api-key', secret]` or `{ name: 'DB_PASSWORD', value: secret }`. */
+function secretOfPair(pair: object): string | undefined {
+  const { name, key } = pair as { name?: unknown; key?: unknown };
+  const [label, field] = Array.isArray(pair) ? [pair.length === 2 && pair[0], '1'] : [name ?? key, 'value'];
+  const isName = typeof label === 'string' && /^[\w.-]{1,100}$/.test(label);
+  return isName && isSecretField(label, Reflect.get(pair, field)) ? field : undefined;
 }

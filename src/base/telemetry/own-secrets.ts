@@ -1,0 +1,44 @@
+// Hides the secrets that this process was given, by value. Patterns (redact.ts) cannot recognize a password that is
+// logged without its name.
+import { existsSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
+import { escape as escaped, unescape as unescaped } from 'node:querystring';
+import { isSecretName, REDACTED, redactText } from './redact.js';
+
+/** Shorter values, such as 'guest', are also ordinary words. */
+const MIN_LENGTH = 8;
+/** Variables that describe a secret without holding it. */
+const ABOUT_A_SECRET = /_(?:file|path|dir|url|uri|endpoint|name|id|type|ms|tokens)$/i;
+const URL_PASSWORD = /:\/\/[^\s/?#@:]*:((?:(?!:\/\/)\S)+)@/g;
+
+type Variables = Readonly<Record<string, unknown>>;
+
+/** Returns a function like redactText() that also hides the secrets among these variables and settings. */
+export function redactorFor(...sources: readonly Variables[]): (text: string) => string {
+  let hidden: readonly string[] | undefined;
+  return (text) => {
+    hidden ??= secretsOf(sources);
+    return redactText(hidden.reduce((out, secret) => out.replaceAll(secret, REDACTED), text));
+  };
+}
+
+/** The longest first, since one secret may contain another. */
+function secretsOf(sources: readonly Variables[]): string[] {
+  const secrets = sources.flatMap((variables) => Object.entries(variables).flatMap(secretsIn));
+  const spellings = new Set(secrets.filter(({ length }) => length >= MIN_LENGTH).flatMap(spellingsOf));
+  return [...spellings].sort((a, b) => b.length - a.length);
+}
+
+function secretsIn([name, value]: readonly [string, unknown]): string[] {
+  if (typeof value !== 'string') return [];
+  const passwords = [...value.matchAll(URL_PASSWORD)].flatMap(([, password]) => [password!, unescaped(password!)]);
+  const isSecret = (isSecretName(name) || /_KEY$/.test(name)) && !ABOUT_A_SECRET.test(name);
+  // Such as PWD and GOOGLE_APPLICATION_CREDENTIALS.
+  const isFile = isSecret && isAbsolute(value) && existsSync(value);
+  return isSecret && !isFile ? [value.trim(), ...passwords] : passwords;
+}
+
+/** A secret as it appears in plain text, in JSON and in a URL. */
+function spellingsOf(secret: string): string[] {
+  return [secret, JSON.stringify(secret).slice(1, -1), escaped(secret)];
+}
