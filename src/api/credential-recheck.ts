@@ -57,6 +57,9 @@ async function accessError(
   { credentials, principal }: AuthenticatedCaller,
   operation: string,
 ) {
+  // A stream token cannot be revoked.
+  if (principal.stream !== undefined)
+    return clock.now() < principal.stream.expiresAt ? undefined : Unauthenticated('the stream token has expired');
   try {
     const why = missingPermission(await authenticator.authenticate(credentials), 'viewer');
     return why === undefined ? undefined : Forbidden(`'${operation}'`, why);

@@ -1,11 +1,12 @@
 // Live fleet events for both transports: server-sent events (routes/events.ts) and WebSocket (event-socket.ts).
-import { Readable } from 'node:stream';
+import type { Readable } from 'node:stream';
 import { z } from 'zod';
 import { NotSupported } from '../base/errors/errors.js';
 import { Overloaded } from '../base/errors/http-errors.js';
 import { MusterError } from '../base/errors/muster-error.js';
 import { errorRecord } from '../base/errors/record.js';
 import { eventId, isTopicPattern, name, runId, taskId } from '../base/names.js';
+import { KEEPALIVE_MS, sseBody } from '../base/net/sse.js';
 import type { Clock } from '../base/time/clock.js';
 import type { Authenticator } from '../features/access/store.js';
 import { AutonomyCounter } from '../features/autonomy/counter.js';
@@ -20,13 +21,8 @@ import { type FeedSelector, feedSelector, type TreeFeedFilter } from '../feature
 import { ThroughputCounter } from '../features/throughput/counter.js';
 import { type AuthenticatedCaller, whileAllowed } from './credential-recheck.js';
 
-/**
- * An SSE stream that is idle for this long sends a comment with the id of the last event read. Some proxies close
- * connections after a minute of silence, and the id lets a reconnecting browser resume.
- */
-const KEEPALIVE_MS = 15_000;
-/** An SSE client that has read nothing for this long is disconnected. */
-const STALLED_MS = 60_000;
+/** Stream tokens go to untrusted browsers, and one of them must not use up MUSTER_API_STREAMS. */
+const MAX_STREAMS_OF_TOKEN = 10;
 
 const topicPattern = z
   .string()
@@ -67,6 +63,8 @@ export interface LiveEvents {
    * event feed is disabled.
    */
   open(kind: StreamKind, caller: AuthenticatedCaller, signal: AbortSignal): AbortSignal;
+  /** Like open(), for a stream that does not read the event feed. `operation` names it in error messages. */
+  admit(operation: string, caller: AuthenticatedCaller, signal: AbortSignal): AbortSignal;
   /** The position of a new reader. Rejects with STORE_UNAVAILABLE. */
   place(after: string | undefined): Promise<FeedPlace>;
   /** Rejects with STORE_UNAVAILABLE. */
@@ -107,18 +105,32 @@ export async function openLiveEvents(
   counter.start();
   autonomy.start();
   const counts = { sse: 0, websocket: 0 };
+  /** The open streams of each stream token. */
+  const ofTokens = new Map<string, number>();
+  const admit = (kind: StreamKind, operation: string, caller: AuthenticatedCaller, signal: AbortSignal) => {
+    const { id, stream } = caller.principal;
+    if (counts.sse + counts.websocket >= most) throw Overloaded('event streams', most);
+    if (stream !== undefined && ofTokens.get(id) === MAX_STREAMS_OF_TOKEN)
+      throw Overloaded('streams of this token', MAX_STREAMS_OF_TOKEN);
+    if (signal.aborted) return signal;
+    const count = (change: 1 | -1): void => {
+      counts[kind] += change;
+      if (stream === undefined) return;
+      const open = (ofTokens.get(id) ?? 0) + change;
+      if (open === 0) ofTokens.delete(id);
+      else ofTokens.set(id, open);
+    };
+    count(1);
+    signal.addEventListener('abort', () => count(-1));
+    return whileAllowed({ authenticator, clock }, caller, operation, signal);
+  };
   return {
     clock,
     open(kind, caller, signal) {
       if (collector === undefined) throw NotSupported('The event feed is disabled', 'Set MUSTER_FEED_LENGTH');
-      if (counts.sse + counts.websocket >= most) throw Overloaded('event streams', most);
-      if (signal.aborted) return signal;
-      counts[kind] += 1;
-      signal.addEventListener('abort', () => {
-        counts[kind] -= 1;
-      });
-      return whileAllowed({ authenticator, clock }, caller, OPERATIONS[kind], signal);
+      return admit(kind, OPERATIONS[kind], caller, signal);
     },
+    admit: (operation, caller, signal) => admit('sse', operation, caller, signal),
     streams: () => ({ open: counts, most }),
     place: (after) => feed.place(after ?? 'now'),
     selector: (filter) => feedSelector({ ports, emitter }, filter),
@@ -143,12 +155,8 @@ export function gapText({ reason, from, to }: FeedGap): string {
  */
 export function sseStream(live: LiveEvents, place: FeedPlace, select: FeedSelector, signal: AbortSignal): Readable {
   const { clock } = live;
-  const closed = new AbortController();
-  const ended = AbortSignal.any([signal, closed.signal]);
-  /** When the chunk that the client is reading was produced; undefined while the client waits. */
-  let yieldedAt: number | undefined;
-  let cancel = (): void => undefined;
-  async function* texts(): AsyncGenerator<string> {
+  async function* texts(closed: AbortSignal): AsyncGenerator<string> {
+    const ended = AbortSignal.any([signal, closed]);
     let lastAt = clock.monotonic();
     let after = place.after;
     // Start with an id, so that a browser that disconnects before the first event resumes from here. Omit it if a gap
@@ -162,27 +170,13 @@ export function sseStream(live: LiveEvents, place: FeedPlace, select: FeedSelect
       const text = news.kind === 'gap' ? message(after, GAP, gapText(news.gap)) : events;
       if (text === '' && clock.monotonic() - lastAt < KEEPALIVE_MS) continue;
       lastAt = clock.monotonic();
-      yieldedAt = lastAt;
       yield text === '' ? `: quiet\nid: ${after}\n\n` : text;
-      yieldedAt = undefined;
     }
     yield signal.reason instanceof MusterError
       ? `event: ${ENDED}\ndata: ${endedText(signal.reason, after)}\n\n`
       : `: the API is stopping; resume after ${after}\n\n`;
   }
-  const stream = Readable.from(texts(), { objectMode: false, highWaterMark: 65_536 });
-  const checkStalled = (): void => {
-    cancel = clock.after(KEEPALIVE_MS, () => {
-      if (yieldedAt !== undefined && clock.monotonic() - yieldedAt > STALLED_MS) stream.destroy();
-      else checkStalled();
-    });
-  };
-  checkStalled();
-  stream.once('close', () => {
-    cancel();
-    closed.abort();
-  });
-  return stream;
+  return sseBody(clock, texts, { keepAlive: false });
 }
 
 function endedText(error: MusterError, after: string): string {

@@ -58,6 +58,8 @@ interface Common {
   readonly description?: string;
   /** The role a caller needs. 'anyone': no credentials are needed. */
   readonly role: Role | 'anyone';
+  /** A stream token replaces the role. The handler must then check its scope; see stream-token.ts. */
+  readonly acceptsStreamToken?: true;
   /** The request headers it reads, with their descriptions. */
   readonly headers?: Readonly<Record<string, string>>;
   /** The content type of the request body. Default: application/json. Other types reach the handler as a stream. */

@@ -15,8 +15,10 @@ import type { Client } from '../client/client.js';
 import type { Principal } from '../features/access/contract.js';
 import { allowedCapabilities, forbiddenCapability, missingPermission } from '../features/access/rules.js';
 import type { Authenticator } from '../features/access/store.js';
+import { holderOf } from '../features/access/stream-tokens.js';
 import { callerOf, originOf } from './actor.js';
 import { addBodyParsers, JSON_TYPE } from './body-parsers.js';
+import { allowOrigins } from './cors.js';
 import { toMusterError } from './problem.js';
 import { redactFor } from './redact-response.js';
 import { onRequestEnd } from './request-end.js';
@@ -24,6 +26,7 @@ import { onBodyTimeout, parserError, RECEIVE_TIMEOUT_MS } from './request-timeou
 import type { Call, Route, RouteResponse } from './route.js';
 import { checkBodyType, refuseSocket, sendProblem, sendResponse } from './send-response.js';
 import type { Services } from './services.js';
+import { streamTokenOf } from './stream-token.js';
 import { UpgradeFilter } from './upgrade-requests.js';
 
 export interface ServerDeps {
@@ -82,6 +85,8 @@ export async function createServer(deps: ServerDeps): Promise<FastifyInstance> {
   });
   const server = new Server(deps, app);
   addBodyParsers(app, deps.client.instance.ports.clock);
+  // First, so that error responses also carry its headers.
+  await allowOrigins(app, config.MUSTER_API_CORS_ORIGINS);
   app.addHook('onRequest', (request, reply) => server.authenticate(request, reply));
   await app.register(rateLimit, {
     max: config.MUSTER_API_RATE === 0 ? Number.MAX_SAFE_INTEGER : config.MUSTER_API_RATE,
@@ -151,7 +156,11 @@ class Server {
     if (route.role === 'anyone') return;
     try {
       const { headers, ip } = request;
-      state.principal = await this.#deps.authenticator.authenticate({ headers, address: ip });
+      const credentials = { headers, address: ip };
+      const token = route.acceptsStreamToken === true ? streamTokenOf(credentials, request.query) : undefined;
+      state.principal = await (token === undefined
+        ? this.#deps.authenticator.authenticate(credentials)
+        : holderOf(this.#deps.client.instance.ports, token));
     } catch (error) {
       // Thrown in beforeBody(), after the rate limiter has counted the request, which throttles key guessing.
       state.authError = error;
@@ -300,7 +309,8 @@ function watchDelivery(request: FastifyRequest, reply: FastifyReply, { onUndeliv
 }
 
 /** Throws FORBIDDEN. `agent`: the agent that the request acts for. */
-function requirePermission({ id, role }: Route, principal: Principal, agent?: string): void {
+function requirePermission({ id, role, acceptsStreamToken }: Route, principal: Principal, agent?: string): void {
+  if (acceptsStreamToken === true && principal.stream !== undefined) return;
   const why = role === 'anyone' ? undefined : missingPermission(principal, role, agent);
   if (why !== undefined) throw Forbidden(`'${id}'`, why);
 }

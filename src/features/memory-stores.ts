@@ -4,6 +4,7 @@
 
 import { MemoryBroker } from '../base/bus/memory/broker.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
+import { MemoryStreamTokenStore } from './access/memory-store.js';
 import { MemoryAuditStore, type RegistryView } from './audit/memory-store.js';
 import type { AuditStore } from './audit/store.js';
 import { MemoryAutonomyStore } from './autonomy/memory-store.js';
@@ -55,6 +56,7 @@ export class MemoryWorld {
   readonly sessions: MemorySessionStore;
   readonly graphs: MemoryGraphStore;
   readonly journal: MemoryJournal;
+  readonly streamTokens: MemoryStreamTokenStore;
   readonly votes: MemoryVoteStore;
   readonly syncs: MemorySyncStore;
   readonly workflows: MemoryWorkflowStore;
@@ -106,6 +108,7 @@ export class MemoryWorld {
     this.sessions = new MemorySessionStore(this.clock, this.agents, retention);
     this.graphs = new MemoryGraphStore(this.clock, retention);
     this.journal = new MemoryJournal(this.clock);
+    this.streamTokens = new MemoryStreamTokenStore(this.clock);
     this.votes = new MemoryVoteStore(this.clock, retention);
     this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
@@ -164,6 +167,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     sessions: world.sessions,
     graphs: world.graphs,
     journal: world.journal,
+    streamTokens: world.streamTokens,
     votes: world.votes,
     syncs: world.syncs,
     workflows: world.workflows,

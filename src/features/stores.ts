@@ -3,6 +3,7 @@ import type { Redis } from 'ioredis';
 import type { Bus } from '../base/bus/port.js';
 import type { Postgres } from '../base/postgres/client.js';
 import type { Config } from '../base/process/config.js';
+import type { StreamTokenStore } from './access/store.js';
 import type { AuditStore } from './audit/store.js';
 import type { RiskStore } from './autonomy/risk/store.js';
 import type { RoutingStore } from './autonomy/routing/store.js';
@@ -60,6 +61,7 @@ export interface Stores {
   readonly sessions: SessionStore;
   readonly graphs: GraphStore;
   readonly journal: Journal;
+  readonly streamTokens: StreamTokenStore;
   readonly votes: VoteStore;
   readonly syncs: SyncStore;
   readonly workflows: WorkflowStore;
@@ -183,6 +185,11 @@ export function redisStores(connections: StoreConnections): Stores {
     journal: atFirstUse(() => {
       const { RedisJournal } = require('./journal/redis-store.js') as typeof import('./journal/redis-store.js');
       return new RedisJournal(redis, keys);
+    }),
+    streamTokens: atFirstUse(() => {
+      const { RedisStreamTokenStore } =
+        require('./access/redis-stream-tokens.js') as typeof import('./access/redis-stream-tokens.js');
+      return new RedisStreamTokenStore(redis, keys);
     }),
     votes: atFirstUse(() => {
       const { RedisVoteStore } = require('./votes/redis-store.js') as typeof import('./votes/redis-store.js');

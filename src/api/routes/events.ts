@@ -2,6 +2,7 @@
 
 import { InvalidInput } from '../../base/errors/errors.js';
 import { UpgradeRequired } from '../../base/errors/http-errors.js';
+import { UNBUFFERED } from '../../base/net/sse.js';
 import { validate } from '../../base/validation/validate.js';
 import { eventQuery, socketQuery, sseStream } from '../live-events.js';
 import { type Route, route } from '../route.js';
@@ -27,10 +28,8 @@ export const eventRoutes: readonly Route[] = [
     async handle({ services: { live }, query, headers, address, principal, signal }) {
       const { after, ...filter } = withLastEventId(headers['last-event-id'], query);
       const allowed = live.open('sse', { principal, credentials: { headers, address } }, signal);
-      // Otherwise nginx buffers the response, and events arrive late.
-      const unbuffered = { 'x-accel-buffering': 'no' };
       const [place, select] = await Promise.all([live.place(after), live.selector(filter)]);
-      return { status: 200, headers: unbuffered, body: sseStream(live, place, select, allowed) };
+      return { status: 200, headers: UNBUFFERED, body: sseStream(live, place, select, allowed) };
     },
   }),
   route({

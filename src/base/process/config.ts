@@ -40,6 +40,12 @@ const hosts = (description: string) =>
     .default('')
     .meta({ description });
 
+/** Browsers send the origin in its canonical form, so any other spelling would never match. */
+const isOrigin = (text: string): boolean =>
+  /^https?:\/\/[^*]+$/.test(text) && URL.canParse(text) && new URL(text).origin === text;
+const areOrigins = (text: string): boolean =>
+  text === '' || text === '*' || text.split(',').every((one) => isOrigin(one.trim()));
+
 /** Parsed by readCapabilities() in names.ts. */
 const capabilities = z
   .string()
@@ -305,8 +311,14 @@ export const settings = z.object({
     .default('127.0.0.1')
     .meta({ description: 'Address the HTTP API listens on.' }),
   MUSTER_API_STREAMS: number(500, 1, 100_000).meta({
-    description: 'Maximum concurrent live event streams (docs/integrations/live-events.md) per API process.',
+    description: 'Maximum concurrent streams of live events and task output per API process.',
   }),
+  MUSTER_API_CORS_ORIGINS: z
+    .string()
+    .max(4000)
+    .refine(areOrigins, "must be '*', or comma-separated origins without a path, such as https://app.example")
+    .default('')
+    .meta({ description: 'Origins whose web pages may call the HTTP API, separated by commas; `*`: any origin.' }),
   MUSTER_API_RATE: number(6000, 0, 10_000_000).meta({
     description: 'Requests per minute for each principal or unauthenticated address, per API process; 0: unlimited.',
   }),

@@ -8,6 +8,7 @@ import type { MusterError } from '../errors/muster-error.js';
 export const OPTIONAL_PACKAGES = {
   'Serving metrics': ['prom-client'],
   'The HTTP API': ['fastify', '@fastify/rate-limit', 'light-my-request', 'prom-client'],
+  'Cross-origin requests to the HTTP API': ['@fastify/cors'],
   'Live events over WebSocket': ['ws'],
   'The MCP server': ['@modelcontextprotocol/server', '@modelcontextprotocol/node'],
   'Signing in with tokens of an identity provider': ['fast-jwt'],

@@ -58,7 +58,7 @@ const OTHER_FORMS = [
   /(\s(?:-u|--user)[ =]["']?[^\s:"']{1,100}:)(?!\d+(?:\s|$))[^\s"']+/g,
   new RegExp(String.raw`(<[\w:-]{0,40}(?:${SECRET_WORDS})[\w-]{0,40}>)[^<]+(?=</)`, 'gi'),
   // Keys that their issuers mark with a prefix.
-  /(\b)(?:sk-(?=[\w-]{0,80}\d)|[sr]k_live_|gh[opsu]_|github_pat_|glpat-|xox[abp]-)[\w-]{20,}/g,
+  /(\b)(?:sk-(?=[\w-]{0,80}\d)|[sr]k_live_|gh[opsu]_|github_pat_|glpat-|xox[abp]-|mss_)[\w-]{20,}/g,
 ];
 /** The cookies after the first one of a header. */
 const MORE_COOKIES = /(cookie\s*[=:]\s*\[redacted\])(?:; ?[\w.-]+=[^\s"';]*)+/gi;

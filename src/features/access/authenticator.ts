@@ -9,6 +9,7 @@ import { TooManyFailures, Unauthenticated } from './errors.js';
 import type { KeyRecord, KeyStore } from './redis-store.js';
 import { isSecretOf, parseKey } from './secret.js';
 import type { Authenticator, Credentials } from './store.js';
+import { isStreamToken } from './stream-tokens.js';
 import { Throttle } from './throttle.js';
 import type { Tokens } from './tokens.js';
 
@@ -109,6 +110,7 @@ export class Access implements Authenticator {
 
   async #byToken(bearer: string): Promise<Principal> {
     const { tokens } = this.#deps;
+    if (isStreamToken(bearer)) throw Unauthenticated('a stream token opens only the output stream of its task');
     if (tokens === undefined)
       throw Unauthenticated('the credentials are not an API key, and no token issuer is set (MUSTER_OIDC_ISSUER)');
     return tokens.principal(bearer);
@@ -151,7 +153,8 @@ function endOf({ digest, previous, expires_at }: KeyRecord, secret: string): num
   return known.length === 0 ? undefined : Math.min(...known);
 }
 
-function bearerOf({ headers }: Credentials): string | undefined {
+/** Throws UNAUTHENTICATED if the header is malformed. */
+export function bearerOf({ headers }: Credentials): string | undefined {
   const given = headers.authorization;
   if (given === undefined) return undefined;
   const bearer = typeof given === 'string' ? /^bearer +([^\s]+)$/i.exec(given)?.[1] : undefined;

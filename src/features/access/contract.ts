@@ -33,6 +33,18 @@ export interface Principal {
   readonly expiresAt?: number;
   /** The capabilities that the agent may offer. undefined: any. */
   readonly capabilities?: readonly string[];
+  /** Set for the holder of a stream token, who has no role. */
+  readonly stream?: StreamGrant;
+}
+
+/** What a stream token opens. */
+export interface StreamGrant {
+  readonly task: string;
+  /** When the task was submitted. Its id may be used again after the task has been deleted. */
+  readonly submittedAt: string;
+  readonly tree: boolean;
+  /** In ms since 1970. */
+  readonly expiresAt: number;
 }
 
 /** The agents that may change an object. Operators may change every object. */

@@ -1,5 +1,5 @@
-// The authentication interface, which identifies the sender of a request.
-import type { Principal } from './contract.js';
+// The authentication interface, which identifies the sender of a request, and the store of stream tokens.
+import type { Principal, StreamGrant } from './contract.js';
 
 /** The parts of a request that identify its sender. */
 export interface Credentials {
@@ -16,4 +16,11 @@ export interface Authenticator {
    * never contains the credentials. Fails closed with STORE_UNAVAILABLE if they cannot be verified.
    */
   authenticate(credentials: Credentials): Promise<Principal>;
+}
+
+/** The grants of stream tokens, by the token's digest. Both methods reject with STORE_UNAVAILABLE. */
+export interface StreamTokenStore {
+  /** The grant is deleted after `keepMs`. */
+  put(digest: string, grant: StreamGrant, keepMs: number): Promise<void>;
+  find(digest: string): Promise<StreamGrant | undefined>;
 }
