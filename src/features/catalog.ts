@@ -20,6 +20,8 @@ import { riskEvents } from './autonomy/risk/events.js';
 import { riskKeys } from './autonomy/risk/keys.js';
 import { routingEvents } from './autonomy/routing/events.js';
 import { routingKeys } from './autonomy/routing/keys.js';
+import * as blobErrors from './blobs/errors.js';
+import { blobKeys } from './blobs/keys.js';
 import * as breakerErrors from './breakers/errors.js';
 import { breakerEvents } from './breakers/events.js';
 import { breakerKeys } from './breakers/keys.js';
@@ -100,6 +102,7 @@ const errors = [
   accessErrors,
   voteErrors,
   budgetErrors,
+  blobErrors,
   handoffErrors,
   graphErrors,
   threadErrors,
@@ -130,6 +133,7 @@ export const KEYS = {
   ...accessKeys,
   ...voteKeys,
   ...syncKeys,
+  ...blobKeys,
   ...budgetKeys,
   ...costKeys,
   ...graphKeys,

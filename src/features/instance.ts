@@ -13,6 +13,7 @@ import { breakerRules, type Config } from '../base/process/config.js';
 import type { LogSink } from '../base/telemetry/log-sink.js';
 import type { Cancel, Clock, Names, Random } from '../base/time/clock.js';
 import type { WorkflowAudit } from './audit/audit.js';
+import type { Blobs } from './blobs/blobs.js';
 import { Breakers } from './breakers/breakers.js';
 import { limitsOf } from './breakers/capability.js';
 import { createEmitter, type Emitter } from './emitter.js';
@@ -106,6 +107,7 @@ export class Instance {
   readonly feed: EventFeed;
   readonly #registryStarted = new Memoized(() => this.#startRegistry());
   #locks: LockKeeper | undefined;
+  #blobs: Blobs | undefined;
   #offRegistry: Cancel | undefined;
   #closing: Promise<void> | undefined;
   readonly #end = new AbortController();
@@ -232,6 +234,15 @@ export class Instance {
       this.#locks = new LockKeeper({ store, clock, names, emitter, instance: id, leaseMs: config.MUSTER_LEASE_MS });
     }
     return this.#locks;
+  }
+
+  /** The blob store. Loaded lazily, because most values are small. */
+  get blobs(): Blobs {
+    if (this.#blobs === undefined) {
+      const { Blobs } = require('./blobs/blobs.js') as typeof import('./blobs/blobs.js');
+      this.#blobs = new Blobs(this.ports, this.config);
+    }
+    return this.#blobs;
   }
 
   /** Loaded lazily, because few processes run the audit. */

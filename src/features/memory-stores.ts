@@ -9,6 +9,7 @@ import type { AuditStore } from './audit/store.js';
 import { MemoryAutonomyStore } from './autonomy/memory-store.js';
 import { MemoryRiskStore } from './autonomy/risk/memory-store.js';
 import { MemoryRoutingStore } from './autonomy/routing/memory-store.js';
+import { MemoryBlobIndex, MemoryBlobStore } from './blobs/memory-store.js';
 import { MemoryBreakerStore, MemoryBreakerWorld } from './breakers/memory-store.js';
 import { MemoryBudgetStore } from './budgets/memory-store.js';
 import { MemorySyncStore } from './coordination/memory-store.js';
@@ -55,6 +56,8 @@ export class MemoryWorld {
   readonly sessions: MemorySessionStore;
   readonly graphs: MemoryGraphStore;
   readonly journal: MemoryJournal;
+  readonly blobIndex: MemoryBlobIndex;
+  readonly blobStore = new MemoryBlobStore();
   readonly votes: MemoryVoteStore;
   readonly syncs: MemorySyncStore;
   readonly workflows: MemoryWorkflowStore;
@@ -105,6 +108,7 @@ export class MemoryWorld {
     this.replays = new MemoryReplayStore(this.clock);
     this.sessions = new MemorySessionStore(this.clock, this.agents, retention);
     this.graphs = new MemoryGraphStore(this.clock, retention);
+    this.blobIndex = new MemoryBlobIndex(this.clock);
     this.journal = new MemoryJournal(this.clock);
     this.votes = new MemoryVoteStore(this.clock, retention);
     this.syncs = new MemorySyncStore(this.clock, retention);
@@ -164,6 +168,8 @@ export function memoryStores(world: MemoryWorld): Stores {
     sessions: world.sessions,
     graphs: world.graphs,
     journal: world.journal,
+    blobIndex: world.blobIndex,
+    blobStore: world.blobStore,
     votes: world.votes,
     syncs: world.syncs,
     workflows: world.workflows,

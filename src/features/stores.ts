@@ -7,6 +7,7 @@ import type { AuditStore } from './audit/store.js';
 import type { RiskStore } from './autonomy/risk/store.js';
 import type { RoutingStore } from './autonomy/routing/store.js';
 import type { AutonomyStore } from './autonomy/store.js';
+import type { BlobIndex, BlobStore } from './blobs/store.js';
 import { RedisBreakerStore } from './breakers/redis-store.js';
 import type { BreakerStore } from './breakers/store.js';
 import type { BudgetStore } from './budgets/store.js';
@@ -60,6 +61,9 @@ export interface Stores {
   readonly sessions: SessionStore;
   readonly graphs: GraphStore;
   readonly journal: Journal;
+  readonly blobIndex: BlobIndex;
+  /** Set only in memory. Otherwise MUSTER_BLOBS or the index names the store. */
+  readonly blobStore?: BlobStore;
   readonly votes: VoteStore;
   readonly syncs: SyncStore;
   readonly workflows: WorkflowStore;
@@ -179,6 +183,10 @@ export function redisStores(connections: StoreConnections): Stores {
     costs: atFirstUse(() => {
       const { RedisCostStore } = require('./costs/redis-store.js') as typeof import('./costs/redis-store.js');
       return new RedisCostStore(redis, keys);
+    }),
+    blobIndex: atFirstUse(() => {
+      const { RedisBlobIndex } = require('./blobs/redis-store.js') as typeof import('./blobs/redis-store.js');
+      return new RedisBlobIndex(redis, keys);
     }),
     journal: atFirstUse(() => {
       const { RedisJournal } = require('./journal/redis-store.js') as typeof import('./journal/redis-store.js');

@@ -29,6 +29,7 @@ const FOLDERS = [
 const FEATURES = [
   'declarations',
   'journal',
+  'blobs',
   'events',
   'breakers',
   'registry',

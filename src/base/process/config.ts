@@ -77,6 +77,17 @@ export const settings = z.object({
     })
     .optional()
     .meta({ description: 'PostgreSQL URL for workflow and graph state. Default: state is stored in Redis.' }),
+  MUSTER_BLOBS: z
+    .string()
+    .regex(
+      /^(file:\/\/\/[^?#]+|s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/(?!\.\.?(\/|$))[\w.-]+)*\/?)$/,
+      'must be file:///absolute/directory or s3://bucket/prefix',
+    )
+    .optional()
+    .meta({
+      description:
+        "Blob store for large values and artifacts: `file:///directory` or `s3://bucket/prefix`. Default: the installation's directory, if it has one.",
+    }),
   MUSTER_USER: z.string().min(1).optional().meta({
     description: 'User name for RabbitMQ and Redis, if their URLs contain no credentials.',
   }),

@@ -59,6 +59,11 @@ export async function withStoreErrors<T>(call: () => Promise<T>, what?: string):
   }
 }
 
+/** Whether the Redis user lacks a permission. */
+export function isDenied(error: unknown): boolean {
+  return error instanceof MusterError && error.message.includes(GRANT_HINT);
+}
+
 /** Whether Redis responded that it rejects writes. */
 export function rejectsWrites(error: unknown): boolean {
   return error instanceof MusterError && error.details.takes_changes === false;

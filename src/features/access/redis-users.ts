@@ -116,10 +116,11 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'routing',
     'routingModes',
     'triggers',
+    'blobLocation',
   ] as const),
 ];
-/** The subset that they may read: the last detected data loss, and why capabilities are paused. */
-const READ_ONLY: readonly KeyName[] = ['epoch', 'pauses'];
+/** The subset that they may read: the last detected data loss, why capabilities are paused, and the blob store. */
+const READ_ONLY: readonly KeyName[] = ['epoch', 'pauses', 'blobLocation'];
 const CHANNELS: readonly KeyName[] = [
   'instanceChannel',
   'registryChannel',

@@ -1,0 +1,170 @@
+// The blobs of an installation, as one process uses them: finds the store, verifies that it is the installation's, and
+// checks everything that it reads against its reference.
+import { createHash } from 'node:crypto';
+import { InvalidInput } from '../../base/errors/errors.js';
+import { RUN_PATTERN, show } from '../../base/names.js';
+import type { Config } from '../../base/process/config.js';
+import { isDenied } from '../../base/redis/store-errors.js';
+import { randomName } from '../../base/time/clock.js';
+import type { Stores } from '../stores.js';
+import { type BlobContent, type BlobRef, blobRef, rootOfBlob } from './contract.js';
+import { BlobCorrupt, BlobMissing, BlobStoreMismatch, NoBlobStore } from './errors.js';
+import { openBlobStore } from './open.js';
+import type { BlobIndex, BlobLocation, BlobStore } from './store.js';
+
+const MARKER = 'This folder holds the blobs of a Muster installation. Keep this file with them.\n';
+const markerKey = (id: string): string => `${id}/store.txt`;
+
+/** A store that has the marker of the installation. */
+export interface VerifiedStore {
+  readonly store: BlobStore;
+  readonly location: BlobLocation;
+}
+
+export class Blobs {
+  readonly #index: BlobIndex;
+  readonly #config: Config;
+  /** The store in memory, or that of MUSTER_BLOBS once it is opened. */
+  #own: BlobStore | undefined;
+
+  constructor({ blobIndex, blobStore }: Pick<Stores, 'blobIndex' | 'blobStore'>, config: Config) {
+    this.#index = blobIndex;
+    this.#own = blobStore;
+    this.#config = config;
+  }
+
+  /**
+   * Whether this process has a store: MUSTER_BLOBS is set, or the installation has a directory that this process sees.
+   * Without MUSTER_BLOBS it reads from Redis, so call it only for a value that is large.
+   */
+  async available(): Promise<boolean> {
+    if (this.#ownStore() !== undefined) return true;
+    try {
+      await this.verify();
+      return true;
+    } catch (error) {
+      const { code } = error as { code?: unknown };
+      // A Redis user that predates blobs may not read the location.
+      if (code === NoBlobStore.code || code === BlobStoreMismatch.code || isDenied(error)) return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Stores a blob, which is deleted with the tree `root`. The tree need not exist yet. Every call stores a new blob.
+   * Rejects with NO_BLOB_STORE, BLOB_STORE_MISMATCH or STORE_UNAVAILABLE, or with the error of a stream.
+   */
+  async put(root: string, content: BlobContent): Promise<BlobRef> {
+    if (!RUN_PATTERN.test(root)) throw InvalidInput('The root of a blob', `${show(root)} is not the id of a run`);
+    const { store, location } = await this.verify();
+    const blob = `${location.id}/${root}/${randomName(20)}`;
+    await this.#index.add(root, blob);
+    const hash = createHash('sha256');
+    let size = 0;
+    async function* measured(): AsyncGenerator<Uint8Array> {
+      for await (const chunk of chunksOf(content)) {
+        hash.update(chunk);
+        size += chunk.length;
+        yield chunk;
+      }
+    }
+    await store.put(blob, measured());
+    return { blob, size, sha256: hash.digest('hex') };
+  }
+
+  /** The whole content. Rejects with BLOB_MISSING, BLOB_CORRUPT, or an error of the store as put() does. */
+  async read(ref: BlobRef): Promise<Buffer> {
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of await this.stream(ref)) chunks.push(chunk);
+    return Buffer.concat(chunks);
+  }
+
+  /** The content in chunks. The last chunk follows the check, so a reader never receives all of a corrupt blob. */
+  async stream(ref: BlobRef): Promise<AsyncIterable<Uint8Array>> {
+    if (!blobRef.safeParse(ref).success)
+      throw InvalidInput('The reference to a blob', "it needs the fields 'blob', 'size' and 'sha256', unchanged");
+    const store = this.#ownStore() ?? this.#discover(await this.#index.location());
+    const chunks = await store.get(ref.blob);
+    if (chunks !== undefined) return checked(chunks, ref, store.url);
+    // The blob may exist in the store that the other processes see.
+    await this.verify();
+    throw BlobMissing(ref.blob, store.url);
+  }
+
+  /** A reference to the same content that lives as long as the tree `root`. */
+  async copy(ref: BlobRef, root: string): Promise<BlobRef> {
+    return rootOfBlob(ref) === root ? ref : this.put(root, { [Symbol.asyncIterator]: () => this.#chunks(ref) });
+  }
+
+  /**
+   * The store, after checking that it is the installation's. The first process with MUSTER_BLOBS makes its store the
+   * installation's. Nothing is cached, since a mount may disappear and Redis may lose its data.
+   */
+  async verify(): Promise<VerifiedStore> {
+    const own = this.#ownStore();
+    const location = (await this.#index.location()) ?? (await this.#register(own));
+    const store = own ?? this.#discover(location);
+    const marker = await store.get(markerKey(location.id));
+    if (marker === undefined)
+      throw BlobStoreMismatch(
+        location.url,
+        `${store.url}, as this process sees it, lacks the file ${this.#config.MUSTER_PREFIX}/${markerKey(location.id)}`,
+      );
+    for await (const _ of marker);
+    return { store, location };
+  }
+
+  async *#chunks(ref: BlobRef): AsyncGenerator<Uint8Array> {
+    yield* await this.stream(ref);
+  }
+
+  async #register(store: BlobStore | undefined): Promise<BlobLocation> {
+    if (store === undefined) throw NoBlobStore();
+    const id = randomName(10);
+    await store.put(markerKey(id), chunksOf(MARKER));
+    const location = await this.#index.setLocation({ url: store.url, id }).catch(async (error) => {
+      if (!isDenied(error)) throw error;
+      await store.delete(markerKey(id));
+      throw BlobStoreMismatch('no store yet', 'only a manager may choose one: start a manager with MUSTER_BLOBS');
+    });
+    if (location.id !== id) await store.delete(markerKey(id));
+    return location;
+  }
+
+  #ownStore(): BlobStore | undefined {
+    const url = this.#config.MUSTER_BLOBS;
+    if (url !== undefined) this.#own ??= openBlobStore(url, this.#config);
+    return this.#own;
+  }
+
+  /** A bucket is never discovered: the process's own AWS credentials and endpoint may be meant for something else. */
+  #discover(location: BlobLocation | undefined): BlobStore {
+    if (location === undefined) throw NoBlobStore();
+    if (!location.url.startsWith('file:')) throw BlobStoreMismatch(location.url, 'this process has no MUSTER_BLOBS');
+    return openBlobStore(location.url, this.#config);
+  }
+}
+
+async function* chunksOf(content: BlobContent): AsyncGenerator<Uint8Array> {
+  const isWhole = typeof content === 'string' || ArrayBuffer.isView(content);
+  for await (const chunk of isWhole ? [content] : content) {
+    if (typeof chunk === 'string') yield Buffer.from(chunk);
+    else if (ArrayBuffer.isView(chunk)) yield new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength);
+    else throw InvalidInput('The stream', `it yields ${show(chunk)}, which is neither bytes nor a string`);
+  }
+}
+
+async function* checked(chunks: AsyncIterable<Uint8Array>, ref: BlobRef, url: string): AsyncGenerator<Uint8Array> {
+  const hash = createHash('sha256');
+  let size = 0;
+  let held: Uint8Array | undefined;
+  for await (const chunk of chunks) {
+    size += chunk.length;
+    if (size > ref.size) break;
+    hash.update(chunk);
+    if (held !== undefined) yield held;
+    held = chunk;
+  }
+  if (size !== ref.size || hash.digest('hex') !== ref.sha256) throw BlobCorrupt(ref.blob, url);
+  if (held !== undefined) yield held;
+}

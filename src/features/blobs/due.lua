@@ -1,0 +1,10 @@
+#!lua flags=no-writes
+-- Lists the trees whose check is due.
+--
+-- ARGV[4]: maximum number of trees
+-- Reply: {{root, when it was last in use}, ...}
+local trees = {}
+for i, root in ipairs(redis.call('ZRANGEBYSCORE', CHECKS, '-inf', now, 'LIMIT', 0, ARGV[4])) do
+  trees[i] = { root, (read_tree(root)) }
+end
+return trees

@@ -1,0 +1,62 @@
+// The two stores behind blobs: one for the bytes, and an index that lists the blobs of each tree.
+
+/**
+ * Bytes by key: a directory, a bucket or memory. Failures of the store reject with STORE_UNAVAILABLE, including those
+ * that need an operator, such as a full disk or a refused login: the caller keeps its value and retries.
+ */
+export interface BlobStore {
+  /** For messages. Contains no credentials. */
+  readonly url: string;
+  /** Stores all of `content` durably, or nothing. An error of `content` is rethrown unchanged. */
+  put(key: string, content: AsyncIterable<Uint8Array>): Promise<void>;
+  /** Undefined if there is no such blob. The caller must read to the end or break off, which frees the connection. */
+  get(key: string): Promise<AsyncIterable<Uint8Array> | undefined>;
+  /** Also deletes what an interrupted put() left. A missing key is not an error. */
+  delete(key: string): Promise<void>;
+}
+
+/** Where an installation stores its blobs. */
+export interface BlobLocation {
+  readonly url: string;
+  /**
+   * Random, and the first part of every key. The store has a marker under it, by which a process verifies that it sees
+   * the same store as the others.
+   */
+  readonly id: string;
+}
+
+/** The time between two checks of a tree, and the minimum time for which a tree is gone before its blobs are deleted. */
+export const CHECK_INTERVAL_MS = 3_600_000;
+
+/** The most keys that one call of BlobIndex.record() returns. */
+export const DELETE_BATCH = 250;
+
+export interface DueTree {
+  readonly root: string;
+  /** When a blob was last added, or the tree last found in use, on the store's clock. */
+  readonly usedAt: number;
+}
+
+/** 'unknown': the tree is absent, but may have been lost rather than deleted. */
+export type TreeUse = 'used' | 'gone' | 'unknown';
+
+/**
+ * A blob is added to the index before it is written, and only indexed blobs are ever deleted. So a crashed writer leaves
+ * no orphan, and neither the loss of the index nor another installation in the same bucket causes a deletion.
+ */
+export interface BlobIndex {
+  location(): Promise<BlobLocation | undefined>;
+  /** Stores `to`, unless a location with another id is stored. Resolves with the stored location. */
+  setLocation(to: BlobLocation): Promise<BlobLocation>;
+  /** Counts as a use of the tree. */
+  add(root: string, key: string): Promise<void>;
+  /** The trees whose check is due, the longest overdue first. */
+  due(limit: number): Promise<readonly DueTree[]>;
+  /**
+   * Records a check, and schedules the next. If the tree has been 'gone' for CHECK_INTERVAL_MS, with no other result and
+   * no add() in between, resolves with keys to delete, and the tree stays due.
+   */
+  record(root: string, use: TreeUse): Promise<readonly string[]>;
+  /** Removes deleted blobs, and the tree with its last blob. */
+  remove(root: string, keys: readonly string[]): Promise<void>;
+}
