@@ -44,6 +44,7 @@ const common = {
   // Sources import './x.js' as Node will see them after the build; Jest reads the .ts beside it.
   moduleNameMapper: {
     '^muster$': '<rootDir>/src/index.ts',
+    '^muster/ai$': '<rootDir>/src/ai/index.ts',
     '^muster/langgraph$': '<rootDir>/src/langgraph/index.ts',
     '^muster/testing$': '<rootDir>/src/testing/index.ts',
     '^(\\.{1,2}/.*)\\.js$': '$1',

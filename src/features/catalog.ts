@@ -54,6 +54,7 @@ import * as lockErrors from './locks/errors.js';
 import { lockEvents } from './locks/events.js';
 import { lockKeys } from './locks/keys.js';
 import type * as lockMetrics from './locks/metrics.js';
+import * as modelErrors from './models/errors.js';
 import { overviewEvents } from './overview/events.js';
 import * as patternErrors from './patterns/errors.js';
 import * as registryErrors from './registry/errors.js';
@@ -105,6 +106,7 @@ const errors = [
   blobErrors,
   handoffErrors,
   graphErrors,
+  modelErrors,
   threadErrors,
   riskErrors,
   workflowErrors,

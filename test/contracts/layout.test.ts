@@ -12,6 +12,7 @@ const FOLDERS = [
   'manager',
   'client',
   'agent',
+  'ai',
   'reference',
   'operations',
   'api',

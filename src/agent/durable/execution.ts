@@ -112,6 +112,7 @@ export class Execution implements Engine {
   /** The code has returned or thrown, or was interrupted. */
   #isOver = false;
   #interruption: { readonly error: unknown } | undefined;
+  #aborted: { readonly error: unknown } | undefined;
   #reject: (error: unknown) => void = () => undefined;
 
   constructor(host: Host, { history, view, beganAt }: Opened, workflow?: WorkflowTraits) {
@@ -239,6 +240,18 @@ export class Execution implements Engine {
     return this.#history.progress;
   }
 
+  /** Whether another capability began the history, and handed the task off. */
+  get isHandedOver(): boolean {
+    return this.#history.workflow.type !== this.#host.capability;
+  }
+
+  /** Fails the attempt, even if the code catches the error and returns. */
+  abort(error: unknown): Promise<never> {
+    this.#aborted ??= { error };
+    this.#interrupt(error);
+    return this.#workflow === undefined ? this.interrupted : never();
+  }
+
   /** A step that was undone must take effect again, so the keys that its code passes to `context` must be new too. */
   scopedKey(key: string): string {
     const step = this.#workflow?.enclosingStep();
@@ -311,6 +324,7 @@ export class Execution implements Engine {
 
   /** The code has returned. Steps that it began still start, but nothing waits for them to end. */
   async completed(): Promise<void> {
+    if (this.#aborted !== undefined) throw this.#aborted.error;
     this.end();
     await settled(this.#starting);
     if (this.#host.signal.aborted) return;

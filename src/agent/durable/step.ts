@@ -4,7 +4,7 @@ import type { RetryPolicy } from '../../base/async/retry.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { TaskOutcome } from '../../features/tasks/contract.js';
 import type { StateData } from '../../features/workflows/contract.js';
-import type { Asked, StepEntry, WaitEntry } from '../../features/workflows/history.js';
+import type { Asked, Progress, StepEntry, WaitEntry } from '../../features/workflows/history.js';
 import type { Context } from '../attempt/context.js';
 import type { Completion } from './completions.js';
 
@@ -97,6 +97,8 @@ export type WaitStep<T = unknown> =
 export type Step<T = unknown> = CodeStep<T> | UpdateStep<T> | WaitStep<T>;
 
 export interface Engine {
+  /** What the history holds so far. */
+  readonly progress: Progress;
   /** Resolves when the end of the step is in the history and all earlier ends have been delivered. */
   begin<T>(step: Step<T>): Promise<T>;
   /**

@@ -10,7 +10,7 @@ import { MAX_EFFECTS } from '../../features/tasks/rules/reserved-keys.js';
 import type { VoteOptions } from '../../features/votes/client.js';
 import type { Vote } from '../../features/votes/contract.js';
 import type { StateData } from '../../features/workflows/contract.js';
-import type { EncodedValue } from '../../features/workflows/history.js';
+import type { EncodedValue, Progress } from '../../features/workflows/history.js';
 import { checkedState } from '../../features/workflows/state.js';
 import type { Context } from '../attempt/context.js';
 import { submission, withStep } from '../durable/context-steps.js';
@@ -49,6 +49,10 @@ export class RunningFlow implements Flow {
     this.id = id;
     this.context = context;
     this.#engine = engine;
+  }
+
+  get progress(): Progress {
+    return this.#engine.progress;
   }
 
   readonly step = <T>(

@@ -73,6 +73,10 @@ class Replayer implements Engine {
     this.#deliveries = new Deliveries(replay.progress, this.#clock);
   }
 
+  get progress(): Progress {
+    return this.#replay.progress;
+  }
+
   begin<T>(step: Step<T>): Promise<T> {
     if (this.#isOver) return this.#block();
     const { progress, code } = this.#replay;

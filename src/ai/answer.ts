@@ -1,0 +1,107 @@
+// Gets a complete answer from a model, and converts between an answer and a stream.
+import { errorMessage, propertyOf } from '../base/errors/record.js';
+import type { Answer, Model, ModelRequest, Part, Usage } from './protocol.js';
+
+/** A stream that failed after the provider had accepted the request. The provider may charge for it. */
+export class BrokenStream extends Error {
+  readonly #partial: Pick<Answer, 'content'> & Partial<Answer>;
+
+  constructor(cause: unknown, partial: Pick<Answer, 'content'> & Partial<Answer>) {
+    super(`its stream broke off: ${errorMessage(propertyOf(cause, 'message') ?? cause)}`, { cause });
+    this.name = 'BrokenStream';
+    this.#partial = partial;
+  }
+
+  /** What had arrived. A method, so that a failed step does not record it. */
+  partial(): Pick<Answer, 'content'> & Partial<Answer> {
+    return this.#partial;
+  }
+}
+
+export async function generate(model: Model, request: ModelRequest): Promise<Answer> {
+  const result = (await model.doGenerate(request as never)) as Answer;
+  const { content, finishReason, usage, warnings = [], providerMetadata, response } = result;
+  const { id, modelId, timestamp } = response ?? {};
+  return { content, finishReason, usage, warnings, providerMetadata, response: { id, modelId, timestamp } };
+}
+
+/** Resolves when the stream has finished. `onPart` receives each part as it arrives. */
+export async function collect(
+  model: Model,
+  request: ModelRequest,
+  onPart: (part: Part) => Promise<void>,
+): Promise<Answer> {
+  const { stream } = (await model.doStream(request as never)) as { stream: ReadableStream<Part> };
+  const content: Part[] = [];
+  /** Text and reasoning by kind and id. */
+  const blocks = new Map<string, { type: string; text: string }>();
+  const answer: Pick<Answer, 'content' | 'warnings'> & Partial<Answer> = { content, warnings: [] };
+  for await (const part of parts(stream, answer)) {
+    const { type, ...fields } = part;
+    const [, kind, phase] = /^(text|reasoning)-(start|delta|end)$/.exec(type) ?? [];
+    if (kind !== undefined) {
+      const { id, delta = '', ...rest } = fields;
+      const key = `${kind} ${id}`;
+      if (phase === 'start' || !blocks.has(key)) {
+        blocks.set(key, { type: kind, text: '' });
+        content.push(blocks.get(key)!);
+      }
+      // As in the SDK, the last metadata of a block applies. It holds the signature of reasoning, for example.
+      const given = Object.entries(rest).filter(([, value]) => value !== undefined);
+      Object.assign(blocks.get(key)!, Object.fromEntries(given)).text += delta;
+    } else if (type === 'stream-start' || type === 'finish') Object.assign(answer, fields);
+    else if (type === 'response-metadata') Object.assign(answer, { response: { ...answer.response, ...fields } });
+    else if (!/^(tool-input-.*|raw|ping)$/.test(type)) content.push(part);
+    await onPart(part);
+  }
+  if (!isFinished(answer)) throw new BrokenStream(new Error('it ended without a finish reason'), answer);
+  return answer;
+}
+
+async function* parts(stream: ReadableStream<Part>, answer: Pick<Answer, 'content'>): AsyncGenerator<Part> {
+  try {
+    for await (const part of stream) {
+      if (part.type === 'error') throw part.error;
+      yield part;
+    }
+  } catch (error) {
+    throw new BrokenStream(error, answer);
+  }
+}
+
+/** Providers add a finish part to a stream that merely ends. It then has no reason of the provider, and no usage. */
+function isFinished(answer: Partial<Answer>): answer is Answer {
+  const { finishReason: reason, usage } = answer;
+  if (reason === undefined || reason.unified === 'error') return false;
+  return reason.unified !== 'other' || reason.raw !== undefined || hasOutput(usage);
+}
+
+const hasOutput = (usage: Usage | undefined): boolean => usage?.outputTokens.total !== undefined;
+
+/** The parts of a stream that yields this answer. */
+export function partsOf({ content, warnings, response, ...finish }: Answer): Part[] {
+  const streamed = content.flatMap((part, i): Part[] => {
+    const { type, text, ...rest } = part;
+    const id = String(i);
+    if (type === 'text' || type === 'reasoning')
+      return [
+        { type: `${type}-start`, id, providerMetadata: rest.providerMetadata },
+        { type: `${type}-delta`, id, delta: text },
+        { type: `${type}-end`, id, ...rest },
+      ];
+    if (type !== 'tool-call') return [part];
+    const { toolCallId, input, ...tool } = rest;
+    return [
+      { type: 'tool-input-start', id: toolCallId, ...tool },
+      { type: 'tool-input-delta', id: toolCallId, delta: input },
+      { type: 'tool-input-end', id: toolCallId },
+      part,
+    ];
+  });
+  return [
+    { type: 'stream-start', warnings },
+    { type: 'response-metadata', ...response },
+    ...streamed,
+    { type: 'finish', ...finish },
+  ];
+}

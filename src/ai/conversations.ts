@@ -1,0 +1,214 @@
+// Gives each model call and tool call its position, from which its step is named.
+//
+// Invariant: a call receives a recorded result only if that result was recorded for the same call, in whatever order
+// concurrent conversations make their calls. Each kind of call is therefore identified by what causes it:
+//
+//   the first call of a conversation   '2'       by its messages; the number is that of its first execution
+//   a call with the results of tools   '2.3'     by the answer that asked for these tools
+//   a tool call                        '2.3/1'   by its place in that answer
+import { propertyOf } from '../base/errors/record.js';
+import { canonical } from '../base/json/digest.js';
+import { PromptChanged } from '../features/models/errors.js';
+import type { StepEntry } from '../features/workflows/history.js';
+import { exactDigest } from './exact.js';
+import { type Answer, type Message, type ToolCallPart, toolCallsIn } from './protocol.js';
+import type { Steps } from './steps.js';
+
+/** How long a call waits for another branch of the code to claim the step that has its number. */
+const CLAIM_MS = 5000;
+
+/** Digests of a prompt. A step records them instead of the prompt, which grows with every round. */
+export interface PromptDigests {
+  readonly all: string;
+  /** Without the instructions, which a deployment may change in the middle of a conversation. */
+  readonly messages: string;
+}
+
+export const digestsOf = (prompt: readonly Message[]): PromptDigests => ({
+  all: exactDigest(prompt),
+  messages: exactDigest(prompt.filter(({ role }) => role !== 'system')),
+});
+
+export interface Turn {
+  readonly conversation: string;
+  readonly round: number;
+}
+
+export const positionOf = ({ conversation, round }: Turn): string =>
+  round === 1 ? conversation : `${conversation}.${round}`;
+export const modelStep = (position: string): string => `model ${position}`;
+
+export interface Identity {
+  readonly name?: string | undefined;
+  readonly changedPrompt?: 'fail' | 'reuse' | undefined;
+}
+
+/** A tool call that a model has asked for. */
+export interface Requested {
+  readonly position: string;
+  /** Its id in the task's stream. Undefined if the model's answer was not emitted. */
+  readonly streamId: string | undefined;
+}
+
+/** An answer with tool calls. */
+interface Open {
+  readonly turn: Turn;
+  readonly calls: readonly ToolCallPart[];
+  readonly promptLength: number;
+  readonly promptDigest: string;
+}
+
+/** The first calls that are numbered together. */
+interface Series {
+  count: number;
+  readonly taken: Set<string>;
+  /** The recorded calls that the code has not made again. A step that failed has no digests. */
+  readonly unclaimed: Map<string, { readonly prompt: PromptDigests | undefined; readonly usesTools: boolean }>;
+  readonly onClaimed: Map<string, () => void>;
+}
+
+export class Conversations {
+  readonly #steps: Steps;
+  readonly #series = new Map<string, Series>();
+  readonly #open = new Set<Open>();
+  readonly #requested = new Set<Requested & { readonly call: ToolCallPart }>();
+  readonly #unrequested = new Map<string, number>();
+
+  constructor(steps: Steps) {
+    this.#steps = steps;
+  }
+
+  /** Rejects with PROMPT_CHANGED. */
+  async turnOf(prompt: readonly Message[], digests: PromptDigests, identity: Identity): Promise<Turn> {
+    const recorded = await this.#steps.recorded();
+    const previous = this.#continued(prompt);
+    if (previous !== undefined) return { conversation: previous.conversation, round: previous.round + 1 };
+    return { conversation: await this.#first(recorded, digests, identity), round: 1 };
+  }
+
+  /** `streamId`: converts the id of a tool call, if the answer was emitted. */
+  answered(turn: Turn, prompt: readonly Message[], answer: Answer, streamId?: (id: string) => string): void {
+    const calls = toolCallsIn(answer.content);
+    if (calls.length === 0) return;
+    this.#open.add({ turn, calls, promptLength: prompt.length, promptDigest: exactDigest(prompt) });
+    for (const [i, call] of calls.entries())
+      this.#requested.add({ call, position: `${positionOf(turn)}/${i + 1}`, streamId: streamId?.(call.toolCallId) });
+  }
+
+  /** Some providers use the same ids in every answer, so the input decides between concurrent conversations. */
+  async toolCall(name: string, id: string, input: unknown): Promise<Requested> {
+    await this.#steps.recorded();
+    const requested = best(
+      [...this.#requested].filter(({ call }) => call.toolCallId === id),
+      ({ call }) => call.toolName === name,
+      ({ call }) => hasInput(call, input),
+    );
+    if (requested !== undefined) {
+      this.#requested.delete(requested);
+      return requested;
+    }
+    // The code calls the tool itself, or uses a model that is not durable.
+    const digest = exactDigest([this.#steps.scope(), name, input]).slice(0, 12);
+    const count = (this.#unrequested.get(digest) ?? 0) + 1;
+    this.#unrequested.set(digest, count);
+    return { position: `${digest}/${count}`, streamId: undefined };
+  }
+
+  /** The turn whose tool calls the prompt answers. */
+  #continued(prompt: readonly Message[]): Turn | undefined {
+    if (prompt.at(-1)?.role !== 'tool') return undefined;
+    const sent = toolCallsIn(prompt.findLast(({ role }) => role === 'assistant')?.content ?? []);
+    const ids = (calls: readonly ToolCallPart[]): string => canonical(calls.map(({ toolCallId }) => toolCallId));
+    const open = best(
+      [...this.#open].filter(({ calls }) => ids(calls) === ids(sent)),
+      ({ promptLength, promptDigest }) => exactDigest(prompt.slice(0, promptLength)) === promptDigest,
+      ({ calls }) => calls.every((call, i) => hasInput(call, sent[i]!.input)),
+    );
+    if (open === undefined) return undefined;
+    this.#open.delete(open);
+    // The SDK has not executed these, for example because their input was invalid.
+    for (const each of this.#requested) if (open.calls.includes(each.call)) this.#requested.delete(each);
+    return open.turn;
+  }
+
+  async #first(recorded: ReadonlyMap<string, StepEntry>, digests: PromptDigests, identity: Identity): Promise<string> {
+    const prefix = [identity.name, this.#steps.scope()]
+      .flatMap((part) => (part === undefined ? [] : `${part} `))
+      .join('');
+    const series = this.#series.get(prefix) ?? seriesOf(recorded, prefix);
+    this.#series.set(prefix, series);
+    const { unclaimed, taken } = series;
+    let number = ++series.count;
+    const own = `${prefix}${number}`;
+    const claim = (position: string): string => {
+      unclaimed.delete(position);
+      series.onClaimed.get(position)?.();
+      return position;
+    };
+    for (const [position, { prompt }] of unclaimed) if (prompt?.all === digests.all) return claim(position);
+    const other = unclaimed.get(own);
+    if (other !== undefined) {
+      const isSame = other.prompt === undefined || other.prompt.messages === digests.messages;
+      if (isSame || identity.changedPrompt === 'reuse') return claim(own);
+      // A plain handler need not be deterministic. Its new question is a new call, unless tools could run twice.
+      const mustMatch = this.#steps.isWorkflow || other.usesTools;
+      if (mustMatch && !(await this.#isClaimedSoon(series, own))) throw PromptChanged(modelStep(own));
+    }
+    while (taken.has(`${prefix}${number}`)) number += 1;
+    taken.add(`${prefix}${number}`);
+    return `${prefix}${number}`;
+  }
+
+  #isClaimedSoon({ onClaimed }: Series, position: string): Promise<boolean> {
+    const { clock } = this.#steps.context.client.instance.ports;
+    return this.#steps.holding(
+      new Promise((resolve) => {
+        const cancel = clock.after(CLAIM_MS, () => resolve(false));
+        onClaimed.set(position, () => {
+          cancel();
+          resolve(true);
+        });
+      }),
+    );
+  }
+}
+
+function seriesOf(recorded: ReadonlyMap<string, StepEntry>, prefix: string): Series {
+  const unclaimed: Series['unclaimed'] = new Map();
+  const start = modelStep(prefix);
+  for (const [name, { output }] of recorded) {
+    if (!name.startsWith(start) || !/^\d+$/.test(name.slice(start.length))) continue;
+    const content = propertyOf(propertyOf(output, 'answer'), 'content') as Answer['content'] | undefined;
+    unclaimed.set(prefix + name.slice(start.length), {
+      prompt: propertyOf(output, 'prompt') as PromptDigests | undefined,
+      usesTools: toolCallsIn(content ?? []).length > 0,
+    });
+  }
+  return { count: 0, taken: new Set(unclaimed.keys()), unclaimed, onClaimed: new Map() };
+}
+
+/** The first of the candidates that remain when each preference is applied that some of them meet. */
+function best<T>(candidates: readonly T[], ...preferences: ((candidate: T) => boolean)[]): T | undefined {
+  let left = candidates;
+  for (const isPreferred of preferences) {
+    const preferred = left.length > 1 ? left.filter(isPreferred) : [];
+    if (preferred.length > 0) left = preferred;
+  }
+  return left[0];
+}
+
+/** Whether `input` has the fields that the model wrote. A schema may have added defaults. */
+function hasInput(call: ToolCallPart, input: unknown): boolean {
+  const fields = Object.entries(Object(parsedInput(call)));
+  return fields.every(([name, value]) => canonical(value) === canonical(propertyOf(input, name)));
+}
+
+/** The input of a tool call in an answer, or its text if that is not JSON. */
+export function parsedInput({ input }: ToolCallPart): unknown {
+  try {
+    return JSON.parse(String(input).trim() || '{}');
+  } catch {
+    // The SDK reports the invalid input to the model.
+    return input;
+  }
+}

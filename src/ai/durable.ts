@@ -1,0 +1,33 @@
+// durable(): makes the models and tools of the AI SDK record their calls as steps.
+import type { Context } from '../agent/attempt/context.js';
+import type { Flow } from '../agent/workflow/flow.js';
+import { InvalidInput } from '../base/errors/errors.js';
+import type { Models } from './call.js';
+import { Conversations } from './conversations.js';
+import { type DurableModel, durableModel, type ModelOptions } from './model.js';
+import type { Model } from './protocol.js';
+import { isFlow, stepsOf } from './steps.js';
+
+export interface Durable {
+  /** Returns a model whose calls are steps. Pass it to generateText(), streamText() or an agent. */
+  model<M extends Model>(this: void, models: Models<M>, options?: ModelOptions): DurableModel<M>;
+}
+
+/** Calls are numbered per attempt, however often the code calls durable(). */
+const byContext = new WeakMap<Context, Conversations>();
+
+/** `target`: the `flow` of a workflow, or the `context` of a handler. In a request, calls are not recorded. */
+export function durable(target: Flow | Context): Durable {
+  if (typeof target !== 'object' || target === null || !('context' in target || 'client' in target))
+    throw InvalidInput(
+      'The argument of durable()',
+      'it is neither the flow of a workflow nor the context of a handler',
+    );
+  const steps = stepsOf(target);
+  const context = isFlow(target) ? target.context : target;
+  const conversations = byContext.get(context) ?? new Conversations(steps);
+  byContext.set(context, conversations);
+  return {
+    model: (models, options = {}) => durableModel(steps, conversations, models, options) as never,
+  };
+}

@@ -1,0 +1,4 @@
+// `muster/ai`: durable model calls and tool calls for the AI SDK. See docs/integrations/ai-sdk.md.
+export { type Durable, durable } from './durable.js';
+export type { DurableModel, ModelOptions, ModelRecord } from './model.js';
+export type { Model } from './protocol.js';

@@ -1,0 +1,129 @@
+// Wraps a language model, so that each of its calls is a step.
+import { type RetryPolicy, retryPolicy } from '../base/async/retry.js';
+import { InvalidInput } from '../base/errors/errors.js';
+import { errorMessage } from '../base/errors/record.js';
+import { causesOf } from '../base/errors/retry-advice.js';
+import { show } from '../base/names.js';
+import { checkOptions } from '../base/validation/options.js';
+import { validate } from '../base/validation/validate.js';
+import { ModelCallFailed } from '../features/models/errors.js';
+import { collect, generate, partsOf } from './answer.js';
+import { CALL_OPTIONS, type CallOptions, type CallResult, callModel, type Models, modelsOf } from './call.js';
+import { isMusterError } from './control.js';
+import { type Conversations, digestsOf, modelStep, type PromptDigests, positionOf } from './conversations.js';
+import { fromExact, toExact } from './exact.js';
+import type { Answer, Message, Model, ModelRequest, Part } from './protocol.js';
+import type { Steps } from './steps.js';
+
+const MAX_NAME = 24;
+/** How much of each new message a step records. */
+const SHOWN_CHARACTERS = 4000;
+
+export interface ModelOptions extends CallOptions {
+  /**
+   * Numbers the conversations of this model separately: their steps are 'model <name> 1' and so on. At most 24
+   * characters.
+   */
+  readonly name?: string;
+  /** Overrides the retry policy of the task for these calls, field by field. */
+  readonly retry?: RetryPolicy;
+  /** Whether answers and tool results are emitted to the task's stream. Default: only those of streamed calls. */
+  readonly emit?: boolean;
+  /** What happens if a replay begins a conversation with other messages than were recorded. Default: 'fail'. */
+  readonly changedPrompt?: 'fail' | 'reuse';
+}
+
+/** The result of a model step, as the timeline shows it. */
+export interface ModelRecord extends CallResult {
+  readonly prompt: PromptDigests;
+  /** The messages since the last answer, as shortened text. */
+  readonly messages: readonly { readonly role: Message['role']; readonly text: string }[];
+  readonly emitted?: true;
+}
+
+/** A model with the interface version of `M`. */
+export type DurableModel<M extends Model> = Pick<M, keyof Model>;
+
+export function durableModel(steps: Steps, conversations: Conversations, models: Models, options: ModelOptions): Model {
+  checkModelOptions(options);
+  const all = modelsOf(models, options);
+  for (const model of all) checkModel(model);
+  const { specificationVersion, provider, modelId } = all[0]!;
+  const { context } = steps;
+  const retry = { ...steps.policy, ...options.retry };
+
+  async function run(request: ModelRequest, isStreamed: boolean): Promise<CallResult> {
+    const abortSignal = AbortSignal.any([context.signal, request.abortSignal ?? []].flat());
+    const send = (model: Model, sent: ModelRequest): Promise<Answer> =>
+      isStreamed ? collect(model, sent, async () => undefined) : generate(model, sent);
+    return callModel({ context, models, options, request: { ...request, abortSignal }, send });
+  }
+
+  async function call(request: ModelRequest, isStreamed: boolean): Promise<Answer> {
+    const { prompt } = request;
+    const digests = digestsOf(prompt);
+    const turn = await conversations.turnOf(prompt, digests, options);
+    const act = async (): Promise<ModelRecord> => {
+      const result = await run(request, isStreamed).catch((error) => Promise.reject(withoutPrompt(error)));
+      return toExact({ ...result, prompt: digests, messages: newMessages(prompt) });
+    };
+    const { answer } = fromExact(
+      await steps.code(modelStep(positionOf(turn)), act, retry).catch((error) => {
+        // The SDK would retry the provider's own error, and so multiply the retries of the step.
+        throw isMusterError(error) ? error : ModelCallFailed(modelId, errorMessage(error), { cause: error });
+      }),
+    );
+    conversations.answered(turn, prompt, answer);
+    return answer;
+  }
+
+  return {
+    specificationVersion,
+    provider,
+    modelId,
+    // The SDK downloads the files that a model cannot fetch, and does not know which of several models will be used.
+    get supportedUrls() {
+      return all.length === 1 ? all[0]!.supportedUrls : {};
+    },
+    doGenerate: (request: ModelRequest) => call(request, false),
+    // The SDK gets the answer only once it is recorded: it could not take back the text of a try that breaks off.
+    doStream: (request: ModelRequest) =>
+      call(request, true).then(
+        (answer) => ({ stream: ReadableStream.from(partsOf(answer)) }),
+        // streamText() would turn a rejection into a part of its stream, and return the text so far as its result.
+        (error) => ({ stream: new ReadableStream<Part>({ pull: (controller) => controller.error(error) }) }),
+      ),
+  };
+}
+
+function checkModelOptions(options: ModelOptions): void {
+  checkOptions('ai.model', options, { ...CALL_OPTIONS, name: true, retry: true, emit: true, changedPrompt: true });
+  const { name, retry, changedPrompt } = options;
+  if (name !== undefined && (typeof name !== 'string' || name === '' || name.length > MAX_NAME))
+    throw InvalidInput('The name of a model', `${show(name)} is not a string of 1 to ${MAX_NAME} characters`);
+  if (![undefined, 'fail', 'reuse'].includes(changedPrompt))
+    throw InvalidInput(`The option 'changedPrompt'`, `${show(changedPrompt)} is neither 'fail' nor 'reuse'`);
+  validate(retryPolicy.optional(), retry, 'The retry policy of a model');
+}
+
+function checkModel(model: Model): void {
+  if (['v3', 'v4'].includes(model?.specificationVersion) && typeof model.doGenerate === 'function') return;
+  throw InvalidInput(
+    'The model',
+    "it is not a language model for version 6 or 7 of the AI SDK. Pass a model object, such as openai('gpt-5') or gateway('openai/gpt-5')",
+  );
+}
+
+/** The SDK's errors hold the whole request, which a failed step would record. */
+function withoutPrompt(thrown: unknown): unknown {
+  for (const error of causesOf(thrown)) Reflect.deleteProperty(Object(error), 'requestBodyValues');
+  return thrown;
+}
+
+function newMessages(prompt: readonly Message[]): ModelRecord['messages'] {
+  const textOf = ({ type, text, toolName, mediaType }: Part): unknown => text ?? `[${type} ${toolName ?? mediaType}]`;
+  return prompt.slice(prompt.findLastIndex(({ role }) => role === 'assistant') + 1).map(({ role, content }) => {
+    const text = typeof content === 'string' ? content : content.map(textOf).join('\n');
+    return { role, text: text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}…` : text };
+  });
+}

@@ -1,0 +1,63 @@
+// The parts of the AI SDK's provider interface that Muster reads. They are the same in LanguageModelV3 and V4, and are
+// declared here so that neither the types nor the code of `muster/ai` need the `ai` package.
+
+/** A language model of any provider package, such as `openai('gpt-5')`. */
+export interface Model {
+  readonly specificationVersion: 'v3' | 'v4';
+  readonly provider: string;
+  readonly modelId: string;
+  readonly supportedUrls: PromiseLike<Record<string, RegExp[]>> | Record<string, RegExp[]>;
+  doGenerate(request: never): PromiseLike<unknown>;
+  doStream(request: never): PromiseLike<unknown>;
+}
+
+/** A part of a message, of an answer or of a stream. */
+export interface Part {
+  readonly type: string;
+  readonly [field: string]: unknown;
+}
+
+export interface ToolCallPart extends Part {
+  readonly type: 'tool-call';
+  readonly toolCallId: string;
+  readonly toolName: string;
+  /** JSON text in an answer, and the parsed value in a message. */
+  readonly input: unknown;
+}
+
+export interface Message {
+  readonly role: 'system' | 'user' | 'assistant' | 'tool';
+  readonly content: string | readonly Part[];
+}
+
+/** The argument of doGenerate() and doStream(). */
+export interface ModelRequest {
+  readonly prompt: readonly Message[];
+  readonly maxOutputTokens?: number | undefined;
+  readonly responseFormat?: { readonly type: 'text' | 'json'; readonly schema?: object | undefined } | undefined;
+  readonly tools?: readonly Part[] | undefined;
+  readonly abortSignal?: AbortSignal | undefined;
+  readonly [setting: string]: unknown;
+}
+
+export interface Usage {
+  readonly inputTokens: Readonly<Record<'total' | 'noCache' | 'cacheRead' | 'cacheWrite', number | undefined>>;
+  readonly outputTokens: Readonly<Record<'total' | 'text' | 'reasoning', number | undefined>>;
+  readonly raw?: object | undefined;
+}
+
+/** The result of doGenerate() without the HTTP request and response. A stream is collected into the same form. */
+export interface Answer {
+  readonly content: readonly Part[];
+  readonly finishReason: {
+    readonly unified: 'stop' | 'length' | 'content-filter' | 'tool-calls' | 'error' | 'other';
+    readonly raw: string | undefined;
+  };
+  readonly usage: Usage;
+  readonly warnings: readonly unknown[];
+  readonly providerMetadata?: unknown;
+  readonly response?: { readonly id?: string; readonly modelId?: string; readonly timestamp?: Date } | undefined;
+}
+
+export const toolCallsIn = (content: Message['content']): ToolCallPart[] =>
+  typeof content === 'string' ? [] : content.filter((part): part is ToolCallPart => part.type === 'tool-call');

@@ -1,0 +1,103 @@
+// The steps that `muster/ai` needs, in the three places where it can run: a workflow, a plain handler and a request.
+import type { Attempt } from '../agent/attempt/attempt.js';
+import type { Context } from '../agent/attempt/context.js';
+import type { Execution } from '../agent/durable/execution.js';
+import { runWithRetries } from '../agent/durable/run-code.js';
+import { beginExposed } from '../agent/durable/step.js';
+import { decodeValue } from '../agent/durable/values.js';
+import type { Decision, DecisionOptions, Named, SubtaskOptions } from '../agent/durable/waits.js';
+import type { Flow } from '../agent/workflow/flow.js';
+import type { RunningFlow } from '../agent/workflow/running-flow.js';
+import type { RetryPolicy } from '../base/async/retry.js';
+import { digestOf } from '../base/json/digest.js';
+import { policyOf } from '../features/tasks/rules/verdict.js';
+import type { StepEntry } from '../features/workflows/history.js';
+
+export interface Steps {
+  readonly context: Context;
+  readonly isWorkflow: boolean;
+  /** The retry policy of the task. */
+  readonly policy: RetryPolicy;
+  /** The steps that have ended, by name. */
+  recorded(): Promise<ReadonlyMap<string, StepEntry>>;
+  /**
+   * Identifies the code that is calling, if a replay may skip it: the body of a step or of once(), or a handler that
+   * has received a handoff. Call it after recorded().
+   */
+  scope(): string | undefined;
+  code<T>(name: string, act: (idempotencyKey: string) => Promise<T>, retry?: RetryPolicy): Promise<T>;
+  decision(name: string, options: DecisionOptions): Promise<Decision>;
+  task(name: string, capability: Named, input: unknown, options: SubtaskOptions): Promise<unknown>;
+  /** Keeps the task from being suspended until the promise is settled. */
+  holding<T>(promise: Promise<T>): Promise<T>;
+  /** Fails the attempt, even if the caller catches the error. */
+  abort(error: unknown): Promise<never>;
+}
+
+export const isFlow = (target: Flow | Context): target is Flow => 'context' in target;
+
+export function stepsOf(target: Flow | Context): Steps {
+  const context = isFlow(target) ? target.context : target;
+  if (!('steps' in context)) return unrecorded(context);
+  const attempt = context as Attempt;
+  // Undefined until the history of a plain handler is open, and in the replay that finds the `undo` functions.
+  let execution = attempt.steps.workflow?.execution;
+  const common = {
+    context,
+    isWorkflow: isFlow(target) || execution !== undefined,
+    policy: { max_attempts: attempt.maxAttempts, ...policyOf(attempt) },
+    scope() {
+      const received = execution?.isHandedOver === true ? attempt.capability : undefined;
+      // The key of a step begins with the id of its task, which a replayed dead letter may not keep.
+      const within = attempt.calls.scopeKey?.replace(`${context.id}/`, '') || undefined;
+      return (received ?? within) && digestOf([received, within]).slice(0, 8);
+    },
+    holding: <T>(promise: Promise<T>) => promise.finally(execution?.hold()),
+    abort: (error: unknown) => execution?.abort(error) ?? Promise.reject(error),
+  };
+  if (isFlow(target))
+    return {
+      ...common,
+      recorded: async () => (target as RunningFlow).progress.steps,
+      code: (name, act, retry) => target.step(name, act, { retry }) as Promise<never>,
+      decision: target.decision,
+      task: target.task as Steps['task'],
+    };
+  const open = async (): Promise<Execution> => {
+    execution = await attempt.steps.with(async (open) => open.execution);
+    return execution;
+  };
+  return {
+    ...common,
+    recorded: async () => (await open()).progress.steps,
+    code: async (name, act, retry) =>
+      beginExposed(await open(), () => ({ kind: 'step', name, act, retry, read: decodeValue as () => never })),
+    decision: context.decision,
+    task: context.subtask as Steps['task'],
+  };
+}
+
+/** A request is not stored and has one attempt, so its code simply runs. */
+function unrecorded(context: Context): Steps {
+  let failure: { readonly error: unknown } | undefined;
+  return {
+    context,
+    isWorkflow: false,
+    policy: {},
+    recorded: async () => new Map(),
+    scope: () => undefined,
+    async code(name, act, retry) {
+      if (failure !== undefined) throw failure.error;
+      const ran = await runWithRetries(context, retry, () => act(`${context.id}/${name}`));
+      if ('error' in ran) throw ran.error;
+      return ran.value;
+    },
+    decision: (name, options) => context.decision(name, options),
+    task: (name, capability, input, options) => context.subtask(name, capability as never, input, options),
+    holding: (promise) => promise,
+    abort(error) {
+      failure ??= { error };
+      return Promise.reject(error);
+    },
+  };
+}

@@ -1,0 +1,17 @@
+// Errors of language model calls.
+import { defineError } from '../../base/errors/muster-error.js';
+
+/** The cause is the provider's error. Not retryable, since the call has had its own retries. */
+export const ModelCallFailed = defineError(
+  'MODEL_CALL_FAILED',
+  { status: 502, retryable: false },
+  (model: string, why: string) => `The call to model '${model}' failed: ${why}`,
+);
+
+/** Retryable, since another agent may still have the code that made the recorded call. */
+export const PromptChanged = defineError(
+  'PROMPT_CHANGED',
+  { status: 409, retryable: true },
+  (step: string) =>
+    `Step '${step}' recorded the answer to other messages than the code now sends. Compute values such as the current time in a step. If the prompt was edited, restore the earlier code, or pass { changedPrompt: 'reuse' } to ai.model() to continue with the recorded answer.`,
+);
