@@ -20,6 +20,7 @@ import {
 } from './components.js';
 import { duration, markOf, patternOf, titleOf } from './format.js';
 import { useLoad } from './load.js';
+import { Logs, Output } from './output.js';
 import { at } from './router.js';
 import type { Page, ResponseOf } from './types.js';
 import { pathOf, Steps, useWorkflow } from './workflow.js';
@@ -85,6 +86,8 @@ export function TaskPanel({ id, isBeside = false }: TaskPanelProps) {
               {found.error !== undefined && (
                 <Failure error={found.error} isKnown={found.attempts.at(-1)?.error.message === found.error.message} />
               )}
+              <Output key={`output ${id}`} id={id} isEnded={ENDED.includes(found.status)} />
+              <Logs key={`logs ${id}`} id={id} isEnded={ENDED.includes(found.status)} />
               <Json label="Input" value={pattern === undefined ? found.parameters : pattern.input} />
               <Json label="Pattern" value={pattern?.pattern} />
               <Json label="Result" value={found.result} />

@@ -20,6 +20,8 @@ import { riskEvents } from './autonomy/risk/events.js';
 import { riskKeys } from './autonomy/risk/keys.js';
 import { routingEvents } from './autonomy/routing/events.js';
 import { routingKeys } from './autonomy/routing/keys.js';
+import * as blobErrors from './blobs/errors.js';
+import { blobKeys } from './blobs/keys.js';
 import * as breakerErrors from './breakers/errors.js';
 import { breakerEvents } from './breakers/events.js';
 import { breakerKeys } from './breakers/keys.js';
@@ -52,6 +54,7 @@ import * as lockErrors from './locks/errors.js';
 import { lockEvents } from './locks/events.js';
 import { lockKeys } from './locks/keys.js';
 import type * as lockMetrics from './locks/metrics.js';
+import * as modelErrors from './models/errors.js';
 import { overviewEvents } from './overview/events.js';
 import * as patternErrors from './patterns/errors.js';
 import * as registryErrors from './registry/errors.js';
@@ -100,8 +103,10 @@ const errors = [
   accessErrors,
   voteErrors,
   budgetErrors,
+  blobErrors,
   handoffErrors,
   graphErrors,
+  modelErrors,
   threadErrors,
   riskErrors,
   workflowErrors,
@@ -130,6 +135,7 @@ export const KEYS = {
   ...accessKeys,
   ...voteKeys,
   ...syncKeys,
+  ...blobKeys,
   ...budgetKeys,
   ...costKeys,
   ...graphKeys,

@@ -4,11 +4,13 @@
 
 import { MemoryBroker } from '../base/bus/memory/broker.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
+import { MemoryStreamTokenStore } from './access/memory-store.js';
 import { MemoryAuditStore, type RegistryView } from './audit/memory-store.js';
 import type { AuditStore } from './audit/store.js';
 import { MemoryAutonomyStore } from './autonomy/memory-store.js';
 import { MemoryRiskStore } from './autonomy/risk/memory-store.js';
 import { MemoryRoutingStore } from './autonomy/routing/memory-store.js';
+import { MemoryBlobIndex, MemoryBlobStore } from './blobs/memory-store.js';
 import { MemoryBreakerStore, MemoryBreakerWorld } from './breakers/memory-store.js';
 import { MemoryBudgetStore } from './budgets/memory-store.js';
 import { MemorySyncStore } from './coordination/memory-store.js';
@@ -55,6 +57,9 @@ export class MemoryWorld {
   readonly sessions: MemorySessionStore;
   readonly graphs: MemoryGraphStore;
   readonly journal: MemoryJournal;
+  readonly streamTokens: MemoryStreamTokenStore;
+  readonly blobIndex: MemoryBlobIndex;
+  readonly blobStore = new MemoryBlobStore();
   readonly votes: MemoryVoteStore;
   readonly syncs: MemorySyncStore;
   readonly workflows: MemoryWorkflowStore;
@@ -105,7 +110,9 @@ export class MemoryWorld {
     this.replays = new MemoryReplayStore(this.clock);
     this.sessions = new MemorySessionStore(this.clock, this.agents, retention);
     this.graphs = new MemoryGraphStore(this.clock, retention);
+    this.blobIndex = new MemoryBlobIndex(this.clock);
     this.journal = new MemoryJournal(this.clock);
+    this.streamTokens = new MemoryStreamTokenStore(this.clock);
     this.votes = new MemoryVoteStore(this.clock, retention);
     this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
@@ -164,6 +171,9 @@ export function memoryStores(world: MemoryWorld): Stores {
     sessions: world.sessions,
     graphs: world.graphs,
     journal: world.journal,
+    streamTokens: world.streamTokens,
+    blobIndex: world.blobIndex,
+    blobStore: world.blobStore,
     votes: world.votes,
     syncs: world.syncs,
     workflows: world.workflows,

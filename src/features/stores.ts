@@ -3,10 +3,12 @@ import type { Redis } from 'ioredis';
 import type { Bus } from '../base/bus/port.js';
 import type { Postgres } from '../base/postgres/client.js';
 import type { Config } from '../base/process/config.js';
+import type { StreamTokenStore } from './access/store.js';
 import type { AuditStore } from './audit/store.js';
 import type { RiskStore } from './autonomy/risk/store.js';
 import type { RoutingStore } from './autonomy/routing/store.js';
 import type { AutonomyStore } from './autonomy/store.js';
+import type { BlobIndex, BlobStore } from './blobs/store.js';
 import { RedisBreakerStore } from './breakers/redis-store.js';
 import type { BreakerStore } from './breakers/store.js';
 import type { BudgetStore } from './budgets/store.js';
@@ -60,6 +62,10 @@ export interface Stores {
   readonly sessions: SessionStore;
   readonly graphs: GraphStore;
   readonly journal: Journal;
+  readonly streamTokens: StreamTokenStore;
+  readonly blobIndex: BlobIndex;
+  /** Set only in memory. Otherwise MUSTER_BLOBS or the index names the store. */
+  readonly blobStore?: BlobStore;
   readonly votes: VoteStore;
   readonly syncs: SyncStore;
   readonly workflows: WorkflowStore;
@@ -180,9 +186,18 @@ export function redisStores(connections: StoreConnections): Stores {
       const { RedisCostStore } = require('./costs/redis-store.js') as typeof import('./costs/redis-store.js');
       return new RedisCostStore(redis, keys);
     }),
+    blobIndex: atFirstUse(() => {
+      const { RedisBlobIndex } = require('./blobs/redis-store.js') as typeof import('./blobs/redis-store.js');
+      return new RedisBlobIndex(redis, keys);
+    }),
     journal: atFirstUse(() => {
       const { RedisJournal } = require('./journal/redis-store.js') as typeof import('./journal/redis-store.js');
       return new RedisJournal(redis, keys);
+    }),
+    streamTokens: atFirstUse(() => {
+      const { RedisStreamTokenStore } =
+        require('./access/redis-stream-tokens.js') as typeof import('./access/redis-stream-tokens.js');
+      return new RedisStreamTokenStore(redis, keys);
     }),
     votes: atFirstUse(() => {
       const { RedisVoteStore } = require('./votes/redis-store.js') as typeof import('./votes/redis-store.js');

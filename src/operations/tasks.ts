@@ -15,6 +15,7 @@ import type { Change } from '../features/journaled.js';
 import { countContinuing } from '../features/tasks/cancellation/members.js';
 import { submitTask } from '../features/tasks/client.js';
 import { parentTask, singleTaskSpec, type TaskState, task, taskState } from '../features/tasks/contract.js';
+import { logsOfFailure } from '../features/output/logs/read.js';
 import { TaskNotFound } from '../features/tasks/errors.js';
 import { readLabels } from '../features/tasks/labels.js';
 import { ownersOfParent } from '../features/tasks/parent.js';
@@ -246,7 +247,7 @@ const whyTask = storeQuery({
   async run(stores, { task_id: id }) {
     const answer = await explain(stores, id);
     if (answer.reason === 'unknown_id') throw TaskNotFound(id);
-    return answer;
+    return { ...answer, ...(await logsOfFailure(stores, answer.id)) };
   },
 });
 

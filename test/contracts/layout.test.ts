@@ -12,6 +12,7 @@ const FOLDERS = [
   'manager',
   'client',
   'agent',
+  'ai',
   'reference',
   'operations',
   'api',
@@ -29,6 +30,7 @@ const FOLDERS = [
 const FEATURES = [
   'declarations',
   'journal',
+  'blobs',
   'events',
   'breakers',
   'registry',

@@ -29,6 +29,7 @@ import { HttpBudgets, type HttpReservation } from './budget.js';
 import type { HttpTask } from './claimed-task.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
+import { type HttpOutput, writeOutput } from './output.js';
 
 /** The length of an agent's lease, in heartbeat intervals. */
 const LEASE_BEATS = 3;
@@ -132,6 +133,13 @@ export class HttpAgents {
     if (!(await ports.tasks.progress(task.id, token, fraction, note))) throw LeaseLost(task.id);
     await ports.agents.beat(holder, this.#leaseMs);
     emitter.emit('task.progressed', { task: task.id, capability: task.capability, fraction, note });
+  }
+
+  /** Stores chunks and log lines. Safe to repeat. Rejects with LEASE_LOST or OUTPUT_TOO_LARGE. */
+  async output(attempt: AttemptRef, output: HttpOutput): Promise<void> {
+    const held = await this.#held(attempt);
+    await writeOutput(this.#instance, held, attempt.agent, output);
+    await this.#instance.ports.agents.beat(held.holder, this.#leaseMs);
   }
 
   /** Moves the time limit of the attempt to `ms` from now. Rejects with LEASE_LOST. */

@@ -14,6 +14,7 @@ import {
 import type { HttpBudgets } from './budget.js';
 import { type HttpTask, toHttpTask } from './claimed-task.js';
 import type { HttpOpenCapabilities, InstanceCapability, ProbePermit } from './open-capabilities.js';
+import { discardEarlierChunks } from './output.js';
 
 export interface DeliveryClaimerDeps {
   readonly agentId: string;
@@ -107,12 +108,13 @@ export class DeliveryClaimer {
     this.claimed.push(toHttpTask(task));
   }
 
-  /** If the budget cannot be read, the agent keeps the task without receiving it, and its next claim checks again. */
+  /** If the store is unavailable, the agent keeps the task without receiving it, and its next claim checks again. */
   async #isAdmitted(task: ClaimedTask): Promise<boolean> {
     try {
+      if (task.grant.emitted === true) await discardEarlierChunks(this.#instance, task.grant);
       return await this.#deps.budgets.admits(this.#deps.holder, task);
     } catch (error) {
-      reportFailure(this.#instance.emitter, 'check a budget', error);
+      reportFailure(this.#instance.emitter, 'admit a claimed task', error);
       return false;
     }
   }

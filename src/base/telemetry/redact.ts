@@ -61,7 +61,7 @@ const OTHER_FORMS = [
   /(\s(?:-u|--user)[ =]["']?[^\s:"']{1,100}:)(?!\d+(?:\s|$))[^\s"']+/g,
   new RegExp(String.raw`(<[\w:-]{0,40}(?:${SECRET_WORDS})[\w-]{0,40}>)[^<]+(?=</)`, 'gi'),
   // Keys that their issuers mark with a prefix.
-  /(\b)(?:sk-(?=[\w-]{0,80}\d)|[sr]k_live_|gh[opsu]_|github_pat_|glpat-|xox[abp]-)[\w-]{20,}/g,
+  /(\b)(?:sk-(?=[\w-]{0,80}\d)|[sr]k_live_|gh[opsu]_|github_pat_|glpat-|xox[abp]-|mss_)[\w-]{20,}/g,
   /(\b)(?:(?:hf|npm|gsk|r8|whsec|mst_[0-9a-z]{10})_|(?:xai|pplx|tvly)-|AIza)(?=[\w-]{0,80}[A-Z])(?=[\w-]{0,80}\d)[\w-]{30,}/g,
   // JSON Web Tokens.
   /()(?<![\w-])eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]*/g,

@@ -56,6 +56,17 @@ export function registerTasks(program: Command): void {
   );
   withAction(
     task
+      .command('logs')
+      .argument('<id>', 'a task, or a run')
+      .description('print the lines that the handler of a task has logged')
+      .option('-f, --follow', 'print new lines until the task or tree has ended')
+      .option('--tree', 'include its descendants')
+      .option('--level <level>', 'only this level and above: debug, info, warn or error')
+      .option('--after <cursor>', 'only after the line with this cursor, which --json prints'),
+    async () => (await import('./logs.js')).taskLogs,
+  );
+  withAction(
+    task
       .command('cancel')
       .argument('<id>', 'a task')
       .description('cancel an unfinished task; its dependents follow their failure rules')

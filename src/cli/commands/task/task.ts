@@ -27,6 +27,8 @@ import { approveTask, cancelTask, cancelTree, isRun, refuseTask } from '../../..
 import { quote, readCount, readInputOnce, readName, readPastTime, readTaskId } from '../../input/option-values.js';
 import { reportCancelled } from '../../output/cancelled.js';
 import { errorPairs } from '../../output/error-lines.js';
+import { logsOfFailure } from '../../../features/output/logs/read.js';
+import { lastLinesText } from '../../output/log-lines.js';
 import { namedTable } from '../../output/named-table.js';
 import { columns, type Output, paint, painted, pairs, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -277,7 +279,11 @@ export async function taskWhy(output: Output, [word]: Args): Promise<number> {
   return withStores(async (stores) => {
     const answer: Why = await explain(stores, id);
     const subject = [answer.path, answer.id === id ? undefined : answer.id].filter((part) => part !== undefined);
-    output.result(answer, () => (subject.length === 0 ? answer.sentence : `${subject.join(', ')}: ${answer.sentence}`));
+    const { logs } = await logsOfFailure(stores, answer.id);
+    output.result({ ...answer, logs }, () => [
+      subject.length === 0 ? answer.sentence : `${subject.join(', ')}: ${answer.sentence}`,
+      ...lastLinesText(logs),
+    ]);
     return answer.reason === 'unknown_id' ? EXITS.notFound.code : EXITS.ok.code;
   });
 }

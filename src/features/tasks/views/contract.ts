@@ -1,5 +1,6 @@
 // Response schemas of the operations that show tasks and runs in the CLI, the HTTP API and the dashboard.
 import { z } from 'zod';
+import { lastLogLines } from '../../output/logs/contract.js';
 import { name, runId, taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
 import { givenApproval } from '../../autonomy/risk/contract.js';
@@ -191,6 +192,7 @@ export const why = gives(
     hint: z.string().optional().meta({ description: 'The suggested command. Upper-case words are placeholders.' }),
     action: whyAction.optional().meta({ description: 'The suggested action and its arguments.' }),
     facts: z.record(z.string(), z.unknown()).meta({ description: 'The numbers and names in the sentence, as data.' }),
+    logs: lastLogLines,
   }),
 );
 export type WhyAnswer = z.infer<typeof why>;
