@@ -19,6 +19,7 @@ import { requireZod } from './require-zod.js';
 const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
   input: true,
   output: true,
+  chunk: true,
   description: true,
   costEstimate: true,
   tags: true,
@@ -28,8 +29,8 @@ const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
 };
 
 /** A capability. `In` is the input that callers pass, and `Out` the result that they receive. */
-export interface Capability<In, Out, Handled = In, Returned = Out>
-  extends CapabilityContract<In, Out, Handled, Returned> {
+export interface Capability<In, Out, Handled = In, Returned = Out, Chunk = unknown>
+  extends CapabilityContract<In, Out, Handled, Returned, Chunk> {
   /** Attaches a handler, and returns an offer to pass to agent(). */
   handle(handler: Handler<Handled, Returned>): Offer;
 }
@@ -43,6 +44,7 @@ export interface Offer {
   readonly record: CapabilityRecord;
   readonly timeoutMs: number | undefined;
   readonly breaker?: false | BreakerLimits;
+  readonly chunk?: z.ZodType | undefined;
   /**
    * Validates the input, runs the handler, and validates the output. Throws INVALID_INPUT if either does not match its
    * schema.
@@ -54,14 +56,16 @@ export interface Offer {
 export function capability<
   In extends z.ZodType = z.ZodType<z.core.util.JSONType>,
   Out extends z.ZodType = z.ZodType<z.core.util.JSONType>,
+  Chunk extends z.ZodType = z.ZodType,
 >(
   name: string,
-  options: CapabilityOptions<In, Out> = {},
-): Capability<z.input<In>, z.output<Out>, z.output<In>, z.input<Out>> {
+  options: CapabilityOptions<In, Out, Chunk> = {},
+): Capability<z.input<In>, z.output<Out>, z.output<In>, z.input<Out>, z.output<Chunk>> {
   validate(nameSchema, name, `The capability name`);
   checkOptions('capability', options, CAPABILITY_OPTIONS);
   requireZod(options.input, `The input schema of '${name}'`);
   requireZod(options.output, `The output schema of '${name}'`);
+  requireZod(options.chunk, `The chunk schema of '${name}'`);
   if (options.retry !== undefined) validate(retryPolicy, options.retry, `The retry policy of '${name}'`);
   if (options.breaker !== undefined && options.breaker !== false)
     validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
@@ -97,6 +101,7 @@ function offer(
     },
     timeoutMs: options.timeoutMs,
     breaker: options.breaker,
+    chunk: options.chunk,
     async invoke(value, context) {
       const given = withDates === undefined ? value : withDates(value);
       const checked = input === undefined ? value : validate(input, given, `The input of '${name}'`);

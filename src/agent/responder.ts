@@ -317,6 +317,10 @@ class RequestContext implements Context {
     // Not recorded: a request is not stored, and its caller only waits for the reply.
   }
 
+  async emit(): Promise<void> {
+    // Like progress().
+  }
+
   async dispose(): Promise<void> {
     await this.#workspace?.remove(this.#deps.emitter);
   }

@@ -24,6 +24,7 @@ import type { Instance } from '../features/instance.js';
 import { Limits } from '../features/limits/client.js';
 import type { Locks } from '../features/locks/client.js';
 import type { LockHolder } from '../features/locks/keeper.js';
+import type { StreamEntry, StreamOptions } from '../features/output/contract.js';
 import { type AgentMatch, type AgentQuery, type AgentRecord, agentQuery } from '../features/registry/contract.js';
 import { candidatesFor } from '../features/requests/candidates.js';
 import type { ResponseEvent } from '../features/requests/contract.js';
@@ -272,11 +273,11 @@ export class Client {
    * PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT, THROTTLED, BROKER_UNAVAILABLE or STORE_UNAVAILABLE. Only after
    * STORE_UNAVAILABLE is it unknown whether the task was stored.
    */
-  async submit<In, Out, H, R>(
-    capability: CapabilityContract<In, Out, H, R>,
+  async submit<In, Out, H, R, Chunk = unknown>(
+    capability: CapabilityContract<In, Out, H, R, Chunk>,
     input: In,
     options?: SubmitOptions,
-  ): Promise<TaskHandle<Out>>;
+  ): Promise<TaskHandle<Out, Chunk>>;
   async submit(capability: string, input?: unknown, options?: SubmitOptions): Promise<TaskHandle>;
   async submit(
     capability: string | { name: string },
@@ -351,6 +352,23 @@ export class Client {
       this.#await(id, (until) => this.#instance.outcomes.wait(id, until), signal),
     );
     return outcomeOf(task, outcome);
+  }
+
+  /**
+   * Reads the chunks that a task emits, from the start or after a cursor, until the task has ended. An entry 'reset'
+   * names the chunks to drop, such as those of a failed attempt; applyEntries() does that. The iterator rejects with
+   * TASK_NOT_FOUND, INVALID_INPUT, OUTPUT_GONE, or the reason of `signal`.
+   */
+  stream<Chunk = unknown>(
+    task: TaskHandle<unknown, Chunk> | string,
+    options?: StreamOptions & { readonly tree?: false },
+  ): AsyncGenerator<StreamEntry<Chunk>, void>;
+  stream(task: TaskHandle | RunHandle | string, options?: StreamOptions): AsyncGenerator<StreamEntry, void>;
+  stream(task: TaskHandle | RunHandle | string, options: StreamOptions = {}): AsyncGenerator<StreamEntry, void> {
+    this.#checkOpen();
+    checkOptions('stream', options, { after: true, tree: true, signal: true });
+    const { readStream } = require('../features/output/stream.js') as typeof import('../features/output/stream.js');
+    return readStream(this.#instance, runIdOf(task), options);
   }
 
   /** Waits for all tasks of a run. Rejects like outcome(). */

@@ -3,11 +3,13 @@ import type { z } from 'zod';
 import type { RetryPolicy } from '../base/async/retry.js';
 import type { BreakerLimits } from '../features/breakers/contract.js';
 
-export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType> {
+export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, Chunk extends z.ZodType = z.ZodType> {
   /** A zod schema for the handler's input, checked before every attempt. Default: any JSON. */
   readonly input?: In;
   /** A zod schema for what the handler returns, checked after every attempt. Default: any JSON. */
   readonly output?: Out;
+  /** A zod schema for the chunks that the handler emits. It also types client.stream(). Default: any JSON. */
+  readonly chunk?: Chunk;
   /** What the capability does, for people and for agents that search for one. */
   readonly description?: string;
   /** A hint for people: "~100 tokens", "~30s compute". */
@@ -26,7 +28,7 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType> 
 }
 
 /** `In` is the caller's input type, and `Out` the caller's result type. An agent adds the handler. */
-export interface CapabilityContract<In, Out, Handled = In, Returned = Out> {
+export interface CapabilityContract<In, Out, Handled = In, Returned = Out, Chunk = unknown> {
   readonly name: string;
-  readonly options: CapabilityOptions<z.ZodType<Handled, In>, z.ZodType<Out, Returned>>;
+  readonly options: CapabilityOptions<z.ZodType<Handled, In>, z.ZodType<Out, Returned>, z.ZodType<Chunk>>;
 }

@@ -55,6 +55,8 @@ import { lockEvents } from './locks/events.js';
 import { lockKeys } from './locks/keys.js';
 import type * as lockMetrics from './locks/metrics.js';
 import * as modelErrors from './models/errors.js';
+import * as outputErrors from './output/errors.js';
+import { outputKeys } from './output/keys.js';
 import { overviewEvents } from './overview/events.js';
 import * as patternErrors from './patterns/errors.js';
 import * as registryErrors from './registry/errors.js';
@@ -112,6 +114,7 @@ const errors = [
   workflowErrors,
   patternErrors,
   triggerErrors,
+  outputErrors,
 ];
 
 /** Every error code with its traits: the source of docs/errors.md and of the API's problem types. */
@@ -146,6 +149,7 @@ export const KEYS = {
   ...routingKeys,
   ...workflowKeys,
   ...triggerKeys,
+  ...outputKeys,
 };
 
 /** The key names under `prefix`, which is MUSTER_PREFIX. */

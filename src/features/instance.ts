@@ -22,6 +22,8 @@ import type { FeedStore } from './events/store.js';
 import { Handoffs } from './handoffs/client.js';
 import { currentActor } from './journal/actor.js';
 import type { LockKeeper } from './locks/keeper.js';
+import type { Wakeups } from './output/wakeups.js';
+import type { OutputWriter } from './output/writer.js';
 import { Registry } from './registry/registry.js';
 import { RequestBreakers } from './requests/breakers.js';
 import { Mailbox } from './requests/mailbox.js';
@@ -108,6 +110,8 @@ export class Instance {
   readonly #registryStarted = new Memoized(() => this.#startRegistry());
   #locks: LockKeeper | undefined;
   #blobs: Blobs | undefined;
+  #outputWriter: OutputWriter | undefined;
+  #outputWakeups: Wakeups | undefined;
   #offRegistry: Cancel | undefined;
   #closing: Promise<void> | undefined;
   readonly #end = new AbortController();
@@ -243,6 +247,25 @@ export class Instance {
       this.#blobs = new Blobs(this.ports, this.config);
     }
     return this.#blobs;
+  }
+
+  /** Writes the chunks and log lines of this process. Loaded lazily. */
+  get outputWriter(): OutputWriter {
+    if (this.#outputWriter === undefined) {
+      const { OutputWriter } = require('./output/writer.js') as typeof import('./output/writer.js');
+      const { output: store, clock } = this.ports;
+      this.#outputWriter = new OutputWriter({ store, clock, emitter: this.emitter, isClosed: () => this.closed });
+    }
+    return this.#outputWriter;
+  }
+
+  /** Wakes the readers of chunks and log lines. Loaded lazily. */
+  get outputWakeups(): Wakeups {
+    if (this.#outputWakeups === undefined) {
+      const { Wakeups } = require('./output/wakeups.js') as typeof import('./output/wakeups.js');
+      this.#outputWakeups = new Wakeups(this.ports.output, this.ports.clock, this.emitter);
+    }
+    return this.#outputWakeups;
   }
 
   /** Loaded lazily, because few processes run the audit. */

@@ -23,6 +23,7 @@ import type { Ports } from './instance.js';
 import { MemoryJournal } from './journal/memory-store.js';
 import { MemoryLimitStore } from './limits/memory-store.js';
 import { MemoryLockStore, MemoryLockWorld } from './locks/memory-store.js';
+import { MemoryOutputStore } from './output/memory-store.js';
 import { MemoryOverviewStore } from './overview/memory-store.js';
 import { MemoryAgentStore } from './registry/memory-store.js';
 import { MemoryRegistryWorld } from './registry/memory-world.js';
@@ -70,6 +71,7 @@ export class MemoryWorld {
   readonly routing: MemoryRoutingStore;
   readonly triggers = new MemoryTriggerStore();
   readonly feed: MemoryFeed;
+  readonly output: MemoryOutputStore;
   /** The number of clients and agents that use the world. It is removed with the last one. */
   users = 0;
   /** The manager of this world, started with its first user. */
@@ -120,6 +122,7 @@ export class MemoryWorld {
     this.throughput = new MemoryThroughputStore(this.clock);
     this.autonomy = new MemoryAutonomyStore(this.clock);
     this.risks = new MemoryRiskStore(this.clock);
+    this.output = new MemoryOutputStore(this.tasks, this.clock);
     this.feed = new MemoryFeed(this.clock);
     this.tasks.onClaimedOrEnded((id) => this.agents.releaseReserved(id));
     this.tasks.registry = this.agents;
@@ -166,6 +169,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     locks: new MemoryLockStore(world.locks),
     budgets: world.budgets,
     costs: world.budgets.costs,
+    output: world.output,
     letters: new MemoryDeadLetterStore(world.letters),
     replays: world.replays,
     sessions: world.sessions,

@@ -1,4 +1,5 @@
 // The Redis stores of all features. A new feature adds its store here, and its in-memory store in memory-stores.ts.
+
 import type { Redis } from 'ioredis';
 import type { Bus } from '../base/bus/port.js';
 import type { Postgres } from '../base/postgres/client.js';
@@ -21,6 +22,7 @@ import type { GraphStore } from './graphs/store.js';
 import type { Journal } from './journal/store.js';
 import type { LimitStore } from './limits/store.js';
 import type { LockStore } from './locks/store.js';
+import type { OutputStore } from './output/store.js';
 import type { OverviewStore } from './overview/store.js';
 import { RedisAgentStore } from './registry/redis-store.js';
 import type { AgentStore } from './registry/store.js';
@@ -71,6 +73,8 @@ export interface Stores {
   readonly workflows: WorkflowStore;
   readonly budgets: BudgetStore;
   readonly costs: CostStore;
+  /** Chunks and log lines. */
+  readonly output: OutputStore;
   readonly threads: ThreadStore;
   readonly throughput: ThroughputStore;
   readonly autonomy: AutonomyStore;
@@ -189,6 +193,10 @@ export function redisStores(connections: StoreConnections): Stores {
     blobIndex: atFirstUse(() => {
       const { RedisBlobIndex } = require('./blobs/redis-store.js') as typeof import('./blobs/redis-store.js');
       return new RedisBlobIndex(redis, keys);
+    }),
+    output: atFirstUse(() => {
+      const { RedisOutputStore } = require('./output/redis-store.js') as typeof import('./output/redis-store.js');
+      return new RedisOutputStore(redis, subscriber, keys, options);
     }),
     journal: atFirstUse(() => {
       const { RedisJournal } = require('./journal/redis-store.js') as typeof import('./journal/redis-store.js');

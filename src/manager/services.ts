@@ -11,6 +11,7 @@ import { replayRunner } from '../features/dead-letters/replays/runner.js';
 import { graphSweeper } from '../features/graphs/sweeper.js';
 import type { Instance } from '../features/instance.js';
 import { leftLocks, lockSweeper } from '../features/locks/sweeper.js';
+import { outputSweeper } from '../features/output/sweeper.js';
 import { serverWatch } from '../features/overview/server-watch.js';
 import { partitionExtender } from '../features/partitions/extender.js';
 import { healthPoller } from '../features/registry/health-poller.js';
@@ -47,6 +48,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     triggerWatcher(instance),
     voteCloser(instance),
     threadArchiver(instance),
+    outputSweeper(instance),
     graphSweeper(instance),
     workflowKeeper(instance),
     reaper(instance, (holder, cause) => rescueAll(settling, holder, cause)),

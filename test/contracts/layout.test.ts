@@ -41,6 +41,7 @@ const FEATURES = [
   'budgets',
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   'tasks limits schedules',
+  'output',
   'dead-letters',
   'audit',
   'throughput',

@@ -7,7 +7,7 @@ import type { RetryPolicy } from '../../base/async/retry.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import type { Calls } from '../../base/calls.js';
-import { InvalidInput, PayloadTooLarge, TimedOut } from '../../base/errors/errors.js';
+import { InvalidInput, NotSupported, PayloadTooLarge, TimedOut } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { encodeResult } from '../../base/json/encode.js';
 import { splitTaskId } from '../../base/names.js';
@@ -21,6 +21,7 @@ import type { Emitter } from '../../features/emitter.js';
 import type { LimitStore } from '../../features/limits/store.js';
 import type { LockOptions } from '../../features/locks/client.js';
 import type { HeldLock, LockHolder } from '../../features/locks/keeper.js';
+import type { StepRun } from '../../features/output/segments.js';
 import { announceStart, type ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import { type EndedAttempt, failureOf, settleAttempt } from '../../features/tasks/attempts/settle.js';
 import type { Origin } from '../../features/tasks/commands.js';
@@ -31,6 +32,7 @@ import { originBelow } from '../../features/tasks/lineage.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
+import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
 import type { HandlerLog } from '../../telemetry/handler-log.js';
 import type { Offer } from '../capability.js';
 import type { Host, Suspension, WorkGuard } from '../durable/host.js';
@@ -39,6 +41,7 @@ import type { OpenSteps, TaskSteps } from '../durable/task-steps.js';
 import type { Stored } from '../durable/values.js';
 import type { Slot } from '../intake/slots.js';
 import type { AttemptBudget } from './budget.js';
+import type { AttemptChunks } from './chunks.js';
 import { type Context, type Log, Workspace } from './context.js';
 import { dependenciesOf } from './dependencies.js';
 import { Effects } from './effects.js';
@@ -102,6 +105,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   readonly lockHolder: AttemptHolder;
   #effects: Effects | undefined;
   #budget: AttemptBudget | undefined;
+  #chunks: AttemptChunks | undefined;
   #calls: RecordedCalls | undefined;
   readonly #limit: TimeLimit;
   readonly #slot: Slot;
@@ -268,6 +272,57 @@ export class Attempt implements Context, EndedAttempt, Host {
     });
   };
 
+  readonly emit = (chunk: unknown): Promise<void> => {
+    try {
+      if (this.#aborted !== undefined) throw this.#aborted;
+      if (this.#end === undefined)
+        throw NotSupported(`The handler of '${this.id}' has ended, so it cannot emit`, 'Await the code that emits');
+      // Compensation replays the code of a workflow, which has emitted its chunks already.
+      if (this.calls.isReplaying) return Promise.resolve();
+      const catchingUp = this.#openChunks().emit(chunk, this.calls.run);
+      return catchingUp === undefined ? Promise.resolve() : markHandled(catchingUp);
+    } catch (error) {
+      // Callbacks often emit without awaiting. That must not end the process, or pass for a complete stream.
+      if (this.#aborted === undefined && this.#end !== undefined)
+        return this.#openChunks().refuse(error, this.calls.run);
+      return markHandled(Promise.reject(error));
+    }
+  };
+
+  async emitting<T>(run: StepRun, code: () => T | Promise<T>): Promise<T> {
+    this.#chunks?.discardStep(run);
+    try {
+      const value = await this.calls.withRun(run, code);
+      run.hasEnded = true;
+      if (this.#chunks !== undefined) await this.#chunks.finishStep(run);
+      return value;
+    } catch (error) {
+      run.hasEnded = true;
+      // A cancelled task keeps what it has emitted. After any other interruption, the next attempt discards it.
+      if (this.#aborted === undefined) this.#chunks?.discardStep(run);
+      throw error;
+    }
+  }
+
+  retainChunks(counts: (scope: string) => boolean): void {
+    this.#chunks?.retain(counts);
+  }
+
+  #openChunks(): AttemptChunks {
+    if (this.#chunks !== undefined) return this.#chunks;
+    // Loaded on first use, since most tasks emit nothing.
+    const { AttemptChunks } = require('./chunks.js') as typeof import('./chunks.js');
+    this.#chunks = new AttemptChunks({
+      instance: this.client.instance,
+      author: this,
+      capability: this.capability,
+      schema: this.#offer?.chunk,
+      isOver: () => this.#abandoned,
+      lost: () => (this.#end === undefined ? LeaseLost(this.id) : this.#lost()),
+    });
+    return this.#chunks;
+  }
+
   readonly extend = async (ms: number): Promise<void> => {
     if (!(ms > 0 && ms <= MAX_MS)) throw InvalidInput('The extension', `${ms} ms is not between 0 and 7 days`);
     if (!(await this.#deps.tasks.extend(this.id, this.token, ms))) throw this.#lost();
@@ -275,8 +330,13 @@ export class Attempt implements Context, EndedAttempt, Host {
   };
 
   readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> => {
-    const once = (key: string) =>
-      this.effects.once(key, (idempotencyKey) => this.calls.within(`once ${key}`, () => act(idempotencyKey), key));
+    const run = (key: string, idempotencyKey: string, step?: string) =>
+      this.calls.within(
+        `once ${key}`,
+        () => this.emitting({ scope: `once ${key}`, step: key }, () => act(idempotencyKey)),
+        step,
+      );
+    const once = (key: string) => this.effects.once(key, (idempotencyKey) => run(key, idempotencyKey, key));
     const workflow = this.#steps?.workflow;
     if (workflow !== undefined) return workflow.steps.once(key, once) as Promise<Stored<T>>;
     // The handler caught SUSPENDED, or code that it started is still running. An effect now would react to a failure
@@ -286,7 +346,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     if (guard === undefined) return once(key);
     const guarded = async (idempotencyKey: string): Promise<T> => {
       await guard.beforeWork();
-      return this.calls.within(`once ${key}`, () => act(idempotencyKey));
+      return run(key, idempotencyKey);
     };
     return guard.around(() => this.effects.once(key, guarded));
   };
@@ -470,6 +530,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     if (this.#budget !== undefined && this.#aborted === undefined) await release();
     try {
       if (end === 'abandoned') return { answer: 'abandoned', slotFree };
+      if (this.#chunks !== undefined) await this.#chunks.close(end.kind === 'suspended');
       return { answer: await settleAttempt(this.#deps, this, end), slotFree };
     } catch (error) {
       reportFailure(this.#deps.emitter, 'settle', error);
@@ -494,6 +555,10 @@ export class Attempt implements Context, EndedAttempt, Host {
         if (stopped !== undefined) return stopped;
         this.signal.throwIfAborted();
       }
+      if (this.#task.grant.emitted) {
+        await this.#openChunks().resume(this.#offer.record.tags.includes(WORKFLOW_TAG));
+        this.signal.throwIfAborted();
+      }
       const returned = await this.#offer.invoke(this.#task.message.parameters ?? {}, this);
       const output = encodeResult(returned, `The result of task '${this.id}'`);
       // A UTF-16 code unit takes at most 3 bytes, so the exact size is needed only near the limit.
@@ -502,6 +567,7 @@ export class Attempt implements Context, EndedAttempt, Host {
         if (bytes > this.#deps.maxPayload)
           throw PayloadTooLarge(`The result of task '${this.id}'`, bytes, this.#deps.maxPayload);
       }
+      if (this.#chunks !== undefined && this.#aborted === undefined) await this.#chunks.completed();
       if (this.#steps !== undefined) await this.#steps.completed();
       return { kind: 'returned', output };
     } catch (error) {

@@ -62,6 +62,13 @@ export interface Context {
    */
   progress(this: void, fraction: number, note?: string): Promise<void>;
   /**
+   * Appends a chunk of JSON to the task's stream, which callers read with client.stream(). Resolves once the chunk is
+   * buffered; it is stored before its step or task counts as finished. Readers are told to discard the chunks of a run
+   * that did not count. Rejects with OUTPUT_TOO_LARGE, with INVALID_INPUT if the chunk does not fit the capability's
+   * `chunk` schema, and with the reason of `signal`. Has no effect in a request. See docs/guides/streaming.md.
+   */
+  emit(this: void, chunk: unknown): Promise<void>;
+  /**
    * Extends the timeout to `ms` from now, if that is later than the current limit, but not past the task's deadline.
    * Has no effect on a task without a timeout. Rejects with LEASE_LOST if another attempt took over, with INVALID_INPUT
    * above 7 days, and with NOT_SUPPORTED in a request, whose caller sets the timeout.

@@ -13,6 +13,7 @@ import { MusterError } from '../../base/errors/muster-error.js';
 import { digestOf } from '../../base/json/digest.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../../features/emitter.js';
+import type { StepRun } from '../../features/output/segments.js';
 import { MAX_STEP } from '../../features/tasks/contract.js';
 import { CallNotRepeatable, LeaseLost } from '../../features/tasks/errors.js';
 import { CALL, MAX_CALL_RECORDS } from '../../features/tasks/rules/reserved-keys.js';
@@ -39,6 +40,7 @@ interface Scope {
   readonly owner: RecordedCalls;
   readonly key: string;
   readonly step?: string | undefined;
+  readonly run?: StepRun | undefined;
   /** Another task whose code is replayed here, and whose records also apply. */
   readonly of?: string | undefined;
   /** By call digest: the next occurrence number, and the numbers that failed calls released. */
@@ -63,7 +65,29 @@ export class RecordedCalls implements Calls {
    * tasks that the code submits.
    */
   within<T>(key: string, code: () => T, step?: string): T {
-    return currentScope.run({ owner: this, key, step }, code);
+    return currentScope.run({ owner: this, key, step, run: this.#scope.run }, code);
+  }
+
+  /** Runs code whose chunks belong to `run`. Its calls remain in the scope of the caller. */
+  withRun<T>(run: StepRun, code: () => T): T {
+    const scope = this.#scope;
+    scope.occurrences ??= new Map();
+    return currentScope.run({ ...scope, run }, code);
+  }
+
+  get #scope(): Scope {
+    // A step of another task can be the asynchronous origin of this attempt, if both run in one process.
+    const inherited = currentScope.getStore();
+    return inherited?.owner === this ? inherited : this.#root;
+  }
+
+  /** The run of a step to which the calling code belongs. */
+  get run(): StepRun | undefined {
+    return this.#scope.run;
+  }
+
+  get isReplaying(): boolean {
+    return this.#scope.of !== undefined;
   }
 
   get step(): string | undefined {
@@ -89,15 +113,17 @@ export class RecordedCalls implements Calls {
     // The handler caught SUSPENDED. A write now would react to a failure that did not happen.
     const suspension = this.#deps.suspension();
     if (suspension !== undefined) throw suspension;
-    // A step of another task can be the asynchronous origin of this attempt, if both run in one process.
-    const inherited = currentScope.getStore();
-    const scope = inherited?.owner === this ? inherited : this.#root;
+    const scope = this.#scope;
     const digest = digestOf([scope.key, spec.name, spec.content]);
     scope.occurrences ??= new Map();
     const seen = scope.occurrences.get(digest) ?? { next: 1, free: [] };
     scope.occurrences.set(digest, seen);
     const occurrence = seen.free.shift() ?? seen.next++;
-    const isFirstAwaited = spec.isAwaited === true && scope === this.#root && !this.#awaited.has(spec.name);
+    const isFirstAwaited =
+      spec.isAwaited === true &&
+      scope.key === this.#root.key &&
+      scope.of === undefined &&
+      !this.#awaited.has(spec.name);
     if (isFirstAwaited) this.#awaited.add(spec.name);
     try {
       return await this.#perform(`${CALL}${digest}:${occurrence}`, spec, write, { isFirstAwaited, of: scope.of });

@@ -1,6 +1,8 @@
 // Runs the code of steps, and retries it by the policy of its step. Retries are recorded, so that they count across
 // attempts and the task can be suspended between them.
+
 import type { Cancel } from '../../base/time/clock.js';
+import { isInternal } from '../../features/workflows/history.js';
 import { keyOfStep } from '../../features/workflows/rules.js';
 import type { Activity } from './activity.js';
 import type { History } from './history.js';
@@ -13,6 +15,8 @@ import { encodePartially, encodeValue } from './values.js';
 
 /** How long a failing attempt waits for code that may have lost a race. */
 const OUTRUN_MS = 10_000;
+/** Precedes the name of a step in the scope of its chunks. */
+const STEP = 'step ';
 
 export interface CodeRunnerDeps {
   readonly host: Host;
@@ -40,6 +44,11 @@ export class CodeRunner {
 
   constructor(deps: CodeRunnerDeps) {
     this.#deps = deps;
+    // A step that was undone or restored, or whose result was never recorded, may not run again.
+    deps.host.retainChunks((scope) => {
+      const end = deps.history.progress.steps.get(scope.slice(STEP.length));
+      return !scope.startsWith(STEP) || (end !== undefined && end.error === undefined);
+    });
   }
 
   /** Resolves when the code has started, or waits for its next retry. */
@@ -97,7 +106,11 @@ export class CodeRunner {
     let value: unknown;
     try {
       if (host.workGuard !== undefined) await host.workGuard.beforeWork();
-      const act = () => host.calls.within(key, () => step.act(key), step.name.startsWith('#') ? undefined : step.name);
+      // The code of an internal step is that of once(), whose chunks last as long as its effect.
+      const act = isInternal(name)
+        ? () => host.calls.within(key, () => step.act(key))
+        : () =>
+            host.calls.within(key, () => host.emitting({ scope: STEP + name, step: name }, () => step.act(key)), name);
       value = await traceCode(host, name, attempts, () => throughOutages(instance, host.signal, act));
     } catch (error) {
       // After the attempt has ended, an error is most likely caused by its signal.

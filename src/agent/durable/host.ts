@@ -1,6 +1,8 @@
 // The interface of an attempt, as the engine sees it.
+
 import type { Await } from '../../base/waiting.js';
 import type { Client } from '../../client/client.js';
+import type { StepRun } from '../../features/output/segments.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { Log } from '../attempt/context.js';
 import type { Effects } from '../attempt/effects.js';
@@ -39,6 +41,13 @@ export interface Host {
   readonly lend: Await;
   /** Whether the code waits for a task, run or vote through its client. Nothing would resume it for such a wait. */
   readonly waitsWithClient: boolean;
+  /**
+   * Runs code whose chunks count only if it returns, and stores them before it resolves. It discards the chunks of an
+   * earlier run with the same scope. Later attempts keep the chunks, whether or not they reach this call.
+   */
+  emitting<T>(run: StepRun, code: () => T | Promise<T>): Promise<T>;
+  /** Discards the chunks of the scopes that no longer count. */
+  retainChunks(counts: (scope: string) => boolean): void;
   /** Ends the attempt, and returns the SUSPENDED error. */
   suspend(end: Suspension): Error;
   /** Ends the attempt without settling it, because the task has ended or runs elsewhere. */

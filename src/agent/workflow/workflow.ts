@@ -12,7 +12,14 @@ import { type ErrorClass, ErrorClasses } from '../durable/values.js';
 import type { Flow } from './flow.js';
 
 /** A workflow: an agent offers it, and clients submit it like any capability. */
-export type Workflow<In, Out, Handled = In, Returned = Out> = CapabilityContract<In, Out, Handled, Returned> & Offer;
+export type Workflow<In, Out, Handled = In, Returned = Out, Chunk = unknown> = CapabilityContract<
+  In,
+  Out,
+  Handled,
+  Returned,
+  Chunk
+> &
+  Offer;
 
 export interface WorkflowOptions {
   /** The version of this code. A workflow runs to its end on the version that started it. Default: '1'. */
@@ -44,11 +51,11 @@ const versionsOf = new WeakMap<Offer['invoke'], Versions>();
  * Defines a workflow. `of`: its name, or a capability with schemas. `run`: its code, which is replayed from the start
  * after each long wait and each crash; see Flow.
  */
-export function workflow<In = unknown, Out = unknown, Handled = In, Returned = Out>(
-  of: string | Capability<In, Out, Handled, Returned>,
+export function workflow<In = unknown, Out = unknown, Handled = In, Returned = Out, Chunk = unknown>(
+  of: string | Capability<In, Out, Handled, Returned, Chunk>,
   run: (input: Handled, flow: Flow) => Returned | Promise<Returned>,
   options: WorkflowOptions = {},
-): Workflow<In, Out, Handled, Returned> {
+): Workflow<In, Out, Handled, Returned, Chunk> {
   checkOptions('workflow', options, { version: true, previous: true, errors: true });
   const defined = (typeof of === 'string' ? capability(of) : of) as Capability<In, Out, Handled, Returned>;
   const { name } = defined;
@@ -82,7 +89,7 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
     options: defined.options,
     record: { ...offer.record, tags: [...new Set([...offer.record.tags, WORKFLOW_TAG])] },
     invoke,
-  } as Workflow<In, Out, Handled, Returned>;
+  } as Workflow<In, Out, Handled, Returned, Chunk>;
 }
 
 function earlierVersions(name: string, previous: Offer): Versions {

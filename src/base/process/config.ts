@@ -128,6 +128,12 @@ export const settings = z.object({
   MUSTER_RETENTION_MS: number(86_400_000, 1000, 31_536_000_000).meta({
     description: 'How long finished runs, votes and threads are kept, and sessions after their last change.',
   }),
+  MUSTER_STREAM_RETENTION_MS: number(3_600_000, 1000, 31_536_000_000).meta({
+    description: 'How long chunks are kept after their task and its root have ended. Managers apply it.',
+  }),
+  MUSTER_STREAM_MAX_BYTES: number(8_388_608, 1024, 1_073_741_824).meta({
+    description: 'Maximum size of the chunks of one task. Each chunk counts as its JSON plus 32 bytes.',
+  }),
   MUSTER_THREAD_IDLE_MS: number(604_800_000, 1000, 31_536_000_000).meta({
     description: 'A thread is archived after this long without a message.',
   }),

@@ -130,6 +130,7 @@ const CHANNELS: readonly KeyName[] = [
   'votesDueChannel',
   'messageChannel',
   'syncChannel',
+  'outputChannel',
 ];
 
 /** `inCluster`: for the nodes of a Redis Cluster, where all keys have different names. */

@@ -1,9 +1,11 @@
 // Combines the stores of all partitions. Task data lives in the task's partition, and everything else in partition 0.
+
 import type { AuditStore } from '../audit/store.js';
 import type { BudgetStore } from '../budgets/store.js';
 import type { CostStore } from '../costs/store.js';
 import type { DeadLetter } from '../dead-letters/contract.js';
 import type { DeadLetterStore, LetterKey } from '../dead-letters/store.js';
+import type { OutputStore } from '../output/store.js';
 import type { OverviewStore, TaskCounts } from '../overview/store.js';
 import type { Stores } from '../stores.js';
 import { joinAgentStores } from './agents.js';
@@ -23,6 +25,7 @@ export function joinStores(partitions: readonly Stores[], report?: Report): Stor
     audits: joinAuditStores(each('audits')),
     budgets: joinBudgetStores(each('budgets')),
     costs: joinCostStores(each('costs')),
+    output: joinOutputStores(each('output')),
   };
 }
 
@@ -115,6 +118,23 @@ function joinCostStores(stores: readonly CostStore[]): CostStore {
     ofTasks: async (root, tasks) => router.of(root).ofTasks(root, tasks),
     ofRoot: async (root) => router.of(root).ofRoot(root),
     ofDay: async (day) => (await router.all((store) => store.ofDay(day))).flat(),
+  };
+}
+
+function joinOutputStores(stores: readonly OutputStore[]): OutputStore {
+  const router = new PartitionRouter(stores);
+  return {
+    write: async (write) => router.of(write.id).write(write),
+    segments: async (id) => router.of(id).segments(id),
+    read: async (query) => (stores[query.partition] ?? router.first).read(query),
+    sweep: async (retentionMs) => (await router.available((store) => store.sweep(retentionMs))).includes(true),
+    async onChange(listener) {
+      // Readers poll a partition that is unavailable now.
+      const offs = await router.available((store) => store.onChange(listener));
+      return () => {
+        for (const off of offs) off();
+      };
+    },
   };
 }
 

@@ -27,11 +27,13 @@ import { IdempotencyConflict } from './errors.js';
 import { originOfParent } from './parent.js';
 
 /** A submitted task. `Out` is the type of its result. */
-export class TaskHandle<Out = unknown> {
+export class TaskHandle<Out = unknown, Chunk = unknown> {
   /** The task id. For a task in a run, it has the form `<run>.<key>`. */
   readonly id: string;
   /** Carries the result type for the type checker. Not set at runtime. */
   declare readonly output?: Out;
+  /** The same for the type of its chunks. */
+  declare readonly chunk?: Chunk;
 
   /** True if nothing was stored because this existing task holds the same `unique` key. */
   readonly deduplicated: boolean;

@@ -201,6 +201,7 @@ export const TASK = defineHash('TASK', {
   asks: text('hq', 'number of the last handoff that requires acceptance, and the token of the requesting attempt'),
   due_at: time('du', 'ms when its message returns from the delay queues of RabbitMQ for the next attempt'),
   confirmed_due_at: time('dc', 'the due_at of the last such message that RabbitMQ confirmed'),
+  emitted: flag('em', '1: an attempt has stored chunks'),
   progress: number('pf', 'progress of its attempt, 0 to 1'),
   progress_note: text('pn', 'note that its attempt reported with the progress'),
   error: json('er', 'JSON of the error of its last failed attempt'),

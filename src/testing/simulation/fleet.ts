@@ -159,6 +159,7 @@ export class Fleet {
       locks: storeLink.locks,
       workflows: storeLink.workflows,
       budgets: storeLink.budgets,
+      output: storeLink.output,
       feed: memory.feed,
       clock: process.clock,
       random: () => process.chance.next(),

@@ -1,10 +1,12 @@
 // A simulated process's connection to the store. It may be slow, lose messages, break or be partitioned, so the store
 // may execute a call whose response is lost, or whose caller has timed out.
+
 import { StoreUnavailable } from '../../base/errors/errors.js';
 import type { BreakerStore } from '../../features/breakers/store.js';
 import type { BudgetStore } from '../../features/budgets/store.js';
 import type { LimitStore } from '../../features/limits/store.js';
 import type { LockStore } from '../../features/locks/store.js';
+import type { OutputStore } from '../../features/output/store.js';
 import type { AgentStore } from '../../features/registry/store.js';
 import type { ScheduleStore } from '../../features/schedules/store.js';
 import type { TaskStore } from '../../features/tasks/store.js';
@@ -36,6 +38,7 @@ export class StoreLink {
   readonly locks: LockStore;
   readonly workflows: WorkflowStore;
   readonly budgets: BudgetStore;
+  readonly output: OutputStore;
   /** The fractions of calls, responses and notifications that are lost, 0 to 1. */
   readonly loss = { calls: 0, answers: 0, notices: 0 };
   readonly #process: SimulatedProcess;
@@ -61,6 +64,7 @@ export class StoreLink {
     this.breakers = this.#over(stores.breakers);
     this.locks = this.#over(stores.locks);
     this.workflows = this.#over(stores.workflows);
+    this.output = this.#over(stores.output);
     this.budgets = this.#over(stores.budgets);
   }
 
@@ -174,4 +178,5 @@ export interface StoresOf {
   readonly locks: LockStore;
   readonly workflows: WorkflowStore;
   readonly budgets: BudgetStore;
+  readonly output: OutputStore;
 }

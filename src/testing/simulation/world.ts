@@ -80,6 +80,7 @@ export class SimulatedWorld {
       locks: new MemoryLockStore(this.memory.locks),
       workflows: this.memory.workflows,
       budgets: this.memory.budgets,
+      output: this.memory.output,
     };
   }
 

@@ -67,6 +67,8 @@ export interface TaskRecord {
   /** The last `dueAt` whose message RabbitMQ confirmed. */
   confirmedDueAt?: number;
   progress?: { readonly fraction: number; readonly note?: string };
+  /** An attempt has stored chunks. Set by the output store. */
+  emitted?: true;
   /** The error of the last failed attempt. */
   error?: ErrorRecord;
   readonly history: PastAttempt[];

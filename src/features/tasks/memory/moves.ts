@@ -127,6 +127,7 @@ export function grant(model: TaskModel, record: TaskRecord, holder: string): Gra
     maxAttempts: task.maxAttempts,
     waitedMs: model.now - (record.readyAt ?? model.now),
     deadlineAt: task.deadlineAt,
+    ...(record.emitted && { emitted: true }),
   };
 }
 

@@ -28,7 +28,15 @@ type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', 
 type AssignedReply = [...ReadyReply, holder: string, grant: GrantReply];
 /** The result of `begin_attempt` in grant.lua: GrantNumbers, separated by spaces. */
 type GrantReply = string;
-type GrantNumbers = [attempt: number, token: number, failed: number, max: number, waitedMs: number, deadlineAt: number];
+type GrantNumbers = [
+  attempt: number,
+  token: number,
+  failed: number,
+  max: number,
+  waitedMs: number,
+  deadlineAt: number,
+  emitted?: number,
+];
 
 /** Per-task results are built field by field, because an object spread takes ten times as long. */
 type Building<T> = { -readonly [Field in keyof T]: T[Field] };
@@ -92,11 +100,12 @@ export function releaseAnswer([ready, ended, more, nextInMs]: [...Released, next
 }
 
 function grant(id: string, reply: GrantReply): Grant {
-  const [attempt, token, failedAttempts, maxAttempts, waitedMs, deadlineAt] = reply
+  const [attempt, token, failedAttempts, maxAttempts, waitedMs, deadlineAt, emitted] = reply
     .split(' ')
     .map(Number) as GrantNumbers;
   const granted: Building<Grant> = { id, attempt, token, failedAttempts, maxAttempts, waitedMs };
   if (deadlineAt !== 0) granted.deadlineAt = deadlineAt;
+  if (emitted === 1) granted.emitted = true;
   return granted;
 }
 

@@ -1,0 +1,84 @@
+#!lua flags=no-writes
+-- Reads a page of records for each of several readers.
+--
+-- ARGV[2..3]: the records and the bytes after which a page ends
+-- Then for each reader: channel, id, root | '' for one task, the position after which to read, the lowest such position
+-- Reply, for each reader: 'expired' | 'unknown' | '<next> <1 if there is more>', and for each record a line
+--   '<task> <dropped lines> <header>' and a line with its JSON
+local MAX_RECORDS, MAX_BYTES = tonumber(ARGV[2]), tonumber(ARGV[3])
+-- Records are fetched a few at a time, since each may be large.
+local STEP = 16
+-- Once a call has visited this many records, each remaining reader gets one step.
+local budget = 2000
+
+local function is_under(top, id)
+  local task = HMGET(task_key(id), TASK.ancestors, TASK.parent)
+  for each in string.gmatch((task.ancestors or '') .. ' ' .. (task.parent or '') .. ' ' .. id, '%S+') do
+    if each == top or run_of(each) == top then return true end
+  end
+  return false
+end
+
+local function read(channel, id, root, after, floor)
+  local is_tree, is_chunks = root ~= '', channel == 'chunks'
+  local key = is_tree and index_key(channel, root) or records_key(channel, id)
+  -- -> the task and the record of a member of `key`
+  local function resolve(member)
+    if not is_tree then return id, member end
+    local last, task = string.match(member, '^(%d+) (.*)$')
+    return task, redis.call('ZRANGEBYSCORE', records_key(channel, task), last, last)[1]
+  end
+  local from = tonumber(after) > tonumber(floor) and after or floor
+  if is_chunks then
+    local field = is_tree and OUTPUT.tree_expired or OUTPUT.expired
+    local expired = tonumber(redis.call('HGET', state_key(channel, is_tree and root or id), field)) or 0
+    if expired > tonumber(from) then return 'expired' end
+    if tonumber(after) > expired and redis.call('ZCOUNT', key, after, after) == 0 then
+      local member = redis.call('ZRANGEBYSCORE', key, after, '+inf', 'LIMIT', 0, 1)[1]
+      if not member then return 'unknown' end
+      local last, count = string.match(select(2, resolve(member)), '^(%d+) (%d+)')
+      if last - count >= tonumber(after) then return 'unknown' end
+    end
+  end
+
+  local lines, next, visited, bytes = { '' }, after, 0, 0
+  local wanted, kept, dropped = {}, {}, {}
+  local function add(task, record)
+    local number, segment = string.match(record, '^%d+ %d+ %d+ (%d+) (%S+)')
+    local before = 0
+    if not is_chunks then
+      if not dropped[task] then
+        local state = HMGET(state_key(channel, task), OUTPUT.live, OUTPUT.total)
+        dropped[task] = (state.total or 0) - (state.live or 0)
+      end
+      if dropped[task] == number - 1 then before = dropped[task] end
+    elseif segment ~= '!' then
+      local name = task .. ' ' .. segment
+      if kept[name] == nil then kept[name] = redis.call('HEXISTS', state_key(channel, task), 's' .. segment) == 1 end
+      if not kept[name] then return end
+    end
+    lines[#lines + 1] = task .. ' ' .. before .. ' ' .. record
+  end
+  local more
+  repeat
+    local members = redis.call('ZRANGEBYSCORE', key, '(' .. from, '+inf', 'LIMIT', 0, STEP)
+    more = #members == STEP
+    for _, member in ipairs(members) do
+      if bytes >= MAX_BYTES then
+        more = true
+        break
+      end
+      local task, record = resolve(member)
+      if wanted[task] == nil then wanted[task] = not is_tree or id == root or is_under(id, task) end
+      if wanted[task] then add(task, record) end
+      next = string.match(member, '^%d+')
+      from, visited, bytes, budget = next, visited + 1, bytes + #record, budget - 1
+    end
+  until not more or visited >= MAX_RECORDS or bytes >= MAX_BYTES or budget <= 0
+  lines[1] = next .. (more and ' 1' or ' 0')
+  return table.concat(lines, '\n')
+end
+
+local replies = {}
+for at = 4, #ARGV, 5 do replies[#replies + 1] = read(unpack(ARGV, at, at + 4)) end
+return replies

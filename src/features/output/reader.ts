@@ -1,0 +1,142 @@
+// Reads the chunks or log lines of a task or tree. A reader pulls one page at a time, so a slow one holds no more.
+import { onAbort } from '../../base/async/on-abort.js';
+import { untilStored } from '../../base/async/retry-call.js';
+import type { Cancel } from '../../base/time/clock.js';
+import type { Instance } from '../instance.js';
+import type { EndEntry, StreamOptions } from './contract.js';
+import { checkEnd, findSubject, type Subject } from './ending.js';
+import { OutputGone } from './errors.js';
+import { fromCursor, toCursor } from './rules.js';
+import type { Channel, OutputPage, OutputStore } from './store.js';
+
+export interface ReadOptions extends StreamOptions {
+  /** false: stops after what is stored now. The entry 'end' then comes only if the task has ended. Default: true. */
+  readonly follow?: boolean | undefined;
+}
+
+/** A chunk or a log line. */
+export interface OutputItem {
+  readonly type: 'item';
+  readonly cursor: string;
+  readonly task: string;
+  readonly data: unknown;
+  readonly attempt: number;
+  /** Unix ms. */
+  readonly at: number;
+  readonly segment: string | undefined;
+  readonly step: string | undefined;
+  /** How many log lines of the task were dropped before this one. */
+  readonly dropped: number | undefined;
+}
+
+export type OutputEntry =
+  | OutputItem
+  | { readonly type: 'discard'; readonly cursor: string; readonly task: string; readonly segments: readonly string[] }
+  | EndEntry;
+
+/**
+ * Yields pages of entries, none of them empty. A reader that follows waits through outages once it has begun. Rejects
+ * with TASK_NOT_FOUND, INVALID_INPUT, OUTPUT_GONE, STORE_UNAVAILABLE, CLOSED, or the reason of the signal.
+ */
+export async function* readOutput(
+  instance: Instance,
+  channel: Channel,
+  id: string,
+  { after, tree = false, signal, follow = true }: ReadOptions = {},
+): AsyncGenerator<readonly OutputEntry[], void> {
+  const { tasks, output, clock, partitions } = instance.ports;
+  const positions = fromCursor(after, partitions?.count ?? 1);
+  const subject = await findSubject(tasks, id, tree);
+  const isOver = (): boolean => !follow || instance.closed || signal?.aborted === true;
+  const checkOpen = (): void => {
+    signal?.throwIfAborted();
+    instance.ending.throwIfAborted();
+  };
+  const retrying = { what: `read ${channel}`, clock, emitter: instance.emitter, isOver };
+  const call = <T>(ask: () => Promise<T>): Promise<T> =>
+    untilStored(retrying, ask).catch((error) => {
+      checkOpen();
+      throw error;
+    });
+
+  let [hasNews, mayHaveEnded] = [true, true];
+  let resume: (() => void) | undefined;
+  const wake = (isAboutEnd: boolean): void => {
+    hasNews = true;
+    mayHaveEnded ||= isAboutEnd;
+    resume?.();
+  };
+  const offs = [signal, instance.ending].map((each) => onAbort(each, () => wake(false)));
+  let offNotice: Cancel | undefined;
+  let pending: string | undefined;
+  try {
+    if (follow) offs.push(await instance.outputWakeups.listen(`${channel}:${subject.root ?? id}`, wake));
+    for (;;) {
+      if (!hasNews) await new Promise<void>((resolve) => (resume = resolve));
+      checkOpen();
+      const checksEnd = mayHaveEnded;
+      hasNews = false;
+      mayHaveEnded = false;
+      // Before the read: a task has stored all its chunks when it ends.
+      const end = checksEnd ? await call(() => checkEnd(tasks, subject, pending ?? id)) : pending!;
+      if (follow && typeof end === 'string' && end !== pending) {
+        pending = end;
+        offNotice?.();
+        offNotice = instance.outcomes.onNotice(end, () => wake(true));
+        if ((await call(() => tasks.watch(end, instance.id))) !== 'pending') wake(true);
+      }
+      for (let more = true; more; checkOpen()) {
+        const page = await call(() => readPage(output, channel, subject, positions));
+        more = page.more;
+        if (page.entries.length > 0) yield page.entries;
+      }
+      if (typeof end !== 'string') return yield [{ type: 'end', cursor: toCursor(positions), task: id, ...end }];
+      if (!follow) return;
+    }
+  } finally {
+    offNotice?.();
+    for (const off of offs) off();
+  }
+}
+
+/** Reads the next entries, and advances `positions` past them. */
+async function readPage(
+  store: OutputStore,
+  channel: Channel,
+  { id, root, since, partition: home }: Subject,
+  positions: number[],
+): Promise<{ entries: OutputEntry[]; more: boolean }> {
+  const read = async (partition: number): Promise<OutputPage & { partition: number }> => {
+    const after = positions[partition] ?? 0;
+    const page = await store.read({ channel, id, root, partition, after, since: partition === home ? since : 0 });
+    if (page === 'expired')
+      throw OutputGone(id, 'its chunks have expired', "Read the task's result, or raise MUSTER_STREAM_RETENTION_MS");
+    if (page === 'unknown')
+      throw OutputGone(id, 'the cursor is from another stream, or Redis has lost data', 'Read it from the start');
+    return { ...page, partition };
+  };
+  const pages = await Promise.all(root === undefined ? [read(home)] : positions.map((_, i) => read(i)));
+  const records = pages.flatMap((page) => page.records.map((record) => ({ record, partition: page.partition })));
+  // Partitions are merged by time. A record must wait if another partition may still have earlier ones.
+  const horizon = Math.min(...pages.map(({ more, next }) => (more ? next : Infinity)));
+  if (pages.length > 1) records.sort((a, b) => a.record.last - b.record.last);
+  const entries: OutputEntry[] = [];
+  for (const { record, partition } of records) {
+    const { task, last, at } = record;
+    if (last > horizon) break;
+    if ('discard' in record) {
+      positions[partition] = last;
+      entries.push({ type: 'discard', cursor: toCursor(positions), task, segments: record.discard });
+      continue;
+    }
+    const { items, attempt, segment, step, dropped } = record;
+    for (const [i, data] of items.entries()) {
+      const position = last - items.length + 1 + i;
+      if (position <= (positions[partition] ?? 0)) continue;
+      positions[partition] = position;
+      entries.push({ type: 'item', cursor: toCursor(positions), task, data, attempt, at, segment, step, dropped });
+    }
+  }
+  for (const { partition, next } of pages) if (next <= horizon) positions[partition] = next;
+  return { entries, more: horizon < Infinity };
+}

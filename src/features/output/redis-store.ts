@@ -1,0 +1,109 @@
+// The OutputStore on Redis. The writes and reads of one tick share a script call.
+import type { Redis } from 'ioredis';
+import { batched } from '../../base/async/batch.js';
+import { Channels } from '../../base/redis/channels.js';
+import { type Argument, loadScript, runScript } from '../../base/redis/script.js';
+import { withStoreErrors } from '../../base/redis/store-errors.js';
+import type { Cancel } from '../../base/time/clock.js';
+import type { Keys } from '../catalog.js';
+import { DISCARDED_FACTOR, MAX_LOG_LINES, RECHECK_MS, sizeOf } from './rules.js';
+import {
+  type Change,
+  type OutputPage,
+  type OutputRecord,
+  type OutputStore,
+  PAGE_BYTES,
+  PAGE_RECORDS,
+  type ReadQuery,
+  type Segment,
+  type Unreadable,
+  type Write,
+  type Written,
+} from './store.js';
+
+const script = (name: string) => loadScript('features/output', name, ['common']);
+const scripts = { write: script('write'), read: script('read'), sweep: script('sweep') };
+/** Tasks per script call. */
+const BATCH_SIZE = 100;
+
+export class RedisOutputStore implements OutputStore {
+  readonly #redis: Redis;
+  readonly #keys: Keys;
+  readonly #channels: Channels<string>;
+  readonly #recheckMs: number;
+
+  /** `retentionMs`: of tasks. Output is checked at least that often, so that it does not outlive its task for long. */
+  constructor(
+    redis: Redis,
+    subscriber: Redis,
+    keys: Keys,
+    { retentionMs = RECHECK_MS }: { retentionMs?: number } = {},
+  ) {
+    this.#redis = redis;
+    this.#keys = keys;
+    this.#channels = new Channels(subscriber, (text) => text.split(' '));
+    this.#recheckMs = Math.min(RECHECK_MS, retentionMs);
+  }
+
+  readonly write = batched(BATCH_SIZE, async (writes: readonly Write[]) => {
+    const args: Argument[] = [this.#keys.prefix, MAX_LOG_LINES, DISCARDED_FACTOR];
+    for (const write of writes) {
+      const { channel, id, root, token, batch, maxBytes = '' } = write;
+      const changes = write.changes.flatMap((change) => toArguments(write, change));
+      args.push(channel, id, root, token, batch, maxBytes, changes.length);
+      for (const change of changes) args.push(...change);
+    }
+    return (await runScript(this.#redis, scripts.write, args)) as Written[];
+  });
+
+  async segments(id: string): Promise<readonly Segment[]> {
+    const state = await withStoreErrors(() => this.#redis.hgetall(this.#keys.outputState('chunks', id)));
+    return Object.entries(state).flatMap(([field, bytes]) => {
+      if (!field.startsWith('s')) return [];
+      const segment = field.slice(1);
+      const note = state[`n${segment}`];
+      return [{ segment, bytes: Number(bytes), ...(note !== undefined && { note: JSON.parse(note) }) }];
+    });
+  }
+
+  readonly read = batched(BATCH_SIZE, async (queries: readonly ReadQuery[]) => {
+    const args: Argument[] = [this.#keys.prefix, PAGE_RECORDS, PAGE_BYTES];
+    for (const { channel, id, root = '', after, since } of queries)
+      args.push(channel, id, root, after, since * 1000 - 1);
+    return ((await runScript(this.#redis, scripts.read, args)) as string[]).map(toPage);
+  });
+
+  async sweep(retentionMs: number): Promise<boolean> {
+    const recheckMs = Math.min(this.#recheckMs, retentionMs);
+    return (await runScript(this.#redis, scripts.sweep, [this.#keys.prefix, retentionMs, recheckMs])) === 1;
+  }
+
+  onChange(listener: (topic: string) => void): Promise<Cancel> {
+    return this.#channels.listen(this.#keys.outputChannel, listener);
+  }
+}
+
+/** The changes as write.lua takes them. */
+function toArguments({ channel, attempt }: Write, change: Change): Argument[][] {
+  if ('discard' in change) return [['!', 1, change.discard.join(' '), '', JSON.stringify(change)]];
+  const { items, segment, step, note } = change;
+  const json = (some: readonly string[]): string =>
+    `{"attempt":${attempt},${step === undefined ? '' : `"step":${JSON.stringify(step)},`}"items":[${some.join()}]}`;
+  if (channel === 'logs') return items.map((item) => ['-', 1, 0, '', json([item])]);
+  return [[segment!, items.length, sizeOf(items), note === undefined ? '' : JSON.stringify(note), json(items)]];
+}
+
+function toPage(reply: string): OutputPage | Unreadable {
+  if (reply === 'expired' || reply === 'unknown') return reply;
+  const lines = reply.split('\n');
+  const [next, more] = lines[0]!.split(' ');
+  const records: OutputRecord[] = [];
+  for (let i = 1; i < lines.length; i += 2) {
+    const [task, dropped, last, , at, , segment] = lines[i]!.split(' ');
+    const record = Object.assign(JSON.parse(lines[i + 1]!), { task, last: Number(last), at: Number(at) });
+    if (segment !== '-' && segment !== '!') record.segment = segment;
+    if (dropped !== '0') record.dropped = Number(dropped);
+    records.push(record);
+  }
+  return { records, next: Number(next), more: more === '1' };
+}

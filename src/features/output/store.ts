@@ -1,0 +1,127 @@
+// The interface of the store for chunks and log lines, with its guarantees.
+import type { Cancel } from '../../base/time/clock.js';
+
+export type Channel = 'chunks' | 'logs';
+
+/** The attempt that writes. */
+export interface Author {
+  readonly id: string;
+  readonly root: string;
+  readonly token: number;
+  readonly attempt: number;
+}
+
+/** What later attempts need to know about a segment. The store keeps it without reading it. */
+export interface SegmentNote {
+  /** The step that the segment is a run of. Unset for code outside steps. */
+  readonly scope?: string;
+  /** Its step has returned; for code outside steps, its attempt was suspended. */
+  readonly done?: true;
+  /** For code outside steps: whose code it is, and the number and CRC-32 of its chunks. */
+  readonly capability?: string;
+  readonly count?: number;
+  readonly crc?: number;
+}
+
+/** Items in order. Each is JSON. Without items, only the note is stored. */
+export interface Items {
+  readonly items: readonly string[];
+  /** For chunks: unique within the task, without white space, and never used again once it is discarded. */
+  readonly segment?: string | undefined;
+  readonly step?: string | undefined;
+  /** Replaces the note of the segment. */
+  readonly note?: SegmentNote | undefined;
+}
+export type Change = Items | { readonly discard: readonly string[] };
+
+export interface Write extends Author {
+  readonly channel: Channel;
+  /** Increases within the attempt and channel, from 1. A batch that is not above the last one is a repeat. */
+  readonly batch: number;
+  readonly changes: readonly Change[];
+  /** For chunks: the limit for the segments that are not discarded, as sizeOf() counts. */
+  readonly maxBytes?: number | undefined;
+}
+
+/** 'stored' is also the response to a repeat. After 'stale' and 'full', nothing was changed. */
+export type Written = 'stored' | 'stale' | 'full';
+
+export interface Segment {
+  readonly segment: string;
+  readonly bytes: number;
+  readonly note?: SegmentNote;
+}
+
+export interface ReadQuery {
+  readonly channel: Channel;
+  readonly id: string;
+  /** Set to read the descendants of `id` too: the root of its tree. */
+  readonly root?: string | undefined;
+  readonly partition: number;
+  /** The position of the last item that was read, or 0. */
+  readonly after: number;
+  /** Unix ms. Older records belong to a deleted task that had the same id. */
+  readonly since: number;
+}
+
+/** One change as stored. Its items have consecutive positions; a discard takes one position. */
+export type OutputRecord = {
+  readonly task: string;
+  /** The position of its last item. */
+  readonly last: number;
+  /** When it was stored, in Unix ms. */
+  readonly at: number;
+} & (
+  | {
+      readonly items: readonly unknown[];
+      readonly attempt: number;
+      readonly segment?: string;
+      readonly step?: string;
+      /** On the oldest log line that a task still has: how many lines before it were dropped. */
+      readonly dropped?: number;
+    }
+  | { readonly discard: readonly string[] }
+);
+
+export interface OutputPage {
+  /** The first may begin with items up to `after`. Records of discarded segments are left out. */
+  readonly records: readonly OutputRecord[];
+  /** Where the next read continues. */
+  readonly next: number;
+  readonly more: boolean;
+}
+
+/**
+ * Only for chunks. 'expired': some of the requested chunks were deleted. 'unknown': nothing is stored at `after`, so
+ * the position is from another stream, or the store has lost data.
+ */
+export type Unreadable = 'expired' | 'unknown';
+
+/** A page ends with the record that exceeds either of these. */
+export const PAGE_RECORDS = 128;
+export const PAGE_BYTES = 131_072;
+
+/**
+ * Stores the output of a task in the task's partition. Positions increase across all tasks of a partition, also after a
+ * loss of data. Calls made in the same tick may be batched. A call rejects with STORE_UNAVAILABLE if Redis did not
+ * respond, and retrying is safe.
+ */
+export interface OutputStore {
+  /**
+   * Applies a batch atomically. Chunks need the token of the running attempt, and set `emitted` in the task's later
+   * grants. Log lines need the token of the latest attempt, which may have ended; each is a record of its own, and only
+   * the last MAX_LOG_LINES are kept.
+   */
+  write(write: Write): Promise<Written>;
+  /** The segments of a task that are not discarded, in no particular order. */
+  segments(id: string): Promise<readonly Segment[]>;
+  read(query: ReadQuery): Promise<OutputPage | Unreadable>;
+  /**
+   * Deletes some of the output that is due, and resolves to whether more may be. Log lines go with their task. Chunks
+   * go with their task, or `retentionMs` after both the task and its root have ended, unless one of them has failed and
+   * may be replayed.
+   */
+  sweep(retentionMs: number): Promise<boolean>;
+  /** Reports '<channel>:<id>' for each task and root with new records. Notices may be lost, so readers also poll. */
+  onChange(listener: (topic: string) => void): Promise<Cancel>;
+}

@@ -1,0 +1,62 @@
+#!lua flags=allow-oom
+-- Deletes chunks and log lines whose time has come, and schedules the next check of the others.
+--
+-- ARGV[2..3]: how long chunks are kept after the end, and the time between two checks, both in ms
+-- Reply: 1 if more may be due | 0
+local RETENTION, RECHECK_MS = tonumber(ARGV[2]), tonumber(ARGV[3])
+local MAX_TASKS, STEP = 250, 100
+local seconds, micros = unpack(redis.call('TIME'))
+local now = seconds * 1000 + math.floor(micros / 1000)
+local records_left = 2000
+
+-- -> the state and end time of a run, or else of a task; nothing if neither is stored
+local function run_or_task(id)
+  local run = HMGET(PREFIX .. ':run:{' .. id .. '}', RUN.state, RUN.finished_at)
+  if run.state then return run.state, run.finished_at end
+  local task = HMGET(task_key(id), TASK.state, TASK.finished_at)
+  return task.state, task.finished_at
+end
+
+-- A task that has failed may be replayed, and then continues its stream.
+local function expires_at(state, finished_at)
+  if not state then return 0 end
+  return (state == 'completed' or state == 'cancelled') and finished_at + RETENTION or math.huge
+end
+
+-- -> false if records remain
+local function delete_records(channel, id, root)
+  while records_left > 0 do
+    local last, count = delete_oldest(channel, id, root, STEP)
+    if not last then return true end
+    records_left = records_left - count
+    if channel == 'chunks' then
+      redis.call('HSET', state_key(channel, id), OUTPUT.expired, last)
+      local of_root = state_key(channel, root)
+      if tonumber(last) > (tonumber(redis.call('HGET', of_root, OUTPUT.tree_expired)) or 0) then
+        redis.call('HSET', of_root, OUTPUT.tree_expired, last)
+        redis.call('ZADD', DUE, 'NX', digits(now + RECHECK_MS), channel .. ' ' .. root)
+      end
+    end
+  end
+  return false
+end
+
+local due = redis.call('ZRANGEBYSCORE', DUE, '-inf', digits(now), 'LIMIT', 0, MAX_TASKS)
+for _, member in ipairs(due) do
+  local channel, id = string.match(member, '^(%S+) (.*)$')
+  local key = state_key(channel, id)
+  local root = redis.call('HGET', key, OUTPUT.root) or id
+  local task = HMGET(task_key(id), TASK.state, TASK.finished_at)
+  local expires = task.state and math.huge or 0
+  if task.state and channel == 'chunks' then
+    expires = math.max(expires_at(task.state, task.finished_at), expires_at(run_or_task(root)))
+  end
+  if expires <= now and not delete_records(channel, id, root) then return 1 end
+  if task.state or run_or_task(id) then
+    redis.call('ZADD', DUE, digits(math.min(expires > now and expires or math.huge, now + RECHECK_MS)), member)
+  else
+    redis.call('UNLINK', key)
+    redis.call('ZREM', DUE, member)
+  end
+end
+return #due == MAX_TASKS and 1 or 0

@@ -1,0 +1,106 @@
+-- Applies batches of chunks or log lines, and notifies readers.
+--
+-- ARGV[2..3]: the log lines kept per task, and the multiple of the limit that includes discarded chunks
+-- Then for each batch: channel, id, root, token, batch number, limit in bytes | '', number of changes
+-- Then for each of its changes:
+--   segment | '-' for a log line | '!' for a discard
+--   number of items
+--   bytes, or the discarded segments separated by spaces
+--   note | ''
+--   JSON of the record
+-- Reply: 'stored', 'stale' or 'full' for each batch
+local MAX_LINES, DISCARDED_FACTOR = tonumber(ARGV[2]), tonumber(ARGV[3])
+local HEADER, CHANGE = 7, 5
+local POSITION = PREFIX .. ':once:#position'
+local seconds, micros = unpack(redis.call('TIME'))
+local now_us = seconds * 1000000 + micros
+local NOW = digits(math.floor(now_us / 1000))
+-- Based on the time, so that no position is used twice even if Redis lost its latest writes.
+local position = math.max(tonumber(redis.call('GET', POSITION)) or 0, now_us)
+local topics = {}
+
+-- -> the bytes that the changes add, the bytes that they discard, and the new size of each segment (false: discarded)
+local function measure(key, from, to, is_new)
+  local added, freed, sizes = 0, 0, {}
+  local function size_of(segment)
+    return sizes[segment] or not is_new and tonumber(redis.call('HGET', key, 's' .. segment)) or 0
+  end
+  for i = from, to, CHANGE do
+    if ARGV[i] == '!' then
+      for segment in string.gmatch(ARGV[i + 2], '%S+') do
+        freed = freed + size_of(segment)
+        sizes[segment] = false
+      end
+    elseif ARGV[i] ~= '-' then
+      added = added + ARGV[i + 2]
+      sizes[ARGV[i]] = size_of(ARGV[i]) + ARGV[i + 2]
+    end
+  end
+  return added, freed, sizes
+end
+
+local function write(from, to, channel, id, root, token, batch, max)
+  local task = HMGET(task_key(id), TASK.state, TASK.token, TASK.submitted_at)
+  if task.token ~= token then return 'stale' end
+  local key = state_key(channel, id)
+  local state = HMGET(key, OUTPUT.born, OUTPUT.token, OUTPUT.batch, OUTPUT.live, OUTPUT.total)
+  local is_new = state.born ~= task.submitted_at
+  if is_new then state = {} end
+  if state.token == token and tonumber(batch) <= tonumber(state.batch) then return 'stored' end
+  local is_chunks = channel == 'chunks'
+  if is_chunks and task.state ~= 'running' then return 'stale' end
+  local added, freed, sizes = measure(key, from, to, is_new)
+  local live, total = (state.live or 0) + added - freed, (state.total or 0) + added
+  if added > 0 and max and (live > max or total > max * DISCARDED_FACTOR) then return 'full' end
+
+  if is_new then
+    -- Records of a deleted task with this id stay until the sweep. Readers skip them by their time.
+    redis.call('UNLINK', key)
+    redis.call('HSET', key, OUTPUT.born, task.submitted_at, OUTPUT.root, root)
+    redis.call('ZADD', DUE, NOW, channel .. ' ' .. id)
+    if is_chunks then redis.call('HSET', task_key(id), TASK.emitted, 1) end
+  end
+  position = math.max(position, task.submitted_at * 1000)
+  local fields = { OUTPUT.token, token, OUTPUT.batch, batch }
+  local function set(field, value)
+    fields[#fields + 1] = field
+    fields[#fields + 1] = value
+  end
+  local records, index = records_key(channel, id), index_key(channel, root)
+  for i = from, to, CHANGE do
+    local segment, count, _, note, json = unpack(ARGV, i, i + CHANGE - 1)
+    if note ~= '' and sizes[segment] then set('n' .. segment, note) end
+    if count ~= '0' then
+      position = position + count
+      local last = digits(position)
+      if not is_chunks then live, total = live + 1, total + 1 end
+      local number = is_chunks and ' 0 ' or ' ' .. total .. ' '
+      redis.call('ZADD', records, last, last .. ' ' .. count .. ' ' .. NOW .. number .. segment .. '\n' .. json)
+      redis.call('ZADD', index, last, last .. ' ' .. id)
+    end
+  end
+  for segment, size in pairs(sizes) do
+    if size then set('s' .. segment, digits(size)) else redis.call('HDEL', key, 's' .. segment, 'n' .. segment) end
+  end
+  if not is_chunks and live > MAX_LINES then
+    delete_oldest(channel, id, root, redis.call('ZCARD', records) - MAX_LINES)
+    live = MAX_LINES
+  end
+  redis.call('HSET', key, OUTPUT.live, digits(live), OUTPUT.total, digits(total), unpack(fields))
+  topics[#topics + 1] = channel .. ':' .. id
+  if root ~= id then topics[#topics + 1] = channel .. ':' .. root end
+  return 'stored'
+end
+
+local replies, at = {}, 4
+while at <= #ARGV do
+  local channel, id, root, token, batch, max, changes = unpack(ARGV, at, at + HEADER - 1)
+  local from = at + HEADER
+  at = from + changes * CHANGE
+  replies[#replies + 1] = write(from, at - 1, channel, id, root, token, batch, tonumber(max))
+end
+if #topics > 0 then
+  redis.call('SET', POSITION, digits(position))
+  redis.call('PUBLISH', PREFIX .. ':instance:#output', table.concat(topics, ' '))
+end
+return replies

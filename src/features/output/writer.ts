@@ -1,0 +1,157 @@
+// Gathers the chunks and log lines of all attempts in a process, and writes them a few times a second.
+import { untilStored } from '../../base/async/retry-call.js';
+import type { Clock } from '../../base/time/clock.js';
+import type { Emitter } from '../emitter.js';
+import { sizeOf } from './rules.js';
+import type { Author, Change, Channel, Items, OutputStore, SegmentNote, Written } from './store.js';
+
+/** How long items wait for others to share their write. */
+const GATHER_MS = 40;
+/** A record takes no further items above this size, so that a page of records stays small. */
+const RECORD_BYTES = 16_384;
+/** A batch ends with the change that reaches either of these. */
+export const BATCH_BYTES = 131_072;
+const BATCH_RECORDS = 250;
+
+export interface WriterDeps {
+  readonly store: OutputStore;
+  readonly clock: Clock;
+  readonly emitter: Emitter;
+  readonly isClosed: () => boolean;
+}
+
+export interface AppenderOptions {
+  readonly maxBytes?: number;
+  /** true: a write that fails in an outage is no longer retried. */
+  readonly isOver: () => boolean;
+}
+
+export class OutputWriter {
+  readonly #deps: WriterDeps;
+  readonly #waiting = new Set<Appender>();
+
+  constructor(deps: WriterDeps) {
+    this.#deps = deps;
+  }
+
+  /** An attempt may have one appender per channel, since the appender numbers the batches. */
+  open(channel: Channel, { id, root, token, attempt }: Author, { maxBytes, isOver }: AppenderOptions): Appender {
+    const { store, clock, emitter, isClosed } = this.#deps;
+    const retrying = { what: `write ${channel}`, clock, emitter, isOver: () => isClosed() || isOver() };
+    let batches = 0;
+    return new Appender(
+      channel,
+      (changes) => {
+        const write = { channel, id, root, token, attempt, batch: ++batches, changes, maxBytes };
+        return untilStored(retrying, () => store.write(write));
+      },
+      (appender) => this.#schedule(appender),
+    );
+  }
+
+  #schedule(appender: Appender): void {
+    if (this.#waiting.size === 0) this.#deps.clock.after(GATHER_MS, () => this.#sendAll());
+    this.#waiting.add(appender);
+  }
+
+  #sendAll(): void {
+    const waiting = [...this.#waiting];
+    this.#waiting.clear();
+    for (const appender of waiting) appender.send();
+  }
+}
+
+/** Why an appender has stopped. Everything that it had not stored is dropped. */
+export type Refusal = Exclude<Written, 'stored'> | { readonly error: unknown };
+
+interface Queued {
+  readonly change: Change | (Items & { items: string[]; note?: SegmentNote | undefined });
+  bytes: number;
+}
+
+/** Stores the changes of one attempt in order, with one batch in flight. */
+export class Appender {
+  /** The size of the items that are not stored yet. */
+  pendingBytes = 0;
+  refusal: Refusal | undefined;
+  readonly #channel: Channel;
+  readonly #write: (changes: readonly Change[]) => Promise<Written>;
+  readonly #schedule: (appender: Appender) => void;
+  readonly #queue: Queued[] = [];
+  /** In order. `upTo`: how many changes must be stored. */
+  readonly #flushes: { readonly upTo: number; readonly resolve: (refusal: Refusal | undefined) => void }[] = [];
+  #stored = 0;
+  #inFlight = 0;
+
+  constructor(
+    channel: Channel,
+    write: (changes: readonly Change[]) => Promise<Written>,
+    schedule: (appender: Appender) => void,
+  ) {
+    this.#channel = channel;
+    this.#write = write;
+    this.#schedule = schedule;
+  }
+
+  /** Never throws or waits. */
+  push(change: Change): void {
+    if (this.refusal !== undefined) return;
+    if ('discard' in change) this.#queue.push({ change, bytes: 0 });
+    else this.#pushItems(change);
+    this.#schedule(this);
+  }
+
+  #pushItems(change: Items): void {
+    const bytes = sizeOf(change.items);
+    this.pendingBytes += bytes;
+    const last = this.#queue.at(-1);
+    const joins = this.#channel === 'chunks' && last !== undefined && last.bytes < RECORD_BYTES;
+    if (joins && 'items' in last.change && last.change.segment === change.segment) {
+      const items = last.change.items as string[];
+      items.push(...change.items);
+      Object.assign(last.change, { note: change.note ?? last.change.note });
+      last.bytes += bytes;
+    } else this.#queue.push({ change: { ...change, items: [...change.items] }, bytes });
+  }
+
+  /** Resolves once everything pushed so far is stored, or to the reason why it never will be. Never rejects. */
+  flush(): Promise<Refusal | undefined> {
+    const pending = this.#inFlight + this.#queue.length;
+    if (pending === 0) return Promise.resolve(this.refusal);
+    return new Promise((resolve) => {
+      this.#flushes.push({ upTo: this.#stored + pending, resolve });
+      this.send();
+    });
+  }
+
+  /** Starts the next batch, unless one is in flight. */
+  send(): void {
+    if (this.#inFlight > 0 || this.#queue.length === 0) return;
+    let bytes = 0;
+    while (this.#inFlight < Math.min(this.#queue.length, BATCH_RECORDS) && bytes < BATCH_BYTES)
+      bytes += this.#queue[this.#inFlight++]!.bytes;
+    const isBehind = this.#inFlight < this.#queue.length;
+    this.#write(this.#queue.splice(0, this.#inFlight).map(({ change }) => change)).then(
+      (written) => (written === 'stored' ? this.#onStored(bytes, isBehind) : this.#stop(written)),
+      (error) => this.#stop({ error }),
+    );
+  }
+
+  #onStored(bytes: number, isBehind: boolean): void {
+    this.pendingBytes -= bytes;
+    this.#stored += this.#inFlight;
+    this.#inFlight = 0;
+    while (this.#flushes.length > 0 && this.#flushes[0]!.upTo <= this.#stored)
+      this.#flushes.shift()!.resolve(undefined);
+    if (isBehind || this.#flushes.length > 0) this.send();
+    else if (this.#queue.length > 0) this.#schedule(this);
+  }
+
+  #stop(refusal: Refusal): void {
+    this.refusal = refusal;
+    this.pendingBytes = 0;
+    this.#inFlight = 0;
+    this.#queue.length = 0;
+    for (const { resolve } of this.#flushes.splice(0)) resolve(refusal);
+  }
+}
