@@ -52,6 +52,7 @@ export type { LockOptions, LockQuery, Locks } from './features/locks/client.js';
 export type { Lock, LockMode } from './features/locks/contract.js';
 export type { HeldLock } from './features/locks/keeper.js';
 export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './features/output/contract.js';
+export type { LogLine, LogOptions } from './features/output/logs/contract.js';
 export { applyEntries } from './features/output/rules.js';
 export { merge } from './features/patterns/merge.js';
 export type { AgentCard, AgentMatch, AgentQuery, AgentRecord, CapabilityRecord } from './features/registry/contract.js';

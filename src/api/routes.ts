@@ -7,6 +7,7 @@ import { claimTasks } from './routes/claim.js';
 import { exportDeadLetters, importDeadLetters } from './routes/dead-letter-transfer.js';
 import { eventRoutes } from './routes/events.js';
 import { healthRoutes } from './routes/health.js';
+import { followLogs } from './routes/logs.js';
 import { showCaller } from './routes/me.js';
 import { requestRoutes } from './routes/requests.js';
 import { runResult, taskResult } from './routes/results.js';
@@ -16,6 +17,7 @@ import { exportRun } from './routes/run-file.js';
 const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   showOverview: [showCaller],
   showTask: [taskResult],
+  listLogs: [followLogs],
   showWaterfall: [runResult, exportRun],
   cancelRun: requestRoutes,
   agentHealth: [claimTasks],

@@ -25,6 +25,7 @@ import { Limits } from '../features/limits/client.js';
 import type { Locks } from '../features/locks/client.js';
 import type { LockHolder } from '../features/locks/keeper.js';
 import type { StreamEntry, StreamOptions } from '../features/output/contract.js';
+import type { LogLine, LogOptions } from '../features/output/logs/contract.js';
 import { type AgentMatch, type AgentQuery, type AgentRecord, agentQuery } from '../features/registry/contract.js';
 import { candidatesFor } from '../features/requests/candidates.js';
 import type { ResponseEvent } from '../features/requests/contract.js';
@@ -369,6 +370,17 @@ export class Client {
     checkOptions('stream', options, { after: true, tree: true, signal: true });
     const { readStream } = require('../features/output/stream.js') as typeof import('../features/output/stream.js');
     return readStream(this.#instance, runIdOf(task), options);
+  }
+
+  /**
+   * Reads the lines that a task has logged, oldest first. With `follow`, it continues until the task has ended. The
+   * iterator rejects with TASK_NOT_FOUND, INVALID_INPUT, or the reason of `signal`.
+   */
+  logs(task: TaskHandle | RunHandle | string, options: LogOptions = {}): AsyncGenerator<LogLine, void> {
+    this.#checkOpen();
+    checkOptions('logs', options, { after: true, tree: true, follow: true, level: true, signal: true });
+    const { readLogs } = require('../features/output/logs/read.js') as typeof import('../features/output/logs/read.js');
+    return readLogs(this.#instance, runIdOf(task), options);
   }
 
   /** Waits for all tasks of a run. Rejects like outcome(). */

@@ -1,13 +1,13 @@
 // Read-only operations that list, group, count and show dead letters. They remove no messages from the queues. The
 // mutating operations are in dead-letter-changes.ts.
 import { z } from 'zod';
-import { lastLogLines } from '../features/output/logs/contract.js';
-import { logsOfFailure } from '../features/output/logs/read.js';
 import { fromCursor, pageByKey, pageQuery, toCursor } from '../base/paging.js';
 import { gives, page } from '../base/validation/named-schemas.js';
 import { deadLetter, letterEdit, letterGroup } from '../features/dead-letters/contract.js';
 import { DeadLetters } from '../features/dead-letters/dead-letters.js';
 import { filterQuery, letterParams, toFilter } from '../features/dead-letters/selection.js';
+import { lastLogLines } from '../features/output/logs/contract.js';
+import { logsOfFailure } from '../features/output/logs/read.js';
 import { taskPath } from '../features/tasks/contract.js';
 import { withPaths } from '../features/tasks/tree-view/paths.js';
 import { type Caller, operation } from './operation.js';

@@ -152,6 +152,7 @@ describe('objects of an agent', () => {
     acceptHandoff: { by: 'ann' },
     declineHandoff: { by: 'ann' },
     reportProgress: { token: 1, fraction: 0 },
+    writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
     failTask: { token: 1, error: { code: 'X', message: 'x' } },
     reportSpending: { token: 1, used: { usd: 1 } },

@@ -106,7 +106,7 @@ describe('every operation', () => {
       (seen) => seen.needs.some(({ task }: { task?: string }) => task === held.id),
     );
     expect(needs).toContainEqual(expect.objectContaining({ kind: 'approval', title: 'mill is waiting for approval' }));
-    await call('cancelTask', { path: { task_id: held.id } });
+    await call('cancelTask', { path: { task_id: held.path.task_id } });
   });
 
   it('per-minute counts', async () => {
@@ -159,8 +159,8 @@ describe('every operation', () => {
     const { body: held } = await call('submitTask', {
       body: { capability: 'mill', constraints: { requires_approval: true } },
     });
-    expect((await call('taskResult', { path: { task_id: held.id } })).status).toBe(202);
-    expect((await call('whyTask', { path: { task_id: held.id } })).body).toMatchObject({
+    expect((await call('taskResult', { path: { task_id: held.path.task_id } })).status).toBe(202);
+    expect((await call('whyTask', { path: { task_id: held.path.task_id } })).body).toMatchObject({
       hint: `muster task approve ${held.id}`,
       action: { do: 'approve', task: held.id },
     });
@@ -178,12 +178,12 @@ describe('every operation', () => {
       reason: 'refused',
       error: { message: expect.stringMatching(/ refused it: too dear$/) },
     });
-    const approval = { path: { task_id: held.id }, body: { note: 'it is cheap' } };
+    const approval = { path: { task_id: held.path.task_id }, body: { note: 'it is cheap' } };
     expect((await call('approveTask', approval)).body.approved).toBe(true);
     const { body: noted } = await call('listJournal', { query: { object: held.id } });
     expect(noted.items).toMatchObject([{ action: 'task.approve', reason: 'it is cheap' }]);
     expect((await call('listApprovals')).body.items).toEqual([]);
-    await call('taskResult', { path: { task_id: held.id }, query: { wait: 20 } });
+    await call('taskResult', { path: { task_id: held.path.task_id }, query: { wait: 20 } });
 
     const { body: slow } = await call('submitTask', { body: { capability: 'sleep' } });
     expect((await call('cancelTask', { path: { task_id: slow.id } })).body).toMatchObject({ cancelled: true });
@@ -338,6 +338,10 @@ describe('every operation', () => {
     const say = (id: string, { path: to, token }: typeof held, more: object = {}) =>
       call(id, { path: to, body: { token, ...more } });
     expect((await say('reportProgress', held, { fraction: 0.5 })).status).toBe(204);
+    expect((await say('writeOutput', held, { batch: 1, logs: [{ message: 'halfway' }] })).status).toBe(204);
+    expect((await call('listLogs', { path: { task_id: held.path.task_id } })).body.items).toMatchObject([{ message: 'halfway' }]);
+    const ended = { path: { task_id: held.path.task_id }, query: { after: 'end' } };
+    expect((await call('followLogs', ended)).status).toBe(204);
     expect((await say('extendAttempt', held, { seconds: 60 })).status).toBe(204);
     const lock = { lock: 'env:loom' };
     expect((await say('takeLock', held, lock)).body.fencing_token).toEqual(expect.any(Number));
@@ -828,6 +832,7 @@ describe('every error', () => {
     registerAgent: { agent_id: 'never', agent_name: 'Never', capabilities: [] },
     claimTasks: { holding: [] },
     reportProgress: { token: 1, fraction: 1 },
+    writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
     completeTask: { token: 1 },
     failTask: { token: 1, error: { code: 'X', message: 'x' } },
@@ -1139,7 +1144,7 @@ describe('every error', () => {
       const { body: made } = await call('submitTask', { body: { capability: 'knit' } });
       const [held] = (await claim(20)).body.tasks;
       expect(held).toMatchObject({ id: made.id, attempt: 1 });
-      const told = { path: { ...path, task_id: held.id }, body: { token: held.token } };
+      const told = { path: { ...path, task_id: held.path.task_id }, body: { token: held.token } };
       expect((await call('completeTask', told)).status).toBe(204);
     }
     await call('removeAgent', { path });

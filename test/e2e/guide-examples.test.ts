@@ -156,6 +156,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
       ],
     ],
     ['ordering', [['ann', 'reply']]],
+    ['logs', [['ann', 'import-orders']]],
     [
       'votes',
       [

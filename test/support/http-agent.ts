@@ -57,7 +57,7 @@ export class HttpAgent {
 
   async say(verb: string, { id, token }: Pick<Held, 'id' | 'token'>, more: object = {}): Promise<Answered> {
     const answered = await this.post(`/agents/${this.id}/tasks/${id}/${verb}`, { token, ...more });
-    if (!['progress', 'extend'].includes(verb)) this.holding.delete(id);
+    if (!['progress', 'extend', 'output'].includes(verb)) this.holding.delete(id);
     return answered;
   }
 

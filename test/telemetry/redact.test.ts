@@ -80,7 +80,9 @@ it.each([
   "credentials: { user: 'ann', key: 'hunter2' }",
   '<Password>hunter2</Password>',
   'rejected eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.hunter2',
-  ...['hf_', 'gsk_', 'xai-', 'AIza', 'whsec_', 'mst_0123456789_'].map((prefix) => `with ${prefix}${'Ahunter2'.repeat(5)}`),
+  ...['hf_', 'gsk_', 'xai-', 'AIza', 'whsec_', 'mst_0123456789_'].map(
+    (prefix) => `with ${prefix}${'Ahunter2'.repeat(5)}`,
+  ),
 ])('hides the secret in %j', (text) => {
   const shown = redactText(text);
   expect(shown).not.toContain('hunter2');
@@ -139,7 +141,8 @@ it('hides the secrets of the process by value, in any spelling', () => {
     fc.property(value, fc.constantFrom('STRIPE_KEY', 'MUSTER_PASSWORD', 'GH_TOKEN', 'DB'), (value, name) => {
       const hide = redactorFor({ [name]: name === 'DB' ? `pg://ann:${encodeURIComponent(value)}@db/a` : value });
       for (const spelt of [value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)])
-        for (const before of ['sent ', 'password=']) expect(hide(`${before}${spelt} twice`)).toBe(`${before}[redacted] twice`);
+        for (const before of ['sent ', 'password='])
+          expect(hide(`${before}${spelt} twice`)).toBe(`${before}[redacted] twice`);
     }),
   );
 });

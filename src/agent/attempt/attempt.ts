@@ -33,7 +33,7 @@ import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
-import type { HandlerLog } from '../../telemetry/handler-log.js';
+import { type HandlerLog, mutedWhile } from '../../telemetry/handler-log.js';
 import type { Offer } from '../capability.js';
 import type { Host, Suspension, WorkGuard } from '../durable/host.js';
 import { snapshotOf } from '../durable/snapshot.js';
@@ -46,6 +46,7 @@ import { type Context, type Log, Workspace } from './context.js';
 import { dependenciesOf } from './dependencies.js';
 import { Effects } from './effects.js';
 import { AttemptHolder } from './lock-holder.js';
+import type { AttemptLogs } from './logs.js';
 import { refuseWaitBehind } from './order-guard.js';
 import { RecordedCalls } from './recorded-calls.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
@@ -106,6 +107,8 @@ export class Attempt implements Context, EndedAttempt, Host {
   #effects: Effects | undefined;
   #budget: AttemptBudget | undefined;
   #chunks: AttemptChunks | undefined;
+  #log: Log | undefined;
+  #storedLog: AttemptLogs | undefined;
   #calls: RecordedCalls | undefined;
   readonly #limit: TimeLimit;
   readonly #slot: Slot;
@@ -247,14 +250,17 @@ export class Attempt implements Context, EndedAttempt, Host {
   }
 
   get log(): Log {
-    const { id, run, attempt, traceparent } = this;
-    return this.#deps.log.about({
-      task_id: id,
-      run_id: run,
-      ...inTree(id, this.root, this.message.step),
-      attempt,
-      traceparent,
-    });
+    if (this.#log !== undefined) return this.#log;
+    // Loaded on first use, since many handlers never log.
+    const { AttemptLogs } = require('./logs.js') as typeof import('./logs.js');
+    const { id, run, attempt, traceparent, agent } = this;
+    const step = () => this.#calls?.step;
+    this.#storedLog = new AttemptLogs({ instance: this.client.instance, author: this, agent, step });
+    if (this.#end === undefined) void this.#storedLog.end();
+    const subject = { task_id: id, run_id: run, ...inTree(id, this.root, this.message.step), attempt, traceparent };
+    const isReplaying = (): boolean => this.#steps?.workflow?.execution.isReplaying === true;
+    this.#log = mutedWhile(isReplaying, this.#deps.log.about(subject, this.#storedLog));
+    return this.#log;
   }
 
   readonly dependencies = (): Promise<Record<string, unknown>> => dependenciesOf(this.#deps.tasks, this.id);
@@ -526,8 +532,11 @@ export class Attempt implements Context, EndedAttempt, Host {
     const cleanUp = () => this.#workspace?.remove(this.#deps.emitter);
     // A handler that was aborted may still settle its reservations, so they are released only after it has returned.
     const release = () => this.#budget?.releaseAll();
-    const slotFree = this.#aborted === undefined ? cleanUp() : this.#linger(handler).then(release).then(cleanUp);
+    const storeLog = () => this.#storedLog?.end();
+    const slotFree =
+      this.#aborted === undefined ? cleanUp() : this.#linger(handler).then(release).then(storeLog).then(cleanUp);
     if (this.#budget !== undefined && this.#aborted === undefined) await release();
+    if (this.#storedLog !== undefined) await storeLog();
     try {
       if (end === 'abandoned') return { answer: 'abandoned', slotFree };
       if (this.#chunks !== undefined) await this.#chunks.close(end.kind === 'suspended');

@@ -182,7 +182,10 @@ export interface Context {
    * and attempts.
    */
   lock<T>(this: void, lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T>;
-  /** A logger that adds the task id, run id and attempt number to each line. */
+  /**
+   * Stores lines with the task, for client.logs() and `muster task logs`, and writes them to stderr. A call never throws
+   * or waits. The lines of a request go to stderr only.
+   */
   readonly log: Log;
   /** Submits tasks and sends requests on behalf of this task, in the same trace and under the same root. */
   readonly client: Client;

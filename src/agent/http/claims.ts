@@ -199,7 +199,8 @@ export class HttpClaims {
     const known = new Set(holding);
     const unknown = (await tasks.held(holder)).filter((id) => !known.has(id)).slice(0, max);
     const found = await Promise.all(unknown.map((id) => heldTask(tasks, id, holder)));
-    for (const task of found) if (task && task.grant.attempt > 1) await discardEarlierChunks(this.#instance, task.grant);
+    for (const task of found)
+      if (task && task.grant.attempt > 1) await discardEarlierChunks(this.#instance, task.grant);
     const admitted = await Promise.all(found.map((task) => task && this.#budgets.admits(holder, task)));
     return found.flatMap((task, i) => (admitted[i] === true ? toHttpTask(task!) : []));
   }

@@ -20,7 +20,11 @@ export interface HttpOutput {
   /** Increases within the attempt, from 1. */
   readonly batch: number;
   readonly chunks: readonly unknown[];
-  readonly logs: readonly { readonly level: LogLevel; readonly message: string; readonly fields?: object | undefined }[];
+  readonly logs: readonly {
+    readonly level: LogLevel;
+    readonly message: string;
+    readonly fields?: object | undefined;
+  }[];
 }
 
 /** Call before a claimed task is delivered. Its agent starts from the beginning, so unfinished chunks are void. */

@@ -115,6 +115,10 @@ export class MemoryOutputStore implements OutputStore {
     }
     const { items, segment, step } = change;
     if (channel === 'logs') {
+      if (change.skipped) {
+        output.dropped += output.records.length + change.skipped;
+        this.#delete(output, output.records.length);
+      }
       for (const item of items) append({ items: [item], step }, 1);
       return;
     }

@@ -86,10 +86,10 @@ export class RedisOutputStore implements OutputStore {
 /** The changes as write.lua takes them. */
 function toArguments({ channel, attempt }: Write, change: Change): Argument[][] {
   if ('discard' in change) return [['!', 1, change.discard.join(' '), '', JSON.stringify(change)]];
-  const { items, segment, step, note } = change;
+  const { items, segment, step, note, skipped = 0 } = change;
   const json = (some: readonly string[]): string =>
     `{"attempt":${attempt},${step === undefined ? '' : `"step":${JSON.stringify(step)},`}"items":[${some.join()}]}`;
-  if (channel === 'logs') return items.map((item) => ['-', 1, 0, '', json([item])]);
+  if (channel === 'logs') return items.map((item, i) => ['-', 1, i === 0 ? skipped : 0, '', json([item])]);
   return [[segment!, items.length, sizeOf(items), note === undefined ? '' : JSON.stringify(note), json(items)]];
 }
 

@@ -29,6 +29,8 @@ export interface Items {
   /** For chunks: unique within the task, without white space, and never used again once it is discarded. */
   readonly segment?: string | undefined;
   readonly step?: string | undefined;
+  /** For log lines: how many lines before these the writer has dropped. All earlier lines are then dropped too. */
+  readonly skipped?: number | undefined;
   /** Replaces the note of the segment. */
   readonly note?: SegmentNote | undefined;
 }

@@ -5,7 +5,7 @@
 -- Then for each of its changes:
 --   segment | '-' for a log line | '!' for a discard
 --   number of items
---   bytes, or the discarded segments separated by spaces
+--   bytes | the log lines skipped before this one | the discarded segments separated by spaces
 --   note | ''
 --   JSON of the record
 -- Reply: 'stored', 'stale' or 'full' for each batch
@@ -68,7 +68,11 @@ local function write(from, to, channel, id, root, token, batch, max)
   end
   local records, index = records_key(channel, id), index_key(channel, root)
   for i = from, to, CHANGE do
-    local segment, count, _, note, json = unpack(ARGV, i, i + CHANGE - 1)
+    local segment, count, skipped, note, json = unpack(ARGV, i, i + CHANGE - 1)
+    if not is_chunks and skipped ~= '0' then
+      delete_oldest(channel, id, root, redis.call('ZCARD', records))
+      live, total = 0, total + skipped
+    end
     if note ~= '' and sizes[segment] then set('n' .. segment, note) end
     if count ~= '0' then
       position = position + count

@@ -8,7 +8,7 @@ import type { Author, Change, Channel, Items, OutputStore, SegmentNote, Written 
 /** How long items wait for others to share their write. */
 const GATHER_MS = 40;
 /** A record takes no further items above this size, so that a page of records stays small. */
-const RECORD_BYTES = 16_384;
+export const RECORD_BYTES = 16_384;
 /** A batch ends with the change that reaches either of these. */
 export const BATCH_BYTES = 131_072;
 const BATCH_RECORDS = 250;

@@ -7,6 +7,7 @@ import type { GivenApproval } from '../../../features/autonomy/risk/contract.js'
 import { approvalReason } from '../../../features/autonomy/risk/rules.js';
 import { ownCost } from '../../../features/costs/read.js';
 import { costText } from '../../../features/costs/report.js';
+import { logsOfFailure } from '../../../features/output/logs/read.js';
 import type { StoreReader } from '../../../features/stores.js';
 import { type PastAttempt, TASK_STATES, type Task } from '../../../features/tasks/contract.js';
 import { TaskNotFound } from '../../../features/tasks/errors.js';
@@ -27,7 +28,6 @@ import { approveTask, cancelTask, cancelTree, isRun, refuseTask } from '../../..
 import { quote, readCount, readInputOnce, readName, readPastTime, readTaskId } from '../../input/option-values.js';
 import { reportCancelled } from '../../output/cancelled.js';
 import { errorPairs } from '../../output/error-lines.js';
-import { logsOfFailure } from '../../../features/output/logs/read.js';
 import { lastLinesText } from '../../output/log-lines.js';
 import { namedTable } from '../../output/named-table.js';
 import { columns, type Output, paint, painted, pairs, table } from '../../output/output.js';

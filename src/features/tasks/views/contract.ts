@@ -1,10 +1,10 @@
 // Response schemas of the operations that show tasks and runs in the CLI, the HTTP API and the dashboard.
 import { z } from 'zod';
-import { lastLogLines } from '../../output/logs/contract.js';
 import { name, runId, taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
 import { givenApproval } from '../../autonomy/risk/contract.js';
 import { cost } from '../../costs/contract.js';
+import { lastLogLines } from '../../output/logs/contract.js';
 import { pastAttempt, run, TASK_REASONS, task, taskPath, taskState } from '../contract.js';
 
 export const shownTask = gives(
