@@ -112,7 +112,7 @@ function offer(
   };
 }
 
-function toSchema(schema: z.ZodType, io: 'input' | 'output'): Record<string, unknown> {
+export function toSchema(schema: z.ZodType, io: 'input' | 'output'): Record<string, unknown> {
   const { $schema: _, ...rest } = z.toJSONSchema(schema, {
     io,
     // A transform has no JSON Schema: describe it as "anything" instead of throwing.

@@ -1,4 +1,5 @@
 // Tells Muster's own errors, which must stop a tool loop, from the errors that a model or its caller can react to.
+import { isOutage } from '../agent/durable/outage.js';
 import { propertyOf } from '../base/errors/record.js';
 import { causesOf } from '../base/errors/retry-advice.js';
 import { DEFERRING_CODES } from '../features/tasks/rules/verdict.js';
@@ -6,7 +7,6 @@ import { DEFERRING_CODES } from '../features/tasks/rules/verdict.js';
 const CONTROL_CODES: readonly unknown[] = [
   ...DEFERRING_CODES,
   'BUDGET_RESERVED',
-  'BUDGET_SPENT',
   'LEASE_LOST',
   'LOCK_LOST',
   'MODEL_CALL_FAILED',
@@ -20,9 +20,10 @@ const CONTROL_CODES: readonly unknown[] = [
 /** Compares names, not classes, since a program may have loaded Muster twice. */
 export const isMusterError = (error: unknown): boolean => propertyOf(error, 'name') === 'MusterError';
 
-/** Only the outermost of Muster's errors counts: a subtask that died of any cause is an ordinary failure. */
 export function isControlError(thrown: unknown): boolean {
   const chain = causesOf(thrown);
-  if (chain.some((error) => propertyOf(error, 'name') === 'RateLimitedError')) return true;
+  const has = (field: string, value: string): boolean => chain.some((error) => propertyOf(error, field) === value);
+  // A subtask shares the budget. If it died of anything else, that is an ordinary failure of the tool.
+  if (has('code', 'BUDGET_SPENT') || has('name', 'RateLimitedError') || isOutage(thrown)) return true;
   return CONTROL_CODES.includes(propertyOf(chain.find(isMusterError), 'code'));
 }

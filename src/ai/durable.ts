@@ -7,10 +7,13 @@ import { Conversations } from './conversations.js';
 import { type DurableModel, durableModel, type ModelOptions } from './model.js';
 import type { Model } from './protocol.js';
 import { isFlow, stepsOf } from './steps.js';
+import { durableTools, type ToolsOptions } from './tools.js';
 
 export interface Durable {
   /** Returns a model whose calls are steps. Pass it to generateText(), streamText() or an agent. */
   model<M extends Model>(this: void, models: Models<M>, options?: ModelOptions): DurableModel<M>;
+  /** Returns tools whose calls are steps, together with a tool for each of `options.capabilities`. */
+  tools<Tools extends Readonly<Record<string, object>>>(this: void, tools: Tools, options?: ToolsOptions): Tools;
 }
 
 /** Calls are numbered per attempt, however often the code calls durable(). */
@@ -29,5 +32,6 @@ export function durable(target: Flow | Context): Durable {
   byContext.set(context, conversations);
   return {
     model: (models, options = {}) => durableModel(steps, conversations, models, options) as never,
+    tools: (tools, options = {}) => durableTools(steps, conversations, tools, options) as never,
   };
 }

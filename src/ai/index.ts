@@ -2,3 +2,4 @@
 export { type Durable, durable } from './durable.js';
 export type { DurableModel, ModelOptions, ModelRecord } from './model.js';
 export type { Model } from './protocol.js';
+export type { ToolApproval, ToolRecord, ToolsOptions } from './tools.js';

@@ -20,6 +20,8 @@ export interface Steps {
   readonly policy: RetryPolicy;
   /** The steps that have ended, by name. */
   recorded(): Promise<ReadonlyMap<string, StepEntry>>;
+  /** Whether a step has ended or waits. Call it after recorded(). */
+  hasBegun(name: string): boolean;
   /**
    * Identifies the code that is calling, if a replay may skip it: the body of a step or of once(), or a handler that
    * has received a handoff. Call it after recorded().
@@ -51,6 +53,11 @@ export function stepsOf(target: Flow | Context): Steps {
       // The key of a step begins with the id of its task, which a replayed dead letter may not keep.
       const within = attempt.calls.scopeKey?.replace(`${context.id}/`, '') || undefined;
       return (received ?? within) && digestOf([received, within]).slice(0, 8);
+    },
+    hasBegun(name: string) {
+      const { steps, waits, requested } = isFlow(target) ? (target as RunningFlow).progress : execution!.progress;
+      // ContextSteps records a subtask under a name with this prefix.
+      return requested.has(name) || [name, `#task:${name}`].some((each) => steps.has(each) || waits.has(each));
     },
     holding: <T>(promise: Promise<T>) => promise.finally(execution?.hold()),
     abort: (error: unknown) => execution?.abort(error) ?? Promise.reject(error),
@@ -85,6 +92,7 @@ function unrecorded(context: Context): Steps {
     isWorkflow: false,
     policy: {},
     recorded: async () => new Map(),
+    hasBegun: () => false,
     scope: () => undefined,
     async code(name, act, retry) {
       if (failure !== undefined) throw failure.error;

@@ -1,0 +1,154 @@
+// Wraps tools, so that each call is a step or a task, which may first wait for an approval.
+import { type ApprovalStepOptions, type Decision, type Named, namedBy } from '../agent/durable/waits.js';
+import { InvalidInput } from '../base/errors/errors.js';
+import { checkOptions } from '../base/validation/options.js';
+import { capabilityTool } from './capability-tool.js';
+import { Chunks, toolError, toolOutput } from './chunks.js';
+import { isControlError } from './control.js';
+import type { Conversations } from './conversations.js';
+import { fromExact, toExact } from './exact.js';
+import type { Part } from './protocol.js';
+import type { Steps } from './steps.js';
+
+/** Leaves room for the position in the 90 characters of a step's name. */
+const NAME_IN_STEP = 32;
+
+export type ToolApproval = Pick<ApprovalStepOptions, 'expiresMs' | 'risk'>;
+
+export interface ToolsOptions {
+  /** The tools whose calls wait for a person: their names, or options by name. */
+  readonly approve?: readonly string[] | Readonly<Record<string, ToolApproval>>;
+  /** Each becomes a tool with its name, description and input schema. A call submits a task and waits for it. */
+  readonly capabilities?: readonly Named[];
+}
+
+/** The result of a tool step, as the timeline shows it. */
+export interface ToolRecord {
+  readonly tool: string;
+  readonly input: unknown;
+  readonly output: unknown;
+}
+
+/** The parts of the SDK's tools, and of the second argument of their functions, that Muster uses. */
+interface Tool {
+  readonly execute?: (input: unknown, options: CallOptions) => unknown;
+  readonly needsApproval?: boolean | ((input: unknown, options: CallOptions) => unknown);
+}
+interface CallOptions {
+  readonly toolCallId: string;
+  readonly abortSignal?: AbortSignal | undefined;
+  readonly idempotencyKey?: string;
+}
+
+interface ToolCall {
+  readonly input: unknown;
+  readonly options: CallOptions;
+  /** The name of one of its steps. */
+  step(kind: 'check' | 'approve' | 'tool' | 'report'): string;
+  /** Set if the answer that asked for the call was emitted. */
+  readonly streamId: string | undefined;
+}
+
+/** What the model is told about a call that was not approved. */
+class NotApproved extends Error {
+  constructor({ outcome, comment }: Decision) {
+    const why = outcome === 'expired' ? 'nobody approved it in time' : 'a person refused it';
+    super(`The tool was not called, because ${why}${comment ? `: ${comment}` : '.'}`);
+  }
+}
+
+export function durableTools(
+  steps: Steps,
+  conversations: Conversations,
+  tools: Readonly<Record<string, object>>,
+  options: ToolsOptions,
+): Record<string, object> {
+  checkOptions('ai.tools', options, { approve: true, capabilities: true });
+  const { approve = [], capabilities = [] } = options;
+  const approvals = new Map<string, ToolApproval>(
+    Array.isArray(approve) ? approve.map((name) => [name, {}]) : Object.entries(approve),
+  );
+  for (const [name, approval] of approvals) checkOptions(`approve.${name}`, approval, { expiresMs: true, risk: true });
+  const wrapped = new Map<string, object>();
+
+  function add(name: string, tool: Tool, run: (call: ToolCall) => Promise<unknown>, alias = name): void {
+    const approval = approvals.get(name) ?? approvals.get(alias);
+    for (const each of [name, alias]) approvals.delete(each);
+    const execute = async (input: unknown, options: CallOptions): Promise<unknown> => {
+      const { position, streamId } = await conversations.toolCall(name, options?.toolCallId, input);
+      const step = (kind: string): string => `${kind} ${name.slice(0, NAME_IN_STEP)} ${position}`;
+      const call = { input, options, step, streamId };
+      try {
+        if (await needsApproval(steps, call, approval === undefined ? tool.needsApproval : true)) {
+          const question = `Call ${name} with ${JSON.stringify(input)}?`;
+          const decision = await steps.decision(step('approve'), { ...approval, question });
+          if (!decision.approved) throw new NotApproved(decision);
+        }
+        return await run(call);
+      } catch (error) {
+        // The SDK would pass any error on to the model, and continue the loop.
+        if (steps.context.signal.aborted || isControlError(error)) return steps.abort(error);
+        const isDenied = error instanceof NotApproved;
+        await report(steps, call, (id) => (isDenied ? { type: 'tool-output-denied', toolCallId: id } : toolError(id, error)));
+        throw error;
+      }
+    };
+    // With `needsApproval`, the SDK would end its loop instead of calling execute().
+    wrapped.set(name, { ...tool, needsApproval: undefined, execute });
+  }
+
+  for (const [name, tool] of Object.entries<Tool>(tools)) {
+    if (tool.execute === undefined) wrapped.set(name, tool);
+    else add(name, tool, (call) => runTool(steps, name, tool, call));
+  }
+  for (const capability of capabilities.map(namedBy)) {
+    const { name, definition, inputOf } = capabilityTool(capability);
+    if (wrapped.has(name)) throw InvalidInput(`Capability '${capability.name}'`, `another tool is named '${name}'`);
+    const run = async (call: ToolCall): Promise<unknown> => {
+      const output = await steps.task(call.step('tool'), capability, inputOf(call.input), { step: `tool ${name}` });
+      await report(steps, call, (id) => toolOutput(id, output));
+      return output;
+    };
+    add(name, definition as Tool, run, capability.name);
+  }
+  // A mistyped name would let the tool run without approval.
+  for (const name of approvals.keys())
+    throw InvalidInput(`The option 'approve'`, `'${name}' is neither a tool with execute() nor one of the capabilities`);
+  return Object.fromEntries(wrapped);
+}
+
+/** The history decides before the code does, since the code may have changed while the call waited. */
+async function needsApproval(steps: Steps, call: ToolCall, needs: Tool['needsApproval']): Promise<boolean> {
+  if (typeof needs === 'function' && (steps.hasBegun(call.step('check')) || !steps.hasBegun(call.step('tool')))) {
+    const isNeeded = await steps.code(call.step('check'), async () => Boolean(await needs(call.input, call.options)));
+    if (isNeeded) return true;
+  }
+  return steps.hasBegun(call.step('approve')) || (needs === true && !steps.hasBegun(call.step('tool')));
+}
+
+async function runTool(steps: Steps, name: string, tool: Tool, call: ToolCall): Promise<unknown> {
+  const { input, options, streamId } = call;
+  const record = await steps.code(call.step('tool'), async (idempotencyKey): Promise<ToolRecord> => {
+    const chunks = new Chunks(steps.context);
+    const abortSignal = AbortSignal.any([steps.context.signal, options?.abortSignal ?? []].flat());
+    // flow.step() refuses a step that its code begins synchronously, and the tool may begin one.
+    await undefined;
+    let output = await tool.execute!(input, { ...options, abortSignal, idempotencyKey });
+    if (Symbol.asyncIterator in Object(output)) {
+      const outputs = output as AsyncIterable<unknown>;
+      output = undefined;
+      for await (output of outputs)
+        if (streamId !== undefined) await chunks.emit({ ...toolOutput(streamId, output), preliminary: true });
+    }
+    if (streamId !== undefined) await chunks.emit(toolOutput(streamId, output));
+    return toExact({ tool: name, input, output });
+  });
+  return fromExact(record).output;
+}
+
+/** Emits the end of a call that has no successful step of code to do so. */
+async function report(steps: Steps, call: ToolCall, chunk: (streamId: string) => Part): Promise<void> {
+  const { streamId } = call;
+  if (streamId === undefined) return;
+  await steps.code(call.step('report'), () => new Chunks(steps.context).emit(chunk(streamId))).catch(steps.abort);
+}
