@@ -7,13 +7,12 @@ import { dateRestorer } from '../base/json/dates.js';
 const SCHEMA = Symbol.for('vercel.ai.schema');
 
 export interface CapabilityTool {
-  readonly name: string;
   readonly definition: { readonly description: string | undefined; readonly inputSchema: object };
   /** Converts what the model wrote to the input of the task, which is validated when it is submitted. */
   inputOf(written: unknown): unknown;
 }
 
-export function capabilityTool({ name, options }: Named): CapabilityTool {
+export function capabilityTool({ options }: Named): CapabilityTool {
   const schema = options?.input === undefined ? { type: 'object', properties: {} } : toSchema(options.input, 'input');
   // Providers accept only an object as the input of a tool.
   const isWrapped = schema.type !== 'object';
@@ -21,7 +20,6 @@ export function capabilityTool({ name, options }: Named): CapabilityTool {
   const jsonSchema = isWrapped ? { type: 'object', properties: { input }, required: ['input'], $defs } : schema;
   const withDates = dateRestorer(options?.input, 'input') ?? ((value) => value);
   return {
-    name: name.replace(/[^\w-]/g, '_'),
     definition: { description: options?.description, inputSchema: { [SCHEMA]: true, jsonSchema, validate: undefined } },
     inputOf: (written) => withDates(isWrapped ? Object(written).input : written),
   };

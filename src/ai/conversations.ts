@@ -50,6 +50,12 @@ export interface Requested {
   readonly streamId: string | undefined;
 }
 
+/** What the SDK tells a tool about its call. */
+export interface Caller {
+  readonly toolCallId?: string;
+  readonly messages?: readonly Message[];
+}
+
 /** An answer with tool calls. */
 interface Open {
   readonly turn: Turn;
@@ -71,7 +77,7 @@ export class Conversations {
   readonly #steps: Steps;
   readonly #series = new Map<string, Series>();
   readonly #open = new Set<Open>();
-  readonly #requested = new Set<Requested & { readonly call: ToolCallPart }>();
+  readonly #requested = new Set<Requested & { readonly call: ToolCallPart; readonly asked: string }>();
   readonly #unrequested = new Map<string, number>();
 
   constructor(steps: Steps) {
@@ -91,17 +97,21 @@ export class Conversations {
     const calls = toolCallsIn(answer.content);
     if (calls.length === 0) return;
     this.#open.add({ turn, calls, promptLength: prompt.length, promptDigest: exactDigest(prompt) });
-    for (const [i, call] of calls.entries())
-      this.#requested.add({ call, position: `${positionOf(turn)}/${i + 1}`, streamId: streamId?.(call.toolCallId) });
+    const asked = userTextDigest(prompt);
+    for (const [i, call] of calls.entries()) {
+      const position = `${positionOf(turn)}/${i + 1}`;
+      this.#requested.add({ call, asked, position, streamId: streamId?.(call.toolCallId) });
+    }
   }
 
-  /** Some providers use the same ids in every answer, so the input decides between concurrent conversations. */
-  async toolCall(name: string, id: string, input: unknown): Promise<Requested> {
+  /** Some providers use the same ids in every answer, so the id alone does not identify the conversation. */
+  async toolCall(name: string, input: unknown, { toolCallId, messages = [] }: Caller): Promise<Requested> {
     await this.#steps.recorded();
     const requested = best(
-      [...this.#requested].filter(({ call }) => call.toolCallId === id),
+      [...this.#requested].filter(({ call }) => call.toolCallId === toolCallId),
       ({ call }) => call.toolName === name,
       ({ call }) => hasInput(call, input),
+      ({ asked }) => asked === userTextDigest(messages),
     );
     if (requested !== undefined) {
       this.#requested.delete(requested);
@@ -196,6 +206,14 @@ function best<T>(candidates: readonly T[], ...preferences: ((candidate: T) => bo
   }
   return left[0];
 }
+
+/** The same for the messages that a tool receives and for the prompt that the SDK makes of them. */
+const userTextDigest = (messages: readonly Message[]): string =>
+  exactDigest(
+    messages
+      .filter(({ role }) => role === 'user')
+      .flatMap(({ content }) => (typeof content === 'string' ? content : content.flatMap(({ text }) => text ?? []))),
+  );
 
 /** Whether `input` has the fields that the model wrote. A schema may have added defaults. */
 function hasInput(call: ToolCallPart, input: unknown): boolean {

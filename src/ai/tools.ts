@@ -5,7 +5,7 @@ import { checkOptions } from '../base/validation/options.js';
 import { capabilityTool } from './capability-tool.js';
 import { Chunks, toolError, toolOutput } from './chunks.js';
 import { isControlError } from './control.js';
-import type { Conversations } from './conversations.js';
+import type { Caller, Conversations } from './conversations.js';
 import { fromExact, toExact } from './exact.js';
 import type { Part } from './protocol.js';
 import type { Steps } from './steps.js';
@@ -34,8 +34,7 @@ interface Tool {
   readonly execute?: (input: unknown, options: CallOptions) => unknown;
   readonly needsApproval?: boolean | ((input: unknown, options: CallOptions) => unknown);
 }
-interface CallOptions {
-  readonly toolCallId: string;
+interface CallOptions extends Caller {
   readonly abortSignal?: AbortSignal | undefined;
   readonly idempotencyKey?: string;
 }
@@ -71,11 +70,11 @@ export function durableTools(
   for (const [name, approval] of approvals) checkOptions(`approve.${name}`, approval, { expiresMs: true, risk: true });
   const wrapped = new Map<string, object>();
 
-  function add(name: string, tool: Tool, run: (call: ToolCall) => Promise<unknown>, alias = name): void {
-    const approval = approvals.get(name) ?? approvals.get(alias);
-    for (const each of [name, alias]) approvals.delete(each);
+  function add(name: string, tool: Tool, run: (call: ToolCall) => Promise<unknown>): void {
+    const approval = approvals.get(name);
+    approvals.delete(name);
     const execute = async (input: unknown, options: CallOptions): Promise<unknown> => {
-      const { position, streamId } = await conversations.toolCall(name, options?.toolCallId, input);
+      const { position, streamId } = await conversations.toolCall(name, input, options ?? {});
       const step = (kind: string): string => `${kind} ${name.slice(0, NAME_IN_STEP)} ${position}`;
       const call = { input, options, step, streamId };
       try {
@@ -102,14 +101,15 @@ export function durableTools(
     else add(name, tool, (call) => runTool(steps, name, tool, call));
   }
   for (const capability of capabilities.map(namedBy)) {
-    const { name, definition, inputOf } = capabilityTool(capability);
-    if (wrapped.has(name)) throw InvalidInput(`Capability '${capability.name}'`, `another tool is named '${name}'`);
+    const { name } = capability;
+    const { definition, inputOf } = capabilityTool(capability);
+    if (wrapped.has(name)) throw InvalidInput(`Capability '${name}'`, `another tool is named '${name}'`);
     const run = async (call: ToolCall): Promise<unknown> => {
       const output = await steps.task(call.step('tool'), capability, inputOf(call.input), { step: `tool ${name}` });
       await report(steps, call, (id) => toolOutput(id, output));
       return output;
     };
-    add(name, definition as Tool, run, capability.name);
+    add(name, definition as Tool, run);
   }
   // A mistyped name would let the tool run without approval.
   for (const name of approvals.keys())

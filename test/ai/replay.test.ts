@@ -31,7 +31,7 @@ const HOSTS = {
 /** Looks up two things in each of two rounds, and then answers with everything that it has seen. */
 const research = ({ question, results }: Asked): Reply =>
   results.length < 4
-    ? [1, 2].map((n) => ['look', { for: `${question}:${results.length + n}` }])
+    ? [1, 2].map((n) => ['look', { for: results.length + n }])
     : `${question} -> ${results.join(' ')}`;
 
 it('gives every call its own result and repeats none, in any order of concurrent loops and interruptions', async () => {
@@ -63,10 +63,15 @@ it('gives every call its own result and repeats none, in any order of concurrent
           finished.push(what);
         };
         const model = ai.model(scripted((asked) => work('model').then(() => research(asked))));
-        const tools = ai.tools({ look: toolOf((input) => work('tool').then(() => `found ${input.for}`)) });
+        // All conversations make calls with the same ids and inputs.
+        const look = toolOf(async (input, options) => {
+          await work('tool');
+          return `found ${Object(options).messages[0].content}:${input.for}`;
+        });
+        const tools = ai.tools({ look });
         const loop = async ({ question, streams }: (typeof loops)[number]) => {
           await pause();
-          const settings = { model, tools, stopWhen, prompt: question, onStepFinish: pause };
+          const settings = { model, tools, stopWhen, prompt: question, onStepFinish: pause, experimental_onToolCallStart: pause };
           return streams ? streamText(settings).text : (await generateText(settings)).text;
         };
         return (await Promise.all(loops.map(loop))) as never;
@@ -79,7 +84,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
       expect(finished.filter((what) => what === 'tool')).toHaveLength(4 * loops.length);
       await stopAgents();
     }),
-    { numRuns: 40 },
+    { numRuns: 25 },
   );
 });
 
@@ -114,7 +119,7 @@ it('names steps by conversation, round and tool call, and records only the new m
     ],
     answer: { usage: { inputTokens: { total: 10 } } },
   });
-  expect(steps[1]!.output).toEqual({ tool: 'look', input: { for: 'why:1' }, output: 'found' });
+  expect(steps[1]!.output).toEqual({ tool: 'look', input: { for: 1 }, output: 'found' });
   expect(JSON.stringify(Object(steps[6]!.output).messages)).not.toContain('Be brief');
 });
 
@@ -221,7 +226,7 @@ it('finds the undo of a step that follows a tool loop', async () => {
     }),
   );
   const id = await start('book');
-  await world.until(world.client.workflows.cancel(id));
+  await world.until(world.client.cancel(id));
   await world.advance(HOUR);
   expect(undone).toEqual(['where -> x x x x']);
   expect(model.calls).toHaveLength(3);

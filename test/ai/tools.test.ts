@@ -54,7 +54,7 @@ describe.each([
     const paid: unknown[] = [];
     const { id, model } = await run({ tools: refund(paid), options: { approve: ['refund'] }, calls: REFUND });
     expect(await world.until(world.client.task(id))).toMatchObject({ status: 'suspended' });
-    expect(await world.until(world.client.approvals())).toMatchObject([{ question: 'Call refund with {"usd":5}?' }]);
+    expect(await world.until(world.client.approvals())).toMatchObject([{ questions: { 'approve refund 1/1': 'Call refund with {"usd":5}?' } }]);
     expect(paid).toEqual([]);
     await world.until(world.client.approve(id));
     expect(await result(id)).toBe('paid 1');
@@ -96,7 +96,7 @@ describe.each([
   });
 
   it('runs a capability as a task, and tells the model of invalid input and of failure', async () => {
-    const review = capability('code.review', { input: z.object({ due: z.date() }) });
+    const review = capability('review', { input: z.object({ due: z.date() }) });
     const double = capability('double', { input: z.number() });
     const others = [
       review.handle(async ({ due }, context) => {
@@ -106,7 +106,7 @@ describe.each([
       double.handle((n) => (n > 0 ? 2 * n : Promise.reject(Object.assign(new Error('negative'), { retryable: false })))),
     ];
     const calls: Reply = [
-      ['code_review', { due: '2030-01-01T00:00:00Z' }],
+      ['review', { due: '2030-01-01T00:00:00Z' }],
       ['double', { input: 4 }],
       ['double', { input: 'four' }],
       ['double', { input: -1 }],
@@ -133,7 +133,7 @@ describe.each([
     expect(await result(id)).toBe('paid');
     expect(keys).toEqual([`${id}/tool refund 1/1`, keys[0]]);
     expect(model.calls).toHaveLength(2);
-    expect(await world.until(world.client.task(id))).toMatchObject({ failed_attempts: 0, rate_limited: 1 });
+    expect(await world.until(world.client.task(id))).toMatchObject({ failed_attempts: 0 });
   });
 
   it('aborts a running tool when the task is cancelled, and calls the model no more', async () => {

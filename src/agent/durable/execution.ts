@@ -344,7 +344,8 @@ export class Execution implements Engine {
    * The code has thrown. Failed steps that it has not acted on run again in the next attempt. Resolves to the error
    * with which the attempt fails.
    */
-  async threw(error: unknown): Promise<unknown> {
+  async threw(thrown: unknown): Promise<unknown> {
+    const { error } = this.#aborted ?? { error: thrown };
     this.end();
     if (this.#host.signal.aborted) return error;
     await settled(this.#starting);
