@@ -36,7 +36,7 @@ export async function collect(
   /** Text and reasoning by kind and id. */
   const blocks = new Map<string, { type: string; text: string }>();
   const answer: Pick<Answer, 'content' | 'warnings'> & Partial<Answer> = { content, warnings: [] };
-  for await (const part of parts(stream, answer)) {
+  const add = (part: Part): void => {
     const { type, ...fields } = part;
     const [, kind, phase] = /^(text|reasoning)-(start|delta|end)$/.exec(type) ?? [];
     if (kind !== undefined) {
@@ -49,24 +49,21 @@ export async function collect(
       // As in the SDK, the last metadata of a block applies. It holds the signature of reasoning, for example.
       const given = Object.entries(rest).filter(([, value]) => value !== undefined);
       Object.assign(blocks.get(key)!, Object.fromEntries(given)).text += delta;
-    } else if (type === 'stream-start' || type === 'finish') Object.assign(answer, fields);
+    } else if (type === 'error') throw part.error;
+    else if (type === 'stream-start' || type === 'finish') Object.assign(answer, fields);
     else if (type === 'response-metadata') Object.assign(answer, { response: { ...answer.response, ...fields } });
     else if (!/^(tool-input-.*|raw|ping)$/.test(type)) content.push(part);
-    await onPart(part);
-  }
-  if (!isFinished(answer)) throw new BrokenStream(new Error('it ended without a finish reason'), answer);
-  return answer;
-}
-
-async function* parts(stream: ReadableStream<Part>, answer: Pick<Answer, 'content'>): AsyncGenerator<Part> {
+  };
   try {
     for await (const part of stream) {
-      if (part.type === 'error') throw part.error;
-      yield part;
+      add(part);
+      await onPart(part);
     }
   } catch (error) {
     throw new BrokenStream(error, answer);
   }
+  if (!isFinished(answer)) throw new BrokenStream(new Error('it ended without a finish reason'), answer);
+  return answer;
 }
 
 /** Providers add a finish part to a stream that merely ends. It then has no reason of the provider, and no usage. */

@@ -5,6 +5,7 @@ import { redactText } from '../base/telemetry/redact.js';
 import { MAX_CHUNK_BYTES } from '../features/output/contract.js';
 import { parsedInput } from './conversations.js';
 import type { Part, ToolCallPart } from './protocol.js';
+import type { Steps } from './steps.js';
 
 /** JSON takes at most 6 bytes for a UTF-16 code unit. */
 const MAX_DELTA = Math.floor(MAX_CHUNK_BYTES / 8);
@@ -35,6 +36,42 @@ export class Chunks {
   }
 }
 
+/** The chunks of one answer, between the boundaries of a step of the message. */
+export class AnswerChunks {
+  readonly #steps: Steps;
+  readonly #position: string;
+  /** Undefined until there is something to emit, so that a refused request leaves nothing to discard. */
+  #chunks: Chunks | undefined;
+
+  constructor(steps: Steps, position: string) {
+    this.#steps = steps;
+    this.#position = position;
+  }
+
+  /** `part`: of the model's stream. */
+  async add(part: Part): Promise<void> {
+    if (part.type === 'finish') return this.#chunks?.emit({ type: 'finish-step' });
+    const chunk = chunkOf(part, this.#position);
+    if (chunk === undefined) return;
+    if (this.#chunks === undefined) {
+      this.#chunks = new Chunks(this.#steps.context);
+      await this.#chunks.emit({ type: 'start-step' });
+    }
+    await this.#chunks.emit(chunk);
+  }
+
+  /** Readers discard the chunks so far. */
+  restart(): void {
+    if (this.#chunks !== undefined) this.#steps.retract();
+    this.#chunks = undefined;
+  }
+
+  async replaceWith(parts: readonly Part[]): Promise<void> {
+    this.restart();
+    for (const part of parts) await this.add(part);
+  }
+}
+
 export const toolOutput = (toolCallId: string, output: unknown): Part => ({
   type: 'tool-output-available',
   toolCallId,
@@ -48,7 +85,7 @@ export const toolError = (toolCallId: string, error: unknown): Part => ({
 });
 
 /** Converts a part of a model's stream. Undefined if readers do not get it. */
-export function chunkOf(part: Part, position: string): Part | undefined {
+function chunkOf(part: Part, position: string): Part | undefined {
   const { type, id, delta, toolName, providerExecuted, providerMetadata, dynamic, title, mediaType } = part;
   const toolCallId = streamIdOf(position, part.toolCallId ?? id);
   if (/^(text|reasoning)-(start|delta|end)$/.test(type)) return { type, id, delta, providerMetadata };

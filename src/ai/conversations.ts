@@ -6,6 +6,7 @@
 //   the first call of a conversation   '2'       by its messages; the number is that of its first execution
 //   a call with the results of tools   '2.3'     by the answer that asked for these tools
 //   a tool call                        '2.3/1'   by its place in that answer
+import { decodeValue } from '../agent/durable/values.js';
 import { propertyOf } from '../base/errors/record.js';
 import { canonical } from '../base/json/digest.js';
 import { PromptChanged } from '../features/models/errors.js';
@@ -22,16 +23,14 @@ export interface PromptDigests {
   readonly all: string;
   /** Without the instructions, which a deployment may change in the middle of a conversation. */
   readonly messages: string;
+  /** How many conversations began with the same prompt before this one. */
+  readonly repeats?: number;
 }
-
-export const digestsOf = (prompt: readonly Message[]): PromptDigests => ({
-  all: exactDigest(prompt),
-  messages: exactDigest(prompt.filter(({ role }) => role !== 'system')),
-});
 
 export interface Turn {
   readonly conversation: string;
   readonly round: number;
+  readonly prompt: PromptDigests;
 }
 
 export const positionOf = ({ conversation, round }: Turn): string =>
@@ -61,14 +60,16 @@ interface Open {
   readonly turn: Turn;
   readonly calls: readonly ToolCallPart[];
   readonly promptLength: number;
-  readonly promptDigest: string;
 }
 
 /** The first calls that are numbered together. */
 interface Series {
+  readonly prefix: string;
   count: number;
+  /** By digest: how many calls have sent the prompt. */
+  readonly prompts: Map<string, number>;
   readonly taken: Set<string>;
-  /** The recorded calls that the code has not made again. A step that failed has no digests. */
+  /** The recorded calls that the code has not made again. A step that the budget refused has no digests. */
   readonly unclaimed: Map<string, { readonly prompt: PromptDigests | undefined; readonly usesTools: boolean }>;
   readonly onClaimed: Map<string, () => void>;
 }
@@ -85,18 +86,25 @@ export class Conversations {
   }
 
   /** Rejects with PROMPT_CHANGED. */
-  async turnOf(prompt: readonly Message[], digests: PromptDigests, identity: Identity): Promise<Turn> {
+  async turnOf(prompt: readonly Message[], identity: Identity): Promise<Turn> {
+    const digests = { all: exactDigest(prompt), messages: exactDigest(prompt.filter(({ role }) => role !== 'system')) };
     const recorded = await this.#steps.recorded();
     const previous = this.#continued(prompt);
-    if (previous !== undefined) return { conversation: previous.conversation, round: previous.round + 1 };
-    return { conversation: await this.#first(recorded, digests, identity), round: 1 };
+    if (previous !== undefined) return { ...previous, round: previous.round + 1, prompt: digests };
+    const prefix = [identity.name, this.#steps.scope()].map((part) => (part === undefined ? '' : `${part} `)).join('');
+    const series = this.#series.get(prefix) ?? seriesOf(recorded, prefix);
+    this.#series.set(prefix, series);
+    const repeats = series.prompts.get(digests.all) ?? 0;
+    series.prompts.set(digests.all, repeats + 1);
+    const first = { ...digests, repeats };
+    return { conversation: await this.#first(series, first, identity), round: 1, prompt: first };
   }
 
   /** `streamId`: converts the id of a tool call, if the answer was emitted. */
   answered(turn: Turn, prompt: readonly Message[], answer: Answer, streamId?: (id: string) => string): void {
     const calls = toolCallsIn(answer.content);
     if (calls.length === 0) return;
-    this.#open.add({ turn, calls, promptLength: prompt.length, promptDigest: exactDigest(prompt) });
+    this.#open.add({ turn, calls, promptLength: prompt.length });
     const asked = userTextDigest(prompt);
     for (const [i, call] of calls.entries()) {
       const position = `${positionOf(turn)}/${i + 1}`;
@@ -131,7 +139,7 @@ export class Conversations {
     const ids = (calls: readonly ToolCallPart[]): string => canonical(calls.map(({ toolCallId }) => toolCallId));
     const open = best(
       [...this.#open].filter(({ calls }) => ids(calls) === ids(sent)),
-      ({ promptLength, promptDigest }) => exactDigest(prompt.slice(0, promptLength)) === promptDigest,
+      ({ promptLength, turn }) => exactDigest(prompt.slice(0, promptLength)) === turn.prompt.all,
       ({ calls }) => calls.every((call, i) => hasInput(call, sent[i]!.input)),
     );
     if (open === undefined) return undefined;
@@ -141,13 +149,8 @@ export class Conversations {
     return open.turn;
   }
 
-  async #first(recorded: ReadonlyMap<string, StepEntry>, digests: PromptDigests, identity: Identity): Promise<string> {
-    const prefix = [identity.name, this.#steps.scope()]
-      .flatMap((part) => (part === undefined ? [] : `${part} `))
-      .join('');
-    const series = this.#series.get(prefix) ?? seriesOf(recorded, prefix);
-    this.#series.set(prefix, series);
-    const { unclaimed, taken } = series;
+  async #first(series: Series, digests: PromptDigests, identity: Identity): Promise<string> {
+    const { prefix, unclaimed, taken } = series;
     let number = ++series.count;
     const own = `${prefix}${number}`;
     const claim = (position: string): string => {
@@ -155,9 +158,9 @@ export class Conversations {
       series.onClaimed.get(position)?.();
       return position;
     };
-    for (const [position, { prompt }] of unclaimed) if (prompt?.all === digests.all) return claim(position);
+    for (const [position, { prompt }] of unclaimed) if (prompt?.all === digests.all && prompt.repeats === digests.repeats) return claim(position);
     const other = unclaimed.get(own);
-    if (other !== undefined) {
+    if (other !== undefined && other.prompt?.all !== digests.all) {
       const isSame = other.prompt === undefined || other.prompt.messages === digests.messages;
       if (isSame || identity.changedPrompt === 'reuse') return claim(own);
       // A plain handler need not be deterministic. Its new question is a new call, unless tools could run twice.
@@ -186,15 +189,15 @@ export class Conversations {
 function seriesOf(recorded: ReadonlyMap<string, StepEntry>, prefix: string): Series {
   const unclaimed: Series['unclaimed'] = new Map();
   const start = modelStep(prefix);
-  for (const [name, { output }] of recorded) {
+  for (const [name, { output, thrown }] of recorded) {
     if (!name.startsWith(start) || !/^\d+$/.test(name.slice(start.length))) continue;
     const content = propertyOf(propertyOf(output, 'answer'), 'content') as Answer['content'] | undefined;
     unclaimed.set(prefix + name.slice(start.length), {
-      prompt: propertyOf(output, 'prompt') as PromptDigests | undefined,
+      prompt: propertyOf(thrown === undefined ? output : decodeValue(thrown), 'prompt') as PromptDigests | undefined,
       usesTools: toolCallsIn(content ?? []).length > 0,
     });
   }
-  return { count: 0, taken: new Set(unclaimed.keys()), unclaimed, onClaimed: new Map() };
+  return { prefix, count: 0, prompts: new Map(), taken: new Set(unclaimed.keys()), unclaimed, onClaimed: new Map() };
 }
 
 /** The first of the candidates that remain when each preference is applied that some of them meet. */

@@ -1,20 +1,24 @@
 // Wraps a language model, so that each of its calls is a step.
 import { type RetryPolicy, retryPolicy } from '../base/async/retry.js';
 import { InvalidInput } from '../base/errors/errors.js';
-import { errorMessage } from '../base/errors/record.js';
+import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { causesOf } from '../base/errors/retry-advice.js';
+import { NonRetryableError } from '../base/errors/retry-errors.js';
 import { show } from '../base/names.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
 import { ModelCallFailed } from '../features/models/errors.js';
 import { collect, generate, partsOf } from './answer.js';
 import { CALL_OPTIONS, type CallOptions, type CallResult, callModel, type Models, modelsOf } from './call.js';
-import { isMusterError } from './control.js';
-import { type Conversations, digestsOf, modelStep, type PromptDigests, positionOf } from './conversations.js';
+import { AnswerChunks, streamIdOf } from './chunks.js';
+import { isControlError, isMusterError } from './control.js';
+import { type Conversations, modelStep, type PromptDigests, positionOf } from './conversations.js';
 import { fromExact, toExact } from './exact.js';
 import type { Answer, Message, Model, ModelRequest, Part } from './protocol.js';
 import type { Steps } from './steps.js';
 
+/** The code with which a step fails if the caller's signal or timeout has aborted it. */
+const ABORTED = 'ABORTED';
 const MAX_NAME = 24;
 /** How much of each new message a step records. */
 const SHOWN_CHARACTERS = 4000;
@@ -52,29 +56,48 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
   const { context } = steps;
   const retry = { ...steps.policy, ...options.retry };
 
-  async function run(request: ModelRequest, isStreamed: boolean): Promise<CallResult> {
+  /** `position`: set if the answer is emitted. */
+  async function run(request: ModelRequest, isStreamed: boolean, position: string | undefined): Promise<CallResult> {
     const abortSignal = AbortSignal.any([context.signal, request.abortSignal ?? []].flat());
-    const send = (model: Model, sent: ModelRequest): Promise<Answer> =>
-      isStreamed ? collect(model, sent, async () => undefined) : generate(model, sent);
-    return callModel({ context, models, options, request: { ...request, abortSignal }, send });
+    const chunks = position === undefined ? undefined : new AnswerChunks(steps, position);
+    let streamed: Answer | undefined;
+    const send = async (model: Model, sent: ModelRequest): Promise<Answer> => {
+      streamed = undefined;
+      chunks?.restart();
+      if (!isStreamed) return generate(model, sent);
+      streamed = await collect(model, sent, async (part) => chunks?.add(part));
+      return streamed;
+    };
+    const result = await callModel({ context, models, options, request: { ...request, abortSignal }, send });
+    if (result.answer !== streamed) await chunks?.replaceWith(partsOf(result.answer));
+    return result;
   }
 
   async function call(request: ModelRequest, isStreamed: boolean): Promise<Answer> {
-    const { prompt } = request;
-    const digests = digestsOf(prompt);
-    const turn = await conversations.turnOf(prompt, digests, options);
+    const { prompt, abortSignal } = request;
+    const turn = await conversations.turnOf(prompt, options);
+    const position = positionOf(turn);
+    const emits = context.kind === 'task' && (options.emit ?? isStreamed);
     const act = async (): Promise<ModelRecord> => {
-      const result = await run(request, isStreamed).catch((error) => Promise.reject(withoutPrompt(error)));
-      return toExact({ ...result, prompt: digests, messages: newMessages(prompt) });
+      try {
+        const result = await run(request, isStreamed, emits ? position : undefined);
+        return toExact({ ...result, prompt: turn.prompt, messages: newMessages(prompt), ...(emits && { emitted: true }) });
+      } catch (error) {
+        if (!abortSignal?.aborted) throw withDigests(error, turn.prompt);
+        // Every retry would be aborted too.
+        throw withDigests(new NonRetryableError('The caller aborted the call', { code: ABORTED, cause: abortSignal.reason }), turn.prompt);
+      }
     };
-    const { answer } = fromExact(
-      await steps.code(modelStep(positionOf(turn)), act, retry).catch((error) => {
-        // The SDK would retry the provider's own error, and so multiply the retries of the step.
-        throw isMusterError(error) ? error : ModelCallFailed(modelId, errorMessage(error), { cause: error });
-      }),
-    );
-    conversations.answered(turn, prompt, answer);
+    const { answer, emitted } = fromExact(await steps.code(modelStep(position), act, retry).catch(rethrow));
+    conversations.answered(turn, prompt, answer, emitted && ((id) => streamIdOf(position, id)));
     return answer;
+  }
+
+  function rethrow(error: unknown): never {
+    if (context.signal.aborted || isMusterError(error) || isControlError(error)) throw error;
+    if (propertyOf(error, 'code') === ABORTED) throw propertyOf(error, 'cause');
+    // The SDK would retry the provider's own error, and so multiply the retries of the step.
+    throw ModelCallFailed(modelId, errorMessage(error), { cause: error });
   }
 
   return {
@@ -114,9 +137,10 @@ function checkModel(model: Model): void {
   );
 }
 
-/** The SDK's errors hold the whole request, which a failed step would record. */
-function withoutPrompt(thrown: unknown): unknown {
+/** A failed step records its error. The SDK's errors hold the whole request, where a replay needs only the digests. */
+function withDigests(thrown: unknown, prompt: PromptDigests): unknown {
   for (const error of causesOf(thrown)) Reflect.deleteProperty(Object(error), 'requestBodyValues');
+  Reflect.defineProperty(Object(thrown), 'prompt', { value: prompt, configurable: true });
   return thrown;
 }
 

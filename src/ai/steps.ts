@@ -30,6 +30,8 @@ export interface Steps {
   code<T>(name: string, act: (idempotencyKey: string) => Promise<T>, retry?: RetryPolicy): Promise<T>;
   decision(name: string, options: DecisionOptions): Promise<Decision>;
   task(name: string, capability: Named, input: unknown, options: SubtaskOptions): Promise<unknown>;
+  /** Discards the chunks that the calling step has emitted so far. */
+  retract(): void;
   /** Keeps the task from being suspended until the promise is settled. */
   holding<T>(promise: Promise<T>): Promise<T>;
   /** Fails the attempt, even if the caller catches the error. */
@@ -59,6 +61,7 @@ export function stepsOf(target: Flow | Context): Steps {
       // ContextSteps records a subtask under a name with this prefix.
       return requested.has(name) || [name, `#task:${name}`].some((each) => steps.has(each) || waits.has(each));
     },
+    retract: () => attempt.retractChunks(),
     holding: <T>(promise: Promise<T>) => promise.finally(execution?.hold()),
     abort: (error: unknown) => execution?.abort(error) ?? Promise.reject(error),
   };
@@ -102,6 +105,7 @@ function unrecorded(context: Context): Steps {
     },
     decision: (name, options) => context.decision(name, options),
     task: (name, capability, input, options) => context.subtask(name, capability as never, input, options),
+    retract: () => undefined,
     holding: (promise) => promise,
     abort(error) {
       failure ??= { error };

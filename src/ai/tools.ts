@@ -88,7 +88,9 @@ export function durableTools(
         // The SDK would pass any error on to the model, and continue the loop.
         if (steps.context.signal.aborted || isControlError(error)) return steps.abort(error);
         const isDenied = error instanceof NotApproved;
-        await report(steps, call, (id) => (isDenied ? { type: 'tool-output-denied', toolCallId: id } : toolError(id, error)));
+        await report(steps, call, (id) =>
+          isDenied ? { type: 'tool-output-denied', toolCallId: id } : toolError(id, error),
+        );
         throw error;
       }
     };
@@ -113,7 +115,10 @@ export function durableTools(
   }
   // A mistyped name would let the tool run without approval.
   for (const name of approvals.keys())
-    throw InvalidInput(`The option 'approve'`, `'${name}' is neither a tool with execute() nor one of the capabilities`);
+    throw InvalidInput(
+      `The option 'approve'`,
+      `'${name}' is neither a tool with execute() nor one of the capabilities`,
+    );
   return Object.fromEntries(wrapped);
 }
 

@@ -1,7 +1,7 @@
 // Which recorded step a call receives when the code runs again: concurrent, nested and changed conversations.
 import { generateText, stepCountIs, streamText } from 'ai';
 import fc from 'fast-check';
-import { capability, type Context, type Flow, workflow } from 'muster';
+import { type Context, capability, type Flow, workflow } from 'muster';
 import { type Durable, durable, type ModelOptions } from 'muster/ai';
 import {
   delay,
@@ -30,9 +30,7 @@ const HOSTS = {
 
 /** Looks up two things in each of two rounds, and then answers with everything that it has seen. */
 const research = ({ question, results }: Asked): Reply =>
-  results.length < 4
-    ? [1, 2].map((n) => ['look', { for: results.length + n }])
-    : `${question} -> ${results.join(' ')}`;
+  results.length < 4 ? [1, 2].map((n) => ['look', { for: results.length + n }]) : `${question} -> ${results.join(' ')}`;
 
 it('gives every call its own result and repeats none, in any order of concurrent loops and interruptions', async () => {
   let runs = 0;
@@ -71,14 +69,23 @@ it('gives every call its own result and repeats none, in any order of concurrent
         const tools = ai.tools({ look });
         const loop = async ({ question, streams }: (typeof loops)[number]) => {
           await pause();
-          const settings = { model, tools, stopWhen, prompt: question, onStepFinish: pause, experimental_onToolCallStart: pause };
+          const settings = {
+            model,
+            tools,
+            stopWhen,
+            prompt: question,
+            onStepFinish: pause,
+            experimental_onToolCallStart: pause,
+          };
           return streams ? streamText(settings).text : (await generateText(settings)).text;
         };
         return (await Promise.all(loops.map(loop))) as never;
       };
       const name = `loops-${++runs}`;
       await offer(HOSTS[host](name, code));
-      const expected = loops.map(({ question: q }) => `${q} -> ${[1, 2, 3, 4].map((n) => `found ${q}:${n}`).join(' ')}`);
+      const expected = loops.map(
+        ({ question: q }) => `${q} -> ${[1, 2, 3, 4].map((n) => `found ${q}:${n}`).join(' ')}`,
+      );
       expect(await result(await start(name))).toEqual(expected);
       expect(finished.filter((what) => what === 'model')).toHaveLength(3 * loops.length);
       expect(finished.filter((what) => what === 'tool')).toHaveLength(4 * loops.length);
@@ -86,6 +93,23 @@ it('gives every call its own result and repeats none, in any order of concurrent
     }),
     { numRuns: 25 },
   );
+});
+
+it('keeps the answers to identical prompts in their order when the first is interrupted', async () => {
+  await offer(
+    workflow('sample', async (_, flow) => {
+      const sample = async (n: number) => {
+        const slowIfFirst = async () => {
+          if (n === 1 && flow.context.attempt === 1) await delay(100).then(() => interrupt(flow.context));
+          flow.context.signal.throwIfAborted();
+          return `sample ${n}`;
+        };
+        return (await generateText({ model: durable(flow).model(scripted(slowIfFirst)), prompt: 'same' })).text;
+      };
+      return Promise.all([1, 2].map(sample));
+    }),
+  );
+  expect(await result(await start('sample'))).toEqual(['sample 1', 'sample 2']);
 });
 
 it('names steps by conversation, round and tool call, and records only the new messages', async () => {
@@ -134,7 +158,9 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
     const code = async (ai: Durable, context: Context) => {
       const ask = async (prompt: string, tools = {}) =>
         (await generateText({ model: ai.model(model), tools: ai.tools(tools), stopWhen, prompt })).text;
-      const look = toolOf(() => (++looks === 1 ? interrupt(context) : undefined) ?? context.signal.throwIfAborted() ?? 'x');
+      const look = toolOf(
+        () => (++looks === 1 ? interrupt(context) : undefined) ?? context.signal.throwIfAborted() ?? 'x',
+      );
       const first = await ask('outer', { delegate: toolOf(() => ask('inner', { look })) });
       const second = await ask('after');
       await context.sleep('replay', HOUR);
@@ -150,7 +176,8 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       const model = scripted(({ results }) => (results.length === 0 ? [['pay', {}]] : 'paid'));
       const code = async (ai: Durable, { attempt }: Context) => {
         const tools = ai.tools({ pay: toolOf(() => 'ok') }, { approve: ['pay'] });
-        return (await generateText({ model: ai.model(model, options), tools, stopWhen, ...prompts(attempt) })).text as never;
+        return (await generateText({ model: ai.model(model, options), tools, stopWhen, ...prompts(attempt) }))
+          .text as never;
       };
       await offer(HOSTS[host]('pay', code));
       const id = await start('pay');
@@ -163,7 +190,10 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
     });
 
     it('fails on other messages, without calling the model', async () => {
-      expect(await changed((n) => ({ prompt: `pay ${n}` }))).toMatchObject({ error: { code: 'PROMPT_CHANGED' }, calls: 1 });
+      expect(await changed((n) => ({ prompt: `pay ${n}` }))).toMatchObject({
+        error: { code: 'PROMPT_CHANGED' },
+        calls: 1,
+      });
     });
 
     it(`continues on other messages with changedPrompt: 'reuse'`, async () => {
@@ -187,7 +217,8 @@ it('makes a new call when the retry of a plain handler asks something else', asy
 
 it('does not count the calls inside a step that a replay skips', async () => {
   const model = scripted(({ question }) => `about ${question}`);
-  const ask = async (flow: Flow, prompt: string) => (await generateText({ model: durable(flow).model(model), prompt })).text;
+  const ask = async (flow: Flow, prompt: string) =>
+    (await generateText({ model: durable(flow).model(model), prompt })).text;
   await offer(
     workflow('skip', async (_, flow) => {
       const inner = await flow.step('inner', () => ask(flow, 'a'));
@@ -209,7 +240,10 @@ it('keeps the calls of a handler apart from those of the handler that handed the
     await context.handOff('expert', { reason: await ask(context, 'who') });
     return null;
   });
-  await offer(triage, capability('expert').handle((_, context) => ask(context, 'how')));
+  await offer(
+    triage,
+    capability('expert').handle((_, context) => ask(context, 'how')),
+  );
   expect(await result(await start('triage'))).toBe('how');
 });
 

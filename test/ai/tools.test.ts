@@ -35,9 +35,10 @@ describe.each([
         prompt: 'go',
       };
       const { text, response } = how === 'streamText' ? streamText(settings) : await generateText(settings);
-      seen.push(JSON.stringify((await response).messages));
+      const [answer, { messages }] = await Promise.all([text, response]);
+      seen.push(JSON.stringify(messages));
       if (rounds > 1) await context.sleep('replay', HOUR);
-      return text;
+      return answer;
     };
     const own =
       host === 'workflow'
@@ -47,14 +48,18 @@ describe.each([
     return { id: await start('act', {}, submit), model, seen };
   }
 
-  const refund = (paid: unknown[], more?: object) => () => ({ refund: toolOf((input) => `paid ${paid.push(input)}`, more) });
+  const refund = (paid: unknown[], more?: object) => () => ({
+    refund: toolOf((input) => `paid ${paid.push(input)}`, more),
+  });
   const REFUND: Reply = [['refund', { usd: 5 }]];
 
   it('suspends the task until a call is approved, and the model sees only the result', async () => {
     const paid: unknown[] = [];
     const { id, model } = await run({ tools: refund(paid), options: { approve: ['refund'] }, calls: REFUND });
     expect(await world.until(world.client.task(id))).toMatchObject({ status: 'suspended' });
-    expect(await world.until(world.client.approvals())).toMatchObject([{ questions: { 'approve refund 1/1': 'Call refund with {"usd":5}?' } }]);
+    expect(await world.until(world.client.approvals())).toMatchObject([
+      { questions: { 'approve refund 1/1': 'Call refund with {"usd":5}?' } },
+    ]);
     expect(paid).toEqual([]);
     await world.until(world.client.approve(id));
     expect(await result(id)).toBe('paid 1');
@@ -72,7 +77,11 @@ describe.each([
   });
 
   it('tells the model that an approval has expired', async () => {
-    const { id } = await run({ tools: refund([]), options: { approve: { refund: { expiresMs: DAY } } }, calls: REFUND });
+    const { id } = await run({
+      tools: refund([]),
+      options: { approve: { refund: { expiresMs: DAY } } },
+      calls: REFUND,
+    });
     expect(await result(id)).toMatch(/nobody approved it in time/);
   });
 
@@ -103,7 +112,9 @@ describe.each([
         await context.sleep('read', HOUR);
         return due.getUTCFullYear();
       }),
-      double.handle((n) => (n > 0 ? 2 * n : Promise.reject(Object.assign(new Error('negative'), { retryable: false })))),
+      double.handle((n) =>
+        n > 0 ? 2 * n : Promise.reject(Object.assign(new Error('negative'), { retryable: false })),
+      ),
     ];
     const calls: Reply = [
       ['review', { due: '2030-01-01T00:00:00Z' }],
@@ -159,7 +170,11 @@ describe.each([
   });
 
   it('returns dates, URLs and binary data of a tool unchanged, and the last value of a generator', async () => {
-    const value = { at: new Date(5), url: new URL('https://example.com/'), files: [Buffer.from('a'), Uint8Array.of(1)] };
+    const value = {
+      at: new Date(5),
+      url: new URL('https://example.com/'),
+      files: [Buffer.from('a'), Uint8Array.of(1)],
+    };
     const received: unknown[] = [];
     const toModelOutput = ({ output }: { output: unknown }) => ({ type: 'text', value: String(received.push(output)) });
     const generator = async function* () {
@@ -193,5 +208,5 @@ it('runs the calls of a request without recording them', async () => {
       return streamText({ model: ai.model(model), tools, stopWhen: stepCountIs(2), prompt: 'go' }).text;
     }),
   );
-  expect(await world.until(world.client.request('ask', {}))).toBe('found');
+  expect(await world.until(world.client.request('ask', 'ask', {}))).toBe('found');
 });

@@ -304,6 +304,12 @@ export class Attempt implements Context, EndedAttempt, Host {
     }
   }
 
+  /** Discards the chunks that the calling step has emitted so far. */
+  retractChunks(): void {
+    const { run } = this.calls;
+    if (run !== undefined && this.#aborted === undefined) this.#chunks?.restartStep(run);
+  }
+
   retainChunks(counts: (scope: string) => boolean): void {
     this.#chunks?.retain(counts);
   }

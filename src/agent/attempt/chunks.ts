@@ -80,6 +80,10 @@ export class AttemptChunks {
     this.#segments.discardStep(run);
   }
 
+  restartStep(run: StepRun): void {
+    this.#segments.restartStep(run);
+  }
+
   finishStep(run: StepRun): Promise<void> {
     this.#checkSeen(run);
     this.#segments.finishStep(run);

@@ -82,6 +82,12 @@ export class Segments {
     if (earlier !== undefined) this.#discard([earlier]);
   }
 
+  /** Discards what a run has emitted so far. Its next chunk begins another segment. */
+  restartStep(run: StepRun): void {
+    this.discardStep(run);
+    this.#byRun.delete(run);
+  }
+
   /** The code of a step has returned. */
   finishStep(run: StepRun): void {
     const own = this.#byRun.get(run);
