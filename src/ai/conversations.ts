@@ -158,7 +158,8 @@ export class Conversations {
       series.onClaimed.get(position)?.();
       return position;
     };
-    for (const [position, { prompt }] of unclaimed) if (prompt?.all === digests.all && prompt.repeats === digests.repeats) return claim(position);
+    for (const [position, { prompt }] of unclaimed)
+      if (prompt?.all === digests.all && prompt.repeats === digests.repeats) return claim(position);
     const other = unclaimed.get(own);
     if (other !== undefined && other.prompt?.all !== digests.all) {
       const isSame = other.prompt === undefined || other.prompt.messages === digests.messages;

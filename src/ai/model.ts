@@ -81,11 +81,19 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
     const act = async (): Promise<ModelRecord> => {
       try {
         const result = await run(request, isStreamed, emits ? position : undefined);
-        return toExact({ ...result, prompt: turn.prompt, messages: newMessages(prompt), ...(emits && { emitted: true }) });
+        return toExact({
+          ...result,
+          prompt: turn.prompt,
+          messages: newMessages(prompt),
+          ...(emits && { emitted: true }),
+        });
       } catch (error) {
         if (!abortSignal?.aborted) throw withDigests(error, turn.prompt);
         // Every retry would be aborted too.
-        throw withDigests(new NonRetryableError('The caller aborted the call', { code: ABORTED, cause: abortSignal.reason }), turn.prompt);
+        throw withDigests(
+          new NonRetryableError('The caller aborted the call', { code: ABORTED, cause: abortSignal.reason }),
+          turn.prompt,
+        );
       }
     };
     const { answer, emitted } = fromExact(await steps.code(modelStep(position), act, retry).catch(rethrow));

@@ -208,5 +208,5 @@ it('runs the calls of a request without recording them', async () => {
       return streamText({ model: ai.model(model), tools, stopWhen: stepCountIs(2), prompt: 'go' }).text;
     }),
   );
-  expect(await world.until(world.client.request('ask', 'ask', {}))).toBe('found');
+  expect(await world.until(world.client.request('ask', 'ask'))).toBe('found');
 });
