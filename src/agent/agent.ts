@@ -92,7 +92,7 @@ export class RunningAgent {
         random: ports.random,
         emitter,
         workspaceRoot: config.WORKSPACE_DIR,
-        maxPayload: config.MUSTER_MAX_PAYLOAD,
+        values: instance.values,
         log,
         maxWaiting: options.waiting ?? MAX_WAITING,
         stopping: this.#stopRequested.signal,

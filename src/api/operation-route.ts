@@ -25,6 +25,7 @@ export function routeOf(operation: Operation | StoreQuery, tag: string): Route {
     headers: idempotency === undefined ? undefined : { 'idempotency-key': idempotency },
     params,
     ...(method === 'GET' ? { query: input as z.ZodObject | undefined } : { body: input }),
+    carriesValues: operation.carriesValues,
     responses: responsesOf(operation),
     errors,
     ofAgent: ofAgent && ((call) => ofAgent(inputOf(call) as never)),

@@ -62,6 +62,8 @@ interface Common {
   readonly headers?: Readonly<Record<string, string>>;
   /** The content type of the request body. Default: application/json. Other types reach the handler as a stream. */
   readonly bodyType?: string;
+  /** See Operation. */
+  readonly carriesValues?: true | undefined;
   /** By status code. */
   readonly responses: Readonly<Record<number, ResponseSpec>>;
   /** Error codes in addition to those from commonErrors() in problem.ts. */

@@ -13,6 +13,7 @@ import { operations as taskOperations } from '../operations/tasks.js';
 import { operations as threadOperations } from '../operations/threads.js';
 import { operations as workflowOperations } from '../operations/workflows.js';
 import { dashboardFile } from './dashboard-files.js';
+import { MAX_SHOWN_BYTES } from '../features/values/rules.js';
 
 /** The dashboard's page size. It shows larger runs grouped by capability. */
 const ROWS_PER_PAGE = 300;
@@ -75,7 +76,7 @@ async function responsesOf(runQuery: Query, run: string): Promise<Readonly<Recor
   let bytes = 0;
   for (const { id } of rows.slice(0, MAX_TASKS)) {
     const [task, why, workflow, threads] = await Promise.all([
-      runQuery('showTask', { task_id: id }),
+      runQuery('showTask', { task_id: id, max_bytes: MAX_SHOWN_BYTES }),
       runQuery('whyTask', { task_id: id }),
       stepsOf(runQuery, id),
       runQuery('listThreads', { task: id, limit: 5 }) as Promise<{
@@ -85,7 +86,7 @@ async function responsesOf(runQuery: Query, run: string): Promise<Readonly<Recor
     bytes += JSON.stringify([task, workflow]).length;
     if (bytes > MAX_BYTES) break;
     const taskPath = `/api/v1/tasks/${encodeURIComponent(id)}`;
-    answers[taskPath] = task;
+    answers[`${taskPath}?max_bytes=${MAX_SHOWN_BYTES}`] = task;
     answers[`${taskPath}/why`] = why;
     Object.assign(answers, workflow);
     answers[`/api/v1/collaboration/threads?task=${encodeURIComponent(id)}&limit=5`] = threads;

@@ -95,8 +95,10 @@ export async function createServer(deps: ServerDeps): Promise<FastifyInstance> {
   app.addHook('onResponse', async (request, reply) => server.emitServed(request, reply));
   app.setErrorHandler((error, request, reply) => server.sendError(error, request, reply));
   app.setNotFoundHandler({ preHandler: app.rateLimit() }, (request) => server.notFound(request));
+  const maxValue = await deps.client.instance.values.maxBytes();
   for (const route of deps.routes) {
     app.route({
+      ...(route.carriesValues && { bodyLimit: maxValue }),
       method: route.method,
       url: route.path.replace(/\{(\w+)\}/g, ':$1'),
       config: { muster: route, ...(route.role === 'anyone' ? { rateLimit: false as const } : {}) },
@@ -241,7 +243,7 @@ class Server {
     const error = toMusterError(thrown, operation, {
       type: request.headers['content-type'] ?? '',
       bytes: Number(request.headers['content-length'] ?? 0),
-      limit: this.#app.initialConfig.bodyLimit ?? 0,
+      limit: request.routeOptions?.bodyLimit ?? this.#app.initialConfig.bodyLimit ?? 0,
       wanted: state.route?.bodyType ?? JSON_TYPE,
     });
     if (error.code === 'INTERNAL') {

@@ -428,10 +428,10 @@ export class Client {
 
   /** The stored record of a task with its own cost, or undefined if it does not exist or has expired. */
   async task(id: TaskHandle | string): Promise<(Task & { readonly cost?: Amounts }) | undefined> {
-    const { ports } = this.#instance;
+    const { ports, values } = this.#instance;
     const task = await ports.tasks.find(String(id));
     const { ownCost } = require('../features/costs/read.js') as typeof import('../features/costs/read.js');
-    return task && { ...task, ...(await ownCost(ports, task)) };
+    return task && { ...(await values.load(task)), ...(await ownCost(ports, task)) };
   }
 
   /** Lists up to `limit` (default 100) tasks, newest first, by run, tree, parent, label, time, state or capability. */

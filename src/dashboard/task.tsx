@@ -23,6 +23,7 @@ import { useLoad } from './load.js';
 import { at } from './router.js';
 import type { Page, ResponseOf } from './types.js';
 import { pathOf, Steps, useWorkflow } from './workflow.js';
+import { blobText, MAX_SHOWN_BYTES } from '../features/values/rules.js';
 
 const ENDED = ['completed', 'dead', 'cancelled'];
 
@@ -34,7 +35,7 @@ interface TaskPanelProps {
 
 export function TaskPanel({ id, isBeside = false }: TaskPanelProps) {
   const path = `/api/v1/tasks/${encodeURIComponent(id)}`;
-  const task = useLoad<ShownTask>(path);
+  const task = useLoad<ShownTask>(`${path}?max_bytes=${MAX_SHOWN_BYTES}`);
   const why = useLoad<WhyAnswer>(`${path}/why`);
   const workflows = useWorkflow(id);
   const [workflow] = workflows.data?.items ?? [];
@@ -86,8 +87,10 @@ export function TaskPanel({ id, isBeside = false }: TaskPanelProps) {
                 <Failure error={found.error} isKnown={found.attempts.at(-1)?.error.message === found.error.message} />
               )}
               <Json label="Input" value={pattern === undefined ? found.parameters : pattern.input} />
+              {found.parameters_blob && <Code label="Input">{blobText(found.parameters_blob)}</Code>}
               <Json label="Pattern" value={pattern?.pattern} />
               <Json label="Result" value={found.result} />
+              {found.result_blob && <Code label="Result">{blobText(found.result_blob)}</Code>}
               <Messages task={found.id} />
               <Command>{`muster ${workflow === undefined ? 'task show' : 'workflow steps'} ${found.id}`}</Command>
             </>

@@ -11,6 +11,7 @@ import { at } from './router.js';
 import { saved } from './saved.js';
 import { type Entry, isStep, runAgain, stepsInProgress, timelineOf } from './timeline.js';
 import type { Page } from './types.js';
+import { blobText } from '../features/values/rules.js';
 import './workflow.css';
 
 /** The result is empty if the task is not a workflow. */
@@ -226,9 +227,10 @@ const KINDS: Readonly<Record<WorkflowStep['kind'], string>> = {
 };
 
 /** A one-line summary of a step's outcome. CSS truncates it to fit. */
-function outcomeSummary({ kind, output, error, state, decision }: WorkflowStep): string {
+function outcomeSummary({ kind, output, output_blob, error, state, decision }: WorkflowStep): string {
   if (error !== undefined) return describeError(error).slice(0, 200);
   if (decision !== undefined) return decisionText(decision).slice(0, 200);
+  if (output_blob !== undefined) return blobText(output_blob);
   if (kind === 'approval') return output === true ? 'approved' : 'not approved';
   if (kind === 'event' && output === undefined) return 'timed out';
   if (kind === 'vote') return String((output as { decision?: unknown } | undefined)?.decision ?? '');

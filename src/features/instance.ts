@@ -34,6 +34,7 @@ import type { OfferWatch } from './tasks/dispatch/unoffered-warnings.js';
 import { Outcomes } from './tasks/outcomes.js';
 import type { WorkflowBackup } from './workflows/backup.js';
 import { historyRecorder } from './workflows/outside.js';
+import { Values } from './values/values.js';
 
 /** The address of Redis, for threads that open their own connection. */
 export interface RedisPlace {
@@ -88,6 +89,7 @@ export class Instance {
   /** Agents take their tasks from here. */
   readonly taskQueues: Unpacker;
   readonly outcomes: Outcomes;
+  readonly values: Values;
   readonly taskCommands: TaskCommands;
   /** Set with PostgreSQL. */
   readonly backup: WorkflowBackup | undefined;
@@ -147,7 +149,9 @@ export class Instance {
       const { WorkflowBackup } = require('./workflows/backup.js') as typeof import('./workflows/backup.js');
       this.backup = new WorkflowBackup(this);
     }
+    this.values = new Values({ blobs: () => this.blobs, config, clock, emitter, ending: this.ending });
     this.outcomes = new Outcomes({
+      values: this.values,
       backup: this.backup,
       tasks,
       clock,
@@ -158,6 +162,7 @@ export class Instance {
     this.taskCommands = new TaskCommands({
       bus,
       budgets: ports.budgets,
+      values: this.values,
       history: historyRecorder(this),
       closeHandoffs: (task) =>
         new Handoffs(this, id).closeExpired(task).catch((error) => reportFailure(emitter, 'close handoffs', error)),

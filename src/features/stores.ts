@@ -31,6 +31,7 @@ import type { ThroughputStore } from './throughput/store.js';
 import type { TriggerStore } from './triggers/store.js';
 import type { VoteStore } from './votes/store.js';
 import type { WorkflowStore } from './workflows/store.js';
+import type { Values } from './values/values.js';
 
 /** The partitions of an installation in a Redis Cluster. */
 export interface Partitioning {
@@ -79,6 +80,7 @@ export interface Stores {
 /** For operations that only read Redis, and work without RabbitMQ. */
 export interface StoreReader extends Stores {
   readonly config: Config;
+  readonly values: Pick<Values, 'load'>;
   /** Ms since 1970 on the Redis clock, for comparison with stored times. */
   now(): Promise<number>;
   broker(): Promise<'ready' | 'blocked' | 'unreachable'>;
@@ -87,13 +89,14 @@ export interface StoreReader extends Stores {
 /** The part of an Instance that a StoreReader is made from. */
 interface ReaderDeps {
   readonly config: Config;
+  readonly values: Values;
   readonly ports: Stores & { readonly bus: Bus };
 }
 
-export function storeReader({ config, ports }: ReaderDeps): StoreReader {
+export function storeReader({ config, ports, values }: ReaderDeps): StoreReader {
   const { schedules, bus } = ports;
   const broker = async () => (bus.state === 'ready' || bus.state === 'blocked' ? bus.state : 'unreachable');
-  return { ...ports, config, now: () => schedules.now(), broker };
+  return { ...ports, config, values, now: () => schedules.now(), broker };
 }
 
 /** @internal */

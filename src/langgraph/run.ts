@@ -5,13 +5,13 @@ import type { Attempt } from '../agent/attempt/attempt.js';
 import { onAbort } from '../base/async/on-abort.js';
 import { NotSupported } from '../base/errors/errors.js';
 import { errorMessage } from '../base/errors/record.js';
-import { digestOf } from '../base/json/digest.js';
 import { AttemptSaver } from './attempt-saver.js';
 import { setHost } from './contexts.js';
 import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
 import { type Answered, Questions } from './questions.js';
 import { RecordedAsks } from './recorded-asks.js';
 import { GraphSteps } from './steps.js';
+import { inputDigest } from '../features/tasks/prepare.js';
 
 export class GraphRun {
   readonly #spec: GraphSpec;
@@ -64,7 +64,7 @@ export class GraphRun {
   /** A graph resumes from its checkpoint, so it would ignore the input of an edited dead letter. */
   async #checkInput(): Promise<void> {
     const { effects, message } = this.#context;
-    const digest = digestOf(message.parameters ?? {});
+    const digest = inputDigest(message);
     if ((await effects.once('#graph input', () => digest)) === digest || (await this.#checkpoint()) === undefined)
       return;
     throw NotSupported(

@@ -160,6 +160,7 @@ const rebuilt = gives(
 const editDeadLetter = operation({
   id: 'editDeadLetter',
   path: 'PATCH /api/v1/dead-letters/{letter_id}',
+  carriesValues: true,
   command: 'dlq edit',
   role: 'operator',
   summary: 'Edit the payload of a dead letter for its next replay',

@@ -155,6 +155,7 @@ export const operations = [
   ),
   report('complete', 'completeTask', 'Complete a task with its result', completion, (agents, attempt, { output }) =>
     agents.complete(attempt, output),
+    { carriesValues: true },
   ),
   report(
     'fail',
@@ -233,7 +234,7 @@ function report<B extends z.ZodType<Fence>>(
     given: z.output<B>,
     signal: AbortSignal | undefined,
   ) => Promise<unknown>,
-  { errors = [], ...more }: Partial<Pick<Operation, 'output' | 'answer' | 'errors'>> = {},
+  { errors = [], ...more }: Partial<Pick<Operation, 'output' | 'answer' | 'errors' | 'carriesValues'>> = {},
 ): Operation {
   return {
     id,

@@ -27,6 +27,8 @@ interface OperationInfo<In> {
   readonly params?: z.ZodObject;
   /** The query of a GET, otherwise the body. A field that is also in the path must have the same value there. */
   readonly input?: z.ZodType<object>;
+  /** The body may hold an input, result or event. With a blob store, its limit is MUSTER_MAX_VALUE. */
+  readonly carriesValues?: true;
   /** The body of the response. Without it, the response has none (204). */
   readonly output?: z.ZodType;
   /** Describes the response in the OpenAPI document. */

@@ -42,6 +42,7 @@ const showPattern = storeQuery({
 export const runPattern = operation({
   id: 'runPattern',
   path: 'POST /api/v1/patterns/runs',
+  carriesValues: true,
   command: 'pattern run',
   role: 'agent',
   summary: 'Run a pattern',

@@ -35,6 +35,7 @@ const OF_KEY = /^key-[0-9a-f]{40}$/;
 const submitRun = operation({
   id: 'submitRun',
   path: 'POST /api/v1/runs',
+  carriesValues: true,
   command: 'run',
   role: 'agent',
   summary: 'Submit tasks atomically as one run',

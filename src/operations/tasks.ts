@@ -27,6 +27,7 @@ import { withRoot } from '../features/tasks/views/list.js';
 import { readyForWork } from '../features/tasks/views/ready.js';
 import { explain } from '../features/tasks/views/why.js';
 import { operation, storeQuery } from './operation.js';
+import { VALUE_ERRORS } from '../features/values/errors.js';
 
 const storedTask = gives('Task', task);
 export const taskPage = page('TaskPage', storedTask);
@@ -141,6 +142,7 @@ const sendTask = operation({
   description:
     'The task is stored before the 201 response. A priority is P0 (most urgent) to P3, critical to low, or 10 to 1.',
   input: submission,
+  carriesValues: true,
   output: submitted,
   answer: 'The task was stored.',
   creates: { location: '/api/v1/tasks/{id}', locationMeans: 'The path of the task.' },
@@ -221,14 +223,19 @@ const showTask = storeQuery({
   role: 'viewer',
   summary: 'Get a task and its earlier attempts',
   params,
+  input: z.strictObject({
+    max_bytes: z.coerce.number().int().min(0).optional().meta({
+      description: 'Do not load a larger input or result from the blob store. `parameters_blob` or `result_blob` has its size.',
+    }),
+  }),
   output: shownTask,
   answer: 'The task.',
-  errors: ['TASK_NOT_FOUND'],
-  async run({ tasks, risks, costs }, { task_id: id }) {
+  errors: ['TASK_NOT_FOUND', ...VALUE_ERRORS],
+  async run({ tasks, risks, costs, values }, { task_id: id, max_bytes }) {
     const [found, attempts, given] = await Promise.all([tasks.find(id), tasks.history(id), risks.given(id)]);
     if (found === undefined) throw TaskNotFound(id);
     const cost = await ownCost({ costs }, found);
-    const [named = found] = await tasksWithPaths(tasks, [found]);
+    const [named = found] = await tasksWithPaths(tasks, [await values.load(found, max_bytes)]);
     return { ...named, ...cost, attempts: [...attempts], ...(given && { approved_by_rules: [...given] }) };
   },
 });

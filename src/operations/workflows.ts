@@ -19,6 +19,7 @@ import { ownersOfWorkflow as owners } from '../features/workflows/owners.js';
 import { findWorkflow, readTimeline, viewWorkflow } from '../features/workflows/view.js';
 import { operation, storeQuery } from './operation.js';
 import { cancelledTree } from './tasks.js';
+import { VALUE_ERRORS } from '../features/values/errors.js';
 
 const stored = gives('Workflow', workflow);
 const params = z.strictObject({ workflow_id: taskId });
@@ -33,6 +34,7 @@ async function checkInput(client: Client, type: string, input: unknown): Promise
 export const startWorkflow = operation({
   id: 'startWorkflow',
   path: 'POST /api/v1/workflows',
+  carriesValues: true,
   command: 'workflow start',
   role: 'agent',
   summary: 'Start a workflow',
@@ -109,12 +111,13 @@ export const showWorkflow = storeQuery({
   params,
   output: stored,
   answer: 'The workflow.',
-  errors: ['WORKFLOW_NOT_FOUND'],
-  async run({ workflows, tasks }, { workflow_id: id }) {
+  errors: ['WORKFLOW_NOT_FOUND', ...VALUE_ERRORS],
+  async run({ workflows, tasks, values }, { workflow_id: id }) {
     const found = await findWorkflow(workflows, id);
     if (found === undefined) throw WorkflowNotFound(id);
     const task = found.hasTask ? await tasks.find(id) : undefined;
-    return { ...viewWorkflow(found, task), ...(task?.result === undefined ? {} : { output: task.result }) };
+    const { result: output } = await values.load({ result: task?.result, result_blob: task?.result_blob });
+    return { ...viewWorkflow(found, task), ...(output !== undefined && { output }) };
   },
 });
 
@@ -204,6 +207,7 @@ const resumeWorkflow = operation({
 export const sendWorkflowEvent = operation({
   id: 'sendWorkflowEvent',
   path: 'POST /api/v1/workflows/{workflow_id}/events',
+  carriesValues: true,
   command: 'workflow send',
   role: 'agent',
   summary: 'Send an event to a workflow, which receives it now or later',
@@ -237,6 +241,7 @@ const REPEATED_MESSAGE = 'A message with a key that the inbox has received befor
 const postWorkflowMessage = operation({
   id: 'postWorkflowMessage',
   path: 'POST /api/v1/workflows/{workflow_id}/messages',
+  carriesValues: true,
   command: 'workflow post',
   role: 'agent',
   summary: 'Append a message to an inbox of a workflow',
@@ -259,6 +264,7 @@ const postWorkflowMessage = operation({
 const postOrStartWorkflow = operation({
   id: 'postOrStartWorkflow',
   path: 'POST /api/v1/conversations',
+  carriesValues: true,
   command: 'workflow post-or-start',
   role: 'operator',
   summary: 'Post a message to the workflow of a conversation, and start that workflow unless it is running',

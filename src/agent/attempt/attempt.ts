@@ -7,7 +7,7 @@ import type { RetryPolicy } from '../../base/async/retry.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import type { Calls } from '../../base/calls.js';
-import { InvalidInput, PayloadTooLarge, TimedOut } from '../../base/errors/errors.js';
+import { InvalidInput, TimedOut } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { encodeResult } from '../../base/json/encode.js';
 import { splitTaskId } from '../../base/names.js';
@@ -47,6 +47,8 @@ import { refuseWaitBehind } from './order-guard.js';
 import { RecordedCalls } from './recorded-calls.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
 import { TimeLimit } from './time-limit.js';
+import type { Values } from '../../features/values/values.js';
+import { withInputLoaded } from '../../features/tasks/large-input.js';
 
 /** How long a handler that ignores its signal keeps its slot after the attempt was aborted. */
 const LINGER_MS = 5000;
@@ -62,7 +64,7 @@ export interface AttemptDeps {
   readonly random: Random;
   readonly emitter: Emitter;
   readonly workspaceRoot: string;
-  readonly maxPayload: number;
+  readonly values: Values;
   readonly log: HandlerLog;
   readonly onEnded: (attempt: Attempt, end: AttemptEnd | 'abandoned') => void;
   /** How many handlers of the agent may wait for other tasks concurrently. `waiting` returns the current number. */
@@ -253,7 +255,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     });
   }
 
-  readonly dependencies = (): Promise<Record<string, unknown>> => dependenciesOf(this.#deps.tasks, this.id);
+  readonly dependencies = (): Promise<Record<string, unknown>> => dependenciesOf(this.#deps, this.id, this.signal);
 
   readonly progress = async (fraction: number, note?: string): Promise<void> => {
     if (!(fraction >= 0 && fraction <= 1)) throw InvalidInput('The progress', `${fraction} is not between 0 and 1`);
@@ -312,14 +314,17 @@ export class Attempt implements Context, EndedAttempt, Host {
   }
 
   get effects(): Effects {
-    const { tasks, clock, emitter } = this.#deps;
+    const { tasks, values, clock, emitter } = this.#deps;
     this.#effects ??= new Effects({
+      root: this.root,
+      values,
       id: this.id,
       token: this.token,
       tasks,
       clock,
       emitter,
       isOver: () => this.#aborted !== undefined,
+      signal: () => this.signal,
       onLost: (why) => this.abandon(why),
     });
     return this.#effects;
@@ -494,14 +499,16 @@ export class Attempt implements Context, EndedAttempt, Host {
         if (stopped !== undefined) return stopped;
         this.signal.throwIfAborted();
       }
-      const returned = await this.#offer.invoke(this.#task.message.parameters ?? {}, this);
-      const output = encodeResult(returned, `The result of task '${this.id}'`);
-      // A UTF-16 code unit takes at most 3 bytes, so the exact size is needed only near the limit.
-      if (output.length * 3 > this.#deps.maxPayload) {
-        const bytes = Buffer.byteLength(output);
-        if (bytes > this.#deps.maxPayload)
-          throw PayloadTooLarge(`The result of task '${this.id}'`, bytes, this.#deps.maxPayload);
+      const { values } = this.#deps;
+      let { message } = this.#task;
+      if (message.parameters_blob !== undefined) {
+        message = await withInputLoaded(values, this.id, message);
+        this.signal.throwIfAborted();
       }
+      const returned = await this.#offer.invoke(message.parameters ?? {}, this);
+      const output = encodeResult(returned, `The result of task '${this.id}'`);
+      if (values.isLarge(output))
+        await values.throughOutages(() => values.checkSize(`The result of task '${this.id}'`, output), this.signal);
       if (this.#steps !== undefined) await this.#steps.completed();
       return { kind: 'returned', output };
     } catch (error) {

@@ -1,10 +1,21 @@
 // Implements context.dependencies().
 import type { TaskStore } from '../../features/tasks/store.js';
+import type { Values } from '../../features/values/values.js';
 
-/** The results of the completed tasks that a task depends on, by key. */
-export async function dependenciesOf(tasks: TaskStore, id: string): Promise<Record<string, unknown>> {
+/**
+ * The results of the completed tasks that a task depends on, by key. With `signal`, waits for an unavailable blob store
+ * until the signal aborts.
+ */
+export async function dependenciesOf(
+  { tasks, values }: { readonly tasks: TaskStore; readonly values: Values },
+  id: string,
+  signal?: AbortSignal,
+): Promise<Record<string, unknown>> {
   const results: Record<string, unknown> = Object.create(null);
-  for (const [key, outcome] of Object.entries(await tasks.dependencies(id)))
+  for (let [key, outcome] of Object.entries(await tasks.dependencies(id))) {
+    if (outcome.output_blob !== undefined)
+      outcome = await (signal === undefined ? values.load(outcome) : values.loadThroughOutages(outcome, signal));
     if (outcome.status === 'completed') results[key] = outcome.output ?? null;
+  }
   return results;
 }

@@ -11,19 +11,24 @@ import { MAX_EFFECTS } from '../../features/tasks/rules/reserved-keys.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { OnceAnswer } from '../../features/tasks/store-types.js';
 import { decodeValue, encodeValue, type Stored } from '../durable/values.js';
+import type { Values } from '../../features/values/values.js';
+import { exceeds } from '../../base/json/encode.js';
 
-/** The maximum size of one result as JSON. */
+/** The maximum size of one result in the task store, as JSON. A larger one goes to the blob store. */
 const MAX_BYTES = 64 * 1024;
 const MAX_KEY = 128;
 
 export interface EffectsDeps {
   readonly id: string;
   readonly token: number;
+  readonly root: string;
   readonly tasks: TaskStore;
+  readonly values: Values;
   readonly clock: Clock;
   readonly emitter: Emitter;
   /** Whether the attempt has ended, after which its results are ignored. */
   readonly isOver: () => boolean;
+  readonly signal: () => AbortSignal;
   /** Called when another attempt took over. */
   readonly onLost: (why: Error) => void;
 }
@@ -61,26 +66,48 @@ export class Effects {
       throw InvalidInput('The key of once()', `it is not a string of 1 to ${MAX_KEY} characters`);
     const { id } = this.#deps;
     const before = await this.#callStore(key);
-    if (before.outcome === 'kept') return decode(before.result);
+    if (before.outcome === 'kept') return this.#read(before.result);
     if (before.outcome === 'full')
       throw NotSupported(
         `Task '${id}' has reached its limit of recorded effects, so '${key}' was not run`,
         TOO_MANY_EFFECTS_HINT,
       );
-    const result = encode(await act(`${id}/${key}`), `What once('${key}') of task '${id}' returned`);
-    if (Buffer.byteLength(result) > MAX_BYTES)
-      throw NotSupported(
-        `The effect '${key}' of task '${id}' has run, but its result of ${Buffer.byteLength(result)} bytes is too large to be recorded`,
-        `Return at most ${MAX_BYTES} bytes, for example a reference to the data`,
-      );
-    const after = await this.#callStore(key, result);
+    const value = await act(`${id}/${key}`);
+    const result = encode(value, `What once('${key}') of task '${id}' returned`);
+    const stored = exceeds(result, MAX_BYTES) ? await this.#shrink(key, value, result) : result;
+    const after = await this.#callStore(key, stored);
     // Another key of this attempt reached the limit in the meantime.
     if (after.outcome === 'full')
       throw NotSupported(
         `The effect '${key}' of task '${id}' has run, but the task has reached its limit of recorded effects`,
         TOO_MANY_EFFECTS_HINT,
       );
-    return decode(after.outcome === 'kept' ? after.result : result);
+    const recorded = after.outcome === 'kept' ? after.result : stored;
+    return this.#read(recorded === stored && stored.startsWith(BLOB) ? result : recorded);
+  }
+
+  /** What the task store records in place of a result above MAX_BYTES. */
+  async #shrink(key: string, value: unknown, result: string): Promise<string> {
+    const { id, root, values } = this.#deps;
+    const max = await this.#throughOutages(() => values.maxInStore());
+    if (max !== undefined && !exceeds(result, max))
+      return BLOB + JSON.stringify(await this.#throughOutages(() => values.put(root, result)));
+    // The effect has run, so a result that fits only as plain JSON is recorded in that form rather than rejected.
+    const plain = result.startsWith(TYPED) && jsonLoss(value, false) === undefined ? JSON.stringify(value) : result;
+    if (!exceeds(plain, MAX_BYTES)) return plain;
+    throw NotSupported(
+      `The effect '${key}' of task '${id}' has run, but its result of ${Buffer.byteLength(plain)} bytes is too large to be recorded`,
+      `Return at most ${max ?? MAX_BYTES} bytes, for example a reference to the data, or ${max === undefined ? 'set MUSTER_BLOBS' : 'raise MUSTER_MAX_VALUE'}`,
+    );
+  }
+
+  async #read<T>(stored: string): Promise<T> {
+    if (!stored.startsWith(BLOB)) return decode(stored);
+    return decode(await this.#throughOutages(() => this.#deps.values.read(JSON.parse(stored.slice(BLOB.length)))));
+  }
+
+  #throughOutages<T>(call: () => Promise<T>): Promise<T> {
+    return this.#deps.values.throughOutages(call, this.#deps.signal());
   }
 
   async #callStore(key: string, result?: string): Promise<OnceAnswer> {
@@ -103,14 +130,14 @@ const TOO_MANY_EFFECTS_HINT = `Use at most ${MAX_EFFECTS} keys per task, and gro
 
 /** Precedes the JSON of a result with values that JSON cannot represent. No other result begins with a space. */
 const TYPED = ' ';
+/** Precedes the reference to a result in the blob store. No JSON begins with it. */
+const BLOB = '@';
 
 function encode(value: unknown, what: string): string {
   const encoded = encodeValue(value, what);
   // Undefined fields are common, and agents of the first release must be able to read such a result.
   if (encoded.types?.every(([, type]) => type === 'fields') ?? true) return JSON.stringify(encoded.output ?? null);
-  const typed = TYPED + JSON.stringify(encoded);
-  // The effect has run, so a result that fits only as plain JSON is recorded in that form rather than rejected.
-  return Buffer.byteLength(typed) > MAX_BYTES && jsonLoss(value, false) === undefined ? JSON.stringify(value) : typed;
+  return TYPED + JSON.stringify(encoded);
 }
 
 function decode<T>(text: string): T {

@@ -13,7 +13,9 @@ export interface CachedHistory {
    */
   readonly startedAt: number;
   readonly lastEntry: string;
+  /** Includes `blobBytes`, the size of its values from the blob store. */
   readonly bytes: number;
+  readonly blobBytes: number;
 }
 
 export class HistoryCache {

@@ -11,6 +11,7 @@ import { type Change, MAX_HISTORY, type StoredWorkflow, type WorkflowStore } fro
 import { HistoryCache } from './history-cache.js';
 import type { Host } from './host.js';
 import { throughOutages } from './outage.js';
+import { blobBytes } from '../../features/values/values.js';
 
 const READ_BATCH = 5000;
 const WRITE_BATCH = 500;
@@ -50,6 +51,8 @@ export class History {
   #isWorking = false;
   #batch = 0;
   #lastEntry = '';
+  /** The size of the values in `progress` that are in the blob store, which `workflow.bytes` does not count. */
+  #blobBytes = 0;
 
   private constructor(host: Host, workflow: StoredWorkflow, token: number | undefined) {
     this.#host = host;
@@ -122,7 +125,7 @@ export class History {
   keep(): void {
     const { id, startedAt, bytes } = this.workflow;
     if (this.#isWorking || this.progress.length === 0) return;
-    const cached = { progress: this.progress, startedAt, bytes, lastEntry: this.#lastEntry };
+    const cached = { progress: this.progress, startedAt, bytes: bytes + this.#blobBytes, blobBytes: this.#blobBytes, lastEntry: this.#lastEntry };
     HistoryCache.of(this.#host.client.instance).put(id, cached);
   }
 
@@ -160,7 +163,9 @@ export class History {
   /** false: the state has another version. */
   async #write(entries: readonly Entry[], set: Fields, version?: number): Promise<boolean> {
     const { id } = this.workflow;
+    const { values } = this.#host.client.instance;
     const texts = entries.map((entry) => JSON.stringify(entry));
+    for (const [i, text] of texts.entries()) if (values.isLarge(text)) texts[i] = await this.#offload(entries[i]!);
     this.#batch += 1;
     const change: Change = {
       entries: texts,
@@ -181,6 +186,16 @@ export class History {
     return true;
   }
 
+  /** The stored text of a large entry. The result of another tree's task is copied, since that tree may expire first. */
+  async #offload(entry: Entry): Promise<string> {
+    const { values } = this.#host.client.instance;
+    const { id } = this.workflow;
+    const what = 'name' in entry ? `The result of step '${entry.name}' of task '${id}'` : `A step of task '${id}'`;
+    const stored = await values.throughOutages(() => values.offloadFields(this.#host.root, entry, what));
+    this.#blobBytes += blobBytes(stored);
+    return JSON.stringify(stored);
+  }
+
   async #refresh(): Promise<void> {
     const found = await this.#call(() => this.#store.find(this.workflow.id));
     if (found === undefined || found.entries < this.progress.length) throw this.#rewound();
@@ -198,6 +213,7 @@ export class History {
     if (last?.text !== cached.lastEntry) return;
     this.progress = cached.progress;
     this.#lastEntry = cached.lastEntry;
+    this.#blobBytes = cached.blobBytes;
   }
 
   async #readNew(): Promise<void> {
@@ -206,7 +222,13 @@ export class History {
       const { length } = this.progress;
       const some = await this.#call(() => this.#store.log(id, length, Math.min(READ_BATCH, entries - length)));
       if (some.length === 0) throw this.#rewound();
-      for (const { text, at } of some) this.#add(JSON.parse(text) as Entry, text, at);
+      for (const { text, at } of some) {
+        const entry = JSON.parse(text) as Entry;
+        const bytes = blobBytes(entry);
+        this.#blobBytes += bytes;
+        const { signal, client } = this.#host;
+        this.#add(bytes === 0 ? entry : await client.instance.values.loadThroughOutages(entry, signal), text, at);
+      }
     }
   }
 

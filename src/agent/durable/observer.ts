@@ -114,7 +114,7 @@ export class Observer {
   ): Finding | Promise<Finding> {
     if (times === undefined && 'create' in step.target) return 'missing';
     if (times !== undefined && times.finishedAt === undefined) return undefined;
-    const { id: watcher, ports } = this.#host.client.instance;
+    const { id: watcher, ports, values } = this.#host.client.instance;
     const id = wait.entry.target!;
     const at = times?.finishedAt ?? now;
     return this.#view.call(async () => {
@@ -127,7 +127,9 @@ export class Observer {
         };
       if (outcome === 'unknown') return times === undefined ? { at, end: failedWith(TaskNotFound(id)) } : undefined;
       // 'pending': it was replayed meanwhile.
-      return outcome === 'pending' || 'run' in outcome ? undefined : { at, end: step.end(outcome) };
+      if (outcome === 'pending' || 'run' in outcome) return undefined;
+      if (outcome.output_blob === undefined) return { at, end: step.end(outcome) };
+      return { at, end: step.end(await values.loadThroughOutages(outcome, this.#host.signal)) };
     });
   }
 

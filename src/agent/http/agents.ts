@@ -4,7 +4,7 @@
 
 import type { z } from 'zod';
 import { inBackground } from '../../base/async/service.js';
-import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
+import { InvalidInput } from '../../base/errors/errors.js';
 import type { RetryAdvice } from '../../base/errors/retry-advice.js';
 import { agentOf, OVER_HTTP } from '../../base/instances.js';
 import { name as nameSchema } from '../../base/names.js';
@@ -29,6 +29,7 @@ import { HttpBudgets, type HttpReservation } from './budget.js';
 import type { HttpTask } from './claimed-task.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
+import { dependenciesOf } from '../attempt/dependencies.js';
 
 /** The length of an agent's lease, in heartbeat intervals. */
 const LEASE_BEATS = 3;
@@ -147,9 +148,8 @@ export class HttpAgents {
   /** The results of the task's completed dependencies, by key. Rejects with LEASE_LOST. */
   async dependencies(attempt: AttemptRef): Promise<Readonly<Record<string, unknown>>> {
     const { task } = await this.#held(attempt);
-    const outcomes = await this.#instance.ports.tasks.dependencies(task.id);
-    const completed = Object.entries(outcomes).filter(([, { status }]) => status === 'completed');
-    return Object.fromEntries(completed.map(([key, { output }]) => [key, output ?? null]));
+    const { ports, values } = this.#instance;
+    return { ...(await dependenciesOf({ tasks: ports.tasks, values }, task.id)) };
   }
 
   /** Acquires a lock for the attempt; see HttpLocks.take. Rejects with LEASE_LOST, DEADLOCK or LOCK_LOST. */
@@ -204,9 +204,8 @@ export class HttpAgents {
   /** Completes the task. Safe to retry if the response was lost. Rejects with LEASE_LOST or PAYLOAD_TOO_LARGE. */
   async complete(attempt: AttemptRef, output: unknown): Promise<void> {
     const text = JSON.stringify(output) ?? 'null';
-    const { MUSTER_MAX_PAYLOAD: maxBytes } = this.#instance.config;
-    const bytes = Buffer.byteLength(text);
-    if (bytes > maxBytes) throw PayloadTooLarge(`The result of task '${attempt.task}'`, bytes, maxBytes);
+    const { values } = this.#instance;
+    if (values.isLarge(text)) await values.checkSize(`The result of task '${attempt.task}'`, text);
     const task = await this.#instance.ports.tasks.find(attempt.task);
     // The token that completed the task marks a retried request. Any other token belongs to another attempt, and is
     // rejected below.

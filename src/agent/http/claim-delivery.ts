@@ -12,7 +12,7 @@ import {
   readTask,
 } from '../../features/tasks/attempts/claim.js';
 import type { HttpBudgets } from './budget.js';
-import { type HttpTask, toHttpTask } from './claimed-task.js';
+import { deliverable, type HttpTask } from './claimed-task.js';
 import type { HttpOpenCapabilities, InstanceCapability, ProbePermit } from './open-capabilities.js';
 
 export interface DeliveryClaimerDeps {
@@ -102,18 +102,20 @@ export class DeliveryClaimer {
       // The store is unavailable. The agent already holds the task, so deliver it.
       reportFailure(emitter, 'put off', error);
     }
-    if (!(await this.#isAdmitted(task))) return permit?.release();
+    const admitted = await this.#admit(task);
+    if (admitted === undefined) return permit?.release();
     permit?.use(task.grant);
-    this.claimed.push(toHttpTask(task));
+    this.claimed.push(admitted);
   }
 
-  /** If the budget cannot be read, the agent keeps the task without receiving it, and its next claim checks again. */
-  async #isAdmitted(task: ClaimedTask): Promise<boolean> {
+  /** If Redis is unavailable, the agent keeps the task without receiving it, and its next claim checks again. */
+  async #admit(task: ClaimedTask): Promise<HttpTask | undefined> {
+    const { budgets, holder } = this.#deps;
     try {
-      return await this.#deps.budgets.admits(this.#deps.holder, task);
+      return (await budgets.admits(holder, task)) ? await deliverable(this.#instance, holder, task) : undefined;
     } catch (error) {
       reportFailure(this.#instance.emitter, 'check a budget', error);
-      return false;
+      return undefined;
     }
   }
 }

@@ -2,6 +2,10 @@
 import { splitTaskId } from '../../base/names.js';
 import { type Priority, toPriority } from '../../base/priority.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
+import type { Instance } from '../../features/instance.js';
+import { withInputLoaded } from '../../features/tasks/large-input.js';
+import { failureOf } from '../../features/tasks/attempts/settle.js';
+import { heldAttempt, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 
 export interface HttpTask {
   readonly id: string;
@@ -24,7 +28,28 @@ export interface HttpTask {
   readonly labels?: Readonly<Record<string, string>>;
 }
 
-export function toHttpTask({ grant, message, traceparent }: Omit<ClaimedTask, 'root' | 'hops'>): HttpTask {
+type Claimed = Omit<ClaimedTask, 'root' | 'hops'>;
+
+/**
+ * The task with its input. If the input cannot be loaded, ends the attempt as an SDK agent would, and resolves to
+ * undefined.
+ */
+export async function deliverable(instance: Instance, holder: string, claimed: Claimed): Promise<HttpTask | undefined> {
+  const { grant, message } = claimed;
+  if (message.parameters_blob === undefined) return toHttpTask(claimed);
+  const { ports, values } = instance;
+  try {
+    return toHttpTask({ ...claimed, message: await withInputLoaded(values, grant.id, message) });
+  } catch (error) {
+    const task = await ports.tasks.find(grant.id);
+    if (task === undefined) return undefined;
+    const held = await heldAttempt(ports.tasks, task, holder, grant);
+    await settleFor(await settleForDeps(instance), held, failureOf(error, ports.clock.now()));
+    return undefined;
+  }
+}
+
+function toHttpTask({ grant, message, traceparent }: Claimed): HttpTask {
   const { id, attempt, maxAttempts: max_attempts, token, deadlineAt } = grant;
   const { capability, priority, parameters, constraints, root, parent, step, labels } = message;
   return {

@@ -16,7 +16,7 @@ import { ClaimReplaced } from '../../features/tasks/errors.js';
 import { restoreAgentQueues } from '../intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../intake/round-robin.js';
 import type { HttpBudgets } from './budget.js';
-import { type HttpTask, toHttpTask } from './claimed-task.js';
+import { deliverable, type HttpTask } from './claimed-task.js';
 import { HttpOpenCapabilities } from './open-capabilities.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
 import { SharedConsumers } from './shared-consumers.js';
@@ -199,7 +199,8 @@ export class HttpClaims {
     const unknown = (await tasks.held(holder)).filter((id) => !known.has(id)).slice(0, max);
     const found = await Promise.all(unknown.map((id) => heldTask(tasks, id, holder)));
     const admitted = await Promise.all(found.map((task) => task && this.#budgets.admits(holder, task)));
-    return found.flatMap((task, i) => (admitted[i] === true ? toHttpTask(task!) : []));
+    const delivered = found.map((task, i) => (admitted[i] ? deliverable(this.#instance, holder, task!) : undefined));
+    return (await Promise.all(delivered)).filter((task) => task !== undefined);
   }
 
   /** Kept across polls. If every poll started with the highest priority class, the lowest class would starve. */

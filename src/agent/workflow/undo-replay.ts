@@ -143,6 +143,7 @@ class Replayer implements Engine {
   /** The context of the compensation task, with the steps of the workflow and without side effects. */
   #context(): Context {
     const { id, context } = this.#replay;
+    const { ports, values } = context.client.instance;
     const steps = new ContextSteps({ id, engine: this, client: context.client });
     const names = ['once', 'subtask', 'subtasks', 'result', 'vote', 'sleep', 'approval', 'decision'] as const;
     const replaced: Partial<Record<string | symbol, unknown>> = {
@@ -153,7 +154,7 @@ class Replayer implements Engine {
       reserve: () => this.#block(),
       id,
       key: splitTaskId(id).key,
-      dependencies: () => dependenciesOf(context.client.instance.ports.tasks, id),
+      dependencies: () => dependenciesOf({ tasks: ports.tasks, values }, id, context.signal),
       handoffs: () => context.client.handoffs.list(id),
     };
     return new Proxy(context, { get: (target, name) => replaced[name] ?? Reflect.get(target, name, target) });

@@ -157,7 +157,7 @@ class Compensation {
     }
     // A task that failed has nothing to undo. If the workflow is replayed, it finds that task again.
     if (outcome !== 'unknown' && !('run' in outcome) && outcome.status === 'completed')
-      await this.#record(wait, { ...taskEnd(outcome, undefined), undo: true });
+      await this.#record(wait, { ...taskEnd(await this.#load(outcome), undefined), undo: true });
     return undefined;
   }
 
@@ -236,13 +236,17 @@ class Compensation {
 
   async #find(names: readonly string[]): Promise<ReadonlyMap<string, Step>> {
     if (names.length === 0) return new Map();
-    const { id, parameters: input = {} } = this.#task;
+    const { id, parameters: input = {} } = await this.#load(this.#task);
     const code = this.#code();
     const run: typeof code.run = (...args) => this.#attempt.calls.replaying(id, undefined, () => code.run(...args));
     return findSteps(
       { id, input, code: { ...code, run }, progress: this.#history.progress, context: this.#attempt },
       names,
     );
+  }
+
+  #load<T extends object>(record: T): Promise<T> {
+    return this.#attempt.client.instance.values.loadThroughOutages(record, this.#attempt.signal);
   }
 
   #call<T>(call: () => Promise<T>): Promise<T> {

@@ -6,6 +6,7 @@ import { isFinal, run, taskOutcome, taskState } from '../../features/tasks/contr
 import { TaskNotFound } from '../../features/tasks/errors.js';
 import { longPoll, waitQuery } from '../long-poll.js';
 import { type Call, ok, type RouteResponse, route } from '../route.js';
+import { VALUE_ERRORS } from '../../features/values/errors.js';
 
 const outcome = gives('Outcome', taskOutcome);
 const pendingTask = gives('PendingTask', z.strictObject({ id: taskId, status: taskState }));
@@ -28,7 +29,7 @@ export const taskResult = route({
     200: { description: 'The task has finished: it is completed, dead or cancelled.', schema: outcome },
     202: { description: 'The task has not finished. Poll again.', schema: pendingTask },
   },
-  errors: ['TASK_NOT_FOUND', 'CLOSED'],
+  errors: ['TASK_NOT_FOUND', 'CLOSED', ...VALUE_ERRORS],
   async handle(call) {
     const { client, params, query } = call;
     const ended = await longPoll(call, query.wait, (signal) => client.outcome(params.task_id, signal));
@@ -40,6 +41,8 @@ export const taskResult = route({
 async function currentState(client: Call['client'], id: string): Promise<RouteResponse> {
   const task = await client.instance.ports.tasks.find(id);
   if (task === undefined) throw TaskNotFound(id);
+  // client.outcome() would wait for an unavailable blob store, past the time that the caller allowed.
+  if (task.result_blob !== undefined) await client.instance.values.read(task.result_blob);
   if (isFinal(task.status)) return ok(await client.outcome(id));
   return { status: 202, body: { id, status: task.status } };
 }

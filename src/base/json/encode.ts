@@ -49,3 +49,7 @@ export function stringify(value: unknown, what: string): string {
     throw InvalidInput(what, error instanceof Error ? error.message : 'it is not JSON');
   }
 }
+
+/** Whether a string has more than `bytes` bytes in UTF-8. A code unit takes at most 3, so short ones are not measured. */
+export const exceeds = (text: string, bytes: number): boolean =>
+  text.length * 3 > bytes && Buffer.byteLength(text) > bytes;

@@ -102,6 +102,12 @@ export const settings = z.object({
     .default('')
     .meta({ description: "Parent of the per-task directories. Default: the system's temporary directory." }),
   MUSTER_MAX_PAYLOAD: number(1_048_576, 1024, 134_217_728).meta({ description: 'Maximum message body, in bytes.' }),
+  MUSTER_BLOB_THRESHOLD: number(262_144, 1024, 134_217_728).meta({
+    description: 'Results, step results and events above this many bytes go to the blob store, if there is one.',
+  }),
+  MUSTER_MAX_VALUE: number(134_217_728, 1024, 268_435_456).meta({
+    description: 'Maximum size of an input, result or event in the blob store, in bytes of JSON.',
+  }),
   MUSTER_LEASE_MS: number(15_000, 500, 600_000).meta({
     description: 'Lease duration, renewed every third of it. An agent whose lease expires loses its tasks.',
   }),

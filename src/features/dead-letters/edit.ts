@@ -10,9 +10,9 @@ import type { DeadLetter, LetterEdit } from './contract.js';
 import { LetterBusy, LetterChanged, LetterNotFound } from './errors.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { digestOfBody } from './letter.js';
-import { parametersOf } from './plan.js';
 import { schemaChecks } from './schema.js';
 import { keyOf } from './store.js';
+import { parametersOf, withInput, withoutLargeInput } from './large-input.js';
 
 /** How long to wait for other consumers of the queue. Short, because a person is waiting for the response. */
 const INTERACTIVE_WAIT_MS = 5000;
@@ -21,8 +21,8 @@ const INTERACTIVE_WAIT_MS = 5000;
 export interface Editable {
   readonly letter: DeadLetter;
   /**
-   * The editable part: the parameters of a task, or the entire body of any other message. Undefined if the body is not
-   * JSON and can only be replaced as text.
+   * The editable part: the parameters of a task, or the entire body of any other message. Undefined if it can only be
+   * replaced: the body is not JSON, or the input is missing from the blob store.
    */
   readonly payload: unknown;
   readonly body: Buffer;
@@ -37,7 +37,8 @@ export async function openForEdit(deps: LetterDeps, id: string): Promise<Editabl
   const letter = (await deps.letters.find(id)) ?? (await latestLetterOf(deps, id));
   if (letter === undefined) throw LetterNotFound(id);
   let found: Editable | undefined;
-  const take = ({ body, edited }: LetterWithBody): void => {
+  const take = async ({ body: stored, edited }: LetterWithBody): Promise<void> => {
+    const body = stored && (await withInput(deps, letter, stored));
     if (body !== undefined) found = { letter, body, payload: payloadOf(letter, body), edits: edited?.edits ?? [] };
   };
   await readBodies(deps, [letter], take, { maxWaitMs: INTERACTIVE_WAIT_MS });
@@ -51,7 +52,10 @@ async function latestLetterOf({ tasks, letters }: LetterDeps, task: string): Pro
 }
 
 function payloadOf({ task }: DeadLetter, body: Buffer): unknown {
-  if (task !== undefined) return parametersOf(body)?.parameters ?? {};
+  if (task !== undefined) {
+    const message = parametersOf(body);
+    return message?.parameters_blob === undefined ? (message?.parameters ?? {}) : undefined;
+  }
   // JSON that would not survive parsing unchanged, such as a long number, is edited as text too.
   const read = readJson(body);
   return 'problem' in read ? undefined : read.value;
@@ -84,7 +88,7 @@ export function applyPatch(payload: unknown, patch: unknown): unknown {
   throw InvalidInput(`The patch${at}`, `${wrong.name}: ${wrong.message.split('\n', 1)[0]}`);
 }
 
-const NOT_JSON = 'the message is not JSON, so its fields cannot be changed; replace the entire body with --input';
+const NOT_JSON = 'the message is not JSON or its input is lost, so its fields cannot be changed; replace the entire body with --input';
 
 /**
  * Applies an assignment such as 'a.b.0=value' to a copy. The value is parsed as JSON if possible and is otherwise a
@@ -147,7 +151,8 @@ export async function edit(
 ): Promise<Edited> {
   if (force?.trim() === '') throw InvalidInput('--force', 'it is empty; give a reason for forcing this payload');
   const next = bodyWithPayload(letter, body, payload);
-  if (next.length > deps.maxPayload) throw PayloadTooLarge('The edited message', next.length, deps.maxPayload);
+  const stored = await withoutLargeInput(deps, letter, next);
+  if (stored.length > deps.maxPayload) throw PayloadTooLarge('The edited message', stored.length, deps.maxPayload);
   const [before, after] = [digestOfBody(body), digestOfBody(next)];
   if (before === after) return { letter: letter.id, edits, changed: false, problems: [] };
   const problems = letter.task === undefined ? [] : schemaChecks(await deps.agents.all())(letter.capability, payload);
@@ -158,7 +163,7 @@ export async function edit(
   const at = new Date(deps.clock.now()).toISOString();
   const forced = force === undefined || problems.length === 0 ? {} : { forced: force };
   const lineage = [...edits, { by: deps.actor, at, before, after, ...forced }];
-  const became = await deps.letters.edit(keyOf(letter), { body: next.toString(), edits: lineage }, edits.length);
+  const became = await deps.letters.edit(keyOf(letter), { body: stored.toString(), edits: lineage }, edits.length);
   if (became === 'gone') throw LetterNotFound(letter.id);
   if (became === 'changed') throw LetterChanged(letter.id);
   await addToJournal(deps, {
@@ -176,5 +181,5 @@ export async function edit(
 function bodyWithPayload({ task }: DeadLetter, body: Buffer, payload: unknown): Buffer {
   if (typeof payload === 'string' && task === undefined) return Buffer.from(payload);
   if (task === undefined) return encodeBody(payload, 'The message');
-  return encodeBody({ ...parametersOf(body), parameters: payload }, 'The payload');
+  return encodeBody({ ...parametersOf(body), parameters: payload, parameters_blob: undefined }, 'The payload');
 }

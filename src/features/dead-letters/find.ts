@@ -16,6 +16,7 @@ import { containsText, type LetterFilter, matches } from './rules/filter.js';
 import { nameOf, scanQueue } from './scan-queue.js';
 import { type DeadLetterStore, type EditedBody, keyOf } from './store.js';
 import { type Visit, type WalkOptions, walkQueue } from './walk.js';
+import type { Values } from '../values/values.js';
 
 export interface LetterDeps {
   readonly bus: Bus;
@@ -34,6 +35,7 @@ export interface LetterDeps {
   readonly reports: Reports;
   readonly prefix: string;
   readonly maxPayload: number;
+  readonly values: Values;
   /** The actor recorded in the journal. */
   readonly actor: string;
 }

@@ -11,6 +11,7 @@ import type { DeadLetter } from './contract.js';
 import { type LetterDeps, readBodies } from './find.js';
 import { type Planned, planLetter, revivedWith } from './rules/plan.js';
 import { schemaChecks } from './schema.js';
+import { loadUnlessLost, parametersOf } from './large-input.js';
 
 /** The capability or agent to which a replay redirects tasks. */
 export interface Destination {
@@ -62,6 +63,13 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     const offers = agents.flatMap(({ capabilities }) => capabilities.filter(({ name }) => name === capability));
     return offers.some(({ tags }) => tags.includes(GRAPH_TAG)) ? ['all nodes of its graph'] : forgottenSteps(deps, id);
   };
+  const problemsOf = async (letter: DeadLetter, body: Buffer | undefined): Promise<readonly string[]> => {
+    const message = letter.task === undefined ? undefined : parametersOf(body);
+    if (message === undefined) return [];
+    const { parameters, parameters_blob } = await loadUnlessLost(deps, message);
+    if (parameters_blob !== undefined) return ['its input is missing from the blob store, or is corrupt'];
+    return check(options.to?.capability ?? letter.capability, parameters ?? {});
+  };
   const runs = new Map<string, Memoized<readonly Task[]>>();
   const revived = async ({ id, run, key }: Task): Promise<number> => {
     if (key === '') return 0;
@@ -74,17 +82,16 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     const tasks = await Promise.all(
       letters.map(({ task }) => (task === undefined ? undefined : deps.tasks.find(task))),
     );
-    const opened = new Map<string, Pick<PlannedLetter, 'body' | 'isEdited' | 'message'>>();
-    await readBodies(deps, letters, ({ letter, body, edited, message }) => {
-      opened.set(letter.id, { body, isEdited: edited !== undefined, message });
+    const opened = new Map<string, Pick<PlannedLetter, 'body' | 'isEdited' | 'message'> & { problems: readonly string[] }>();
+    // Inputs are checked one at a time, because each may have to be loaded from the blob store.
+    await readBodies(deps, letters, async ({ letter, body, edited, message }) => {
+      opened.set(letter.id, { body, isEdited: edited !== undefined, message, problems: await problemsOf(letter, body) });
     });
     return Promise.all(
       letters.map(async (letter, i): Promise<PlannedLetter> => {
         const task = tasks[i];
-        const { body, isEdited, message } = opened.get(letter.id)!;
+        const { body, isEdited, message, problems } = opened.get(letter.id)!;
         const capability = options.to?.capability ?? letter.capability;
-        const payload = letter.task === undefined ? undefined : parametersOf(body);
-        const problems = payload === undefined ? [] : check(capability, payload.parameters ?? {});
         const isUnchanged = !isEdited && capability === letter.capability;
         // Agents register only the schema of the newest version, and a workflow continues on the one that accepted its input.
         const isAccepted = problems.length > 0 && isUnchanged && (await hasBegunWorkflow(deps, letter.task!));
@@ -113,12 +120,3 @@ async function hasBegunWorkflow({ workflows }: LetterDeps, id: string): Promise<
   return history.codeVersion !== undefined || Object.keys(history.doing).length > 0;
 }
 
-/** The message of a task, with its parameters. undefined: the body is not a JSON object. */
-export function parametersOf(body: Buffer | undefined): { readonly parameters?: unknown } | undefined {
-  try {
-    const message: unknown = JSON.parse(body?.toString() ?? '');
-    return typeof message === 'object' && message !== null && !Array.isArray(message) ? message : undefined;
-  } catch {
-    return undefined;
-  }
-}

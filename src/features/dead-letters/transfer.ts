@@ -12,6 +12,7 @@ import { type DeadLetter, type ExportedLetter, exportedLetter, type LetterEdit }
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { letterMessage } from './letter.js';
 import { keyOf } from './store.js';
+import { withInput, withoutLargeInput } from './large-input.js';
 
 /**
  * Writes each dead letter with its body, awaiting each `write`. Dead tasks come first, a page at a time, then the
@@ -27,11 +28,13 @@ export async function exportLetters(
   let [exported, missing] = [0, 0];
   const record = (outcome: string): Promise<void> =>
     addToJournal(deps, { action: 'letter.export', object: `${of} letters`, outcome });
-  const take = async ({ letter, body, edited }: LetterWithBody): Promise<void> => {
-    if (body === undefined) {
+  const take = async ({ letter, body: stored, edited }: LetterWithBody): Promise<void> => {
+    if (stored === undefined) {
       missing += 1;
       return;
     }
+    // The file must stand alone: it may outlive the blob, or be imported into another installation.
+    const body = await withInput(deps, letter, stored);
     const text = body.toString();
     const isText = Buffer.from(text).equals(body);
     const line: ExportedLetter = {
@@ -102,7 +105,7 @@ export async function importLetters(
   const done = { imported: 0, known: 0, refused: [] as string[], bad: [] as BadLine[] };
   const importLine = createImporter(deps);
   // Base64 makes a binary body a third longer, and the metadata needs space too.
-  const lines = linesOf(source, deps.maxPayload * 2 + 262_144);
+  const lines = linesOf(source, (await deps.values.maxBytes()) * 2 + 262_144);
   let [at, stopped, problem]: [number, BadLine | undefined, unknown] = [0, undefined, undefined];
   const begin = (text: string | Error, line: number): Promise<ImportedLine> | undefined => {
     signal?.throwIfAborted();
@@ -239,7 +242,7 @@ async function importLetter(
   const { id, capability, reason } = letter;
   await letters.restore([keyOf(letter)]);
   const [status] = await letters.check([keyOf(letter)]);
-  const body = Buffer.from(text, encoding);
+  const body = await withoutLargeInput(deps, letter, Buffer.from(text, encoding));
   // An earlier import was interrupted before it restored the edit.
   if (status === 'known') await restoreEdit(deps, letter, body, edits);
   if (status !== 'missing') return { became: status === 'gone' ? 'refused' : 'known', id };

@@ -48,6 +48,8 @@ import { originOfParent } from './parent.js';
 import {
   isSameTask,
   type Limits,
+  NO_LIMITS,
+  oversize,
   prepareForeign,
   prepareRun,
   prepareTask,
@@ -70,6 +72,8 @@ import type {
   SubmitContext,
 } from './store-types.js';
 import { withoutDebounce } from './unique.js';
+import type { Values } from '../values/values.js';
+import { withInputOffloaded } from './large-input.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {
@@ -134,6 +138,7 @@ export interface TaskCommandsDeps {
   readonly instance: string;
   readonly limits: Limits & { readonly maxHops: number; readonly maxDescendants: number };
   readonly budgets: BudgetStore;
+  readonly values: Values;
   readonly history: HistoryRecorder;
   /** Closes the threads of a finished task's pending handoffs. Never rejects. */
   readonly closeHandoffs: (task: string) => Promise<void>;
@@ -174,7 +179,9 @@ export class TaskCommands {
     checkLabels(origin.labels, spec.labels);
     const isPlain = submitted_by === undefined && origin.parent === undefined && spec.labels === undefined;
     const template = isPlain ? spec : { ...withTenant(spec, origin), ...inherit(origin, spec.labels), submitted_by };
-    const task = prepareTask(id, template, origin.traceparent, this.#deps.limits);
+    let task = prepareTask(id, template, origin.traceparent, NO_LIMITS);
+    if (oversize(task, this.#deps.limits) !== undefined)
+      task = await withInputOffloaded(this.#deps, task, this.#context(id, origin, {}).root);
     const { backup } = this.#deps;
     if (backup !== undefined) await backup.prepare(task, idempotencyKey !== undefined);
     if (budget !== undefined) await this.#openBudget(id, origin, spec, idempotencyKey !== undefined);
@@ -263,7 +270,7 @@ export class TaskCommands {
   /** Whether the stored task with this id matches `spec`. Dependencies are not compared. */
   async isInRun(id: string, spec: Omit<SingleTaskSpec, 'budget'>): Promise<boolean> {
     const { labels } = await this.#joined(splitTaskId(id).run);
-    const task = prepareTask(id, { ...spec, workflow_type: labels?.workflow_type }, '', this.#deps.limits);
+    const task = prepareTask(id, { ...spec, workflow_type: labels?.workflow_type }, '', NO_LIMITS);
     if (await this.isStored(task)) return true;
     const { tasks } = this.#deps;
     const [handoffs, body] = await Promise.all([tasks.handoffs(id), tasks.body(id)]);
@@ -343,12 +350,15 @@ export class TaskCommands {
       run,
       joined === undefined ? owned : withFreeKeys({ ...owned, labels: joined.labels }, this.#deps.names),
       origin.traceparent,
-      this.#deps.limits,
+      NO_LIMITS,
       joined?.keys,
       { ...inherited, submitted_by: submitterOf(origin) },
     );
     const repeatable = key !== undefined || id !== undefined;
     const context = this.#context(run, origin, { counts: true });
+    for (const [i, task] of prepared.entries())
+      if (oversize(task, this.#deps.limits) !== undefined)
+        prepared[i] = await withInputOffloaded(this.#deps, task, context.root);
     if (backup !== undefined) await Promise.all(prepared.map((task) => backup.prepare(task, repeatable)));
     if (spec.budget !== undefined) await this.#openBudget(run, origin, spec, repeatable && appendTo === undefined);
     const stored = {

@@ -10,6 +10,7 @@ import { priorityInput } from '../../base/priority.js';
 import { timestamp } from '../../base/time/timestamp.js';
 import { budgetFields } from '../budgets/contract.js';
 import { lockName } from '../locks/contract.js';
+import { inputRef, valueRef } from '../values/contract.js';
 
 /** All task states; the last three are final. 'dispatched' is a ready task whose message the broker confirmed. */
 export const TASK_STATES = [
@@ -228,6 +229,9 @@ const ofSchedule = { description: 'The schedule that submitted the task, and the
 export const taskMessage = z.looseObject({
   id: taskId.optional().meta({ description: 'Default: the AMQP property message_id.' }),
   ...taskFields,
+  parameters_blob: inputRef.optional().meta({
+    description: 'Set if the input is too large for a message. `parameters` is then null; GET /api/v1/tasks/{id} returns it.',
+  }),
   limits: limitList(limitKeyWithWeight).optional(),
   constraints: constraints.loose().optional(),
   retry: retryPolicy.loose().optional(),
@@ -341,8 +345,10 @@ export const task = z.strictObject({
   after: z.array(z.strictObject({ task: z.string(), on_failure: failureRule })),
   schedule: scheduled.optional().meta(ofSchedule),
   parameters: json.optional(),
+  parameters_blob: inputRef.optional().meta({ description: 'Replaces a large input that was not loaded, as in lists.' }),
   progress: z.strictObject({ fraction: z.number(), note: z.string().optional() }).optional(),
   result: json.optional(),
+  result_blob: valueRef.optional().meta({ description: 'Replaces a large result that was not loaded, as in lists.' }),
   error: errorRecord.optional(),
   submitted_at: z.string(),
   ready_at: z.string().optional(),

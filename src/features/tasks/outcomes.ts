@@ -12,6 +12,8 @@ import { TaskNotFound } from './errors.js';
 import type { TaskBackup } from './recovery/backup.js';
 import type { TaskStore } from './store.js';
 import type { RunOutcome, StoreNotice } from './store-types.js';
+import type { Values } from '../values/values.js';
+import { propertyOf } from '../../base/errors/record.js';
 
 const POLL_MS = 2000;
 /**
@@ -36,6 +38,7 @@ export interface OutcomesDeps {
   readonly emitter: Emitter;
   /** Called for every ended task that this instance is notified of. */
   readonly onEnded: (id: string) => void;
+  readonly values: Values;
   readonly backup?: Pick<TaskBackup, 'recover'> | undefined;
 }
 
@@ -45,6 +48,7 @@ export class Outcomes {
   readonly #instance: string;
   readonly #emitter: Emitter;
   readonly #onEnded: (id: string) => void;
+  readonly #values: Values;
   readonly #backup: OutcomesDeps['backup'];
   /**
    * Unfinished tasks submitted by this instance, with their submission times on the monotonic clock. The store notifies
@@ -66,6 +70,7 @@ export class Outcomes {
     this.#emitter = deps.emitter;
     this.#onEnded = deps.onEnded;
     this.#backup = deps.backup;
+    this.#values = deps.values;
     this.#poll = repeat('outcomes', async () => this.#askAgain(), { ...deps, everyMs: POLL_MS, startsWithWait: true });
   }
 
@@ -113,8 +118,15 @@ export class Outcomes {
    * INVALID_INPUT for the id of a run, and with the signal's reason once it aborts; the waiter is then removed.
    */
   async wait(id: string, signal?: AbortSignal): Promise<TaskOutcome> {
-    const known = this.#recent.get(id);
-    if (known !== undefined) return known;
+    const outcome = this.#recent.get(id) ?? (await this.#waitForEnd(id, signal));
+    // The cache holds only the reference, so it never retains a large result.
+    if (outcome.output_blob === undefined) return outcome;
+    // A caller that sees the wrong blob store is told so, instead of waiting.
+    const isOutage = (error: unknown) => propertyOf(error, 'code') === 'STORE_UNAVAILABLE';
+    return this.#values.throughOutages(() => this.#values.load(outcome), signal, isOutage);
+  }
+
+  #waitForEnd(id: string, signal: AbortSignal | undefined): Promise<TaskOutcome> {
     const now = this.#clock.monotonic();
     const promise = waitIn(this.#waiters, id, now, signal);
     // An older task's notice may have been lost, and the poll never covers a caller that repeats short waits.

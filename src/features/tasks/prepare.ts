@@ -3,8 +3,8 @@
 import { hash } from 'node:crypto';
 import { DEFAULT_RETRY } from '../../base/async/retry.js';
 import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
-import { canonical } from '../../base/json/digest.js';
-import { stringify } from '../../base/json/encode.js';
+import { canonical, digestOf } from '../../base/json/digest.js';
+import { exceeds, stringify } from '../../base/json/encode.js';
 import { joinTaskId } from '../../base/names.js';
 import { colocatedId } from '../../base/partitions.js';
 import { toClass, toPriority } from '../../base/priority.js';
@@ -30,8 +30,18 @@ export interface Limits {
   readonly maxPayload: number;
 }
 
+/** For a task that was accepted before, or whose input may still move to the blob store. */
+export const NO_LIMITS: Limits = { maxPayload: Number.POSITIVE_INFINITY };
+
+/** The size of a task that counts towards `maxPayload` if it exceeds that limit, and otherwise undefined. */
+export function oversize({ body, lineage }: Pick<NewTask, 'body' | 'lineage'>, { maxPayload }: Limits): number | undefined {
+  if (!exceeds(body, maxPayload)) return undefined;
+  const bytes = Buffer.byteLength(body) - exemptBytes(lineage);
+  return bytes > maxPayload ? bytes : undefined;
+}
+
 type TaskTemplate = Omit<SingleTaskSpec, 'key' | 'after' | 'on_failure'> &
-  Pick<TaskMessage, 'schedule' | 'workflow_type' | 'event_source' | 'submitted_by'> &
+  Pick<TaskMessage, 'schedule' | 'workflow_type' | 'event_source' | 'submitted_by' | 'parameters_blob'> &
   Inherited;
 
 /** In schema order. Messages are stored and compared as strings, so the field order must be stable. */
@@ -51,7 +61,7 @@ function toNewTask(
     id,
     capability: spec.capability,
     priority: toPriority(spec.priority),
-    parameters: spec.parameters ?? {},
+    parameters: spec.parameters_blob === undefined ? (spec.parameters ?? {}) : null,
     traceparent,
   };
   const given: Readonly<Record<string, unknown>> = spec;
@@ -59,9 +69,8 @@ function toNewTask(
   if (spec.limits !== undefined) message.limits = spec.limits.map(limitText);
   const body = stringify(message, `The task '${id}'`);
   const lineage = lineageOf(spec);
-  let bytes = Buffer.byteLength(body);
-  if (bytes > limits.maxPayload) bytes -= exemptBytes(lineage);
-  if (bytes > limits.maxPayload) throw PayloadTooLarge(`Task '${id}'`, bytes, limits.maxPayload);
+  const bytes = oversize({ body, lineage }, limits);
+  if (bytes !== undefined) throw PayloadTooLarge(`Task '${id}'`, bytes, limits.maxPayload);
   const task: { -readonly [Field in keyof NewTask]: NewTask[Field] } = {
     id,
     capability: spec.capability,
@@ -109,7 +118,11 @@ export function prepareForeign(id: string, task: TaskMessage, traceparent: strin
   return toNewTask(id, validate(taskMessage, task, 'The task message'), [], traceparent, limits);
 }
 
-const NOT_COMPARED: readonly string[] = ['traceparent', 'step', ...INHERITED];
+const NOT_COMPARED: readonly string[] = ['traceparent', 'step', 'parameters', 'parameters_blob', ...INHERITED];
+
+/** Identifies the input of a task, whether it is in the message or in the blob store. */
+export const inputDigest = ({ parameters, parameters_blob }: TaskMessage): string =>
+  parameters_blob?.digest ?? digestOf(parameters ?? {});
 
 /**
  * Whether the stored body describes the same task as `again`, a result of prepareForeign(). Fields added by Muster are
@@ -126,7 +139,7 @@ export function isSameTask(stored: string, again: NewTask): boolean {
   const fields = Object.keys(taskMessage.shape).filter(
     (name) => !NOT_COMPARED.includes(name) && (name !== 'event_source' || known.event_source !== undefined),
   );
-  return fields.every((name) => canonical(known[name]) === canonical(given[name]));
+  return inputDigest(known) === inputDigest(given) && fields.every((name) => canonical(known[name]) === canonical(given[name]));
 }
 
 /**

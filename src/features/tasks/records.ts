@@ -41,7 +41,7 @@ export function isAlone(id: string, { digest }: TaskFields): boolean {
 
 export function toTask(id: string, { fields, body, outcome, open, after, dueAt, dispatchAt }: StoredTask): Task {
   const ended = outcome === null ? undefined : (JSON.parse(outcome) as TaskOutcome);
-  const message = body === null ? {} : (JSON.parse(body) as Pick<Task, 'parameters' | 'schedule'>);
+  const message = body === null ? {} : (JSON.parse(body) as Pick<Task, 'parameters' | 'parameters_blob' | 'schedule'>);
   const { state, progress, progress_note, limit, locks } = fields;
   const optional = {
     reason: fields.reason === '' ? undefined : fields.reason,
@@ -64,10 +64,12 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     assigned_to: fields.assigned_to,
     agent: fields.holder,
     schedule: message.schedule,
-    parameters: message.parameters,
+    parameters: message.parameters_blob === undefined ? message.parameters : undefined,
+    parameters_blob: message.parameters_blob,
     progress:
       progress === undefined ? undefined : { fraction: progress, ...(progress_note ? { note: progress_note } : {}) },
     result: ended?.output,
+    result_blob: ended?.output_blob as Task['result_blob'],
     // A completed task has no error, even if an earlier attempt failed.
     error: ended === undefined ? fields.error : ended.error,
     ready_at: iso(fields.ready_at),

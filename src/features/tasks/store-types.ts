@@ -211,7 +211,8 @@ export interface ConfirmedMessage {
  * queues in base/bus/delay-ladder.ts can produce.
  */
 export type Verdict =
-  | { readonly do: 'complete'; readonly output: string }
+  /** With `isBlob`, `output` is the JSON of a reference, and the outcome has it as `output_blob`. */
+  | { readonly do: 'complete'; readonly output: string; readonly isBlob?: true }
   /** `maxAttempts` replaces the stored limit. The submitter does not know the policy of the agent's capability. */
   | { readonly do: 'retry'; readonly afterMs: number; readonly error: ErrorRecord; readonly maxAttempts?: number }
   | { readonly do: 'die'; readonly reason: TaskReason; readonly error: ErrorRecord; readonly maxAttempts?: number }

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { errorRecord } from '../../base/errors/schema.js';
 import { json } from '../../base/json/value.js';
 import { identity, name, taskId } from '../../base/names.js';
+import { valueRef } from '../values/contract.js';
 
 export const STATUSES = ['running', 'paused', 'completed', 'failed'] as const;
 export type Status = (typeof STATUSES)[number];
@@ -88,6 +89,7 @@ export const workflowStep = z.strictObject({
   agent: identity.optional().meta({ description: 'The agent or caller that performed the step.' }),
   attempts: z.int().optional(),
   output: json.optional(),
+  output_blob: valueRef.optional().meta({ description: 'Replaces a large `output`, which timelines do not load.' }),
   error: errorRecord.optional(),
   question: z.string().optional().meta({ description: 'For an approval: the question.' }),
   risk: z.number().optional(),

@@ -4,6 +4,7 @@
 // of tasks and votes.
 import type { ErrorRecord } from '../../base/errors/record.js';
 import type { RecordedDecision, StateData, StepKind } from './contract.js';
+import type { ValueRef } from '../values/contract.js';
 
 /** What an approval covers. A decision is valid only while the code makes the same request. */
 export interface Asked {
@@ -40,6 +41,8 @@ export interface StepEntry extends EncodedValue {
   readonly thrown?: EncodedValue;
   /** It took effect, and the workflow can undo it. */
   readonly undo?: true;
+  /** Replaces a large `output` in the store. An attempt loads it before it adds the entry to its Progress. */
+  readonly output_blob?: ValueRef;
   /** The state after it, if it changed. */
   readonly state?: StateData;
   /** The position of the inbox message that it consumed. */
@@ -263,7 +266,7 @@ export class Progress {
         const { after, names } = entry;
         const revocable = after && { after, names: new Set(names), revoke: this.#save(names) };
         for (const name of entry.names) {
-          const { task, output } = this.steps.get(name) ?? {};
+          const { task, output_blob, output = output_blob } = this.steps.get(name) ?? {};
           if (entry.keepsPlaces) this.#keepPlace(name);
           this.#drop(name, entry.keepsKeys === true);
           if (task !== undefined && !(entry.renewsTasks && output !== undefined)) this.failedTasks.set(name, task);

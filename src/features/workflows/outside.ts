@@ -2,7 +2,6 @@
 // task's end.
 
 import { reportFailure } from '../../base/async/service.js';
-import { PayloadTooLarge } from '../../base/errors/errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { checkJson, encodeResult } from '../../base/json/encode.js';
 import type { Instance } from '../instance.js';
@@ -14,6 +13,7 @@ import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
 import { adopt, writeOwn } from './ownership.js';
 import { MAX_HISTORY, type StoredWorkflow } from './store.js';
+import { findRoot } from '../tasks/views/list.js';
 
 /** If the sender fails between storing a message and waking the task, a manager wakes the task after this time. */
 export const WAKE_MS = 5000;
@@ -44,13 +44,13 @@ export async function hasAccepted(instance: Instance, id: string, inbox: string,
 
 /** Resolves to false if the workflow had received it before. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED. */
 export async function sendMessage(instance: Instance, id: string, { key, ...message }: NewMessage): Promise<boolean> {
-  const { ports, taskCommands, config } = instance;
+  const { ports, taskCommands, values } = instance;
   const { to, topic } = message;
   const what = to === 'event' ? 'The data of the event' : 'The message';
   checkJson(message.data, what);
   const text = encodeResult(message.data, what);
-  const bytes = Buffer.byteLength(text);
-  if (bytes > config.MUSTER_MAX_PAYLOAD) throw PayloadTooLarge(what, bytes, config.MUSTER_MAX_PAYLOAD);
+  const isLarge = values.isLarge(text);
+  if (isLarge) await values.checkSize(what, text);
   const target = `${to === 'event' ? EVENT : INBOX}:${topic}`;
   // Format 1 stores events among the effects of the task.
   let task = await ports.tasks.observe({ id, keys: [target] });
@@ -62,7 +62,8 @@ export async function sendMessage(instance: Instance, id: string, { key, ...mess
   if (task.outcome !== 'seen') throw WorkflowNotFound(id);
   if (isFinalState(task.state)) throw WorkflowEnded(id, task.state);
   if (task.values[0] !== undefined) return false;
-  const entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
+  let entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
+  if (isLarge) entry = await values.offloadFields(await findRoot(ports.tasks, id), entry, what);
   const once = to === 'event' ? eventKey(topic) : key && inboxKey(topic, key);
   const { outcome } = await writeOwn(instance, id, task, {
     creates: { type: task.capability, hasTask: true, ifExists: 'write', isHidden: true },

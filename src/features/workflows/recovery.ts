@@ -7,7 +7,7 @@ import { openBudget } from '../budgets/open.js';
 import type { Instance } from '../instance.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import { inherit, originBelow } from '../tasks/lineage.js';
-import { prepareForeign, prepareTask } from '../tasks/prepare.js';
+import { NO_LIMITS, prepareForeign, prepareTask } from '../tasks/prepare.js';
 import type { SubmittedWith } from '../tasks/recovery/backup.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import type { NewTask, ReadyTask, SubmitContext } from '../tasks/store-types.js';
@@ -23,7 +23,6 @@ export interface Submission extends SubmittedWith, Pick<NewTask, 'body' | 'depen
  */
 const NEVER = Date.UTC(9999, 0);
 /** The submission was accepted once, perhaps by a process with a higher limit. */
-const NO_LIMITS = { maxPayload: Number.POSITIVE_INFINITY };
 
 export async function submissionOf({ ports }: Instance, id: string): Promise<Submission | undefined> {
   const text = await ports.workflows.submissions?.find(id);

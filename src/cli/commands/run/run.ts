@@ -54,7 +54,9 @@ export async function run(output: Output, [file]: readonly (string | undefined)[
 async function show(output: Output, client: Client, id: string, timedOut: boolean): Promise<void> {
   const state = await client.runState(id);
   const tasks = await client.tasks({ run: id, limit: state?.total ?? 1 });
-  output.result({ run: state, ...(timedOut ? { timed_out: true } : {}), tasks: tasks.map(short) }, () =>
+  const results: Partial<Task>[] = [];
+  if (output.json) for (const task of tasks) results.push(await client.instance.values.load(short(task)));
+  output.result({ run: state, ...(timedOut ? { timed_out: true } : {}), tasks: results }, () =>
     runText(state, tasks),
   );
 }
@@ -91,7 +93,7 @@ function rank(task: Task): number {
 }
 
 export function short(task: Task): Partial<Task> {
-  const { id, key, capability, status, reason, attempt, agent, error, result } = task;
-  const all = { id, key, capability, status, attempt, reason, agent, error, result };
+  const { id, key, capability, status, reason, attempt, agent, error, result, result_blob } = task;
+  const all = { id, key, capability, status, attempt, reason, agent, error, result, result_blob };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }

@@ -34,6 +34,7 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { runText, short } from '../run/run.js';
+import { blobText, MAX_SHOWN_BYTES } from '../../../features/values/rules.js';
 
 type Args = readonly (string | undefined)[];
 const MAX_TRACE_ROWS = 200;
@@ -116,7 +117,8 @@ export async function taskShow(output: Output, [word]: Args, options: Options): 
     ]);
     if (found !== undefined) {
       const cost = await ownCost(stores, found);
-      const [named] = await tasksWithPaths(stores.tasks, [found]);
+      const loaded = await stores.values.load(found, output.json ? undefined : MAX_SHOWN_BYTES);
+      const [named] = await tasksWithPaths(stores.tasks, [loaded]);
       output.redactedResult(
         { ...named, ...cost, attempts, ...(given && { approved_by_rules: given }) } as ShownTask,
         taskText,
@@ -213,8 +215,8 @@ function taskText(task: ShownTask): string[] {
     ['due', task.due_at],
     ['deadline', task.deadline_at],
     ['trace', task.traceparent?.split('-')[1]],
-    ['input', json(task.parameters)],
-    ['result', json(task.result)],
+    ['input', task.parameters_blob ? `${blobText(task.parameters_blob)}; --json prints it` : json(task.parameters)],
+    ['result', task.result_blob ? `${blobText(task.result_blob)}; --json prints it` : json(task.result)],
     ...errorPairs(task.error),
     ...task.attempts.map((attempt): [string, string] => [`attempt ${attempt.attempt}`, attemptText(attempt)]),
   ]);

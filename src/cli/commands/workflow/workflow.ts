@@ -28,6 +28,7 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
+import { blobText } from '../../../features/values/rules.js';
 
 type Args = readonly (string | undefined)[];
 
@@ -225,9 +226,10 @@ function stepLines(steps: readonly WorkflowStep[]): string[] {
   );
 }
 
-function resultOf({ kind, output, error, state, decision }: WorkflowStep): string | undefined {
+function resultOf({ kind, output, output_blob, error, state, decision }: WorkflowStep): string | undefined {
   if (error !== undefined) return `failed: ${abbreviateDigests(error.message)}`;
   if (decision !== undefined) return decisionText(decision);
+  if (output_blob !== undefined) return blobText(output_blob);
   if (kind === 'repeat') return 'runs again in the next attempt';
   return kind === 'undo' ? 'undone' : JSON.stringify(output ?? state);
 }

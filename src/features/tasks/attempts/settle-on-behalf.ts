@@ -111,6 +111,7 @@ export async function settleForDeps(instance: Instance): Promise<SettleForDeps> 
     clock,
     random,
     emitter,
+    values: instance.values,
     offered: (capability, holder) => registry.retryPolicy(capability, holder),
     counted: (...attempt) => {
       // The task is already settled, so the caller need not wait.

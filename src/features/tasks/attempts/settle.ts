@@ -21,6 +21,8 @@ import { type AttemptEnd, DEFERRING_CODES, policyOf, verdictOf } from '../rules/
 import type { TaskStore } from '../store.js';
 import type { SettleAnswer, Settlement, Verdict, WaitingTaskFilter } from '../store-types.js';
 import { pauseLimit } from './pause-limit.js';
+import type { Values } from '../../values/values.js';
+import { splitTaskId } from '../../../base/names.js';
 
 export interface SettleDeps {
   readonly tasks: TaskStore;
@@ -29,6 +31,7 @@ export interface SettleDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly emitter: Emitter;
+  readonly values: Values;
 }
 
 /** An attempt that has ended. */
@@ -81,7 +84,9 @@ export async function settleAttempt(
     await pauseLimit(deps, end, policyOf(attempt), attempt.pausable);
     rateLimited = await countRateLimited(deps, attempt);
   }
-  const verdict = verdictOf(end, { message, offered, failedAttempts, rateLimited, maxAttempts, random: random() });
+  let verdict = verdictOf(end, { message, offered, failedAttempts, rateLimited, maxAttempts, random: random() });
+  if (verdict.do === 'complete' && deps.values.isLarge(verdict.output))
+    verdict = await completeWithBlob(deps, attempt, verdict.output);
   const isCompleted = verdict.do === 'complete';
   let settlement: Settlement = {
     id,
@@ -107,6 +112,23 @@ export async function settleAttempt(
       // The lost response may have granted a next task, so do not request another. agent/intake/lost-claims.ts recovers
       // the first.
       settlement = { id, token, holder, verdict };
+    }
+  }
+}
+
+/** The result is paid for, so the write is retried whatever the error, for as long as the attempt is valid. */
+async function completeWithBlob(
+  { values, clock, emitter }: Omit<SettleDeps, 'taskCommands'>,
+  attempt: EndedAttempt,
+  output: string,
+): Promise<Verdict> {
+  for (let tries = 1; ; tries++) {
+    try {
+      const ref = await values.offload(attempt.root ?? splitTaskId(attempt.id).run, output);
+      return ref === undefined ? { do: 'complete', output } : { do: 'complete', output: JSON.stringify(ref), isBlob: true };
+    } catch (error) {
+      if (!attempt.shouldRetry(tries)) throw error;
+      await reportAndWait(clock, emitter, 'settle', error);
     }
   }
 }

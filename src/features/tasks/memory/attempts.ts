@@ -169,7 +169,7 @@ function carryOut(
 ): SettleAnswer['delayed'] {
   switch (verdict.do) {
     case 'complete':
-      endTask(model, record, { state: 'completed', output: verdict.output }, changes);
+      endTask(model, record, { state: 'completed', output: verdict.output, isBlob: verdict.isBlob }, changes);
       break;
     case 'die':
       record.failed += 1;

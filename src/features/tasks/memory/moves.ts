@@ -208,6 +208,7 @@ export interface End {
   readonly reason?: TaskReason;
   /** JSON text. */
   readonly output?: string;
+  readonly isBlob?: true | undefined;
   readonly error?: ErrorRecord;
 }
 
@@ -246,7 +247,8 @@ export function endTask(model: TaskModel, record: TaskRecord, end: End, changes:
     reason: end.reason,
     ...(end.error === undefined ? {} : { error: { ...end.error } }),
   };
-  const full: TaskOutcome = { ...head, ...(end.output === undefined ? {} : { output: JSON.parse(end.output) }) };
+  const field = end.isBlob ? 'output_blob' : 'output';
+  const full: TaskOutcome = { ...head, ...(end.output === undefined ? {} : { [field]: JSON.parse(end.output) }) };
   record.outcome = JSON.stringify(full);
   const large = end.output !== undefined && Buffer.byteLength(end.output) > NOTICE_BYTES;
   notifyWatchers(model, id, record.context.owner, {

@@ -387,6 +387,8 @@ function outputOf(verdict: Verdict): string {
 /** The fifth argument of a settlement. */
 function afterOf(verdict: Verdict): string | number {
   switch (verdict.do) {
+    case 'complete':
+      return verdict.isBlob ? 'output_blob' : '';
     case 'retry':
     case 'put_off':
       return Math.round(ladderMs(verdict.afterMs));

@@ -15,6 +15,7 @@ export const DEFERRING_CODES: readonly unknown[] = [
   'CIRCUIT_OPEN',
   'CAPABILITY_PAUSED',
   'DEADLOCK',
+  'INPUT_UNAVAILABLE',
   'WORKFLOW_VERSION_UNAVAILABLE',
 ];
 /** The code under which a task stores the rate-limit response that defers it. It is never thrown. */

@@ -242,6 +242,13 @@ function explainTimed(snapshot: StoredTaskSnapshot): Explained {
       facts,
     };
   }
+  if (task.status === 'retrying' && task.error?.code === 'INPUT_UNAVAILABLE') {
+    return {
+      reason: 'retrying',
+      sentence: `Deferred: an agent could not load the input from the blob store, which does not count as a failed attempt; ${tries}. Run 'muster doctor'`,
+      facts,
+    };
+  }
   const when = dueMs <= 0 ? 'now' : `in ${formatDuration(dueMs)}`;
   if (task.status === 'scheduled') {
     return { reason: 'scheduled', sentence: `${what}: ready ${when}, at ${task.due_at ?? 'once'}`, facts };

@@ -40,8 +40,9 @@ end
 local blocked, open_count = {}, {}
 
 -- Ends a task. If it may have dependents, adds its id to `parents`, which the caller passes to release_dependents.
--- `output` and `err`: JSON or nil. `task`: the result of read_task, if already read.
-local function end_task(id, state, reason, output, err, parents, task)
+-- `output` and `err`: JSON or nil. `task`: the result of read_task, if already read. `field`: the name of `output` in
+-- the outcome, if it is not 'output'.
+local function end_task(id, state, reason, output, err, parents, task, field)
   local name = tag(id)
   local key = PREFIX .. ':task:' .. name
   task = task or read_task(id)
@@ -85,7 +86,7 @@ local function end_task(id, state, reason, output, err, parents, task)
   if reason and reason ~= '' then head = head .. ',"reason":"' .. reason .. '"' end
   if err then head = head .. ',"error":' .. err end
   -- The same string serves as the stored outcome and the notice, because the output may be large.
-  local outcome = output and ('{' .. head .. ',"output":' .. output .. '}') or ('{' .. head .. '}')
+  local outcome = output and ('{' .. head .. ',"' .. (field or 'output') .. '":' .. output .. '}') or ('{' .. head .. '}')
   redis.call('SET', PREFIX .. ':outcome:' .. name, outcome)
   if output and #output > NOTICE_BYTES then outcome = '{' .. head .. ',"fetch":true}' end
   if task.owner ~= '' or task.watched then notify_watchers(id, task.owner, task.watched, outcome) end

@@ -12,7 +12,8 @@
 --     "reads": [tasks whose results its handler reads], "keeps_locks": whether it keeps its locks until it ends};
 --     for "retry" and "die": the attempt limit, if it differs from the stored one;
 --     for "put_off": "rate_limited" if a provider's rate limit is the cause
---   after: ms until the next attempt; or, if the task dies, the reason
+--   after: ms until the next attempt; or, if the task dies, the reason;
+--     for "complete": "output_blob" if `output` is a reference to the result
 --   err: JSON
 --   capabilities for which the agent can start another task now: ',review,deploy,'
 --   waiting: '+2review,deploy': the agent can take a task of these capabilities, class 2 or more urgent, that is
@@ -147,7 +148,7 @@ local function settle(i)
       redis.call('HSET', key, TASK.max_attempts, output)
     end
     if verdict == 'complete' then
-      end_task(id, 'completed', nil, output, nil, parents, task)
+      end_task(id, 'completed', nil, output, nil, parents, task, after ~= '' and after)
     elseif verdict == 'die' or late then
       redis.call('HINCRBY', key, TASK.failed_attempts, 1)
       add_to_history(id, task.attempt, task.holder, task.started_at, err)

@@ -1,0 +1,26 @@
+// Errors of large values.
+import { defineError } from '../../base/errors/muster-error.js';
+
+export const InputUnavailable = defineError(
+  'INPUT_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (task: string, why: string) =>
+    `The input of task '${task}' could not be loaded, so the task is deferred without using an attempt. ${why}`,
+);
+
+export const ValueTooLarge = defineError(
+  'PAYLOAD_TOO_LARGE',
+  { status: 413, retryable: false },
+  (what: string, bytes: number, limit: number) =>
+    `${what} is ${bytes} bytes, above the limit of ${limit}. It was not stored; use an artifact, or raise MUSTER_MAX_VALUE.`,
+);
+
+export const InputNotMovable = defineError(
+  'PAYLOAD_TOO_LARGE',
+  { status: 413, retryable: false },
+  (what: string, bytes: number, limit: number) =>
+    `${what} is ${bytes} bytes, above the limit of ${limit}. The input of a schedule, trigger or debounced task cannot use the blob store; pass a URL or path, or raise MUSTER_MAX_PAYLOAD.`,
+);
+
+/** The codes with which loading a value may fail, besides STORE_UNAVAILABLE. */
+export const VALUE_ERRORS = ['BLOB_MISSING', 'BLOB_CORRUPT', 'BLOB_STORE_MISMATCH'] as const;
