@@ -7,13 +7,13 @@ import { isoTime } from '../base/time/clock.js';
 import type { StoreReader } from '../features/stores.js';
 import type { Run } from '../features/tasks/contract.js';
 import type { RunSummary, Waterfall, WaterfallRow } from '../features/tasks/views/contract.js';
+import { MAX_SHOWN_BYTES } from '../features/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../features/workflows/contract.js';
 import { operations as runOperations } from '../operations/runs.js';
 import { operations as taskOperations } from '../operations/tasks.js';
 import { operations as threadOperations } from '../operations/threads.js';
 import { operations as workflowOperations } from '../operations/workflows.js';
 import { dashboardFile } from './dashboard-files.js';
-import { MAX_SHOWN_BYTES } from '../features/values/rules.js';
 
 /** The dashboard's page size. It shows larger runs grouped by capability. */
 const ROWS_PER_PAGE = 300;

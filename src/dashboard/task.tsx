@@ -3,6 +3,7 @@ import type { PastAttempt } from '../features/tasks/contract.js';
 import { countedAttempt } from '../features/tasks/rules/attempt-count.js';
 import type { ShownTask, WhyAction, WhyAnswer } from '../features/tasks/views/contract.js';
 import type { ThreadRecord } from '../features/threads/contract.js';
+import { blobText, MAX_SHOWN_BYTES } from '../features/values/rules.js';
 import type { WorkflowState } from '../features/workflows/contract.js';
 import type { listMessages } from '../operations/threads.js';
 import {
@@ -23,7 +24,6 @@ import { useLoad } from './load.js';
 import { at } from './router.js';
 import type { Page, ResponseOf } from './types.js';
 import { pathOf, Steps, useWorkflow } from './workflow.js';
-import { blobText, MAX_SHOWN_BYTES } from '../features/values/rules.js';
 
 const ENDED = ['completed', 'dead', 'cancelled'];
 

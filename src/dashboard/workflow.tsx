@@ -1,6 +1,7 @@
 // A workflow's timeline: finished steps, steps in progress, and restoring to an earlier step.
 import { useRef, useState } from 'preact/hooks';
 import { describeError } from '../base/errors/describe.js';
+import { blobText } from '../features/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../features/workflows/contract.js';
 import { decisionText } from '../features/workflows/decision-text.js';
 import { get } from './api.js';
@@ -11,7 +12,6 @@ import { at } from './router.js';
 import { saved } from './saved.js';
 import { type Entry, isStep, runAgain, stepsInProgress, timelineOf } from './timeline.js';
 import type { Page } from './types.js';
-import { blobText } from '../features/values/rules.js';
 import './workflow.css';
 
 /** The result is empty if the task is not a workflow. */

@@ -80,6 +80,7 @@ import * as triggerErrors from './triggers/errors.js';
 import { triggerEvents } from './triggers/events.js';
 import { triggerKeys } from './triggers/keys.js';
 import type * as triggerMetrics from './triggers/metrics.js';
+import { InputUnavailable } from './values/errors.js';
 import * as voteErrors from './votes/errors.js';
 import { voteEvents } from './votes/events.js';
 import { voteKeys } from './votes/keys.js';
@@ -103,6 +104,8 @@ const errors = [
   voteErrors,
   budgetErrors,
   blobErrors,
+  // Its other errors are variants of PAYLOAD_TOO_LARGE.
+  { InputUnavailable },
   handoffErrors,
   graphErrors,
   threadErrors,

@@ -33,9 +33,9 @@ import { Dispatcher } from './tasks/dispatch/dispatcher.js';
 import { Unpacker } from './tasks/dispatch/packs/unpacker.js';
 import type { OfferWatch } from './tasks/dispatch/unoffered-warnings.js';
 import { Outcomes } from './tasks/outcomes.js';
+import { Values } from './values/values.js';
 import type { WorkflowBackup } from './workflows/backup.js';
 import { historyRecorder } from './workflows/outside.js';
-import { Values } from './values/values.js';
 
 /** The address of Redis, for threads that open their own connection. */
 export interface RedisPlace {

@@ -30,9 +30,9 @@ import type { TaskStore } from './tasks/store.js';
 import type { ThreadStore } from './threads/store.js';
 import type { ThroughputStore } from './throughput/store.js';
 import type { TriggerStore } from './triggers/store.js';
+import type { Values } from './values/values.js';
 import type { VoteStore } from './votes/store.js';
 import type { WorkflowStore } from './workflows/store.js';
-import type { Values } from './values/values.js';
 
 /** The partitions of an installation in a Redis Cluster. */
 export interface Partitioning {

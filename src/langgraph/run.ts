@@ -5,13 +5,13 @@ import type { Attempt } from '../agent/attempt/attempt.js';
 import { onAbort } from '../base/async/on-abort.js';
 import { NotSupported } from '../base/errors/errors.js';
 import { errorMessage } from '../base/errors/record.js';
+import { inputDigest } from '../features/tasks/prepare.js';
 import { AttemptSaver } from './attempt-saver.js';
 import { setHost } from './contexts.js';
 import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
 import { type Answered, Questions } from './questions.js';
 import { RecordedAsks } from './recorded-asks.js';
 import { GraphSteps } from './steps.js';
-import { inputDigest } from '../features/tasks/prepare.js';
 
 export class GraphRun {
   readonly #spec: GraphSpec;

@@ -153,8 +153,12 @@ export const operations = [
   report('extend', 'extendAttempt', 'Extend the time limit of an attempt', extension, (agents, attempt, given) =>
     agents.extend(attempt, given.seconds * 1000),
   ),
-  report('complete', 'completeTask', 'Complete a task with its result', completion, (agents, attempt, { output }) =>
-    agents.complete(attempt, output),
+  report(
+    'complete',
+    'completeTask',
+    'Complete a task with its result',
+    completion,
+    (agents, attempt, { output }) => agents.complete(attempt, output),
     { carriesValues: true },
   ),
   report(

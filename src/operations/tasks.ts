@@ -26,8 +26,8 @@ import { shownTask, waitingApproval, why } from '../features/tasks/views/contrac
 import { withRoot } from '../features/tasks/views/list.js';
 import { readyForWork } from '../features/tasks/views/ready.js';
 import { explain } from '../features/tasks/views/why.js';
-import { operation, storeQuery } from './operation.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
+import { operation, storeQuery } from './operation.js';
 
 const storedTask = gives('Task', task);
 export const taskPage = page('TaskPage', storedTask);
@@ -225,7 +225,8 @@ const showTask = storeQuery({
   params,
   input: z.strictObject({
     max_bytes: z.coerce.number().int().min(0).optional().meta({
-      description: 'Do not load a larger input or result from the blob store. `parameters_blob` or `result_blob` has its size.',
+      description:
+        'Do not load a larger input or result from the blob store. `parameters_blob` or `result_blob` has its size.',
     }),
   }),
   output: shownTask,

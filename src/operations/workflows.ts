@@ -13,13 +13,13 @@ import { schemaChecks } from '../features/dead-letters/schema.js';
 import { rootOptions } from '../features/tasks/client.js';
 import { parentTask, rootFields } from '../features/tasks/contract.js';
 import { ownersOfParent } from '../features/tasks/parent.js';
+import { VALUE_ERRORS } from '../features/values/errors.js';
 import { conversationKey, stateData, stepName, workflow, workflowStep } from '../features/workflows/contract.js';
 import { WorkflowNotFound } from '../features/workflows/errors.js';
 import { ownersOfWorkflow as owners } from '../features/workflows/owners.js';
 import { findWorkflow, readTimeline, viewWorkflow } from '../features/workflows/view.js';
 import { operation, storeQuery } from './operation.js';
 import { cancelledTree } from './tasks.js';
-import { VALUE_ERRORS } from '../features/values/errors.js';
 
 const stored = gives('Workflow', workflow);
 const params = z.strictObject({ workflow_id: taskId });

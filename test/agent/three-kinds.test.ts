@@ -308,8 +308,8 @@ it.each<[Kind, object]>([
   ['with the SDK', { status: 'dead', reason: 'not_retryable', error: { code: 'PAYLOAD_TOO_LARGE' } }],
   ['over HTTP', { status: 'completed', output: 'shorter' }],
   ['with RabbitMQ alone', { status: 'completed', output: 'x'.repeat(2000) }],
-])('an agent %s returns a result larger than MUSTER_MAX_PAYLOAD', async (kind, expected) => {
-  const fleet = await Fleet.open({ MUSTER_MAX_PAYLOAD: '1024' });
+])('an agent %s returns a result larger than MUSTER_MAX_VALUE', async (kind, expected) => {
+  const fleet = await Fleet.open({ MUSTER_MAX_PAYLOAD: '1024', MUSTER_MAX_VALUE: '1500' });
   const ann = await fleet.start(kind);
   const { id } = await fleet.until(fleet.client.submit(CAPABILITY));
   const work = await fleet.until(ann.next());

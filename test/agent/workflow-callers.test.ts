@@ -174,7 +174,7 @@ describe('postOrStart() with an idempotency key', () => {
   });
 
   it('posts to the next workflow if the first call failed before its message was stored', async () => {
-    const tooLarge = 'x'.repeat(world.client.instance.config.MUSTER_MAX_PAYLOAD + 1);
+    const tooLarge = 'x'.repeat(world.client.instance.config.MUSTER_MAX_VALUE + 1);
     const failed = world.client.workflows.postOrStart({ workflow: pay, key: 'ann' }, 'said', tooLarge, {
       idempotencyKey: 'a',
     });

@@ -30,6 +30,7 @@ const FEATURES = [
   'declarations',
   'journal',
   'blobs',
+  'values',
   'events',
   'breakers',
   'registry',

@@ -81,6 +81,11 @@ const task = {
   submitted_by: 'planner',
   traceparent: `00-${'ab'.repeat(16)}-${'cd'.repeat(8)}-01`,
 };
+const large = {
+  capability: 'review',
+  parameters: null,
+  parameters_blob: { blob: 'store/root/name', size: 2_000_000, sha256: 'ab'.repeat(32), digest: 'd' },
+};
 const debounced = { capability: 'review', unique: { key: 'k', debounce_ms: 5000, max_wait_ms: 60_000 } };
 const refused = { code: 'ECONNREFUSED', message: 'refused' };
 const error = {
@@ -115,7 +120,7 @@ const card = {
  * Samples with all fields, in addition to the contract's examples. A field that appears in neither fails a test below.
  */
 const WHOLE: Readonly<Record<string, readonly object[]>> = {
-  task: [task, debounced],
+  task: [task, debounced, large],
   capability: [capability],
   agent: [card],
   report: [
@@ -123,6 +128,7 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
     { type: 'agent.heartbeat', agent_id: 'ann', in_flight: 1, holding: ['a'] },
     { type: 'task.started', task_id: 'a', agent_id: 'ann', attempt: 2, redelivered: true, copy: 0, task },
     { type: 'task.started', task_id: 'a', agent_id: 'ann', task: debounced },
+    { type: 'task.started', task_id: 'a', agent_id: 'ann', task: large },
     { type: 'task.progressed', task_id: 'a', agent_id: 'ann', attempt: 2, fraction: 1, note: 'n' },
     { type: 'task.completed', task_id: 'a', agent_id: 'ann', attempt: 2, output: {} },
     {

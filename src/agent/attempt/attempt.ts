@@ -27,10 +27,12 @@ import type { Origin } from '../../features/tasks/commands.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import { LeaseLost, Suspended } from '../../features/tasks/errors.js';
 import { inTree } from '../../features/tasks/events.js';
+import { withInputLoaded } from '../../features/tasks/large-input.js';
 import { originBelow } from '../../features/tasks/lineage.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
+import type { Values } from '../../features/values/values.js';
 import type { HandlerLog } from '../../telemetry/handler-log.js';
 import type { Offer } from '../capability.js';
 import type { Host, Suspension, WorkGuard } from '../durable/host.js';
@@ -47,8 +49,6 @@ import { refuseWaitBehind } from './order-guard.js';
 import { RecordedCalls } from './recorded-calls.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
 import { TimeLimit } from './time-limit.js';
-import type { Values } from '../../features/values/values.js';
-import { withInputLoaded } from '../../features/tasks/large-input.js';
 
 /** How long a handler that ignores its signal keeps its slot after the attempt was aborted. */
 const LINGER_MS = 5000;

@@ -3,6 +3,7 @@
 
 import { untilStored } from '../../base/async/retry-call.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
+import { exceeds } from '../../base/json/encode.js';
 import { jsonLoss } from '../../base/json/loss.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../../features/emitter.js';
@@ -10,9 +11,8 @@ import { LeaseLost } from '../../features/tasks/errors.js';
 import { MAX_EFFECTS } from '../../features/tasks/rules/reserved-keys.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { OnceAnswer } from '../../features/tasks/store-types.js';
-import { decodeValue, encodeValue, type Stored } from '../durable/values.js';
 import type { Values } from '../../features/values/values.js';
-import { exceeds } from '../../base/json/encode.js';
+import { decodeValue, encodeValue, type Stored } from '../durable/values.js';
 
 /** The maximum size of one result in the task store, as JSON. A larger one goes to the blob store. */
 const MAX_BYTES = 64 * 1024;

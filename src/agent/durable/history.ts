@@ -2,6 +2,7 @@
 // history: an entry is added to it only after it is stored, at the position that the store gave it.
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { ObservedTask } from '../../features/tasks/store-types.js';
+import { blobBytes } from '../../features/values/values.js';
 import type { StateData } from '../../features/workflows/contract.js';
 import { WorkflowFull } from '../../features/workflows/errors.js';
 import { type Entry, type Numbered, Progress, type StepEntry } from '../../features/workflows/history.js';
@@ -11,7 +12,6 @@ import { type Change, MAX_HISTORY, type StoredWorkflow, type WorkflowStore } fro
 import { HistoryCache } from './history-cache.js';
 import type { Host } from './host.js';
 import { throughOutages } from './outage.js';
-import { blobBytes } from '../../features/values/values.js';
 
 const READ_BATCH = 5000;
 const WRITE_BATCH = 500;
@@ -125,7 +125,13 @@ export class History {
   keep(): void {
     const { id, startedAt, bytes } = this.workflow;
     if (this.#isWorking || this.progress.length === 0) return;
-    const cached = { progress: this.progress, startedAt, bytes: bytes + this.#blobBytes, blobBytes: this.#blobBytes, lastEntry: this.#lastEntry };
+    const cached = {
+      progress: this.progress,
+      startedAt,
+      bytes: bytes + this.#blobBytes,
+      blobBytes: this.#blobBytes,
+      lastEntry: this.#lastEntry,
+    };
     HistoryCache.of(this.#host.client.instance).put(id, cached);
   }
 

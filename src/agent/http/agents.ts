@@ -24,12 +24,12 @@ import { reportsOf } from '../../features/tasks/bus-only/reports.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { LeaseLost, TaskNotFound } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
+import { dependenciesOf } from '../attempt/dependencies.js';
 import { bindReturns, declareAgentQueues } from '../intake/agent-queues.js';
 import { HttpBudgets, type HttpReservation } from './budget.js';
 import type { HttpTask } from './claimed-task.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
-import { dependenciesOf } from '../attempt/dependencies.js';
 
 /** The length of an agent's lease, in heartbeat intervals. */
 const LEASE_BEATS = 3;

@@ -1,11 +1,11 @@
 // A claimed task, as returned to an HTTP agent in the claim response.
 import { splitTaskId } from '../../base/names.js';
 import { type Priority, toPriority } from '../../base/priority.js';
-import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import type { Instance } from '../../features/instance.js';
-import { withInputLoaded } from '../../features/tasks/large-input.js';
+import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import { failureOf } from '../../features/tasks/attempts/settle.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
+import { withInputLoaded } from '../../features/tasks/large-input.js';
 
 export interface HttpTask {
   readonly id: string;

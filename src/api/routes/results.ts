@@ -4,9 +4,9 @@ import { runId, taskId } from '../../base/names.js';
 import { gives } from '../../base/validation/named-schemas.js';
 import { isFinal, run, taskOutcome, taskState } from '../../features/tasks/contract.js';
 import { TaskNotFound } from '../../features/tasks/errors.js';
+import { VALUE_ERRORS } from '../../features/values/errors.js';
 import { longPoll, waitQuery } from '../long-poll.js';
 import { type Call, ok, type RouteResponse, route } from '../route.js';
-import { VALUE_ERRORS } from '../../features/values/errors.js';
 
 const outcome = gives('Outcome', taskOutcome);
 const pendingTask = gives('PendingTask', z.strictObject({ id: taskId, status: taskState }));

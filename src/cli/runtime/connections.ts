@@ -15,9 +15,11 @@ import { connectError } from '../../base/redis/store-errors.js';
 import type { Client } from '../../client/client.js';
 import { connect } from '../../client/connect.js';
 import { openPartitions, type Partitions } from '../../client/partitions.js';
+import { Blobs } from '../../features/blobs/blobs.js';
 import { type Keys, keysFor } from '../../features/catalog.js';
 import { RedisJournal } from '../../features/journal/redis-store.js';
 import { redisStores, type StoreReader } from '../../features/stores.js';
+import { loadValues } from '../../features/values/values.js';
 
 const CONNECT_TIMEOUT_MS = 3000;
 
@@ -67,9 +69,12 @@ export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): 
   return withRedis(async ({ config, redis, keys }) => {
     const postgres = openPostgres(config, 'muster-cli');
     const partitions = await readPartitions(config, redis);
+    const joined = partitions.join(redisStores({ redis, subscriber: redis, keys, postgres }));
+    const blobs = new Blobs(joined, config);
     const stores: StoreReader = {
       config,
-      ...partitions.join(redisStores({ redis, subscriber: redis, keys, postgres })),
+      ...joined,
+      values: { load: (record, maxBytes) => loadValues(() => blobs, record, maxBytes) },
       async now() {
         const [seconds, micros] = await redis.time();
         return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);

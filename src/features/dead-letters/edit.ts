@@ -9,10 +9,10 @@ import { deadLetterIdOf } from '../tasks/attempts/dead-letter.js';
 import type { DeadLetter, LetterEdit } from './contract.js';
 import { LetterBusy, LetterChanged, LetterNotFound } from './errors.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
+import { parametersOf, withInput, withoutLargeInput } from './large-input.js';
 import { digestOfBody } from './letter.js';
 import { schemaChecks } from './schema.js';
 import { keyOf } from './store.js';
-import { parametersOf, withInput, withoutLargeInput } from './large-input.js';
 
 /** How long to wait for other consumers of the queue. Short, because a person is waiting for the response. */
 const INTERACTIVE_WAIT_MS = 5000;
@@ -88,7 +88,8 @@ export function applyPatch(payload: unknown, patch: unknown): unknown {
   throw InvalidInput(`The patch${at}`, `${wrong.name}: ${wrong.message.split('\n', 1)[0]}`);
 }
 
-const NOT_JSON = 'the message is not JSON or its input is lost, so its fields cannot be changed; replace the entire body with --input';
+const NOT_JSON =
+  'the message is not JSON or its input is lost, so its fields cannot be changed; replace the entire body with --input';
 
 /**
  * Applies an assignment such as 'a.b.0=value' to a copy. The value is parsed as JSON if possible and is otherwise a

@@ -11,12 +11,12 @@ import type { Reports } from '../tasks/bus-only/reports.js';
 import type { TaskCommands } from '../tasks/commands.js';
 import type { Outcomes } from '../tasks/outcomes.js';
 import type { TaskStore } from '../tasks/store.js';
+import type { Values } from '../values/values.js';
 import type { DeadLetter } from './contract.js';
 import { containsText, type LetterFilter, matches } from './rules/filter.js';
 import { nameOf, scanQueue } from './scan-queue.js';
 import { type DeadLetterStore, type EditedBody, keyOf } from './store.js';
 import { type Visit, type WalkOptions, walkQueue } from './walk.js';
-import type { Values } from '../values/values.js';
 
 export interface LetterDeps {
   readonly bus: Bus;

@@ -9,9 +9,9 @@ import { GRAPH_TAG } from '../tasks/rules/of-workflow.js';
 import { forgottenSteps } from '../workflows/forgotten-steps.js';
 import type { DeadLetter } from './contract.js';
 import { type LetterDeps, readBodies } from './find.js';
+import { loadUnlessLost, parametersOf } from './large-input.js';
 import { type Planned, planLetter, revivedWith } from './rules/plan.js';
 import { schemaChecks } from './schema.js';
-import { loadUnlessLost, parametersOf } from './large-input.js';
 
 /** The capability or agent to which a replay redirects tasks. */
 export interface Destination {
@@ -82,10 +82,18 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     const tasks = await Promise.all(
       letters.map(({ task }) => (task === undefined ? undefined : deps.tasks.find(task))),
     );
-    const opened = new Map<string, Pick<PlannedLetter, 'body' | 'isEdited' | 'message'> & { problems: readonly string[] }>();
+    const opened = new Map<
+      string,
+      Pick<PlannedLetter, 'body' | 'isEdited' | 'message'> & { problems: readonly string[] }
+    >();
     // Inputs are checked one at a time, because each may have to be loaded from the blob store.
     await readBodies(deps, letters, async ({ letter, body, edited, message }) => {
-      opened.set(letter.id, { body, isEdited: edited !== undefined, message, problems: await problemsOf(letter, body) });
+      opened.set(letter.id, {
+        body,
+        isEdited: edited !== undefined,
+        message,
+        problems: await problemsOf(letter, body),
+      });
     });
     return Promise.all(
       letters.map(async (letter, i): Promise<PlannedLetter> => {
@@ -119,4 +127,3 @@ async function hasBegunWorkflow({ workflows }: LetterDeps, id: string): Promise<
   // Format 1 records no version.
   return history.codeVersion !== undefined || Object.keys(history.doing).length > 0;
 }
-

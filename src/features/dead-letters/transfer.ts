@@ -10,9 +10,9 @@ import { validate } from '../../base/validation/validate.js';
 import { needQueues } from '../tasks/dispatch/agent-queues.js';
 import { type DeadLetter, type ExportedLetter, exportedLetter, type LetterEdit } from './contract.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
+import { withInput, withoutLargeInput } from './large-input.js';
 import { letterMessage } from './letter.js';
 import { keyOf } from './store.js';
-import { withInput, withoutLargeInput } from './large-input.js';
 
 /**
  * Writes each dead letter with its body, awaiting each `write`. Dead tasks come first, a page at a time, then the

@@ -8,6 +8,7 @@ import type { Instance } from '../instance.js';
 import { TaskHandle } from '../tasks/client.js';
 import { OrderKeyFull } from '../tasks/errors.js';
 import { MAX_PER_ORDER_KEY } from '../tasks/rules/order.js';
+import { InputNotMovable } from '../values/errors.js';
 import type { Schedule, ScheduleSpec } from './contract.js';
 import { ScheduleExists, ScheduleNotFound } from './errors.js';
 import { prepareScheduled, scheduleDigest, scheduledBudget, toSchedule, validateSchedule } from './prepare.js';
@@ -133,7 +134,7 @@ export class Schedules {
   }
 
   get #limits() {
-    return { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD };
+    return { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
   }
 }
 

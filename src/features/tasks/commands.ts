@@ -27,6 +27,7 @@ import { roundOfApproval } from '../budgets/rules.js';
 import type { BudgetStore } from '../budgets/store.js';
 import type { Emitter } from '../emitter.js';
 import type { Partitioning } from '../stores.js';
+import type { Values } from '../values/values.js';
 import { checkApprovalData } from './approvals/data.js';
 import { applyAnswer } from './budget/answer.js';
 import { cancelledText } from './cancellation/rules.js';
@@ -42,6 +43,7 @@ import {
   TreeCancelled,
   UnknownDependency,
 } from './errors.js';
+import { withInputOffloaded } from './large-input.js';
 import { checkLabels, inherit, withTenant } from './lineage.js';
 import type { Outcomes } from './outcomes.js';
 import { originOfParent } from './parent.js';
@@ -72,8 +74,6 @@ import type {
   SubmitContext,
 } from './store-types.js';
 import { withoutDebounce } from './unique.js';
-import type { Values } from '../values/values.js';
-import { withInputOffloaded } from './large-input.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {

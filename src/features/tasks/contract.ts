@@ -230,7 +230,8 @@ export const taskMessage = z.looseObject({
   id: taskId.optional().meta({ description: 'Default: the AMQP property message_id.' }),
   ...taskFields,
   parameters_blob: inputRef.optional().meta({
-    description: 'Set if the input is too large for a message. `parameters` is then null; GET /api/v1/tasks/{id} returns it.',
+    description:
+      'Set if the input is too large for a message. `parameters` is then null; GET /api/v1/tasks/{id} returns it.',
   }),
   limits: limitList(limitKeyWithWeight).optional(),
   constraints: constraints.loose().optional(),
@@ -345,7 +346,9 @@ export const task = z.strictObject({
   after: z.array(z.strictObject({ task: z.string(), on_failure: failureRule })),
   schedule: scheduled.optional().meta(ofSchedule),
   parameters: json.optional(),
-  parameters_blob: inputRef.optional().meta({ description: 'Replaces a large input that was not loaded, as in lists.' }),
+  parameters_blob: inputRef
+    .optional()
+    .meta({ description: 'Replaces a large input that was not loaded, as in lists.' }),
   progress: z.strictObject({ fraction: z.number(), note: z.string().optional() }).optional(),
   result: json.optional(),
   result_blob: valueRef.optional().meta({ description: 'Replaces a large result that was not loaded, as in lists.' }),

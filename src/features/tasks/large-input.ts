@@ -8,6 +8,8 @@ import type { TaskMessage } from './contract.js';
 import { inputDigest, type Limits, oversize } from './prepare.js';
 import type { NewTask } from './store-types.js';
 
+const RETRY_MS = 2000;
+
 /** Moves the input of an oversized task to the blob store. Rejects with PAYLOAD_TOO_LARGE, or an error of that store. */
 export async function withInputOffloaded<Task extends Pick<NewTask, 'id' | 'body' | 'lineage' | 'unique'>>(
   { values, limits }: { readonly values: Values; readonly limits: Limits },
@@ -35,6 +37,7 @@ export async function withInputLoaded(values: Values, id: string, message: TaskM
   try {
     return await values.load(message);
   } catch (error) {
-    throw propertyOf(error, 'retryable') === true ? InputUnavailable(id, errorMessage(error)) : error;
+    if (propertyOf(error, 'retryable') !== true) throw error;
+    throw InputUnavailable(id, errorMessage(error), { details: { retry_after_ms: RETRY_MS } });
   }
 }

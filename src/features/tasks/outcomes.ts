@@ -5,15 +5,15 @@ import { InFlightMap } from '../../base/async/in-flight-map.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground, repeat, type Service } from '../../base/async/service.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { propertyOf } from '../../base/errors/record.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../emitter.js';
+import type { Values } from '../values/values.js';
 import type { TaskOutcome } from './contract.js';
 import { TaskNotFound } from './errors.js';
 import type { TaskBackup } from './recovery/backup.js';
 import type { TaskStore } from './store.js';
 import type { RunOutcome, StoreNotice } from './store-types.js';
-import type { Values } from '../values/values.js';
-import { propertyOf } from '../../base/errors/record.js';
 
 const POLL_MS = 2000;
 /**

@@ -28,13 +28,18 @@ import { claimOf } from './unique.js';
 export interface Limits {
   /** The maximum size of a message body without its lineage, in bytes. */
   readonly maxPayload: number;
+  /** The error for a larger message. Default: the general PAYLOAD_TOO_LARGE. */
+  readonly tooLarge?: (what: string, bytes: number, limit: number) => Error;
 }
 
 /** For a task that was accepted before, or whose input may still move to the blob store. */
 export const NO_LIMITS: Limits = { maxPayload: Number.POSITIVE_INFINITY };
 
 /** The size of a task that counts towards `maxPayload` if it exceeds that limit, and otherwise undefined. */
-export function oversize({ body, lineage }: Pick<NewTask, 'body' | 'lineage'>, { maxPayload }: Limits): number | undefined {
+export function oversize(
+  { body, lineage }: Pick<NewTask, 'body' | 'lineage'>,
+  { maxPayload }: Limits,
+): number | undefined {
   if (!exceeds(body, maxPayload)) return undefined;
   const bytes = Buffer.byteLength(body) - exemptBytes(lineage);
   return bytes > maxPayload ? bytes : undefined;
@@ -70,7 +75,7 @@ function toNewTask(
   const body = stringify(message, `The task '${id}'`);
   const lineage = lineageOf(spec);
   const bytes = oversize({ body, lineage }, limits);
-  if (bytes !== undefined) throw PayloadTooLarge(`Task '${id}'`, bytes, limits.maxPayload);
+  if (bytes !== undefined) throw (limits.tooLarge ?? PayloadTooLarge)(`Task '${id}'`, bytes, limits.maxPayload);
   const task: { -readonly [Field in keyof NewTask]: NewTask[Field] } = {
     id,
     capability: spec.capability,
@@ -139,7 +144,10 @@ export function isSameTask(stored: string, again: NewTask): boolean {
   const fields = Object.keys(taskMessage.shape).filter(
     (name) => !NOT_COMPARED.includes(name) && (name !== 'event_source' || known.event_source !== undefined),
   );
-  return inputDigest(known) === inputDigest(given) && fields.every((name) => canonical(known[name]) === canonical(given[name]));
+  return (
+    inputDigest(known) === inputDigest(given) &&
+    fields.every((name) => canonical(known[name]) === canonical(given[name]))
+  );
 }
 
 /**

@@ -8,6 +8,7 @@ import { validate } from '../../base/validation/validate.js';
 import { checkBudgetTerms } from '../budgets/open.js';
 import type { Instance } from '../instance.js';
 import { prepareTask } from '../tasks/prepare.js';
+import { InputNotMovable } from '../values/errors.js';
 import { type Trigger, type TriggerSpec, triggerName, triggerSpec } from './contract.js';
 import { TriggerNotFound } from './errors.js';
 import { rulesOf } from './health-check.js';
@@ -40,7 +41,7 @@ export class Triggers {
     const problem = 'url' in when ? urlProblem(when.url, rulesOf(config, isLocal)) : undefined;
     if (problem !== undefined) throw InvalidInput('The trigger', `url: ${problem}`);
     checkBudgetTerms(task);
-    const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
+    const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
     prepareTask('trigger', task, `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`, limits);
     for (;;) {
       const all = await ports.triggers.list();

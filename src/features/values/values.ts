@@ -7,8 +7,8 @@ import { propertyOf } from '../../base/errors/record.js';
 import { exceeds } from '../../base/json/encode.js';
 import type { Config } from '../../base/process/config.js';
 import type { Clock } from '../../base/time/clock.js';
+import type { Blobs } from '../blobs/blobs.js';
 import type { Emitter } from '../emitter.js';
-import type { Instance } from '../instance.js';
 import type { ValueRef } from './contract.js';
 import { ValueTooLarge } from './errors.js';
 
@@ -16,7 +16,6 @@ import { ValueTooLarge } from './errors.js';
 const FIELDS = ['parameters', 'result', 'output', 'types', 'data'].map((name) => [name, `${name}_blob`] as const);
 
 type Fields = Record<string, unknown>;
-type Blobs = Instance['blobs'];
 
 /** The total size of the values that a record refers to. */
 export function blobBytes(record: object): number {

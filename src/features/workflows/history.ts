@@ -3,8 +3,8 @@
 // Times in entries are Unix times in ms by the clock of the task store, so that they are comparable with the end times
 // of tasks and votes.
 import type { ErrorRecord } from '../../base/errors/record.js';
-import type { RecordedDecision, StateData, StepKind } from './contract.js';
 import type { ValueRef } from '../values/contract.js';
+import type { RecordedDecision, StateData, StepKind } from './contract.js';
 
 /** What an approval covers. A decision is valid only while the code makes the same request. */
 export interface Asked {

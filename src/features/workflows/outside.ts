@@ -9,11 +9,11 @@ import type { HistoryRecorder } from '../tasks/commands.js';
 import type { Task, TaskReason } from '../tasks/contract.js';
 import { EVENT, INBOX } from '../tasks/rules/reserved-keys.js';
 import { isFinalState } from '../tasks/rules/states.js';
+import { findRoot } from '../tasks/views/list.js';
 import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
 import { adopt, writeOwn } from './ownership.js';
 import { MAX_HISTORY, type StoredWorkflow } from './store.js';
-import { findRoot } from '../tasks/views/list.js';
 
 /** If the sender fails between storing a message and waking the task, a manager wakes the task after this time. */
 export const WAKE_MS = 5000;

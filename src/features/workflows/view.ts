@@ -172,8 +172,19 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
       if (isInternal(entry.name)) return undefined;
       const { kind, name, task, agent, attempts, state, decision, asked, ms, output_blob } = entry;
       const error = entry.error && redactError(entry.error);
-      const output = kind === 'step' && error === undefined && output_blob === undefined ? (entry.output ?? null) : entry.output;
-      const fields = { task, agent, attempts, output, output_blob, error, state, question: asked?.question, risk: asked?.risk };
+      const output =
+        kind === 'step' && error === undefined && output_blob === undefined ? (entry.output ?? null) : entry.output;
+      const fields = {
+        task,
+        agent,
+        attempts,
+        output,
+        output_blob,
+        error,
+        state,
+        question: asked?.question,
+        risk: asked?.risk,
+      };
       const given = Object.entries({ ...fields, decision, duration_ms: ms }).filter(([, value]) => value !== undefined);
       return { number, kind, at: isoTime(entry.at ?? at), name, ...Object.fromEntries(given) };
     }

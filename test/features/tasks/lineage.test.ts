@@ -225,7 +225,7 @@ it('does not count labels and ancestors towards the size of a task', async () =>
   const runOf = async (parameters: number) =>
     (await client.run({ labels: many, tasks: [{ capability: 'top', parameters }] })).tasks[0]!;
   expect(await result(await runOf(max - 250))).toBe(max - 250);
-  await expect(client.submit('measure', 'x'.repeat(max), { labels })).rejects.toMatchObject({
-    code: 'PAYLOAD_TOO_LARGE',
-  });
+  await client.submit('measure', 'x'.repeat(max), { labels });
+  const measured = await client.tasks({ capability: 'measure' });
+  expect(measured.map((task) => task.parameters_blob?.size).sort()).toEqual([max + 2, undefined]);
 });

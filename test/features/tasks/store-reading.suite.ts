@@ -76,6 +76,18 @@ function testWatching(stage: () => Stage): void {
       expect(await stage().store.watch('s', 'client-1')).toHaveProperty('output', JSON.parse(output));
     });
 
+    it('keeps the reference to a result apart from the result', async () => {
+      const owner = await stage().listen('client-1');
+      const ref = { blob: 'store/s/name', size: 5, sha256: 'ab' };
+      await stage().submit('s');
+      await stage().run('s', { do: 'complete', output: JSON.stringify(ref), isBlob: true });
+      expect(await owner.hear(1)).toEqual([
+        { kind: 'ended', id: 's', status: 'completed', attempt: 1, agent: 'ann-1', output_blob: ref },
+      ]);
+      const { result, result_blob } = (await stage().store.find('s'))!;
+      expect([result, result_blob]).toEqual([undefined, ref]);
+    });
+
     it('notifies the agent whose task is cancelled', async () => {
       const agent = await stage().listen('ann-1');
       await stage().submit('s');

@@ -56,9 +56,7 @@ async function show(output: Output, client: Client, id: string, timedOut: boolea
   const tasks = await client.tasks({ run: id, limit: state?.total ?? 1 });
   const results: Partial<Task>[] = [];
   if (output.json) for (const task of tasks) results.push(await client.instance.values.load(short(task)));
-  output.result({ run: state, ...(timedOut ? { timed_out: true } : {}), tasks: results }, () =>
-    runText(state, tasks),
-  );
+  output.result({ run: state, ...(timedOut ? { timed_out: true } : {}), tasks: results }, () => runText(state, tasks));
 }
 
 export function runText(state: Run | undefined, tasks: readonly Task[]): string[] {

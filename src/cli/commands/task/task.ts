@@ -21,6 +21,7 @@ import { MAX_READY, readyForWork } from '../../../features/tasks/views/ready.js'
 import { summarize } from '../../../features/tasks/views/runs.js';
 import { MAX_ROWS, readWaterfall } from '../../../features/tasks/views/waterfall.js';
 import { explain } from '../../../features/tasks/views/why.js';
+import { blobText, MAX_SHOWN_BYTES } from '../../../features/values/rules.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { cancelRun } from '../../../operations/runs.js';
 import { approveTask, cancelTask, cancelTree, isRun, refuseTask } from '../../../operations/tasks.js';
@@ -34,7 +35,6 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { runText, short } from '../run/run.js';
-import { blobText, MAX_SHOWN_BYTES } from '../../../features/values/rules.js';
 
 type Args = readonly (string | undefined)[];
 const MAX_TRACE_ROWS = 200;

@@ -4,6 +4,7 @@ import { redactPayload } from '../../../base/telemetry/redact.js';
 import type { Client } from '../../../client/client.js';
 import { abbreviateDigests, durationSince } from '../../../features/tasks/rules/why-snapshot.js';
 import { readPaths } from '../../../features/tasks/tree-view/paths.js';
+import { blobText } from '../../../features/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../../../features/workflows/contract.js';
 import { decisionText } from '../../../features/workflows/decision-text.js';
 import { startable } from '../../../features/workflows/rules.js';
@@ -28,7 +29,6 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
-import { blobText } from '../../../features/values/rules.js';
 
 type Args = readonly (string | undefined)[];
 

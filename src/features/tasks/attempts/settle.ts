@@ -8,11 +8,13 @@ import { reportFailure } from '../../../base/async/service.js';
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { adviceOf, causesOf, type RetryAdvice } from '../../../base/errors/retry-advice.js';
 import { agentOf } from '../../../base/instances.js';
+import { splitTaskId } from '../../../base/names.js';
 import { redactError } from '../../../base/telemetry/redact.js';
 import type { Clock, Random } from '../../../base/time/clock.js';
 import type { MusterEvents } from '../../catalog.js';
 import type { Emitter } from '../../emitter.js';
 import type { LimitStore } from '../../limits/store.js';
+import type { Values } from '../../values/values.js';
 import type { TaskCommands } from '../commands.js';
 import type { TaskMessage } from '../contract.js';
 import { inTree } from '../events.js';
@@ -21,8 +23,6 @@ import { type AttemptEnd, DEFERRING_CODES, policyOf, verdictOf } from '../rules/
 import type { TaskStore } from '../store.js';
 import type { SettleAnswer, Settlement, Verdict, WaitingTaskFilter } from '../store-types.js';
 import { pauseLimit } from './pause-limit.js';
-import type { Values } from '../../values/values.js';
-import { splitTaskId } from '../../../base/names.js';
 
 export interface SettleDeps {
   readonly tasks: TaskStore;
@@ -125,7 +125,9 @@ async function completeWithBlob(
   for (let tries = 1; ; tries++) {
     try {
       const ref = await values.offload(attempt.root ?? splitTaskId(attempt.id).run, output);
-      return ref === undefined ? { do: 'complete', output } : { do: 'complete', output: JSON.stringify(ref), isBlob: true };
+      return ref === undefined
+        ? { do: 'complete', output }
+        : { do: 'complete', output: JSON.stringify(ref), isBlob: true };
     } catch (error) {
       if (!attempt.shouldRetry(tries)) throw error;
       await reportAndWait(clock, emitter, 'settle', error);
