@@ -4,6 +4,7 @@
 
 import { MemoryBroker } from '../base/bus/memory/broker.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
+import { MemoryStreamTokenStore } from './access/memory-store.js';
 import { MemoryAuditStore, type RegistryView } from './audit/memory-store.js';
 import type { AuditStore } from './audit/store.js';
 import { MemoryAutonomyStore } from './autonomy/memory-store.js';
@@ -56,6 +57,7 @@ export class MemoryWorld {
   readonly sessions: MemorySessionStore;
   readonly graphs: MemoryGraphStore;
   readonly journal: MemoryJournal;
+  readonly streamTokens: MemoryStreamTokenStore;
   readonly blobIndex: MemoryBlobIndex;
   readonly blobStore = new MemoryBlobStore();
   readonly votes: MemoryVoteStore;
@@ -110,6 +112,7 @@ export class MemoryWorld {
     this.graphs = new MemoryGraphStore(this.clock, retention);
     this.blobIndex = new MemoryBlobIndex(this.clock);
     this.journal = new MemoryJournal(this.clock);
+    this.streamTokens = new MemoryStreamTokenStore(this.clock);
     this.votes = new MemoryVoteStore(this.clock, retention);
     this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
@@ -168,6 +171,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     sessions: world.sessions,
     graphs: world.graphs,
     journal: world.journal,
+    streamTokens: world.streamTokens,
     blobIndex: world.blobIndex,
     blobStore: world.blobStore,
     votes: world.votes,
