@@ -18,7 +18,7 @@ jest.setTimeout(120_000);
 let client: Client;
 const agents: { stop(): Promise<unknown> }[] = [];
 beforeEach(async () => {
-  client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+  client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', MUSTER_MAX_VALUE: 2_000_000 } });
 });
 afterEach(async () => {
   for (const each of agents.splice(0)) await each.stop();
@@ -165,7 +165,7 @@ it('rejects an oversized event', async () => {
   const flow = workflow('waits', (_, flow) => flow.event('go'));
   await offer(flow);
   const task = await client.submit(flow, {});
-  const { MUSTER_MAX_PAYLOAD: most } = client.instance.config;
+  const { MUSTER_MAX_VALUE: most } = client.instance.config;
   await expect(client.workflows.send(task, 'go', 'x'.repeat(most))).rejects.toMatchObject({
     code: 'PAYLOAD_TOO_LARGE',
   });
