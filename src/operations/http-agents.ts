@@ -11,6 +11,7 @@ import { gives, takes } from '../base/validation/named-schemas.js';
 import { amounts } from '../features/budgets/contract.js';
 import { lockMode, lockName } from '../features/locks/contract.js';
 import { type Operation, operation } from './operation.js';
+import { VALUE_ERRORS } from '../features/values/errors.js';
 
 const params = z.strictObject({ agent_id: name, task_id: taskId });
 
@@ -136,7 +137,7 @@ const dependencyResults = operation({
   input: z.strictObject({ token: z.coerce.number().int().min(0) }),
   output: dependencies,
   answer: 'The results of the completed dependencies, by key.',
-  errors: ERRORS,
+  errors: [...ERRORS, ...VALUE_ERRORS],
   ofAgent: ({ agent_id: id }) => id,
   run: ({ client }, given) => httpAgentsOf(client.instance).dependencies(attemptOf(given)),
 });

@@ -17,7 +17,7 @@ const ofTask = (kind: string) => (id: string) => {
 export const taskKeys = {
   task: key(ofTask('task'), 'hash; state, attempt, token, holder and times of one task; until retention ends'),
   body: key(ofTask('body'), 'string; the body of the task message, as submitted; with the task'),
-  outcome: key(ofTask('outcome'), 'string; JSON of output or error of a finished task; with the task'),
+  outcome: key(ofTask('outcome'), 'string; JSON of the output (or `output_blob`, its reference) or error of a finished task; with the task'),
   open: key(
     ofTask('open'),
     'set; what a task waits for: dependency keys, #approval and #order if blocked, task ids, #run:<id> and #approval:<key> if suspended; until the wait ends',
@@ -33,7 +33,7 @@ export const taskKeys = {
   ),
   once: key(
     ofTask('once'),
-    'hash; key -> JSON result of an effect that runs once across attempts, plus the approval requests of the handler and their answers; with the task',
+    'hash; key -> JSON result (or @ and its blob reference) of an effect that runs once across attempts, plus the approval requests of the handler and their answers; with the task',
   ),
   waiters: key(
     (target: string) => `waiters:${target}`,
@@ -201,6 +201,7 @@ export const TASK = defineHash('TASK', {
   asks: text('hq', 'number of the last handoff that requires acceptance, and the token of the requesting attempt'),
   due_at: time('du', 'ms when its message returns from the delay queues of RabbitMQ for the next attempt'),
   confirmed_due_at: time('dc', 'the due_at of the last such message that RabbitMQ confirmed'),
+  emitted: flag('em', '1: an attempt has stored chunks'),
   progress: number('pf', 'progress of its attempt, 0 to 1'),
   progress_note: text('pn', 'note that its attempt reported with the progress'),
   error: json('er', 'JSON of the error of its last failed attempt'),

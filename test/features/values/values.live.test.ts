@@ -63,7 +63,9 @@ it('passes large values over HTTP and to the CLI, and lists only their size', as
     // As after a lost response.
     expect(await ann.claim({ holding: [] })).toEqual([first]);
     expect((await ann.say('complete', first, { output: LARGE })).status).toBe(204);
-    expect(Object.values((await ann.say('dependencies', await ann.one())).body)).toEqual([{ first: LARGE }]);
+    const second = await ann.one();
+    const results = await http.ask(`GET /agents/ann/tasks/${second.id}/dependencies?token=${second.token}`);
+    expect(results.body).toEqual({ first: LARGE });
 
     const whole = { parameters: { text: LARGE }, result: LARGE };
     const sizes = { parameters_blob: { size: LARGE.length + 11 }, result_blob: { size: LARGE.length + 2 } };

@@ -1,5 +1,10 @@
 // Large values in memory, with small limits. Invariant: every reader receives the value that was written, whatever its
 // size, and the task store holds only a reference to one above its threshold.
+import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { resolve } from 'node:path';
+import { promisify } from 'node:util';
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { agent, capability, connect, type Offer, workflow } from 'muster';
@@ -29,7 +34,7 @@ afterEach(async () => {
   await client.close();
 });
 
-const offer = async (...offers: Offer[]) => running.push(await agent('ann', offers, { concurrency: 8 }).start(client));
+const offer = async (...offers: Offer[]) => running.push(await agent('ann', offers, { concurrency: 100 }).start(client));
 const blobs = () => (client.instance.ports.blobStore as MemoryBlobStore).blobs;
 const bytesOf = (value: unknown) => Buffer.byteLength(JSON.stringify(value));
 const final = (message: string) => Object.assign(new Error(message), { retryable: false });
@@ -77,14 +82,12 @@ it('gives every reader the value that was written', async () => {
     }),
   );
   const check = async (value: unknown): Promise<void> => {
-    made = 0;
     const first = { key: 'first', capability: 'echo', parameters: value as never };
     const { tasks } = await client.run({ tasks: [first, { capability: 'after', after: ['first'] }] });
     const [effect, steps] = await Promise.all([client.submit('effect', value), client.submit('steps', value)]);
     await client.workflows.send(steps, 'go', value);
     for (const task of [...tasks, effect]) expect(await client.result(task)).toEqual(value);
     expect(await client.result(steps)).toEqual([true, true, true]);
-    expect(made).toBe(2);
     expect(await client.task(tasks[0]!)).toMatchObject({ parameters: value, result: value });
 
     const stored = (await client.instance.ports.tasks.find(tasks[0]!))!;
@@ -95,7 +98,10 @@ it('gives every reader the value that was written', async () => {
     const sizes = (await timeline(steps.id)).flatMap((step) => step.output_blob?.size ?? []);
     expect(sizes).toEqual(bytes > THRESHOLD ? [bytes, bytes, bytes] : []);
   };
-  await fc.assert(fc.asyncProperty(values, check), { seed: 36, numRuns: 30, endOnFailure: true });
+  // Concurrently, since each sample waits for its retries.
+  const samples = fc.sample(values, { seed: 36, numRuns: 40 });
+  await Promise.all(samples.map(check));
+  expect(made).toBe(2 * samples.length);
 });
 
 it('keeps the types of a large step result and once() value', async () => {
@@ -175,6 +181,12 @@ it('gives compensation the large input and step result', async () => {
     (count) => count === 2,
   );
   expect(undone).toEqual([LARGE, `${LARGE}!`]);
+});
+
+it('prints the documented output of the example', async () => {
+  const [file, page] = ['examples/large-result.mjs', 'docs/guides/large-values.md'].map((path) => resolve(__dirname, '../../..', path));
+  const { stdout } = await promisify(execFile)(process.execPath, [file!], { env: { MUSTER_LOG_LEVEL: 'silent' }, cwd: tmpdir() });
+  for (const quoted of [readFileSync(file!, 'utf8'), stdout]) expect(readFileSync(page!, 'utf8')).toContain(`\n${quoted}\`\`\``);
 });
 
 describe('a dead letter with a large input', () => {
