@@ -10,8 +10,8 @@ import { isoTime } from '../base/time/clock.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import { amounts } from '../features/budgets/contract.js';
 import { lockMode, lockName } from '../features/locks/contract.js';
-import { type Operation, operation } from './operation.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
+import { type Operation, operation } from './operation.js';
 
 const params = z.strictObject({ agent_id: name, task_id: taskId });
 

@@ -17,7 +17,10 @@ const ofTask = (kind: string) => (id: string) => {
 export const taskKeys = {
   task: key(ofTask('task'), 'hash; state, attempt, token, holder and times of one task; until retention ends'),
   body: key(ofTask('body'), 'string; the body of the task message, as submitted; with the task'),
-  outcome: key(ofTask('outcome'), 'string; JSON of the output (or `output_blob`, its reference) or error of a finished task; with the task'),
+  outcome: key(
+    ofTask('outcome'),
+    'string; JSON of the output (or `output_blob`, its reference) or error of a finished task; with the task',
+  ),
   open: key(
     ofTask('open'),
     'set; what a task waits for: dependency keys, #approval and #order if blocked, task ids, #run:<id> and #approval:<key> if suspended; until the wait ends',

@@ -11,7 +11,13 @@ const stage = () => {
   const config = loadConfig({}, '/');
   return {
     world,
-    stores: { ...memoryStores(world), config, values: { load: async <T>(record: T) => record }, now: async () => clock.now(), broker: async () => 'ready' as const },
+    stores: {
+      ...memoryStores(world),
+      config,
+      values: { load: async <T>(record: T) => record },
+      now: async () => clock.now(),
+      broker: async () => 'ready' as const,
+    },
   };
 };
 

@@ -4,8 +4,8 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
-import { promisify } from 'node:util';
 import { Readable } from 'node:stream';
+import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { agent, capability, connect, type Offer, workflow } from 'muster';
 import { z } from 'zod';
@@ -34,7 +34,8 @@ afterEach(async () => {
   await client.close();
 });
 
-const offer = async (...offers: Offer[]) => running.push(await agent('ann', offers, { concurrency: 100 }).start(client));
+const offer = async (...offers: Offer[]) =>
+  running.push(await agent('ann', offers, { concurrency: 100 }).start(client));
 const blobs = () => (client.instance.ports.blobStore as MemoryBlobStore).blobs;
 const bytesOf = (value: unknown) => Buffer.byteLength(JSON.stringify(value));
 const final = (message: string) => Object.assign(new Error(message), { retryable: false });
@@ -184,9 +185,15 @@ it('gives compensation the large input and step result', async () => {
 });
 
 it('prints the documented output of the example', async () => {
-  const [file, page] = ['examples/large-result.mjs', 'docs/guides/large-values.md'].map((path) => resolve(__dirname, '../../..', path));
-  const { stdout } = await promisify(execFile)(process.execPath, [file!], { env: { MUSTER_LOG_LEVEL: 'silent' }, cwd: tmpdir() });
-  for (const quoted of [readFileSync(file!, 'utf8'), stdout]) expect(readFileSync(page!, 'utf8')).toContain(`\n${quoted}\`\`\``);
+  const [file, page] = ['examples/large-result.mjs', 'docs/guides/large-values.md'].map((path) =>
+    resolve(__dirname, '../../..', path),
+  );
+  const { stdout } = await promisify(execFile)(process.execPath, [file!], {
+    env: { MUSTER_LOG_LEVEL: 'silent' },
+    cwd: tmpdir(),
+  });
+  for (const quoted of [readFileSync(file!, 'utf8'), stdout])
+    expect(readFileSync(page!, 'utf8')).toContain(`\n${quoted}\`\`\``);
 });
 
 describe('a dead letter with a large input', () => {
