@@ -364,3 +364,16 @@ it.each(KINDS)('five consecutive failures open the breaker of an agent %s', asyn
   await fleet.until(ann.stop());
   await fleet.close();
 });
+
+it.each<Kind>(['with the SDK', 'over HTTP', 'with RabbitMQ alone'])(
+  'the large result of an agent %s goes to the blob store',
+  async (kind) => {
+    const fleet = await Fleet.open({ MUSTER_MAX_PAYLOAD: '1024' });
+    const ann = await fleet.start(kind);
+    const { id } = await fleet.until(fleet.client.submit(CAPABILITY));
+    await fleet.until((await fleet.until(ann.next())).complete('x'.repeat(2000)));
+    expect(await fleet.until(fleet.client.result(id))).toBe('x'.repeat(2000));
+    expect(await fleet.until(fleet.client.tasks())).toMatchObject([{ result_blob: { size: 2002 } }]);
+    await fleet.close();
+  },
+);

@@ -23,6 +23,7 @@ const settings = {
   MUSTER_LOG_LEVEL: 'silent',
 };
 const LARGE = 'x'.repeat(70_000);
+const RETRIED = { retry: { base_ms: 1 }, breaker: false } as const;
 
 let client: Client;
 const running: { stop(): Promise<unknown> }[] = [];
@@ -69,12 +70,12 @@ it('gives every reader the value that was written', async () => {
   await offer(
     echo,
     capability('after').handle(async (_, context) => (await context.dependencies()).first),
-    capability('effect', { retry: { base_ms: 1 } }).handle(async (input, context) => {
+    capability('effect', RETRIED).handle(async (input, context) => {
       const kept = await context.once('paid', () => make(input));
       if (context.attempt === 1) throw new Error('again');
       return kept;
     }),
-    workflow(capability('steps', { retry: { base_ms: 1 } }), async (input, flow) => {
+    workflow(capability('steps', RETRIED), async (input, flow) => {
       const seen = [await flow.step('code', () => make(input)), await flow.task('task', 'echo', input)];
       seen.push(await flow.event('go'));
       // A failed attempt leaves no cached history, so the next one reads these steps from the store.
@@ -108,7 +109,7 @@ it('gives every reader the value that was written', async () => {
 it('keeps the types of a large step result and once() value', async () => {
   const value = { text: LARGE, map: new Map([[1, 2n]]) };
   await offer(
-    workflow(capability('typed', { retry: { base_ms: 1 } }), async (_, flow) => {
+    workflow(capability('typed', RETRIED), async (_, flow) => {
       const seen = [await flow.step('step', () => value), await flow.context.once('once', () => value)];
       if (flow.context.attempt === 1) throw new Error('again');
       return seen.map(({ map }) => String(map.get(1)));
