@@ -374,6 +374,7 @@ it.each<Kind>(['with the SDK', 'over HTTP', 'with RabbitMQ alone'])(
     await fleet.until((await fleet.until(ann.next())).complete('x'.repeat(2000)));
     expect(await fleet.until(fleet.client.result(id))).toBe('x'.repeat(2000));
     expect(await fleet.until(fleet.client.tasks())).toMatchObject([{ result_blob: { size: 2002 } }]);
+    await fleet.until(ann.stop());
     await fleet.close();
   },
 );
