@@ -7,6 +7,7 @@ import { isoTime } from '../base/time/clock.js';
 import type { StoreReader } from '../features/stores.js';
 import type { Run } from '../features/tasks/contract.js';
 import type { RunSummary, Waterfall, WaterfallRow } from '../features/tasks/views/contract.js';
+import { MAX_SHOWN_BYTES } from '../features/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../features/workflows/contract.js';
 import { operations as runOperations } from '../operations/runs.js';
 import { operations as taskOperations } from '../operations/tasks.js';
@@ -75,7 +76,7 @@ async function responsesOf(runQuery: Query, run: string): Promise<Readonly<Recor
   let bytes = 0;
   for (const { id } of rows.slice(0, MAX_TASKS)) {
     const [task, why, workflow, threads] = await Promise.all([
-      runQuery('showTask', { task_id: id }),
+      runQuery('showTask', { task_id: id, max_bytes: MAX_SHOWN_BYTES }),
       runQuery('whyTask', { task_id: id }),
       stepsOf(runQuery, id),
       runQuery('listThreads', { task: id, limit: 5 }) as Promise<{
@@ -85,7 +86,7 @@ async function responsesOf(runQuery: Query, run: string): Promise<Readonly<Recor
     bytes += JSON.stringify([task, workflow]).length;
     if (bytes > MAX_BYTES) break;
     const taskPath = `/api/v1/tasks/${encodeURIComponent(id)}`;
-    answers[taskPath] = task;
+    answers[`${taskPath}?max_bytes=${MAX_SHOWN_BYTES}`] = task;
     answers[`${taskPath}/why`] = why;
     Object.assign(answers, workflow);
     answers[`/api/v1/collaboration/threads?task=${encodeURIComponent(id)}&limit=5`] = threads;

@@ -3,6 +3,7 @@ import type { PastAttempt } from '../features/tasks/contract.js';
 import { countedAttempt } from '../features/tasks/rules/attempt-count.js';
 import type { ShownTask, WhyAction, WhyAnswer } from '../features/tasks/views/contract.js';
 import type { ThreadRecord } from '../features/threads/contract.js';
+import { blobText, MAX_SHOWN_BYTES } from '../features/values/rules.js';
 import type { WorkflowState } from '../features/workflows/contract.js';
 import type { listMessages } from '../operations/threads.js';
 import {
@@ -34,7 +35,7 @@ interface TaskPanelProps {
 
 export function TaskPanel({ id, isBeside = false }: TaskPanelProps) {
   const path = `/api/v1/tasks/${encodeURIComponent(id)}`;
-  const task = useLoad<ShownTask>(path);
+  const task = useLoad<ShownTask>(`${path}?max_bytes=${MAX_SHOWN_BYTES}`);
   const why = useLoad<WhyAnswer>(`${path}/why`);
   const workflows = useWorkflow(id);
   const [workflow] = workflows.data?.items ?? [];
@@ -86,8 +87,10 @@ export function TaskPanel({ id, isBeside = false }: TaskPanelProps) {
                 <Failure error={found.error} isKnown={found.attempts.at(-1)?.error.message === found.error.message} />
               )}
               <Json label="Input" value={pattern === undefined ? found.parameters : pattern.input} />
+              {found.parameters_blob && <Code label="Input">{blobText(found.parameters_blob)}</Code>}
               <Json label="Pattern" value={pattern?.pattern} />
               <Json label="Result" value={found.result} />
+              {found.result_blob && <Code label="Result">{blobText(found.result_blob)}</Code>}
               <Messages task={found.id} />
               <Command>{`muster ${workflow === undefined ? 'task show' : 'workflow steps'} ${found.id}`}</Command>
             </>
