@@ -11,6 +11,7 @@ import { gives, takes } from '../base/validation/named-schemas.js';
 import { amounts } from '../features/budgets/contract.js';
 import { lockMode, lockName } from '../features/locks/contract.js';
 import { logLevel } from '../features/output/logs/contract.js';
+import { VALUE_ERRORS } from '../features/values/errors.js';
 import { type Operation, operation } from './operation.js';
 
 const params = z.strictObject({ agent_id: name, task_id: taskId });
@@ -158,7 +159,7 @@ const dependencyResults = operation({
   input: z.strictObject({ token: z.coerce.number().int().min(0) }),
   output: dependencies,
   answer: 'The results of the completed dependencies, by key.',
-  errors: ERRORS,
+  errors: [...ERRORS, ...VALUE_ERRORS],
   ofAgent: ({ agent_id: id }) => id,
   run: ({ client }, given) => httpAgentsOf(client.instance).dependencies(attemptOf(given)),
 });
@@ -183,8 +184,13 @@ export const operations = [
   report('extend', 'extendAttempt', 'Extend the time limit of an attempt', extension, (agents, attempt, given) =>
     agents.extend(attempt, given.seconds * 1000),
   ),
-  report('complete', 'completeTask', 'Complete a task with its result', completion, (agents, attempt, { output }) =>
-    agents.complete(attempt, output),
+  report(
+    'complete',
+    'completeTask',
+    'Complete a task with its result',
+    completion,
+    (agents, attempt, { output }) => agents.complete(attempt, output),
+    { carriesValues: true },
   ),
   report(
     'fail',
@@ -263,7 +269,7 @@ function report<B extends z.ZodType<Fence>>(
     given: z.output<B>,
     signal: AbortSignal | undefined,
   ) => Promise<unknown>,
-  { errors = [], ...more }: Partial<Pick<Operation, 'output' | 'answer' | 'errors'>> = {},
+  { errors = [], ...more }: Partial<Pick<Operation, 'output' | 'answer' | 'errors' | 'carriesValues'>> = {},
 ): Operation {
   return {
     id,

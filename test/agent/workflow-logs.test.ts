@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { capability, type Flow, workflow } from 'muster';
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
-import { delay, final, HOUR, offer, outcome, start, stopAgents, useManualWorld, world } from './manual-workflows.js';
+import { delay, final, offer, outcome, start, stopAgents, useManualWorld, world } from './manual-workflows.js';
 
 useManualWorld();
 
@@ -12,20 +12,20 @@ async function logsOf(id: string, tree = false): Promise<string[]> {
   return lines;
 }
 
-const echo = capability('echo').handle(() => delay(HOUR));
+const echo = capability('echo').handle(() => delay(10_000));
 const KINDS = ['quick', 'slow', 'sleep', 'task', 'retried'] as const;
 
 it('logs each line once, across suspensions, parallel branches and retries of steps', async () => {
   const failed = new Set<string>();
   const begin = (flow: Flow, kind: (typeof KINDS)[number], name: string): Promise<unknown> => {
-    if (kind === 'sleep') return flow.sleep(name, HOUR);
+    if (kind === 'sleep') return flow.sleep(name, 20_000);
     if (kind === 'task') return flow.task(name, 'echo', {});
     const act = async (key: string) => {
       if (kind === 'retried' && !failed.has(key) && failed.add(key)) throw new Error('busy');
       flow.context.log.info(`in ${name}`);
       if (kind === 'slow') await delay(10_000);
     };
-    return flow.step(name, act, { retry: { base_ms: HOUR, cap_ms: HOUR } });
+    return flow.step(name, act, { retry: { base_ms: 20_000, cap_ms: 20_000 } });
   };
   const code = async (input: unknown, flow: Flow) => {
     const { log } = flow.context;
@@ -85,7 +85,7 @@ it('repeats only the interrupted step on another agent', async () => {
     log.info('after first');
     await flow.step('long', () => {
       log.info(`try ${attempt}`);
-      return delay(HOUR);
+      return delay(120_000);
     });
   });
   await offer(logged);
@@ -105,7 +105,7 @@ it('logs only the undo functions during compensation', async () => {
   };
   await offer(workflow('logged', code));
   const id = await start('logged');
-  await world.advance(HOUR);
+  await world.advance(60_000);
   expect(await logsOf(id, true)).toEqual(['booking', 'unbooked']);
 });
 

@@ -31,6 +31,7 @@ const FEATURES = [
   'declarations',
   'journal',
   'blobs',
+  'values',
   'events',
   'breakers',
   'registry',

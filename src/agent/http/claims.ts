@@ -16,7 +16,7 @@ import { ClaimReplaced } from '../../features/tasks/errors.js';
 import { restoreAgentQueues } from '../intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../intake/round-robin.js';
 import type { HttpBudgets } from './budget.js';
-import { type HttpTask, toHttpTask } from './claimed-task.js';
+import { deliverable, type HttpTask } from './claimed-task.js';
 import { HttpOpenCapabilities } from './open-capabilities.js';
 import { discardEarlierChunks } from './output.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
@@ -202,7 +202,8 @@ export class HttpClaims {
     for (const task of found)
       if (task && task.grant.attempt > 1) await discardEarlierChunks(this.#instance, task.grant);
     const admitted = await Promise.all(found.map((task) => task && this.#budgets.admits(holder, task)));
-    return found.flatMap((task, i) => (admitted[i] === true ? toHttpTask(task!) : []));
+    const delivered = found.map((task, i) => (admitted[i] ? deliverable(this.#instance, holder, task!) : undefined));
+    return (await Promise.all(delivered)).filter((task) => task !== undefined);
   }
 
   /** Kept across polls. If every poll started with the highest priority class, the lowest class would starve. */
