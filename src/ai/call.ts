@@ -1,13 +1,30 @@
-// What happens inside the step of a model call. model.ts records the result, and retries the step if this throws.
+// What happens inside the step of a model call: choose a model, reserve, send, settle, and try another model if needed.
+// model.ts records the result, so a replay never chooses again, and retries the step if this throws.
+//
+// Invariant: each request that a provider has accepted is settled exactly once, and every other reservation is released.
 import type { Context } from '../agent/attempt/context.js';
+import { propertyOf } from '../base/errors/record.js';
+import { adviceOf } from '../base/errors/retry-advice.js';
+import type { Amounts } from '../features/budgets/contract.js';
+import { spentError } from '../features/budgets/rules.js';
+import { NO_BUDGET } from '../features/budgets/store.js';
+import { MAX_MODEL_NAME } from '../features/costs/contract.js';
+import { addAmounts } from '../features/costs/rules.js';
+import type { Instance } from '../features/instance.js';
+import type { CallOutcome, ChoiceReason } from '../features/models/contract.js';
+import { Account } from './account.js';
+import { type Answers, isComplete, type Paid } from './cache.js';
+import { type CallOptions, type Candidate, candidatesOf, type Models } from './candidates.js';
+import { choose, type Miss } from './choice.js';
+import { inModelSpan, tagUsage } from './model-span.js';
+import { type Pricing, tierIn } from './prices.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
+import { guarded, isUnavailable, receivedBefore } from './provider.js';
+import { amountsOf, pricingUnder, type Quote, quoter } from './quote.js';
+import { type Tokens, tokensOf } from './tokens.js';
+import { isValid } from './validity.js';
 
-/** The first argument of ai.model(). */
-export type Models<M extends Model = Model> = M;
-
-/** The options of ai.model() that apply inside the step. */
-export type CallOptions = Record<never, never>;
-export const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {};
+export { CALL_OPTIONS, type CallOptions, type Models, modelsOf } from './candidates.js';
 
 export interface ModelCall {
   /** Of a task or of a request. */
@@ -23,18 +40,191 @@ export interface ModelCall {
   send(model: Model, request: ModelRequest): Promise<Answer>;
 }
 
+/** A model that was asked. */
+export interface Try {
+  readonly model: string;
+  readonly reason: ChoiceReason;
+  readonly outcome: CallOutcome;
+}
+
 /** Recorded in the step, so further fields must be JSON. */
 export interface CallResult {
   readonly provider: string;
   readonly model: string;
+  readonly reason: ChoiceReason;
   readonly answer: Answer;
+  /** Of `answer`. */
+  readonly tokens: Tokens;
+  /** Of all tries. `usd` omits models whose price is unknown. */
+  readonly cost: Amounts;
+  /** Set if the answer came from the cache: what it had cost. */
+  readonly saved?: Amounts;
+  /** Set if several models were asked. */
+  readonly tries?: readonly Try[];
 }
 
-/** Checks the arguments of ai.model(), and returns the models that a call may use, in order. */
-export function modelsOf(models: Models, _options: CallOptions): readonly Model[] {
-  return [models];
+/** A candidate that was chosen, with its terms. */
+interface Chosen extends Candidate, Quote {
+  readonly index: number;
+  readonly reason: ChoiceReason;
+  readonly pricing: Pricing | undefined;
 }
 
-export async function callModel({ models: model, request, send }: ModelCall): Promise<CallResult> {
-  return { provider: model.provider, model: model.modelId, answer: await send(model, request) };
+interface Answered extends Paid {
+  readonly outcome: Extract<CallOutcome, 'answered' | 'cached' | 'invalid'>;
+}
+
+export const callModel = (call: ModelCall): Promise<CallResult> => new Call(call).run();
+
+const nameOf = ({ modelId }: Model): string => modelId.slice(0, MAX_MODEL_NAME) || 'unnamed';
+
+class Call {
+  readonly #call: ModelCall;
+  readonly #instance: Instance;
+  readonly #account: Account | undefined;
+  readonly #candidates: readonly Candidate[];
+  readonly #quote: ReturnType<typeof quoter>;
+  readonly #cache: Answers | undefined;
+  /** Set if an invalid answer may be escalated. */
+  readonly #rejects: Answers | undefined;
+  readonly #mayEscalate: boolean;
+  readonly #misses: Miss[] = [];
+  readonly #tries: Try[] = [];
+  #cost: Amounts = {};
+
+  constructor(call: ModelCall) {
+    const { context, models, options, request } = call;
+    this.#call = call;
+    this.#instance = context.client.instance;
+    this.#account = Account.of(context);
+    this.#candidates = candidatesOf(models, options);
+    this.#quote = quoter(request);
+    this.#cache = this.#account?.cache(request, options.cache);
+    const hasSchema = request.responseFormat?.type === 'json' || Boolean(request.tools?.length);
+    this.#mayEscalate = hasSchema && this.#candidates.length > 1;
+    this.#rejects = this.#mayEscalate ? this.#account?.rejects(request) : undefined;
+  }
+
+  async run(): Promise<CallResult> {
+    let errors: unknown[] = [];
+    let invalid: [Chosen, Answered] | undefined;
+    for (let chosen = await this.#choose(); chosen !== undefined; chosen = await this.#choose()) {
+      let answered: Answered | undefined;
+      try {
+        answered = await this.#ask(chosen);
+      } catch (error) {
+        if (this.#call.request.abortSignal?.aborted) throw error;
+        const mayFallBack = isUnavailable(error);
+        this.#record(chosen, mayFallBack ? 'unavailable' : 'failed');
+        if (!mayFallBack) throw error;
+        errors.push(error);
+      }
+      if (answered === undefined) continue;
+      this.#record(chosen, answered.outcome);
+      if (answered.outcome !== 'invalid') return this.#resultOf(chosen, answered);
+      [invalid, errors] = [[chosen, answered], []];
+    }
+    // The SDK reports an invalid answer that no stronger model could replace.
+    if (invalid !== undefined && errors.length === 0) return this.#resultOf(...invalid);
+    throw errors.find((error) => adviceOf(error, 0).retryable) ?? errors[0];
+  }
+
+  async #choose(): Promise<Chosen | undefined> {
+    const { prices, complexity = 'low' } = this.#call.options;
+    const budget = (await this.#account?.budget()) ?? NO_BUDGET;
+    const contenders = this.#candidates.map((candidate) => {
+      const pricing = pricingUnder(budget, candidate.model, prices, this.#instance.ports.clock.now());
+      return { ...candidate, pricing, ...this.#quote(budget, pricing) };
+    });
+    const choice = choose(contenders, complexity, this.#misses);
+    return choice && { ...contenders[choice.index]!, ...choice };
+  }
+
+  /** undefined: other calls have used the budget since the choice was made. */
+  async #ask(chosen: Chosen): Promise<Answered | undefined> {
+    const { model, cap } = chosen;
+    const cached = await this.#cache?.find(model);
+    if (cached !== undefined) {
+      await this.#account?.recordSavings(nameOf(model), cached.cost);
+      return { ...cached, outcome: 'cached' };
+    }
+    const rejected = await this.#rejects?.find(model);
+    if (rejected !== undefined) {
+      this.#cost = addAmounts(this.#cost, rejected.cost);
+      return { ...rejected, outcome: 'invalid' };
+    }
+
+    const paid = await this.#pay(chosen);
+    if (paid === undefined) return undefined;
+    const account = this.#account;
+    // The caller asked for no limit, and would not expect an incomplete answer.
+    if (cap !== undefined && account !== undefined && paid.answer.finishReason.unified === 'length')
+      throw spentError(account.root, await account.budget(), cap.uncapped);
+    const needsCheck = this.#mayEscalate || this.#cache !== undefined;
+    if (needsCheck && !isValid(this.#call.request, paid.answer)) {
+      await this.#rejects?.keep(model, paid);
+      return { ...paid, outcome: 'invalid' };
+    }
+    if (isComplete(paid.answer)) await this.#cache?.keep(model, paid);
+    return { ...paid, outcome: 'answered' };
+  }
+
+  async #pay(chosen: Chosen): Promise<Paid | undefined> {
+    const { model, reason, pricing, fit, amounts, cap } = chosen;
+    const request: ModelRequest = { ...this.#call.request, ...(cap && { maxOutputTokens: cap.tokens }) };
+    const { abortSignal: signal } = request;
+    const reservation = await this.#account?.reserve(amounts).catch((error) => {
+      if (fit === 'none' || propertyOf(error, 'code') !== 'BUDGET_SPENT') throw error;
+      return null;
+    });
+    if (reservation === null) return undefined;
+
+    let used: Omit<Paid, 'answer'> | undefined;
+    const measure = (received: Partial<Answer>): Omit<Paid, 'answer'> => {
+      const tokens = tokensOf(request, received);
+      used = {
+        tokens,
+        cost: amountsOf(tokens, pricing, tierIn(received.providerMetadata) ?? tierIn(request.providerOptions)),
+      };
+      tagUsage(received, tokens, used.cost);
+      return used;
+    };
+    const send = async (): Promise<Paid> => {
+      signal?.throwIfAborted();
+      const answer = await this.#call.send(model, request).catch((error) => {
+        // A provider charges for the prompt of an aborted request too.
+        const received = receivedBefore(error) ?? (signal?.aborted ? {} : undefined);
+        if (received !== undefined) measure(received);
+        throw error;
+      });
+      return { answer, ...measure(answer) };
+    };
+    try {
+      return await guarded(this.#instance, chosen, signal, () => inModelSpan(model, request, reason, send));
+    } finally {
+      this.#cost = addAmounts(this.#cost, used?.cost ?? {});
+      await (used === undefined ? reservation?.release() : reservation?.settle(used.cost, { model: nameOf(model) }));
+    }
+  }
+
+  #record({ index, model, reason }: Chosen, outcome: CallOutcome): void {
+    if (outcome === 'invalid' || outcome === 'unavailable') this.#misses.push({ index, outcome });
+    const done = { model: nameOf(model), reason, outcome };
+    this.#tries.push(done);
+    const { id, kind } = this.#call.context;
+    this.#instance.emitter.emit('model.called', { ...(kind === 'task' && { task: id }), ...done });
+  }
+
+  #resultOf({ model, reason }: Chosen, { answer, tokens, cost, outcome }: Answered): CallResult {
+    return {
+      provider: model.provider,
+      model: model.modelId,
+      reason,
+      answer,
+      tokens,
+      cost: this.#cost,
+      ...(outcome === 'cached' && { saved: cost }),
+      ...(this.#tries.length > 1 && { tries: this.#tries }),
+    };
+  }
 }

@@ -10,6 +10,7 @@ const CONTROL_CODES: readonly unknown[] = [
   'LEASE_LOST',
   'LOCK_LOST',
   'MODEL_CALL_FAILED',
+  'PRICE_UNKNOWN',
   'PROMPT_CHANGED',
   'SUSPENDED',
   'TREE_CANCELLED',

@@ -1,5 +1,8 @@
 // `muster/ai`: durable model calls and tool calls for the AI SDK. See docs/integrations/ai-sdk.md.
+export type { ModelEntry } from './candidates.js';
+export type { Complexity } from './choice.js';
 export { type Durable, durable } from './durable.js';
 export type { DurableModel, ModelOptions, ModelRecord } from './model.js';
+export type { Price } from './prices.js';
 export type { Model } from './protocol.js';
 export type { ToolApproval, ToolRecord, ToolsOptions } from './tools.js';

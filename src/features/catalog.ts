@@ -55,6 +55,8 @@ import { lockEvents } from './locks/events.js';
 import { lockKeys } from './locks/keys.js';
 import type * as lockMetrics from './locks/metrics.js';
 import * as modelErrors from './models/errors.js';
+import { modelEvents } from './models/events.js';
+import { modelKeys } from './models/keys.js';
 import * as outputErrors from './output/errors.js';
 import { outputKeys } from './output/keys.js';
 import { overviewEvents } from './overview/events.js';
@@ -106,12 +108,12 @@ const errors = [
   accessErrors,
   voteErrors,
   budgetErrors,
+  modelErrors,
   blobErrors,
   // Its other errors are variants of PAYLOAD_TOO_LARGE.
   { InputUnavailable },
   handoffErrors,
   graphErrors,
-  modelErrors,
   threadErrors,
   riskErrors,
   workflowErrors,
@@ -144,6 +146,7 @@ export const KEYS = {
   ...blobKeys,
   ...budgetKeys,
   ...costKeys,
+  ...modelKeys,
   ...graphKeys,
   ...threadKeys,
   ...throughputKeys,
@@ -187,6 +190,7 @@ export const EVENTS = {
   ...coordinationEvents,
   ...triggerEvents,
   ...costEvents,
+  ...modelEvents,
   ...budgetEvents,
   ...overviewEvents,
   ...generalEvents,
@@ -234,6 +238,7 @@ export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readon
     require('./triggers/metrics.js'),
     require('./costs/metrics.js'),
     require('./budgets/metrics.js'),
+    require('./models/metrics.js'),
     require('../base/telemetry/metrics.js'),
   ];
   return {

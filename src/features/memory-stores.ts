@@ -23,6 +23,7 @@ import type { Ports } from './instance.js';
 import { MemoryJournal } from './journal/memory-store.js';
 import { MemoryLimitStore } from './limits/memory-store.js';
 import { MemoryLockStore, MemoryLockWorld } from './locks/memory-store.js';
+import { MemoryAnswerCache } from './models/memory-store.js';
 import { MemoryOutputStore } from './output/memory-store.js';
 import { MemoryOverviewStore } from './overview/memory-store.js';
 import { MemoryAgentStore } from './registry/memory-store.js';
@@ -53,6 +54,7 @@ export class MemoryWorld {
   readonly breakers: MemoryBreakerWorld;
   readonly locks: MemoryLockWorld;
   readonly budgets = new MemoryBudgetStore();
+  readonly answers: MemoryAnswerCache;
   readonly letters: MemoryLetterWorld;
   readonly replays: MemoryReplayStore;
   readonly sessions: MemorySessionStore;
@@ -109,6 +111,7 @@ export class MemoryWorld {
       unplaced: (capability) => this.agents.unplacedOf(capability),
     });
     this.letters = new MemoryLetterWorld(this.tasks, this.clock);
+    this.answers = new MemoryAnswerCache(this.clock);
     this.replays = new MemoryReplayStore(this.clock);
     this.sessions = new MemorySessionStore(this.clock, this.agents, retention);
     this.graphs = new MemoryGraphStore(this.clock, retention);
@@ -169,6 +172,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     locks: new MemoryLockStore(world.locks),
     budgets: world.budgets,
     costs: world.budgets.costs,
+    answers: world.answers,
     output: world.output,
     letters: new MemoryDeadLetterStore(world.letters),
     replays: world.replays,

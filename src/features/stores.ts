@@ -22,6 +22,7 @@ import type { GraphStore } from './graphs/store.js';
 import type { Journal } from './journal/store.js';
 import type { LimitStore } from './limits/store.js';
 import type { LockStore } from './locks/store.js';
+import type { AnswerCache } from './models/store.js';
 import type { OutputStore } from './output/store.js';
 import type { OverviewStore } from './overview/store.js';
 import { RedisAgentStore } from './registry/redis-store.js';
@@ -74,6 +75,8 @@ export interface Stores {
   readonly workflows: WorkflowStore;
   readonly budgets: BudgetStore;
   readonly costs: CostStore;
+  /** Answers of language models. */
+  readonly answers: AnswerCache;
   /** Chunks and log lines. */
   readonly output: OutputStore;
   readonly threads: ThreadStore;
@@ -196,6 +199,10 @@ export function redisStores(connections: StoreConnections): Stores {
     blobIndex: atFirstUse(() => {
       const { RedisBlobIndex } = require('./blobs/redis-store.js') as typeof import('./blobs/redis-store.js');
       return new RedisBlobIndex(redis, keys);
+    }),
+    answers: atFirstUse(() => {
+      const { RedisAnswerCache } = require('./models/redis-store.js') as typeof import('./models/redis-store.js');
+      return new RedisAnswerCache(redis, keys);
     }),
     output: atFirstUse(() => {
       const { RedisOutputStore } = require('./output/redis-store.js') as typeof import('./output/redis-store.js');

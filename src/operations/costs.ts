@@ -11,7 +11,7 @@ export const showCosts = storeQuery({
   path: 'GET /api/v1/costs',
   command: 'cost',
   role: 'viewer',
-  summary: 'Sum reported usage by task, step, capability, label or day',
+  summary: 'Sum reported usage by task, step, capability, model, label or day',
   description: `Includes tasks without a budget. Totals by day are kept for ${KEPT_DAYS} days, and the costs of a tree for 30 days after its last report.`,
   input: costQuery,
   output: gives('CostReport', costReport),

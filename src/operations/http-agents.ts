@@ -9,6 +9,7 @@ import { name, taskId } from '../base/names.js';
 import { isoTime } from '../base/time/clock.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import { amounts } from '../features/budgets/contract.js';
+import { modelName } from '../features/costs/contract.js';
 import { lockMode, lockName } from '../features/locks/contract.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import { type Operation, operation } from './operation.js';
@@ -89,6 +90,7 @@ const spending = takes(
   'Spending',
   fence.extend({
     used: amounts.meta({ description: 'Amounts by unit, such as { "tokens": 1200, "usd": 0.03 }.' }),
+    model: modelName.optional(),
     key: z.string().min(1).max(100).optional().meta({
       description: 'Identifies this report within the attempt. If it is repeated within 15 minutes, it counts once.',
     }),
@@ -118,7 +120,11 @@ const reserved = gives(
 );
 const settlement = takes(
   'ReservationSettlement',
-  fence.extend({ key: reservationKey, used: amounts.meta({ description: 'The actual usage, by unit.' }) }),
+  fence.extend({
+    key: reservationKey,
+    used: amounts.meta({ description: 'The actual usage, by unit.' }),
+    model: modelName.optional(),
+  }),
 );
 const unreserve = takes('ReservationRelease', fence.extend({ key: reservationKey }));
 const left = gives(
@@ -199,7 +205,7 @@ export const operations = [
     'reportSpending',
     'Report the budget usage of an attempt',
     spending,
-    async (agents, attempt, { used, key }) => ({ left: await agents.spend(attempt, used, key) }),
+    async (agents, attempt, { used, model, key }) => ({ left: await agents.spend(attempt, { used, model }, key) }),
     { output: left, answer: 'The remaining budget.', errors: ['BUDGET_SPENT', 'SUSPENDED'] },
   ),
   report(
@@ -217,7 +223,9 @@ export const operations = [
     'settleReservation',
     'Replace a reservation with the actual usage',
     settlement,
-    async (agents, attempt, { key, used }) => ({ left: await agents.settleReservation(attempt, key, used) }),
+    async (agents, attempt, { key, used, model }) => ({
+      left: await agents.settleReservation(attempt, key, { used, model }),
+    }),
     { output: left, answer: 'The remaining budget.' },
   ),
   report('unreserve', 'releaseReservation', 'Give a reservation back', unreserve, (agents, attempt, { key }) =>

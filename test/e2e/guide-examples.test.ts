@@ -47,6 +47,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
   [
     ['autonomy', [['keeper', 'restart']]],
     ['breakers', [['cashier', 'charge']]],
+    ['models', [['critic', 'rate']]],
     ['provider-errors', [['writer', 'ask']]],
     ['retries', [['cashier', 'charge']]],
     [

@@ -430,7 +430,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     if (declined.by === undefined) await this.client.handoffs.closeExpired(this.id);
     return declined;
   };
-  readonly spend: Context['spend'] = (used) => this.#openBudget().spend(used);
+  readonly spend: Context['spend'] = (used, options) => this.#openBudget().spend(used, options);
   readonly reserve: Context['reserve'] = (amounts, options) => this.#openBudget().reserve(amounts, options);
   readonly handoffs: Context['handoffs'] = () => this.client.handoffs.list(this.id);
 

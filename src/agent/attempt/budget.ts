@@ -13,6 +13,7 @@ import { waitForRoom } from '../../features/budgets/reservations.js';
 import { asks, isExceeded, isSpent, leftOf, spentError } from '../../features/budgets/rules.js';
 import { spend } from '../../features/budgets/spend.js';
 import type { StoredBudget } from '../../features/budgets/store.js';
+import type { UsageOptions } from '../../features/costs/contract.js';
 import type { Spender } from '../../features/costs/rules.js';
 import type { Instance } from '../../features/instance.js';
 import { admit, isCompensating, recordStop } from '../../features/tasks/budget/gate.js';
@@ -87,11 +88,11 @@ export class AttemptBudget {
     return undefined;
   }
 
-  async spend(used: Amounts): Promise<Amounts> {
+  async spend(used: Amounts, options?: UsageOptions): Promise<Amounts> {
     const { instance, spender, isOver } = this.#deps;
     const section = this.#section;
     const wasTold = section.isTold;
-    const budget = await spend(instance, spender, used, { isOver });
+    const budget = await spend(instance, { ...spender, model: options?.model }, used, { isOver });
     section.isTold = isSpent(budget);
     // The work is paid for, so a budget that asks lets it finish. It stops only code that continues to spend.
     const mustStop = asks(budget) ? wasTold && section.isTold : isExceeded(budget);
@@ -143,18 +144,18 @@ export class AttemptBudget {
       isHeld = false;
     };
     let settled: Promise<Amounts> | undefined;
-    const settle = async (used: Amounts): Promise<Amounts> => {
+    const settle = async (used: Amounts, model: string | undefined): Promise<Amounts> => {
       // The usage has occurred, so it is recorded even after the attempt has ended.
       const options = { id: id.slice(attempt.id.length + 1), settles: id, isOver: () => instance.closed };
-      const budget = await spend(instance, spender, used, options);
+      const budget = await spend(instance, { ...spender, model }, used, options);
       this.#stored.delete(id);
       end();
       return leftOf(budget);
     };
     return {
       amounts: reserved,
-      settle: (used = reserved) => {
-        settled ??= settle(used).catch((error) => {
+      settle: (used = reserved, options = {}) => {
+        settled ??= settle(used, options.model).catch((error) => {
           settled = undefined;
           throw error;
         });

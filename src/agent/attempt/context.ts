@@ -10,6 +10,7 @@ import type { CapabilityContract } from '../../client/contract.js';
 import type { BreakerOptions } from '../../features/breakers/dependency-call.js';
 import type { Amounts, ReserveOptions } from '../../features/budgets/contract.js';
 import type { Reservation } from '../../features/budgets/reservations.js';
+import type { UsageOptions } from '../../features/costs/contract.js';
 import type { Emitter } from '../../features/emitter.js';
 import type { Handoff } from '../../features/handoffs/contract.js';
 import type { LockOptions } from '../../features/locks/client.js';
@@ -161,7 +162,7 @@ export interface Context {
    * then stop. A budget that asks for more suspends the task before its next step or report instead. Rejects with
    * NOT_SUPPORTED in a request.
    */
-  spend(this: void, used: Amounts): Promise<Amounts>;
+  spend(this: void, used: Amounts, options?: UsageOptions): Promise<Amounts>;
   /**
    * Sets aside the most that a call may cost, so that concurrent tasks cannot overshoot their budget. Waits while other
    * reservations are in the way. Rejects with BUDGET_SPENT if the amounts no longer fit, or with SUSPENDED if the

@@ -26,7 +26,7 @@ import { LeaseLost, TaskNotFound } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
 import { bindReturns, declareAgentQueues } from '../intake/agent-queues.js';
-import { HttpBudgets, type HttpReservation } from './budget.js';
+import { HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
 import type { HttpTask } from './claimed-task.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
@@ -169,8 +169,8 @@ export class HttpAgents {
    * Reports the task's usage, and resolves to its remaining budget. Rejects with BUDGET_SPENT, or with LEASE_LOST if the
    * attempt has ended. The usage is recorded in both cases.
    */
-  async spend(attempt: AttemptRef, used: Amounts, key?: string): Promise<Amounts> {
-    const report = await this.#budgets.record(await this.#ran(attempt), attempt.token, used, key);
+  async spend(attempt: AttemptRef, usage: HttpUsage, key?: string): Promise<Amounts> {
+    const report = await this.#budgets.record(await this.#ran(attempt), attempt.token, usage, key);
     return this.#budgets.enforce(await this.#held(attempt), report);
   }
 
@@ -180,8 +180,8 @@ export class HttpAgents {
   }
 
   /** Also accepted after the attempt has ended. Rejects with LEASE_LOST. */
-  async settleReservation(attempt: AttemptRef, key: string, used: Amounts): Promise<Amounts> {
-    return this.#budgets.settle(await this.#ran(attempt), attempt.token, key, used);
+  async settleReservation(attempt: AttemptRef, key: string, usage: HttpUsage): Promise<Amounts> {
+    return this.#budgets.settle(await this.#ran(attempt), attempt.token, key, usage);
   }
 
   /** Returns a task that this agent runs or has run, and may therefore report usage for. Throws LEASE_LOST. */

@@ -23,6 +23,11 @@ export interface HttpReservation {
   readonly waitMs: number;
 }
 
+export interface HttpUsage {
+  readonly used: Amounts;
+  readonly model?: string | undefined;
+}
+
 /** A recorded report of usage, and the budget after it. */
 interface Report {
   readonly id: string;
@@ -53,9 +58,9 @@ export class HttpBudgets {
     return !('end' in admission);
   }
 
-  async record(task: Task, token: number, used: Amounts, key?: string): Promise<Report> {
+  async record(task: Task, token: number, { used, model }: HttpUsage, key?: string): Promise<Report> {
     const id = `${token}:${key ?? this.#instance.ports.names.name(12)}`;
-    return { id, budget: await spend(this.#instance, spenderOf(task), used, { id }) };
+    return { id, budget: await spend(this.#instance, { ...spenderOf(task), model }, used, { id }) };
   }
 
   /** Resolves to the budget that remains after a report. Rejects with BUDGET_SPENT or SUSPENDED. */
@@ -91,9 +96,9 @@ export class HttpBudgets {
   }
 
   /** Resolves to the remaining budget. */
-  async settle(task: Task, token: number, key: string, used: Amounts): Promise<Amounts> {
+  async settle(task: Task, token: number, key: string, { used, model }: HttpUsage): Promise<Amounts> {
     const options = { id: `${token}:reserved:${key}`, settles: reservationId(task, token, key) };
-    return leftOf(await spend(this.#instance, spenderOf(task), used, options));
+    return leftOf(await spend(this.#instance, { ...spenderOf(task), model }, used, options));
   }
 
   release({ task, token }: LockingAttempt, key: string): Promise<void> {

@@ -13,6 +13,7 @@ export const OPTIONAL_PACKAGES = {
   'The MCP server': ['@modelcontextprotocol/server', '@modelcontextprotocol/node'],
   'Signing in with tokens of an identity provider': ['fast-jwt'],
   'Storing states of workflows in PostgreSQL': ['pg'],
+  'Looking up the prices of models': ['@pydantic/genai-prices'],
   'Sending log lines to Loki': ['pino-loki'],
   'Parsing JavaScript and TypeScript in the reference agents': ['@babel/parser'],
   'Sending traces': [

@@ -3,6 +3,7 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground } from '../../base/async/service.js';
 import { agentOf, keepsStoreConnection } from '../../base/instances.js';
 import { sleep } from '../../base/time/clock.js';
+import type { UsageOptions } from '../costs/contract.js';
 import { addAmounts } from '../costs/rules.js';
 import type { Instance } from '../instance.js';
 import type { Stores } from '../stores.js';
@@ -17,7 +18,7 @@ export interface Reservation {
    * Replaces the reservation with the actual usage, by default the reserved amounts. Resolves to the remaining budget.
    * Only the first call counts. The usage is recorded even if it exceeds the reservation, or the attempt has ended.
    */
-  settle(this: void, used?: Amounts): Promise<Amounts>;
+  settle(this: void, used?: Amounts, options?: UsageOptions): Promise<Amounts>;
   /** Gives the amounts back. Has no effect after settle(), so it can stand in a `finally` block. */
   release(this: void): Promise<void>;
 }

@@ -1,4 +1,4 @@
-// client.costs(): the usage that handlers reported, summed by task, step, capability, label or day.
+// client.costs(): the usage that handlers reported, summed by task, step, capability, model, label or day.
 import { z } from 'zod';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
@@ -8,7 +8,7 @@ import { dayOf } from './rules.js';
 
 export interface CostQuery {
   /** Default: 'capability'. 'task' needs `root`. */
-  readonly by?: 'task' | 'step' | 'capability' | 'day' | `label:${string}`;
+  readonly by?: 'task' | 'step' | 'capability' | 'model' | 'day' | `label:${string}`;
   /** Only the tree of this task or run. Any member of the tree will do. */
   readonly root?: { readonly id: string } | string;
   /** Only tasks with all these labels. null matches any value. */

@@ -1,4 +1,4 @@
-// Schemas of cost reports: the usage that handlers reported, summed by task, step, capability, label or day.
+// Schemas of cost reports: the usage that handlers reported, summed by task, step, capability, model, label or day.
 import { z } from 'zod';
 import { runId, show, taskId } from '../../base/names.js';
 import { many } from '../../base/paging.js';
@@ -8,16 +8,31 @@ export const MAX_GROUPS = 10_000;
 /** Sums by unit. Unlike a single report, a sum has no maximum. */
 export const cost = z.record(z.string(), z.number());
 
+export const MAX_MODEL_NAME = 200;
+export const modelName = z
+  .string()
+  .min(1)
+  .max(MAX_MODEL_NAME)
+  .meta({ description: 'The language model that was paid.' });
+
+export interface UsageOptions {
+  /** The language model that was paid, for costs by model. At most 200 characters. */
+  readonly model?: string | undefined;
+}
+
+const saved = cost.optional().meta({ description: 'What answers from the cache of model calls would have cost.' });
+
 const day = z.iso.date({ error: (issue) => `${show(issue.input)} is not a day, such as 2026-01-31` });
 
 export const costQuery = z.strictObject({
   by: z
     .string()
-    .regex(/^(task|step|capability|day|label:[\s\S]{1,64})$/, {
-      error: (issue) => `${show(issue.input)} is not a grouping: use task, step, capability, day or label:<name>`,
+    .regex(/^(task|step|capability|model|day|label:[\s\S]{1,64})$/, {
+      error: (issue) =>
+        `${show(issue.input)} is not a grouping: use task, step, capability, model, day or label:<name>`,
     })
     .default('capability')
-    .meta({ description: 'The grouping: task (needs `root`), step, capability, day, or label:<name>.' }),
+    .meta({ description: 'The grouping: task (needs `root`), step, capability, model, day, or label:<name>.' }),
   root: taskId.optional().meta({ description: 'Only the tree of this task or run. Any member of the tree will do.' }),
   label: many(z.string().min(1).max(321)).meta({
     description: 'Only tasks with this label: `name=value`, or `name` for any value. If repeated, all must match.',
@@ -41,15 +56,17 @@ export const costReport = z.strictObject({
   from: day.optional(),
   to: day.optional(),
   total: cost.meta({ description: 'The sum of `items`, `rest` and `omitted`.' }),
+  saved,
   items: z
     .array(
       z.strictObject({
         key: z.string().nullable().meta({
           description:
-            'The task id, step, capability, label value or day. null: tasks without a step or without the label.',
+            'The task id, step, capability, model, label value or day. null: usage without a step, a model or the label.',
         }),
         name: z.string().optional().meta({ description: 'For a task: its step, or else its capability.' }),
         cost,
+        saved,
       }),
     )
     .meta({ description: 'Days in order. Other groups with the most expensive first.' }),

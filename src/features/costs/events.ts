@@ -8,7 +8,9 @@ export const costEvents = {
     readonly capability: string;
     readonly step?: string | undefined;
     readonly labels?: Readonly<Record<string, string>> | undefined;
+    readonly model?: string | undefined;
     readonly used: Readonly<Record<string, number>>;
+    readonly saved?: Readonly<Record<string, number>> | undefined;
   }>({
     level: 'debug',
     message: (e) =>

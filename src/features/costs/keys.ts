@@ -5,7 +5,7 @@ import { key } from '../../base/redis/keys.js';
 export const costKeys = {
   taskCosts: key(
     (root: string) => `budget:costs:{${root}}`,
-    'hash per root; task id -> JSON of its usage by day, capability, step and labels; expires 30 days after the last charge',
+    'hash per root; task id -> JSON of its usage by day, capability, step, model and labels; expires 30 days after the last charge',
   ),
   spenders: key(
     (root: string) => `budget:spenders:{${root}}`,
@@ -13,11 +13,11 @@ export const costKeys = {
   ),
   dayCosts: key(
     (day: string) => `budget:day:${day}`,
-    'hash per day; JSON of capability, step and labels -> JSON of the usage; expires 91 days after the last charge',
+    'hash per day; JSON of capability, step, model and labels -> JSON of the usage; expires 91 days after the last charge',
   ),
   dayValues: key(
     (day: string) => `budget:day-values:${day}`,
-    'hash per day; the step names and label values of the day, and their number by dimension; expires 2 days after the last new row',
+    'hash per day; the step names, models and label values of the day, and their number by dimension; expires 2 days after the last new row',
   ),
   charge: key(
     (charge: string) => `budget:charge:${charge}`,

@@ -2,6 +2,7 @@
 import type { Amounts } from '../budgets/contract.js';
 import {
   addAmounts,
+  addSavings,
   type Charge,
   type CostRow,
   type Dimension,
@@ -81,7 +82,8 @@ function entry<Value>(map: Map<string, Value>, key: string, create: () => NoInfe
 
 function add(rows: Rows, row: CostRow): void {
   const name = nameOf(row);
-  rows.set(name, { ...row, used: addAmounts(rows.get(name)?.used ?? {}, row.used) });
+  const sum = rows.get(name);
+  rows.set(name, { ...row, used: addAmounts(sum?.used ?? {}, row.used), ...addSavings(sum, row) });
 }
 
 /** The row under which a day sums `row`. A crowded day omits the dimensions with the most values first. */

@@ -8,8 +8,15 @@ export const cost = counter('muster_cost_total', 'Usage that handlers reported, 
   unit: few,
 });
 
+export const savings = counter(
+  'muster_cost_saved_total',
+  'What answers from the cache of model calls would have cost, in the unit that the label names.',
+  { capability, unit: few },
+);
+
 export const counts: Counts<typeof costEvents> = {
-  'cost.recorded': ({ capability, used }, metrics) => {
+  'cost.recorded': ({ capability, used, saved = {} }, metrics) => {
     for (const [unit, amount] of Object.entries(used)) metrics.add(cost, { capability, unit }, amount);
+    for (const [unit, amount] of Object.entries(saved)) metrics.add(savings, { capability, unit }, amount);
   },
 };

@@ -20,6 +20,8 @@ export interface ChargeOptions {
   readonly id?: string | undefined;
   /** Until this returns true, the charge is retried while the store is unavailable. Default: no retries. */
   readonly isOver?: () => boolean;
+  /** The usage that a cache has avoided. It is recorded only if `used` has a unit. */
+  readonly saved?: Amounts;
 }
 
 /** The root's budget after a charge. */
@@ -34,10 +36,10 @@ export async function recordCharge<Result extends Charged>(
   { ports: { clock, names }, emitter }: ChargeDeps,
   spender: Spender,
   used: Amounts,
-  { id = names.name(12), isOver = () => true }: ChargeOptions,
+  { id = names.name(12), isOver = () => true, saved }: ChargeOptions,
   store: (charge: Charge) => Promise<Result>,
 ): Promise<Result> {
-  const charge = { ...spender, id, at: clock.now(), used };
+  const charge = { ...spender, id, at: clock.now(), used, ...(saved && { saved }) };
   const retryUntil = clock.monotonic() + RETRY_MS;
   let calls = 0;
   const result = await untilStored(
@@ -50,7 +52,7 @@ export async function recordCharge<Result extends Charged>(
   // After a retry, the earlier call that recorded the charge was this function's own.
   const isNew = !result.isRepeated || calls > 1;
   if (!isNew || Object.keys(used).length === 0) return result;
-  emitter.emit('cost.recorded', { ...spender, used });
+  emitter.emit('cost.recorded', { ...spender, used, ...(saved && { saved }) });
   const { task, root, capability } = spender;
   for (const units of misspeltUnits(used, result))
     emitter.emit('cost.unit_mismatched', { task, root, capability, ...units });

@@ -11,11 +11,18 @@ import type { CostStore, TaskCostRow } from './store.js';
 const PAGE_SIZE = 1000;
 const DAY_LENGTH = 'YYYY-MM-DD'.length;
 
+/** Savings are summed like usage, under their unit with this prefix. No unit contains a colon. */
+const SAVED = 'saved:';
+
 type StoredSums = Readonly<Record<string, string>>;
 
 /** The last argument of record_cost(). */
-export const chargeForLua = (charge: Charge): string =>
-  jsonForLua({ ...rowOf(charge), task: charge.task, id: charge.id, step_group: forDay(charge).step });
+export function chargeForLua(charge: Charge): string {
+  const { saved = {}, ...row } = rowOf(charge);
+  const savings = Object.entries(saved).map(([unit, amount]) => [SAVED + unit, amount]);
+  const used = { ...row.used, ...Object.fromEntries(savings) };
+  return jsonForLua({ ...row, used, task: charge.task, id: charge.id, step_group: forDay(charge).step });
+}
 
 export class RedisCostStore implements CostStore {
   readonly #redis: Redis;
@@ -75,6 +82,12 @@ function toRow(day: string, name: string, sums: StoredSums): CostRow {
   const [capability, stored] = JSON.parse(name) as [string, Dimension[] | object];
   // cjson writes an empty list as {}.
   const dimensions = Array.isArray(stored) ? stored : [];
-  const used = Object.fromEntries(Object.entries(sums).map(([unit, sum]) => [unit, Number(sum)]));
-  return { day, capability, dimensions, used };
+  const used: [string, number][] = [];
+  const saved: [string, number][] = [];
+  for (const [unit, sum] of Object.entries(sums)) {
+    if (unit.startsWith(SAVED)) saved.push([unit.slice(SAVED.length), Number(sum)]);
+    else used.push([unit, Number(sum)]);
+  }
+  const savings = saved.length > 0 && { saved: Object.fromEntries(saved) };
+  return { day, capability, dimensions, used: Object.fromEntries(used), ...savings };
 }

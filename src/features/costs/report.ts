@@ -2,7 +2,7 @@
 // all groupings have the same total.
 import type { Amounts } from '../budgets/contract.js';
 import type { CostReport } from './contract.js';
-import { addAmounts, type CostRow, EVERY_DIMENSION, stepGroup } from './rules.js';
+import { addAmounts, addSavings, type CostRow, EVERY_DIMENSION, stepGroup } from './rules.js';
 
 /** Values by label name. null matches any value. */
 export type LabelFilter = Readonly<Record<string, string | null>>;
@@ -41,6 +41,7 @@ export class CostSums {
   readonly #filter: LabelFilter;
   readonly #groups = new Map<string | null, Group>();
   #total: Amounts = {};
+  #savings: Pick<CostRow, 'saved'> = {};
   #omitted: Amounts | undefined;
   #uncertain: Amounts | undefined;
 
@@ -55,6 +56,7 @@ export class CostSums {
       if (isMatch === undefined) this.#uncertain = addAmounts(this.#uncertain ?? {}, row.used);
       if (isMatch !== true) continue;
       this.#total = addAmounts(this.#total, row.used);
+      this.#savings = addSavings(this.#savings, row);
       const key = keyOf(row, this.#by);
       if (key === false) this.#omitted = addAmounts(this.#omitted ?? {}, row.used);
       else this.#addToGroup(key, row);
@@ -64,7 +66,7 @@ export class CostSums {
   #addToGroup(key: string | null, row: Row): void {
     const name = this.#by === 'task' ? { name: valueIn(row, 'step') || row.capability } : {};
     const group = this.#groups.get(key) ?? { key, ...name, cost: {} };
-    this.#groups.set(key, { ...group, cost: addAmounts(group.cost, row.used) });
+    this.#groups.set(key, { ...group, cost: addAmounts(group.cost, row.used), ...addSavings(group, row) });
   }
 
   report(limit: number): Omit<CostReport, 'root' | 'from' | 'to'> {
@@ -81,6 +83,7 @@ export class CostSums {
     return {
       by: this.#by,
       total: this.#total,
+      ...this.#savings,
       items: groups,
       ...(rest.length > 0 && { rest: { groups: rest.length, cost: restCost } }),
       ...(this.#omitted && { omitted: this.#omitted }),

@@ -11,13 +11,14 @@ export const ROWS_PER_STAGE = 5000;
 /** After this many stages, new rows keep only their capability. */
 export const STAGES = 4;
 
-/** The task that reports usage. */
+/** The task that reports usage, and the model that it has paid. */
 export interface Spender {
   readonly root: string;
   readonly task: string;
   readonly capability: string;
   readonly step?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
+  readonly model?: string | undefined;
 }
 
 /** The spender for a stored task. */
@@ -35,9 +36,11 @@ export interface Charge extends Spender {
   /** Unix ms. Determines the day. */
   readonly at: number;
   readonly used: Amounts;
+  /** The usage that a cache has avoided. Budgets ignore it. */
+  readonly saved?: Amounts | undefined;
 }
 
-/** A dimension ('step' or 'label:<name>') and its value. false: omitted, because the day had too many rows. */
+/** A dimension ('step', 'model' or 'label:<name>') and its value. false: omitted, because the day had too many rows. */
 export type Dimension = readonly [name: string, value: string | false];
 /** The name of the dimension that stands for all of them. */
 export const EVERY_DIMENSION = '*';
@@ -49,6 +52,7 @@ export interface CostRow {
   readonly capability: string;
   readonly dimensions: readonly Dimension[];
   readonly used: Amounts;
+  readonly saved?: Amounts;
 }
 
 export const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
@@ -59,12 +63,14 @@ export const stepGroup = (step: string): string => step.replace(/( \d+)+$/, '');
 /** The charge as the totals of its day record it. */
 export const forDay = (charge: Charge): Charge => ({ ...charge, step: charge.step && stepGroup(charge.step) });
 
-export function rowOf({ at, capability, step, labels = {}, used }: Charge): CostRow {
+export function rowOf({ at, capability, step, model, labels = {}, used, saved }: Charge): CostRow {
   const dimensions: Dimension[] = Object.keys(labels)
     .sort()
     .map((name) => [`label:${name}`, labels[name]!]);
+  if (model !== undefined) dimensions.unshift(['model', model]);
+  // record-cost.lua expects the step first.
   if (step !== undefined) dimensions.unshift(['step', step]);
-  return { day: dayOf(at), capability, dimensions, used };
+  return { day: dayOf(at), capability, dimensions, used, ...(saved && { saved }) };
 }
 
 export function addAmounts(a: Amounts, b: Amounts): Amounts {
@@ -72,6 +78,14 @@ export function addAmounts(a: Amounts, b: Amounts): Amounts {
   const sums = new Map(Object.entries(a));
   for (const [unit, amount] of Object.entries(b)) sums.set(unit, exact((sums.get(unit) ?? 0) + amount));
   return Object.fromEntries(sums);
+}
+
+/** The field `saved` of a sum. It is absent if neither part has it. */
+export function addSavings(
+  a: { readonly saved?: Amounts | undefined } | undefined,
+  b: Pick<CostRow, 'saved'>,
+): Pick<CostRow, 'saved'> {
+  return (a?.saved ?? b.saved) === undefined ? {} : { saved: addAmounts(a?.saved ?? {}, b.saved ?? {}) };
 }
 
 export const totalOf = (rows: readonly Pick<CostRow, 'used'>[]): Amounts =>

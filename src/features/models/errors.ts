@@ -15,3 +15,10 @@ export const PromptChanged = defineError(
   (step: string) =>
     `Step '${step}' recorded the answer to other messages than the code now sends. Compute values such as the current time in a step. If the prompt was edited, restore the earlier code, or pass { changedPrompt: 'reuse' } to ai.model() to continue with the recorded answer.`,
 );
+
+export const PriceUnknown = defineError(
+  'PRICE_UNKNOWN',
+  { status: 409, retryable: false },
+  (model: string) =>
+    `The price of the model '${model}' is unknown, so its calls cannot be charged to a budget in usd. State it in USD per million tokens: ai.model(model, { prices: { '${model}': { input: 1, output: 4 } } }).`,
+);

@@ -39,11 +39,15 @@ function sumOf(charges: readonly Charge[]): Amounts {
   return Object.fromEntries(sums);
 }
 
+const savedBy = (charges: readonly Charge[]): Amounts =>
+  sumOf(charges.map((one) => ({ ...one, used: one.saved ?? {} })));
+
 const KEYS: Readonly<Record<string, (charge: Charge) => string | null>> = {
   task: ({ task }) => task,
   capability: ({ capability }) => capability,
   day: ({ at }) => new Date(at).toISOString().slice(0, 10),
   step: ({ step }) => (step?.startsWith('sum ') ? 'sum' : (step ?? null)),
+  model: ({ model }) => model ?? null,
   'label:customer': ({ labels }) => labels?.customer ?? null,
 };
 
@@ -54,6 +58,8 @@ const anyCharge = fc.record({
   capability: fc.constantFrom('ask', 'plan'),
   step: optional('sum 1', 'sum 22', 'plan/"ü"\n', '*'),
   labels: optional<Record<string, string>>({ customer: 'Acme' }, { plan: 'a=b', customer: '' }, { step: 'x' }, {}),
+  model: optional('gpt-5', 'a/b:c'),
+  saved: optional<Amounts>({ usd: 0.25 }, { constructor: 2, tokens: 7 }),
   at: fc.constantFrom(0, DAY_MS - 1, DAY_MS),
   used: fc.dictionary(
     fc.constantFrom('usd', 'tokens', 'constructor'),
@@ -109,7 +115,10 @@ export function testCostStore(make: () => Promise<CostWorld>): void {
               if (filter.customer === undefined) return true;
               return filter.customer === null ? labels?.customer !== undefined : labels?.customer === 'Acme';
             });
-            const { total, items } = report(rows, by, filter);
+            const { total, saved = {}, items } = report(rows, by, filter);
+            expect(saved).toEqual(savedBy(matching));
+            for (const { key, saved = {} } of items)
+              expect(saved).toEqual(savedBy(matching.filter((one) => keyOf(one) === key)));
             expect(total).toEqual(sumOf(matching));
             expect(new Map(items.map(({ key, cost }) => [key, cost]))).toEqual(
               new Map(matching.map(keyOf).map((key) => [key, sumOf(matching.filter((one) => keyOf(one) === key))])),

@@ -1,4 +1,4 @@
-// `muster cost`: reported usage by task, step, capability, label or day.
+// `muster cost`: reported usage by task, step, capability, model, label or day.
 
 import { systemClock } from '../../../base/time/clock.js';
 import type { Amounts } from '../../../features/budgets/contract.js';
@@ -35,7 +35,7 @@ function readDay(options: Options, option: string): string | undefined {
   return dayOf(Math.max(0, systemClock.now() - readDuration(typed, `--${option}`)));
 }
 
-function linesOf({ by, root, from, to, total, items, rest, omitted }: CostReport): string | string[] {
+function linesOf({ by, root, from, to, total, saved, items, rest, omitted }: CostReport): string | string[] {
   const scope = [root && `in the tree of ${root}`, from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(' ');
   const units = unitsOf(total);
   if (units.length === 0) return `No usage found ${scope}. Handlers report it with context.spend().`;
@@ -48,6 +48,7 @@ function linesOf({ by, root, from, to, total, items, rest, omitted }: CostReport
   if (rest !== undefined) rows.push(row(`(${rest.groups} more)`, undefined, rest.cost));
   if (omitted !== undefined) rows.push(row('(too many values)', undefined, omitted));
   rows.push(row(paint.bold('total'), undefined, total));
+  if (saved !== undefined) rows.push(row('saved by the cache', undefined, saved));
   const titles = [by.replace(/^label:/, ''), ...(by === 'task' ? ['name'] : []), ...units];
   return [paint.dim(`Usage ${scope}`), ...table(titles, rows)];
 }

@@ -6,8 +6,8 @@ export function registerCost(program: Command): void {
   withAction(
     program
       .command('cost')
-      .description('show reported usage by task, step, capability, label or day')
-      .option('--by <grouping>', 'task (needs --root), step, capability (default), day, or label:<name>')
+      .description('show reported usage by task, step, capability, model, label or day')
+      .option('--by <grouping>', 'task (needs --root), step, capability (default), model, day, or label:<name>')
       .option('--root <id>', 'only the tree of this task or run')
       .option('-l, --label <label>', 'only tasks with this label: name=value, or name; may be repeated', collect)
       .option('--from <day>', 'the first day in UTC: 2026-01-31, or a duration before now (default: the last 30 days)')

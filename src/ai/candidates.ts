@@ -1,0 +1,116 @@
+// The models and options that ai.model() accepts, and their validation.
+import { z } from 'zod';
+import { InvalidInput } from '../base/errors/errors.js';
+import { limitKey, name } from '../base/names.js';
+import { checkOptions, type NamesOf } from '../base/validation/options.js';
+import { validate } from '../base/validation/validate.js';
+import { COMPLEXITIES, type Complexity } from './choice.js';
+import type { Price } from './prices.js';
+import type { Model } from './protocol.js';
+
+const MAX_MODELS = 10;
+const MAX_TTL_MS = 30 * 86_400_000;
+
+/** Options for all models of a list. An entry of the list can override them. */
+interface ProviderOptions {
+  /** The key of a limit. A rate-limit response pauses it for the fleet, and no call is made while it is paused. */
+  readonly limit?: string;
+  /** The name of the fleet's circuit breaker for these calls. Default: the name of the provider, such as 'openai'. */
+  readonly breaker?: string | false;
+}
+
+export interface ModelEntry<M extends Model = Model> extends ProviderOptions {
+  readonly model: M;
+  /** The complexity from which calls prefer this model. Default: 'low'. */
+  readonly complexity?: Complexity;
+}
+
+/** The first argument of ai.model(): a model, or a list of at most ten. */
+export type Models<M extends Model = Model> = M | readonly (M | ModelEntry<M>)[];
+
+/** The options of ai.model() that apply inside the step. */
+export interface CallOptions extends ProviderOptions {
+  /** The complexity of the calls, which selects a model from the list. Default: 'low'. */
+  readonly complexity?: Complexity;
+  /** Prices by model id. They override the bundled ones. */
+  readonly prices?: Readonly<Record<string, Price>>;
+  /** Answers identical calls of the same tenant from a cache. `ttlMs`: one day by default, at most 30 days. */
+  readonly cache?: boolean | { readonly ttlMs: number };
+}
+
+export const CALL_OPTIONS: NamesOf<CallOptions> = {
+  complexity: true,
+  limit: true,
+  breaker: true,
+  prices: true,
+  cache: true,
+};
+
+/** An entry with its defaults. */
+export interface Candidate {
+  readonly model: Model;
+  readonly complexity: Complexity;
+  readonly limit: string | undefined;
+  readonly breaker: string | false;
+}
+
+const rate = z.number().min(0).max(1e6);
+const entryOptions = z.object({
+  complexity: z.enum(COMPLEXITIES).optional(),
+  limit: limitKey.optional(),
+  breaker: z.union([name, z.literal(false)], { error: "use a name, such as 'openai', or false" }).optional(),
+});
+const callOptions = entryOptions.extend({
+  prices: z
+    .record(
+      z.string(),
+      z.strictObject({ input: rate, output: rate, cacheRead: rate.optional(), cacheWrite: rate.optional() }),
+    )
+    .optional(),
+  cache: z
+    .union([z.boolean(), z.strictObject({ ttlMs: z.int().min(1).max(MAX_TTL_MS) })], {
+      error: 'use true, or { ttlMs } with at most 30 days',
+    })
+    .optional(),
+});
+
+const isEntry = (given: Model | ModelEntry): given is ModelEntry =>
+  'model' in Object(given) && !('doGenerate' in given);
+
+const entriesOf = (models: Models): ModelEntry[] =>
+  [models].flat().map((given) => (isEntry(given) ? given : { model: given }));
+
+/** Checks the arguments of ai.model(), and returns the models that a call may use, in order. */
+export function modelsOf(models: Models, options: CallOptions): readonly Model[] {
+  validate(callOptions, options, 'The options of ai.model');
+  const entries = entriesOf(models);
+  if (entries.length === 0 || entries.length > MAX_MODELS)
+    throw InvalidInput('The list of models', `it has ${entries.length} entries; give 1 to ${MAX_MODELS}`);
+  for (const entry of entries) {
+    checkOptions('a model in a list', entry, { model: true, complexity: true, limit: true, breaker: true }, 'strict');
+    validate(entryOptions, entry, 'The options of a model in a list');
+  }
+  // The SDK builds requests and reads answers in the version of the first model.
+  if (new Set(entries.flatMap(({ model }) => model?.specificationVersion ?? [])).size > 1)
+    throw InvalidInput('The list of models', 'its provider packages are for different versions of the AI SDK');
+  return entries.map(({ model }) => model);
+}
+
+export const candidatesOf = (models: Models, options: CallOptions): Candidate[] =>
+  entriesOf(models).map(({ model, complexity = 'low', limit = options.limit, breaker = options.breaker }) => ({
+    model,
+    complexity,
+    limit,
+    breaker: breaker ?? breakerNameOf(model),
+  }));
+
+/** Such as 'openai' for 'openai.responses'. */
+export const providerOf = ({ provider }: Model): string => provider.split('.')[0]!;
+
+const breakerNameOf = (model: Model): string =>
+  providerOf(model)
+    .toLowerCase()
+    .match(/[a-z0-9_]+/g)
+    ?.join('-')
+    .replace(/^_+/, '')
+    .slice(0, 63) || 'model';

@@ -1,0 +1,38 @@
+// The span of one request to a model, by OpenTelemetry's conventions for generative AI. It holds no messages.
+import type { Attributes } from '@opentelemetry/api';
+import { tagSpan, withSpan } from '../base/telemetry/tracing.js';
+import type { Amounts } from '../features/budgets/contract.js';
+import type { ChoiceReason } from '../features/models/contract.js';
+import { providerOf } from './candidates.js';
+import type { Answer, Model, ModelRequest } from './protocol.js';
+import type { Tokens } from './tokens.js';
+
+export function inModelSpan<T>(model: Model, request: ModelRequest, reason: ChoiceReason, run: () => T): T {
+  const attributes = (): Attributes => ({
+    'gen_ai.operation.name': 'chat',
+    'gen_ai.provider.name': providerOf(model),
+    'gen_ai.request.model': model.modelId,
+    'gen_ai.request.max_tokens': request.maxOutputTokens,
+    'gen_ai.request.temperature': request.temperature as number | undefined,
+    'gen_ai.request.top_p': request.topP as number | undefined,
+    'gen_ai.output.type': request.responseFormat?.type,
+    'muster.model.reason': reason,
+  });
+  return withSpan('client', `chat ${model.modelId}`, undefined, attributes, run);
+}
+
+/** Call within inModelSpan(). */
+export function tagUsage({ response, finishReason }: Partial<Answer>, tokens: Tokens, cost: Amounts): void {
+  tagSpan({
+    'gen_ai.response.id': response?.id,
+    'gen_ai.response.model': response?.modelId,
+    'gen_ai.response.finish_reasons': finishReason && [finishReason.raw ?? finishReason.unified],
+    'gen_ai.usage.input_tokens': tokens.input,
+    'gen_ai.usage.output_tokens': tokens.output,
+    'gen_ai.usage.cache_read.input_tokens': tokens.cacheRead,
+    'gen_ai.usage.cache_creation.input_tokens': tokens.cacheWrite,
+    'gen_ai.usage.reasoning.output_tokens': tokens.reasoning,
+    'muster.usage.estimated': tokens.estimated,
+    'muster.cost.usd': cost.usd,
+  });
+}

@@ -1,0 +1,71 @@
+// What a call of one model may cost at most, and how much of it a budget covers.
+import { propertyOf } from '../base/errors/record.js';
+import { warnOnce } from '../base/errors/warn-once.js';
+import type { Amounts } from '../features/budgets/contract.js';
+import { asks, isSpent } from '../features/budgets/rules.js';
+import type { StoredBudget } from '../features/budgets/store.js';
+import { PriceUnknown } from '../features/models/errors.js';
+import type { Contender } from './choice.js';
+import { type Price, type Pricing, pricingOf, tierIn } from './prices.js';
+import type { Model, ModelRequest } from './protocol.js';
+import { maxInputTokens, type Tokens, thinkingTokens } from './tokens.js';
+
+/**
+ * Reserved for a request without `maxOutputTokens`. It is not sent as a limit, which would cut off long answers under
+ * an ample budget.
+ */
+const ASSUMED_OUTPUT_TOKENS = 8192;
+/** A budget that covers less of an answer counts as spent. */
+const MIN_OUTPUT_TOKENS = 64;
+
+export interface Quote extends Pick<Contender, 'fit'> {
+  /** The amounts to reserve. */
+  readonly amounts: Amounts;
+  /** With the fit 'capped': the `maxOutputTokens` that the budget covers, and the amounts without that cap. */
+  readonly cap?: { readonly tokens: number; readonly uncapped: Amounts };
+}
+
+export function amountsOf(tokens: Tokens, pricing: Pricing | undefined, tier: string | undefined): Amounts {
+  return { tokens: tokens.input + tokens.output, ...(pricing && { usd: pricing(tokens, tier) }) };
+}
+
+/** Throws PRICE_UNKNOWN or PACKAGE_MISSING if the budget needs a price that is unknown. */
+export function pricingUnder(
+  budget: StoredBudget,
+  model: Model,
+  prices: Readonly<Record<string, Price>> | undefined,
+  nowMs: number,
+): Pricing | undefined {
+  const isNeeded = Object.hasOwn(budget.limits, 'usd');
+  try {
+    const pricing = pricingOf(model, prices, nowMs);
+    if (pricing !== undefined) return pricing;
+  } catch (error) {
+    if (isNeeded || propertyOf(error, 'code') !== 'PACKAGE_MISSING') throw error;
+  }
+  if (isNeeded) throw PriceUnknown(model.modelId);
+  warnOnce(
+    `the price of model '${model.modelId}' is unknown, so only its tokens are recorded. Pass \`prices\` to ai.model()`,
+  );
+  return undefined;
+}
+
+/** Returns a function that quotes the request under a budget. */
+export function quoter(request: ModelRequest): (budget: StoredBudget, pricing: Pricing | undefined) => Quote {
+  const [input, thinking, tier] = [maxInputTokens(request), thinkingTokens(request), tierIn(request.providerOptions)];
+  return (budget, pricing) => {
+    const amountsFor = (output: number): Amounts => amountsOf({ input, output: output + thinking }, pricing, tier);
+    const isCovered = (output: number): boolean => !isSpent(budget, amountsFor(output));
+    const amounts = amountsFor(request.maxOutputTokens ?? ASSUMED_OUTPUT_TOKENS);
+    if (!isSpent(budget, amounts)) return { fit: 'full', amounts };
+    if (request.maxOutputTokens !== undefined || asks(budget)) return { fit: 'none', amounts };
+    if (!isCovered(MIN_OUTPUT_TOKENS)) return { fit: 'none', amounts: amountsFor(MIN_OUTPUT_TOKENS) };
+    let [covered, tooMany] = [MIN_OUTPUT_TOKENS, ASSUMED_OUTPUT_TOKENS];
+    while (tooMany - covered > 1) {
+      const middle = (covered + tooMany) >> 1;
+      if (isCovered(middle)) covered = middle;
+      else tooMany = middle;
+    }
+    return { fit: 'capped', amounts: amountsFor(covered), cap: { tokens: covered, uncapped: amounts } };
+  };
+}
