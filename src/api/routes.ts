@@ -11,11 +11,13 @@ import { showCaller } from './routes/me.js';
 import { requestRoutes } from './routes/requests.js';
 import { runResult, taskResult } from './routes/results.js';
 import { exportRun } from './routes/run-file.js';
+import { streamTask } from './routes/stream.js';
 
 /** The routes in routes/, keyed by the id of the operation that precedes them in the reference. */
 const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   showOverview: [showCaller],
   showTask: [taskResult],
+  listChunks: [streamTask],
   showWaterfall: [runResult, exportRun],
   cancelRun: requestRoutes,
   agentHealth: [claimTasks],

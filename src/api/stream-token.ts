@@ -3,6 +3,7 @@ import { Forbidden } from '../base/errors/http-errors.js';
 import { bearerOf } from '../features/access/authenticator.js';
 import type { Credentials } from '../features/access/store.js';
 import { isStreamToken } from '../features/access/stream-tokens.js';
+import { findSubject } from '../features/output/ending.js';
 import type { Call } from './route.js';
 
 /** The query may hold it because EventSource cannot set headers. No other kind of credential is accepted there. */
@@ -23,7 +24,6 @@ export async function requireScope(
   const refuse = (why: string) => Forbidden('Reading this stream', why);
   if (task !== grant.task) throw refuse('the stream token is for another task');
   if (tree && !grant.tree) throw refuse('the stream token is for the task alone, and not for its tree');
-  const stored = await client.instance.ports.tasks.find(task);
-  if (stored !== undefined && stored.submitted_at !== grant.submittedAt)
+  if ((await findSubject(client.instance.ports.tasks, task, tree)).since !== grant.submittedAt)
     throw refuse('the stream token is for an earlier task with this id');
 }

@@ -40,8 +40,8 @@ export interface Principal {
 /** What a stream token opens. */
 export interface StreamGrant {
   readonly task: string;
-  /** When the task was submitted. Its id may be used again after the task has been deleted. */
-  readonly submittedAt: string;
+  /** When the task was submitted, in ms since 1970. Its id may be used again after the task has been deleted. */
+  readonly submittedAt: number;
   readonly tree: boolean;
   /** In ms since 1970. */
   readonly expiresAt: number;

@@ -49,6 +49,7 @@ export function registerSubmit(program: Command): void {
     .option('--approval', "hold the task until 'muster task approve'")
     .option('--risk <number>', "with --approval: the risk, from 0 to 1; see 'muster autonomy allow'")
     .option('-w, --wait', 'wait for the task and print its result; exit 1 if it did not complete')
+    .option('--stream', 'like --wait, but print what the task emits; the result is printed only if it emits nothing')
     .option('--wait-timeout <duration>', 'how long to wait (default: 5m)');
   withAction(withRootOptions(command, 'the task'), async () => (await import('./submit.js')).submit);
 }

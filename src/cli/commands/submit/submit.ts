@@ -1,4 +1,4 @@
-// `muster submit`: submits a task. With --wait it waits for the result and prints it.
+// `muster submit`: submits a task. With --wait it waits for the result and prints it, and with --stream its output.
 
 import { type RetryPolicy, retryPolicy } from '../../../base/async/retry.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
@@ -21,6 +21,7 @@ import {
 import { readRootOptions } from '../../input/root-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted } from '../../output/output.js';
+import { StreamPrinter } from '../../output/stream-printer.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
@@ -43,39 +44,60 @@ export async function submit(
     const replaced = options.debounce === undefined ? '' : ' Its input was replaced.';
     if (deduplicated) output.note(`No new task was stored, since task ${id} has this unique key.${replaced}`);
     if (!deduplicated) await warnIfNoAgent(output, client, [capability]);
-    if (options.wait !== true) {
+    if (options.wait !== true && options.stream !== true) {
       output.result(deduplicated ? { id, deduplicated } : { id }, () => id);
       return EXITS.ok.code;
     }
     if (!deduplicated) output.note(`submitted ${id}`);
     const stores = storeReader(client.instance);
-    const stop = repeatEvery(client, PROGRESS_MS, async () => output.progress((await explain(stores, id)).sentence));
-    const outcome = await withTimeout(client, timeoutMs, client.outcome(id));
-    stop();
+    const printer = options.stream === true ? new StreamPrinter(output, id) : undefined;
+    const stop = repeatEvery(client, PROGRESS_MS, async () => {
+      // A progress line would overwrite a line of streamed text.
+      if (printer?.hasPrinted) return;
+      const { sentence } = await explain(stores, id);
+      if (!printer?.hasPrinted) output.progress(sentence);
+    });
+    const timedOut = new AbortController();
+    const ended = async (): Promise<TaskOutcome> => {
+      if (printer) for await (const entry of client.stream(id, { signal: timedOut.signal })) printer.print(entry);
+      return client.outcome(id);
+    };
+    const outcome = await withTimeout(client, timeoutMs, ended()).finally(() => {
+      stop();
+      timedOut.abort();
+      printer?.endLine();
+    });
     if (outcome === 'timeout') {
       const status = (await client.task(id))?.status ?? 'unknown';
       if (status === 'unknown' || !isFinal(status)) {
-        output.result({ id, status, timed_out: true }, () => `${id} is ${painted(status)}`);
+        print(output, printer, { id, status, timed_out: true }, `${id} is ${painted(status)}`);
         const { sentence } = await explain(stores, id);
         output.note(
           `The task did not finish within --wait-timeout, and continues. ${sentence} Check again with 'muster task why ${id}'.`,
         );
         return EXITS.timeout.code;
       }
-      return show(output, await client.outcome(id));
+      return show(output, printer, await client.outcome(id));
     }
-    return show(output, outcome);
+    return show(output, printer, outcome);
   });
 }
 
-function show(output: Output, outcome: TaskOutcome): number {
-  output.result(outcome, () => {
-    const why = outcome.error === undefined ? (outcome.reason ?? '') : `${outcome.reason}: ${outcome.error.message}`;
-    return outcome.status === 'completed'
-      ? JSON.stringify(outcome.output ?? null, undefined, 2)
-      : `${painted(outcome.status)} ${why}`;
-  });
-  return outcome.status === 'completed' ? EXITS.ok.code : EXITS.failed.code;
+function show(output: Output, printer: StreamPrinter | undefined, outcome: TaskOutcome): number {
+  const { status, reason, error } = outcome;
+  if (status !== 'completed') {
+    const why = error === undefined ? (reason ?? '') : `${reason}: ${error.message}`;
+    print(output, printer, outcome, `${painted(status)} ${why}`);
+    return EXITS.failed.code;
+  }
+  if (!printer?.hasPrinted) print(output, printer, outcome, JSON.stringify(outcome.output ?? null, undefined, 2));
+  return EXITS.ok.code;
+}
+
+/** After the entries of a stream, a JSON document takes one line like them. */
+function print(output: Output, printer: StreamPrinter | undefined, document: unknown, text: string): void {
+  if (printer === undefined) output.result(document, () => text);
+  else output.item(document, () => text);
 }
 
 function readOptions(options: Options): SubmitOptions {

@@ -49,6 +49,15 @@ export function registerTasks(program: Command): void {
   );
   withAction(
     task
+      .command('stream')
+      .argument('<id>', 'a task, or with --tree a run')
+      .description('print what a task emits until it ends; exit 1 if it did not complete')
+      .option('--tree', 'also print what its descendants emit')
+      .option('--after <cursor>', 'start after this entry; --json prints the cursors'),
+    async () => (await import('./stream.js')).taskStream,
+  );
+  withAction(
+    task
       .command('why')
       .argument('<id>', 'a task, or a run')
       .description('explain in one sentence why a task is waiting, is running or has failed'),

@@ -21,16 +21,18 @@ export function finalError(thrown: unknown, signal: AbortSignal): MusterError | 
   throw thrown;
 }
 
-/** `entries` must stop when `signal` aborts. */
-export async function* entryEvents(entries: AsyncIterable<Positioned>, signal: AbortSignal): AsyncGenerator<string> {
+const event = (entry: Positioned): string =>
+  `id: ${entry.type === 'end' ? END_ID : entry.cursor}\ndata: ${JSON.stringify(entry)}\n\n`;
+
+/** `pages` must stop when `signal` aborts. */
+export async function* entryEvents(pages: AsyncIterable<readonly Positioned[]>, signal: AbortSignal): AsyncGenerator<string> {
   // Sends the headers without waiting for the first entry.
   yield 'retry: 1000\n\n';
   let thrown: unknown;
   try {
-    for await (const entry of entries) {
-      if (signal.aborted) break;
-      yield `id: ${entry.type === 'end' ? END_ID : entry.cursor}\ndata: ${JSON.stringify(entry)}\n\n`;
-      if (entry.type === 'end') return;
+    for await (const page of pages) {
+      if (page.length > 0) yield page.map(event).join('');
+      if (page.at(-1)?.type === 'end') return;
     }
   } catch (error) {
     thrown = error;

@@ -1,0 +1,66 @@
+// Prints the entries of a stream. Text goes to stdout as it arrives, and everything about it to stderr.
+import type { ChunkEntry, StreamEntry } from '../../features/output/contract.js';
+import { isUiChunk } from '../../features/output/web/ui-message.js';
+import { type Output, paintErr, printable, printableJson, write } from './output.js';
+
+export class StreamPrinter {
+  readonly #output: Output;
+  /** The segments that something was printed for. */
+  readonly #printed = new Set<string>();
+  /** Whether an earlier command printed the beginning. */
+  readonly #isResumed: boolean;
+  #task: string;
+  #isInLine = false;
+
+  constructor(output: Output, task: string, isResumed = false) {
+    this.#output = output;
+    this.#task = task;
+    this.#isResumed = isResumed;
+  }
+
+  get hasPrinted(): boolean {
+    return this.#printed.size > 0;
+  }
+
+  print(entry: StreamEntry): void {
+    if (this.#output.json) this.#output.item(entry, () => '');
+    else if (entry.type === 'chunk') this.#chunk(entry);
+    else if (entry.type === 'end') this.endLine();
+    else if (entry.discard.filter((segment) => this.#printed.delete(segment)).length > 0 || this.#isResumed)
+      this.#note('[output above was discarded, because the code that emitted it failed or runs again]');
+  }
+
+  endLine(): void {
+    if (this.#isInLine) this.#write('\n');
+  }
+
+  #chunk({ data, task, segment }: ChunkEntry): void {
+    const ui = isUiChunk(data) ? data : undefined;
+    if (ui?.type === 'text-end') return this.endLine();
+    const text = ui?.type === 'text-delta' ? ui.delta : data;
+    const isToolCall = ui?.type === 'tool-input-available';
+    // The other chunks of a model call are shown only with --json.
+    if (typeof text !== 'string' && !isToolCall && /^(text|reasoning|tool)-|-step$/.test(ui?.type ?? '')) return;
+    if (task !== this.#task) this.#note(`[${task}]`);
+    this.#task = task;
+    this.#printed.add(segment);
+    if (isToolCall) this.#note(`[tool ${ui.toolName}]`);
+    // A line break may be split between two chunks.
+    else if (typeof text === 'string') this.#write(printable(text.replace(/\r$/, '')));
+    else {
+      this.endLine();
+      this.#write(`${printableJson(data)}\n`);
+    }
+  }
+
+  #note(text: string): void {
+    this.endLine();
+    this.#output.note(paintErr.dim(printable(text)));
+  }
+
+  #write(text: string): void {
+    if (text === '') return;
+    write(1, text);
+    this.#isInLine = !text.endsWith('\n');
+  }
+}

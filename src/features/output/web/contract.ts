@@ -1,0 +1,27 @@
+// The options for serving a stream to browsers.
+import { z } from 'zod';
+
+export const streamFormat = z.enum(['entries', 'ai-sdk']).default('entries');
+export type StreamFormat = z.output<typeof streamFormat>;
+
+/** The default lifetime of a stream token. */
+export const TOKEN_MS = 900_000;
+export const tokenMs = z.int().min(1000).max(86_400_000);
+
+export interface StreamTokenOptions {
+  /** Also opens the stream of the task together with its descendants. */
+  readonly tree?: boolean | undefined;
+  /** From one second to one day. Default: 15 minutes. */
+  readonly expiresMs?: number | undefined;
+}
+
+export interface StreamResponseOptions {
+  /** 'entries' (default): one event per entry. 'ai-sdk': the UI message stream that `useChat` reads. */
+  readonly format?: StreamFormat | undefined;
+  /** For 'entries': a cursor, or the Last-Event-ID header of the request. Default: from the start. */
+  readonly after?: string | null | undefined;
+  /** Also sends the chunks of the task's descendants. */
+  readonly tree?: boolean | undefined;
+  /** Ends the response. The task continues. */
+  readonly signal?: AbortSignal | undefined;
+}

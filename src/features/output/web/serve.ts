@@ -1,0 +1,86 @@
+// Serves the stream of a task to browsers: for the HTTP API, and for a route of the user's own server.
+import { z } from 'zod';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { SSE_TYPE, sseBody, toWebStream, UNBUFFERED } from '../../../base/net/sse.js';
+import { redactPayload } from '../../../base/telemetry/redact.js';
+import { validate } from '../../../base/validation/validate.js';
+import { issueStreamToken } from '../../access/stream-tokens.js';
+import type { Instance } from '../../instance.js';
+import type { StreamEntry } from '../contract.js';
+import { findSubject } from '../ending.js';
+import { readStreamPages } from '../stream.js';
+import { type StreamFormat, type StreamResponseOptions, type StreamTokenOptions, streamFormat, TOKEN_MS, tokenMs } from './contract.js';
+import { END_ID, entryEvents } from './events.js';
+import { UI_HEADERS, uiEvents } from './ui-events.js';
+
+/** How much of each entry a reader is shown. */
+export const VIEWS = {
+  all: (entry: StreamEntry): StreamEntry => entry,
+  redacted: (entry: StreamEntry): StreamEntry =>
+    entry.type === 'chunk' ? { ...entry, data: redactPayload(entry.data) } : entry,
+  /** For the users of an application: an error's message and stack may describe its internals. */
+  public(entry: StreamEntry): StreamEntry {
+    if (entry.type !== 'end' || entry.error === undefined) return entry;
+    const { code, retryable } = entry.error;
+    return { ...entry, error: { code, message: 'The task failed.', retryable } };
+  },
+} as const;
+
+export interface StreamRequest {
+  readonly format: StreamFormat;
+  readonly after: string | undefined;
+  readonly tree: boolean;
+  readonly view: keyof typeof VIEWS;
+}
+
+export interface OpenedStream {
+  readonly headers: Readonly<Record<string, string>>;
+  events(signal: AbortSignal): AsyncIterable<string>;
+}
+
+/**
+ * Undefined if the reader has already received the end. Rejects like readOutput(), while the error can still become the
+ * status of the response.
+ */
+export async function openStream(
+  instance: Instance,
+  id: string,
+  { format, after, tree, view }: StreamRequest,
+): Promise<OpenedStream | undefined> {
+  if (format === 'ai-sdk' && after !== undefined)
+    throw InvalidInput('The cursor', "the format 'ai-sdk' always sends the whole message, so omit it");
+  if (after === END_ID) return undefined;
+  for await (const _ of readStreamPages(instance, id, { after, tree, follow: false })) break;
+  async function* pages(signal: AbortSignal): AsyncGenerator<readonly StreamEntry[]> {
+    for await (const page of readStreamPages(instance, id, { after, tree, signal })) yield page.map(VIEWS[view]);
+  }
+  return format === 'ai-sdk'
+    ? { headers: UI_HEADERS, events: (signal) => uiEvents(id, pages(signal), signal) }
+    : { headers: {}, events: (signal) => entryEvents(pages(signal), signal) };
+}
+
+const responseOptions = z.strictObject({
+  format: streamFormat,
+  after: z.string().nullish(),
+  tree: z.boolean().default(false),
+  signal: z.custom<AbortSignal>().optional(),
+});
+
+export async function streamResponse(instance: Instance, id: string, options: StreamResponseOptions): Promise<Response> {
+  const { format, after, tree, signal } = validate(responseOptions, options, 'The options of streamResponse');
+  const opened = await openStream(instance, id, { format, after: after || undefined, tree, view: 'public' });
+  if (opened === undefined) return new Response(null, { status: 204 });
+  const body = sseBody(instance.ports.clock, (closed) => opened.events(signal ? AbortSignal.any([signal, closed]) : closed));
+  // no-transform: compression middleware would buffer the events.
+  const headers = { 'content-type': SSE_TYPE, 'cache-control': 'no-store, no-transform', ...UNBUFFERED, ...opened.headers };
+  return new Response(toWebStream(body), { headers });
+}
+
+const tokenOptions = z.strictObject({ tree: z.boolean().default(false), expiresMs: tokenMs.default(TOKEN_MS) });
+
+/** Rejects with TASK_NOT_FOUND, INVALID_INPUT or STORE_UNAVAILABLE. */
+export async function streamToken({ ports }: Instance, id: string, options: StreamTokenOptions) {
+  const { tree, expiresMs } = validate(tokenOptions, options, 'The options of streamToken');
+  const { since } = await findSubject(ports.tasks, id, tree);
+  return issueStreamToken(ports, { task: id, submittedAt: since, tree }, expiresMs);
+}
