@@ -53,6 +53,7 @@ export type { Lock, LockMode } from './features/locks/contract.js';
 export type { HeldLock } from './features/locks/keeper.js';
 export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './features/output/contract.js';
 export { applyEntries } from './features/output/rules.js';
+export type { StreamResponseOptions, StreamTokenOptions } from './features/output/web/contract.js';
 export { merge } from './features/patterns/merge.js';
 export type { AgentCard, AgentMatch, AgentQuery, AgentRecord, CapabilityRecord } from './features/registry/contract.js';
 export type { RequestOptions } from './features/requests/requests.js';

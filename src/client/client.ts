@@ -25,6 +25,7 @@ import { Limits } from '../features/limits/client.js';
 import type { Locks } from '../features/locks/client.js';
 import type { LockHolder } from '../features/locks/keeper.js';
 import type { StreamEntry, StreamOptions } from '../features/output/contract.js';
+import type { StreamResponseOptions, StreamTokenOptions } from '../features/output/web/contract.js';
 import { type AgentMatch, type AgentQuery, type AgentRecord, agentQuery } from '../features/registry/contract.js';
 import { candidatesFor } from '../features/requests/candidates.js';
 import type { ResponseEvent } from '../features/requests/contract.js';
@@ -68,6 +69,9 @@ const plainWait: Await = (_id, wait, signal) => wait(signal);
 
 const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
   String((run as Partial<RunHandle> | undefined)?.id ?? run);
+
+/** Loaded lazily, since most processes serve no browsers. */
+const webStreams = () => require('../features/output/web/serve.js') as typeof import('../features/output/web/serve.js');
 
 export class Client {
   readonly #instance: Instance;
@@ -369,6 +373,24 @@ export class Client {
     checkOptions('stream', options, { after: true, tree: true, signal: true });
     const { readStream } = require('../features/output/stream.js') as typeof import('../features/output/stream.js');
     return readStream(this.#instance, runIdOf(task), options);
+  }
+
+  /**
+   * Resolves to a token with which a browser can read the stream of this task from the HTTP API, and do nothing else.
+   * Rejects with TASK_NOT_FOUND.
+   */
+  async streamToken(task: TaskHandle | RunHandle | string, options: StreamTokenOptions = {}): Promise<string> {
+    this.#checkOpen();
+    return (await webStreams().streamToken(this.#instance, runIdOf(task), options)).token;
+  }
+
+  /**
+   * The stream of a task as server-sent events, for a route of your own web server. It omits the message and stack of
+   * the task's error. Rejects with TASK_NOT_FOUND, INVALID_INPUT or OUTPUT_GONE.
+   */
+  async streamResponse(task: TaskHandle | RunHandle | string, options: StreamResponseOptions = {}): Promise<Response> {
+    this.#checkOpen();
+    return webStreams().streamResponse(this.#instance, runIdOf(task), options);
   }
 
   /** Waits for all tasks of a run. Rejects like outcome(). */

@@ -15,6 +15,8 @@ export class AttemptSaver extends MusterSaver {
   readonly #context: Attempt;
   readonly #asks: RecordedAsks;
   #hasProgressed = false;
+  /** The namespaces of the graph and those of its subgraphs that use this checkpointer. */
+  readonly namespaces = new Set<string>();
 
   constructor(context: Attempt, asks: RecordedAsks) {
     super(context.client, { token: context.token });
@@ -28,6 +30,11 @@ export class AttemptSaver extends MusterSaver {
     const opened = await this.#untilStored(() => client.instance.ports.graphs.open(id, graph, token));
     if (opened === 'stale') throw LeaseLost(id);
     if (opened !== 'open') throw GraphChanged(id, opened.graph, graph);
+  }
+
+  override getTuple(...[config]: Parameters<MusterSaver['getTuple']>): ReturnType<MusterSaver['getTuple']> {
+    this.namespaces.add(config.configurable?.checkpoint_ns ?? '');
+    return super.getTuple(config);
   }
 
   override async put(...args: Parameters<MusterSaver['put']>): ReturnType<MusterSaver['put']> {

@@ -22,6 +22,8 @@ export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> exten
   readonly version?: string;
   /** For every run of the graph: `recursionLimit`, `context`, `callbacks`, `tags` and others. */
   readonly config?: Readonly<Record<string, unknown>>;
+  /** Emits the text of chat models, and what nodes pass to `runtime.writer`, to the task's stream. Default: false. */
+  readonly stream?: boolean;
 }
 
 /**
@@ -36,7 +38,7 @@ export function graphCapability<
   In extends z.ZodType = z.ZodType<z.core.util.JSONType>,
   Out extends z.ZodType = z.ZodType<z.core.util.JSONType>,
 >(name: string, graph: Graph, options: GraphOptions<In, Out> = {}): Offer {
-  const { version = '1', config = {}, ...rest } = options;
+  const { version = '1', config = {}, stream = false, ...rest } = options;
   validate(nameSchema, version, `The version of graph '${name}'`);
   for (const stop of ['interruptBefore', 'interruptAfter'] as const)
     if (isSet(graph[stop]) || isSet(config[stop]))
@@ -44,7 +46,7 @@ export function graphCapability<
         `Graph '${name}' has ${stop}, but a task would continue past it without an approval`,
         'Call interrupt() in a node instead',
       );
-  const run = { name, version, graph, config };
+  const run = { name, version, graph, config, stream };
   const offer = capability(name, rest as object).handle((input, context) => {
     if (context.kind !== 'task') return answerRequest(run, input, context);
     const attempt = context as Attempt;

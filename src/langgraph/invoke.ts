@@ -17,6 +17,7 @@ export interface GraphSpec {
   readonly version: string;
   readonly graph: Graph;
   readonly config: Readonly<Record<string, unknown>>;
+  readonly stream: boolean;
 }
 
 /** A call of interrupt(). LangGraph derives the id from the node's run and the number of questions before it. */
@@ -61,10 +62,11 @@ export async function invokeGraph(
   checkpointer: MusterSaver | undefined,
   input: unknown,
   config: object,
+  callbacks: readonly object[] = [],
 ): Promise<Invocation> {
   const observer = new StopObserver();
   // A copy, because the same graph may run for several tasks concurrently.
-  const graph = spec.graph.withConfig({ callbacks: [observer] } as never) as RunnableGraph;
+  const graph = spec.graph.withConfig({ callbacks: [observer, ...callbacks] } as never) as RunnableGraph;
   graph.checkpointer = checkpointer;
   // With other stream options, invoke() returns the chunks of the last invocation instead of the final state.
   const options = { ...spec.config, ...config, streamMode: 'values', subgraphs: false };

@@ -9,6 +9,7 @@ import { digestOf } from '../base/json/digest.js';
 import { AttemptSaver } from './attempt-saver.js';
 import { setHost } from './contexts.js';
 import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
+import { GraphOutput } from './output.js';
 import { type Answered, Questions } from './questions.js';
 import { RecordedAsks } from './recorded-asks.js';
 import { GraphSteps } from './steps.js';
@@ -18,6 +19,7 @@ export class GraphRun {
   readonly #context: Attempt;
   readonly #saver: AttemptSaver;
   readonly #questions: Questions;
+  readonly #output: GraphOutput;
   readonly #control = new RunControl();
   /**
    * The ids of questions whose answers the graph may have used. Such a question can still be in the checkpoint, and
@@ -33,6 +35,8 @@ export class GraphRun {
     this.#context = context;
     this.#saver = new AttemptSaver(context, asks);
     this.#questions = new Questions(steps, context.log);
+    this.#output = new GraphOutput(context, spec.stream, (namespace) => this.#saver.namespaces.has(namespace));
+    context.calls.findRun = () => this.#output.currentRun;
     setHost(this.#control, { context, asks });
   }
 
@@ -123,13 +127,15 @@ export class GraphRun {
     const abort = new AbortController();
     const off = onAbort(signal, (reason) => abort.abort(reason));
     try {
-      return await invokeGraph(this.#spec, this.#saver, input, {
+      const config = {
         configurable: { ...(this.#spec.config.configurable as object | undefined), thread_id: id },
         // Otherwise a node that has finished could run again after a crash.
         durability: 'sync',
         signal: abort.signal,
         control: this.#control,
-      });
+        ...(this.#spec.stream && { writer: this.#context.emit }),
+      };
+      return await invokeGraph(this.#spec, this.#saver, input, config, [this.#output]);
     } catch (error) {
       // LangGraph leaves a subgraph running when a parallel node fails. It must not overlap with the retry.
       abort.abort(error);

@@ -13,8 +13,14 @@ import { operation } from './operation.js';
 const PAGE_SIZE = 1_048_576;
 
 export const streamQuery = {
-  after: z.string().max(1000).optional().meta({ description: 'Start after the entry with this cursor. Default: from the start.' }),
-  tree: flag.meta({ description: "If true, also includes the task's descendants, and ends when all of them have ended." }),
+  after: z
+    .string()
+    .max(1000)
+    .optional()
+    .meta({ description: 'Start after the entry with this cursor. Default: from the start.' }),
+  tree: flag.meta({
+    description: "If true, also includes the task's descendants, and ends when all of them have ended.",
+  }),
 };
 
 const listChunks = operation({
@@ -26,7 +32,13 @@ const listChunks = operation({
   params: z.strictObject({ task_id: taskId }),
   input: z.strictObject({
     ...streamQuery,
-    limit: z.coerce.number().int().min(1).max(1000).default(1000).meta({ description: 'The maximum number of entries.' }),
+    limit: z.coerce
+      .number()
+      .int()
+      .min(1)
+      .max(1000)
+      .default(1000)
+      .meta({ description: 'The maximum number of entries.' }),
   }),
   output: gives(
     'StreamPage',
@@ -66,7 +78,8 @@ const createStreamToken = operation({
   answer: 'The token. It is not shown again.',
   creates: {},
   errors: ['TASK_NOT_FOUND'],
-  run: ({ client }, { task_id: id, tree, expires_ms: expiresMs }) => streamToken(client.instance, id, { tree, expiresMs }),
+  run: ({ client }, { task_id: id, tree, expires_ms: expiresMs }) =>
+    streamToken(client.instance, id, { tree, expiresMs }),
 });
 
 export const operations = [listChunks, createStreamToken];

@@ -87,7 +87,7 @@ describe('objects of an agent', () => {
   let count = 0;
   /** These create something, or act only in the name of the caller. */
   const OPEN = [
-    'submitTask submitRun startWorkflow runPattern createWorkflow askAgent',
+    'submitTask submitRun startWorkflow runPattern createWorkflow askAgent createStreamToken',
     'openVote waitingVotes castBallot openThread sendMessage unreadMessages readMessage',
     'startSession joinSession updateSessionContext claimQuestion releaseQuestion postFinding validateHypothesis proposeAction',
   ].flatMap((line) => line.split(' '));

@@ -214,6 +214,15 @@ describe('every operation', () => {
     expect(some.items.map(({ id }: { id: string }) => id)).toEqual([slow.id]);
   });
 
+  it('streams', async () => {
+    const path = { task_id: (await call('submitTask', { body: { capability: 'mill' } })).body.id };
+    await call('taskResult', { path, query: { wait: 20 } });
+    expect((await call('listChunks', { path })).body.items).toMatchObject([{ type: 'end' }]);
+    const { token } = (await call('createStreamToken', { path, body: {} })).body;
+    expect((await call('streamTask', { path, query: { token } })).status).toBe(200);
+    expect((await call('listChunks', { path, query: { after: 'zzzzzzzzzz' } })).body.code).toBe('OUTPUT_GONE');
+  });
+
   it('runs', async () => {
     const spec = {
       tasks: [

@@ -50,6 +50,8 @@ interface Scope {
 const currentScope = new AsyncLocalStorage<Scope>();
 
 export class RecordedCalls implements Calls {
+  /** Set by an engine whose steps cannot be wrapped in withRun(), such as LangGraph. */
+  findRun: (() => StepRun | undefined) | undefined;
   readonly #deps: RecordedCallsDeps;
   readonly #root: Scope = { owner: this, key: '' };
   /** The names of the awaited calls that this attempt has made outside any scope. */
@@ -83,7 +85,7 @@ export class RecordedCalls implements Calls {
 
   /** The run of a step to which the calling code belongs. */
   get run(): StepRun | undefined {
-    return this.#scope.run;
+    return this.#scope.run ?? this.findRun?.();
   }
 
   get isReplaying(): boolean {

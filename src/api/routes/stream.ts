@@ -24,8 +24,13 @@ export const streamTask = route({
   params: z.strictObject({ task_id: taskId }),
   query: z.strictObject({
     ...streamQuery,
-    format: streamFormat.meta({ description: "`ai-sdk`: the AI SDK's UI message stream, which always starts at the beginning." }),
-    token: z.string().optional().meta({ description: 'A stream token, for clients that cannot send it as a bearer token.' }),
+    format: streamFormat.meta({
+      description: "`ai-sdk`: the AI SDK's UI message stream, which always starts at the beginning.",
+    }),
+    token: z
+      .string()
+      .optional()
+      .meta({ description: 'A stream token, for clients that cannot send it as a bearer token.' }),
   }),
   headers: { 'last-event-id': 'The id of the last event received. Overrides `after`.' },
   responses: {

@@ -36,7 +36,7 @@ export class StreamPrinter {
 
   #chunk({ data, task, segment }: ChunkEntry): void {
     const ui = isUiChunk(data) ? data : undefined;
-    if (ui?.type === 'text-end') return this.endLine();
+    if (ui?.type === 'text-end') this.endLine();
     const text = ui?.type === 'text-delta' ? ui.delta : data;
     const isToolCall = ui?.type === 'tool-input-available';
     // The other chunks of a model call are shown only with --json.

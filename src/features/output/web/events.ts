@@ -1,6 +1,5 @@
 // Writes the entries of an output channel as server-sent events. Each event is one entry, and its id is the cursor.
 import { MusterError } from '../../../base/errors/muster-error.js';
-import { ENDED } from '../../events/rules.js';
 
 /** The id of the last event. EventSource reconnects with it, and stops when the response is 204. */
 export const END_ID = 'end';
@@ -25,7 +24,10 @@ const event = (entry: Positioned): string =>
   `id: ${entry.type === 'end' ? END_ID : entry.cursor}\ndata: ${JSON.stringify(entry)}\n\n`;
 
 /** `pages` must stop when `signal` aborts. */
-export async function* entryEvents(pages: AsyncIterable<readonly Positioned[]>, signal: AbortSignal): AsyncGenerator<string> {
+export async function* entryEvents(
+  pages: AsyncIterable<readonly Positioned[]>,
+  signal: AbortSignal,
+): AsyncGenerator<string> {
   // Sends the headers without waiting for the first entry.
   yield 'retry: 1000\n\n';
   let thrown: unknown;
@@ -39,5 +41,5 @@ export async function* entryEvents(pages: AsyncIterable<readonly Positioned[]>, 
   }
   const error = finalError(thrown, signal);
   if (error === undefined) yield ': interrupted; reconnect to resume\n\n';
-  else yield `event: ${ENDED}\ndata: ${JSON.stringify({ code: error.code, message: error.message })}\n\n`;
+  else yield `event: ended\ndata: ${JSON.stringify({ code: error.code, message: error.message })}\n\n`;
 }

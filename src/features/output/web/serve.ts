@@ -9,7 +9,14 @@ import type { Instance } from '../../instance.js';
 import type { StreamEntry } from '../contract.js';
 import { findSubject } from '../ending.js';
 import { readStreamPages } from '../stream.js';
-import { type StreamFormat, type StreamResponseOptions, type StreamTokenOptions, streamFormat, TOKEN_MS, tokenMs } from './contract.js';
+import {
+  type StreamFormat,
+  type StreamResponseOptions,
+  type StreamTokenOptions,
+  streamFormat,
+  TOKEN_MS,
+  tokenMs,
+} from './contract.js';
 import { END_ID, entryEvents } from './events.js';
 import { UI_HEADERS, uiEvents } from './ui-events.js';
 
@@ -21,8 +28,7 @@ export const VIEWS = {
   /** For the users of an application: an error's message and stack may describe its internals. */
   public(entry: StreamEntry): StreamEntry {
     if (entry.type !== 'end' || entry.error === undefined) return entry;
-    const { code, retryable } = entry.error;
-    return { ...entry, error: { code, message: 'The task failed.', retryable } };
+    return { ...entry, error: { code: entry.error.code, message: 'The task failed.' } };
   },
 } as const;
 
@@ -66,13 +72,24 @@ const responseOptions = z.strictObject({
   signal: z.custom<AbortSignal>().optional(),
 });
 
-export async function streamResponse(instance: Instance, id: string, options: StreamResponseOptions): Promise<Response> {
+export async function streamResponse(
+  instance: Instance,
+  id: string,
+  options: StreamResponseOptions,
+): Promise<Response> {
   const { format, after, tree, signal } = validate(responseOptions, options, 'The options of streamResponse');
   const opened = await openStream(instance, id, { format, after: after || undefined, tree, view: 'public' });
   if (opened === undefined) return new Response(null, { status: 204 });
-  const body = sseBody(instance.ports.clock, (closed) => opened.events(signal ? AbortSignal.any([signal, closed]) : closed));
+  const body = sseBody(instance.ports.clock, (closed) =>
+    opened.events(signal ? AbortSignal.any([signal, closed]) : closed),
+  );
   // no-transform: compression middleware would buffer the events.
-  const headers = { 'content-type': SSE_TYPE, 'cache-control': 'no-store, no-transform', ...UNBUFFERED, ...opened.headers };
+  const headers = {
+    'content-type': SSE_TYPE,
+    'cache-control': 'no-store, no-transform',
+    ...UNBUFFERED,
+    ...opened.headers,
+  };
   return new Response(toWebStream(body), { headers });
 }
 

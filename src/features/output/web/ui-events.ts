@@ -34,7 +34,8 @@ export async function* uiEvents(
       for (const entry of page) {
         if (entry.type === 'end') return yield text + events([...message.close(), ending(entry)]) + DONE;
         const chunks = entry.type === 'chunk' ? message.add(entry) : message.discard(entry.discard);
-        if (chunks === undefined) return yield text + events([failure(interrupted('Earlier output was discarded'))]) + DONE;
+        if (chunks === undefined)
+          return yield text + events([failure(interrupted('Earlier output was discarded'))]) + DONE;
         text += events(chunks);
       }
       if (text !== '') yield text;
@@ -44,7 +45,8 @@ export async function* uiEvents(
   }
   // A client would take a stream that just closes for a complete message.
   const error = finalError(thrown, signal);
-  yield events([failure(error ? `${error.code}: ${error.message}` : interrupted('The server ended the stream'))]) + DONE;
+  yield events([failure(error ? `${error.code}: ${error.message}` : interrupted('The server ended the stream'))]) +
+    DONE;
 }
 
 function ending({ state, error }: EndEntry): UiChunk {
