@@ -52,8 +52,8 @@ beforeAll(async () => {
     if (attempt < attempts.length) throw new Error('flaky');
   });
   const parent = workflow('parent', async (_, flow) => {
-    await flow.emit('top ');
-    await flow.subtask('child', 'say', [['below']]);
+    await flow.context.emit('top ');
+    await flow.task('child', 'say', [['below']]);
   });
   await fleet.join('ann', [say, parent]);
 });

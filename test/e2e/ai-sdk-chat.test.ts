@@ -84,10 +84,10 @@ describe.each(VERSIONS)('version %d', (version, folder) => {
     let runs = 0;
     await offer(
       workflow('chat', async (_, flow) => {
-        await flow.step('one', () => modelCall(flow.emit, 'one '));
+        await flow.step('one', () => modelCall(flow.context.emit, 'one '));
         const two = async (): Promise<void> => {
-          if (++runs > 1) return modelCall(flow.emit, 'two');
-          await Promise.all([untilShown('one wrong'), modelCall(flow.emit, 'wrong')]);
+          if (++runs > 1) return modelCall(flow.context.emit, 'two');
+          await Promise.all([untilShown('one wrong'), modelCall(flow.context.emit, 'wrong')]);
           throw new Error('cut');
         };
         await flow.step('two', two, { retry: { base_ms: 1, max_attempts: 2 } });

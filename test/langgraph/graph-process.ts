@@ -1,7 +1,7 @@
 // An agent with a graph in a separate process, for tests that kill it. It reports each node's activity to its parent,
 // and exits with it.
 import { once } from 'node:events';
-import { Annotation, START, StateGraph } from '@langchain/langgraph';
+import { Annotation, type LangGraphRunnableConfig, START, StateGraph } from '@langchain/langgraph';
 import { agent } from '../../src/agent/define.js';
 import { connect } from '../../src/client/connect.js';
 import { ask, graphCapability } from '../../src/langgraph/index.js';
@@ -19,6 +19,7 @@ async function main(): Promise<void> {
   const client = await connect({ name: id, settings });
   const node = (name: string, work?: (runtime: never) => Promise<unknown>) => async (_: unknown, runtime: unknown) => {
     process.send!({ node: name, does: 'begins' });
+    (runtime as LangGraphRunnableConfig).writer!(`${id} ${name}`);
     const log = `${name}: ${(await work?.(runtime as never)) ?? 'done'}`;
     if (name === hangs) {
       process.send!({ node: name, does: 'waits' });
@@ -43,7 +44,7 @@ async function main(): Promise<void> {
     .addEdge('plan', 'asks')
     .addEdge(['quick', 'asks'], 'last')
     .compile();
-  await agent(id, graphCapability('investigate', graph)).start(client);
+  await agent(id, graphCapability('investigate', graph, { stream: true })).start(client);
   process.on('disconnect', () => process.exit());
   process.send!('ready');
 }

@@ -3,6 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { capability } from '../../src/agent/capability.js';
+import { applyEntries } from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
 import { type Settings, type World, world } from '../support/world.js';
@@ -83,6 +84,10 @@ function testKilled(more: () => Promise<Settings>): void {
     // A node may restart if it waits for a long time.
     expect(does.filter((one) => /^second .* ends$/.test(one))).toEqual(['second asks ends', 'second last ends']);
     expect(counted).toBe(1);
+    const entries = [];
+    for await (const entry of w.client.stream(task)) entries.push(entry);
+    const emitted = applyEntries(entries).map(({ data }) => data);
+    expect(emitted).toEqual(['first plan', 'first quick', 'second asks', 'second last']);
   });
 
   it('loses nothing if a paused process resumes alongside the one that took over', async () => {
