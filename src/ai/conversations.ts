@@ -6,6 +6,7 @@
 //   the first call of a conversation   '2'       by its messages; the number is that of its first execution
 //   a call with the results of tools   '2.3'     by the answer that asked for these tools
 //   a tool call                        '2.3/1'   by its place in that answer
+import { decodeValue } from '../agent/durable/values.js';
 import { propertyOf } from '../base/errors/record.js';
 import { canonical } from '../base/json/digest.js';
 import { PromptChanged } from '../features/models/errors.js';
@@ -22,16 +23,14 @@ export interface PromptDigests {
   readonly all: string;
   /** Without the instructions, which a deployment may change in the middle of a conversation. */
   readonly messages: string;
+  /** How many conversations began with the same prompt before this one. */
+  readonly repeats?: number;
 }
-
-export const digestsOf = (prompt: readonly Message[]): PromptDigests => ({
-  all: exactDigest(prompt),
-  messages: exactDigest(prompt.filter(({ role }) => role !== 'system')),
-});
 
 export interface Turn {
   readonly conversation: string;
   readonly round: number;
+  readonly prompt: PromptDigests;
 }
 
 export const positionOf = ({ conversation, round }: Turn): string =>
@@ -50,19 +49,27 @@ export interface Requested {
   readonly streamId: string | undefined;
 }
 
+/** What the SDK tells a tool about its call. */
+export interface Caller {
+  readonly toolCallId?: string;
+  readonly messages?: readonly Message[];
+}
+
 /** An answer with tool calls. */
 interface Open {
   readonly turn: Turn;
   readonly calls: readonly ToolCallPart[];
   readonly promptLength: number;
-  readonly promptDigest: string;
 }
 
 /** The first calls that are numbered together. */
 interface Series {
+  readonly prefix: string;
   count: number;
+  /** By digest: how many calls have sent the prompt. */
+  readonly prompts: Map<string, number>;
   readonly taken: Set<string>;
-  /** The recorded calls that the code has not made again. A step that failed has no digests. */
+  /** The recorded calls that the code has not made again. A step that the budget refused has no digests. */
   readonly unclaimed: Map<string, { readonly prompt: PromptDigests | undefined; readonly usesTools: boolean }>;
   readonly onClaimed: Map<string, () => void>;
 }
@@ -71,7 +78,7 @@ export class Conversations {
   readonly #steps: Steps;
   readonly #series = new Map<string, Series>();
   readonly #open = new Set<Open>();
-  readonly #requested = new Set<Requested & { readonly call: ToolCallPart }>();
+  readonly #requested = new Set<Requested & { readonly call: ToolCallPart; readonly asked: string }>();
   readonly #unrequested = new Map<string, number>();
 
   constructor(steps: Steps) {
@@ -79,29 +86,40 @@ export class Conversations {
   }
 
   /** Rejects with PROMPT_CHANGED. */
-  async turnOf(prompt: readonly Message[], digests: PromptDigests, identity: Identity): Promise<Turn> {
+  async turnOf(prompt: readonly Message[], identity: Identity): Promise<Turn> {
+    const digests = { all: exactDigest(prompt), messages: exactDigest(prompt.filter(({ role }) => role !== 'system')) };
     const recorded = await this.#steps.recorded();
     const previous = this.#continued(prompt);
-    if (previous !== undefined) return { conversation: previous.conversation, round: previous.round + 1 };
-    return { conversation: await this.#first(recorded, digests, identity), round: 1 };
+    if (previous !== undefined) return { ...previous, round: previous.round + 1, prompt: digests };
+    const prefix = [identity.name, this.#steps.scope()].map((part) => (part === undefined ? '' : `${part} `)).join('');
+    const series = this.#series.get(prefix) ?? seriesOf(recorded, prefix);
+    this.#series.set(prefix, series);
+    const repeats = series.prompts.get(digests.all) ?? 0;
+    series.prompts.set(digests.all, repeats + 1);
+    const first = { ...digests, repeats };
+    return { conversation: await this.#first(series, first, identity), round: 1, prompt: first };
   }
 
   /** `streamId`: converts the id of a tool call, if the answer was emitted. */
   answered(turn: Turn, prompt: readonly Message[], answer: Answer, streamId?: (id: string) => string): void {
     const calls = toolCallsIn(answer.content);
     if (calls.length === 0) return;
-    this.#open.add({ turn, calls, promptLength: prompt.length, promptDigest: exactDigest(prompt) });
-    for (const [i, call] of calls.entries())
-      this.#requested.add({ call, position: `${positionOf(turn)}/${i + 1}`, streamId: streamId?.(call.toolCallId) });
+    this.#open.add({ turn, calls, promptLength: prompt.length });
+    const asked = userTextDigest(prompt);
+    for (const [i, call] of calls.entries()) {
+      const position = `${positionOf(turn)}/${i + 1}`;
+      this.#requested.add({ call, asked, position, streamId: streamId?.(call.toolCallId) });
+    }
   }
 
-  /** Some providers use the same ids in every answer, so the input decides between concurrent conversations. */
-  async toolCall(name: string, id: string, input: unknown): Promise<Requested> {
+  /** Some providers use the same ids in every answer, so the id alone does not identify the conversation. */
+  async toolCall(name: string, input: unknown, { toolCallId, messages = [] }: Caller): Promise<Requested> {
     await this.#steps.recorded();
     const requested = best(
-      [...this.#requested].filter(({ call }) => call.toolCallId === id),
+      [...this.#requested].filter(({ call }) => call.toolCallId === toolCallId),
       ({ call }) => call.toolName === name,
       ({ call }) => hasInput(call, input),
+      ({ asked }) => asked === userTextDigest(messages),
     );
     if (requested !== undefined) {
       this.#requested.delete(requested);
@@ -121,7 +139,7 @@ export class Conversations {
     const ids = (calls: readonly ToolCallPart[]): string => canonical(calls.map(({ toolCallId }) => toolCallId));
     const open = best(
       [...this.#open].filter(({ calls }) => ids(calls) === ids(sent)),
-      ({ promptLength, promptDigest }) => exactDigest(prompt.slice(0, promptLength)) === promptDigest,
+      ({ promptLength, turn }) => exactDigest(prompt.slice(0, promptLength)) === turn.prompt.all,
       ({ calls }) => calls.every((call, i) => hasInput(call, sent[i]!.input)),
     );
     if (open === undefined) return undefined;
@@ -131,13 +149,8 @@ export class Conversations {
     return open.turn;
   }
 
-  async #first(recorded: ReadonlyMap<string, StepEntry>, digests: PromptDigests, identity: Identity): Promise<string> {
-    const prefix = [identity.name, this.#steps.scope()]
-      .flatMap((part) => (part === undefined ? [] : `${part} `))
-      .join('');
-    const series = this.#series.get(prefix) ?? seriesOf(recorded, prefix);
-    this.#series.set(prefix, series);
-    const { unclaimed, taken } = series;
+  async #first(series: Series, digests: PromptDigests, identity: Identity): Promise<string> {
+    const { prefix, unclaimed, taken } = series;
     let number = ++series.count;
     const own = `${prefix}${number}`;
     const claim = (position: string): string => {
@@ -145,9 +158,10 @@ export class Conversations {
       series.onClaimed.get(position)?.();
       return position;
     };
-    for (const [position, { prompt }] of unclaimed) if (prompt?.all === digests.all) return claim(position);
+    for (const [position, { prompt }] of unclaimed)
+      if (prompt?.all === digests.all && prompt.repeats === digests.repeats) return claim(position);
     const other = unclaimed.get(own);
-    if (other !== undefined) {
+    if (other !== undefined && other.prompt?.all !== digests.all) {
       const isSame = other.prompt === undefined || other.prompt.messages === digests.messages;
       if (isSame || identity.changedPrompt === 'reuse') return claim(own);
       // A plain handler need not be deterministic. Its new question is a new call, unless tools could run twice.
@@ -176,15 +190,15 @@ export class Conversations {
 function seriesOf(recorded: ReadonlyMap<string, StepEntry>, prefix: string): Series {
   const unclaimed: Series['unclaimed'] = new Map();
   const start = modelStep(prefix);
-  for (const [name, { output }] of recorded) {
+  for (const [name, { output, thrown }] of recorded) {
     if (!name.startsWith(start) || !/^\d+$/.test(name.slice(start.length))) continue;
     const content = propertyOf(propertyOf(output, 'answer'), 'content') as Answer['content'] | undefined;
     unclaimed.set(prefix + name.slice(start.length), {
-      prompt: propertyOf(output, 'prompt') as PromptDigests | undefined,
+      prompt: propertyOf(thrown === undefined ? output : decodeValue(thrown), 'prompt') as PromptDigests | undefined,
       usesTools: toolCallsIn(content ?? []).length > 0,
     });
   }
-  return { count: 0, taken: new Set(unclaimed.keys()), unclaimed, onClaimed: new Map() };
+  return { prefix, count: 0, prompts: new Map(), taken: new Set(unclaimed.keys()), unclaimed, onClaimed: new Map() };
 }
 
 /** The first of the candidates that remain when each preference is applied that some of them meet. */
@@ -196,6 +210,14 @@ function best<T>(candidates: readonly T[], ...preferences: ((candidate: T) => bo
   }
   return left[0];
 }
+
+/** The same for the messages that a tool receives and for the prompt that the SDK makes of them. */
+const userTextDigest = (messages: readonly Message[]): string =>
+  exactDigest(
+    messages
+      .filter(({ role }) => role === 'user')
+      .flatMap(({ content }) => (typeof content === 'string' ? content : content.flatMap(({ text }) => text ?? []))),
+  );
 
 /** Whether `input` has the fields that the model wrote. A schema may have added defaults. */
 function hasInput(call: ToolCallPart, input: unknown): boolean {

@@ -35,6 +35,7 @@ import { Dispatcher } from './tasks/dispatch/dispatcher.js';
 import { Unpacker } from './tasks/dispatch/packs/unpacker.js';
 import type { OfferWatch } from './tasks/dispatch/unoffered-warnings.js';
 import { Outcomes } from './tasks/outcomes.js';
+import { Values } from './values/values.js';
 import type { WorkflowBackup } from './workflows/backup.js';
 import { historyRecorder } from './workflows/outside.js';
 
@@ -91,6 +92,7 @@ export class Instance {
   /** Agents take their tasks from here. */
   readonly taskQueues: Unpacker;
   readonly outcomes: Outcomes;
+  readonly values: Values;
   readonly taskCommands: TaskCommands;
   /** Set with PostgreSQL. */
   readonly backup: WorkflowBackup | undefined;
@@ -153,7 +155,9 @@ export class Instance {
       const { WorkflowBackup } = require('./workflows/backup.js') as typeof import('./workflows/backup.js');
       this.backup = new WorkflowBackup(this);
     }
+    this.values = new Values({ blobs: () => this.blobs, config, clock, emitter, ending: this.ending });
     this.outcomes = new Outcomes({
+      values: this.values,
       backup: this.backup,
       tasks,
       clock,
@@ -164,6 +168,7 @@ export class Instance {
     this.taskCommands = new TaskCommands({
       bus,
       budgets: ports.budgets,
+      values: this.values,
       history: historyRecorder(this),
       closeHandoffs: (task) =>
         new Handoffs(this, id).closeExpired(task).catch((error) => reportFailure(emitter, 'close handoffs', error)),

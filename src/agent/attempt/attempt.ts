@@ -7,7 +7,7 @@ import type { RetryPolicy } from '../../base/async/retry.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import type { Calls } from '../../base/calls.js';
-import { InvalidInput, NotSupported, PayloadTooLarge, TimedOut } from '../../base/errors/errors.js';
+import { InvalidInput, NotSupported, TimedOut } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { encodeResult } from '../../base/json/encode.js';
 import { splitTaskId } from '../../base/names.js';
@@ -28,10 +28,12 @@ import type { Origin } from '../../features/tasks/commands.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import { LeaseLost, Suspended } from '../../features/tasks/errors.js';
 import { inTree } from '../../features/tasks/events.js';
+import { withInputLoaded } from '../../features/tasks/large-input.js';
 import { originBelow } from '../../features/tasks/lineage.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
+import type { Values } from '../../features/values/values.js';
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
 import type { HandlerLog } from '../../telemetry/handler-log.js';
 import type { Offer } from '../capability.js';
@@ -65,7 +67,7 @@ export interface AttemptDeps {
   readonly random: Random;
   readonly emitter: Emitter;
   readonly workspaceRoot: string;
-  readonly maxPayload: number;
+  readonly values: Values;
   readonly log: HandlerLog;
   readonly onEnded: (attempt: Attempt, end: AttemptEnd | 'abandoned') => void;
   /** How many handlers of the agent may wait for other tasks concurrently. `waiting` returns the current number. */
@@ -257,7 +259,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     });
   }
 
-  readonly dependencies = (): Promise<Record<string, unknown>> => dependenciesOf(this.#deps.tasks, this.id);
+  readonly dependencies = (): Promise<Record<string, unknown>> => dependenciesOf(this.#deps, this.id, this.signal);
 
   readonly progress = async (fraction: number, note?: string): Promise<void> => {
     if (!(fraction >= 0 && fraction <= 1)) throw InvalidInput('The progress', `${fraction} is not between 0 and 1`);
@@ -302,6 +304,12 @@ export class Attempt implements Context, EndedAttempt, Host {
       if (this.#aborted === undefined) this.#chunks?.discardStep(run);
       throw error;
     }
+  }
+
+  /** Discards the chunks that the calling step has emitted so far. */
+  retractChunks(): void {
+    const { run } = this.calls;
+    if (run !== undefined && this.#aborted === undefined) this.#chunks?.restartStep(run);
   }
 
   retainChunks(counts: (scope: string) => boolean): void {
@@ -372,14 +380,17 @@ export class Attempt implements Context, EndedAttempt, Host {
   }
 
   get effects(): Effects {
-    const { tasks, clock, emitter } = this.#deps;
+    const { tasks, values, clock, emitter } = this.#deps;
     this.#effects ??= new Effects({
+      root: this.root,
+      values,
       id: this.id,
       token: this.token,
       tasks,
       clock,
       emitter,
       isOver: () => this.#aborted !== undefined,
+      signal: () => this.signal,
       onLost: (why) => this.abandon(why),
     });
     return this.#effects;
@@ -419,7 +430,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     if (declined.by === undefined) await this.client.handoffs.closeExpired(this.id);
     return declined;
   };
-  readonly spend: Context['spend'] = (used) => this.#openBudget().spend(used);
+  readonly spend: Context['spend'] = (used, options) => this.#openBudget().spend(used, options);
   readonly reserve: Context['reserve'] = (amounts, options) => this.#openBudget().reserve(amounts, options);
   readonly handoffs: Context['handoffs'] = () => this.client.handoffs.list(this.id);
 
@@ -559,14 +570,16 @@ export class Attempt implements Context, EndedAttempt, Host {
         await this.#openChunks().resume(this.#offer.record.tags.includes(WORKFLOW_TAG));
         this.signal.throwIfAborted();
       }
-      const returned = await this.#offer.invoke(this.#task.message.parameters ?? {}, this);
-      const output = encodeResult(returned, `The result of task '${this.id}'`);
-      // A UTF-16 code unit takes at most 3 bytes, so the exact size is needed only near the limit.
-      if (output.length * 3 > this.#deps.maxPayload) {
-        const bytes = Buffer.byteLength(output);
-        if (bytes > this.#deps.maxPayload)
-          throw PayloadTooLarge(`The result of task '${this.id}'`, bytes, this.#deps.maxPayload);
+      const { values } = this.#deps;
+      let { message } = this.#task;
+      if (message.parameters_blob !== undefined) {
+        message = await withInputLoaded(values, this.id, message);
+        this.signal.throwIfAborted();
       }
+      const returned = await this.#offer.invoke(message.parameters ?? {}, this);
+      const output = encodeResult(returned, `The result of task '${this.id}'`);
+      if (values.isLarge(output))
+        await values.throughOutages(() => values.checkSize(`The result of task '${this.id}'`, output), this.signal);
       if (this.#chunks !== undefined && this.#aborted === undefined) await this.#chunks.completed();
       if (this.#steps !== undefined) await this.#steps.completed();
       return { kind: 'returned', output };
