@@ -348,7 +348,9 @@ describe('every operation', () => {
       call(id, { path: to, body: { token, ...more } });
     expect((await say('reportProgress', held, { fraction: 0.5 })).status).toBe(204);
     expect((await say('writeOutput', held, { batch: 1, logs: [{ message: 'halfway' }] })).status).toBe(204);
-    expect((await call('listLogs', { path: { task_id: held.path.task_id } })).body.items).toMatchObject([{ message: 'halfway' }]);
+    expect((await call('listLogs', { path: { task_id: held.path.task_id } })).body.items).toMatchObject([
+      { message: 'halfway' },
+    ]);
     const ended = { path: { task_id: held.path.task_id }, query: { after: 'end' } };
     expect((await call('followLogs', ended)).status).toBe(204);
     expect((await say('extendAttempt', held, { seconds: 60 })).status).toBe(204);

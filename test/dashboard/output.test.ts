@@ -35,7 +35,6 @@ describeInBrowser('the task panel', () => {
       await output!.getByText('wiki').waitFor();
       await logs!.getByText('Attempt 2 on ann').waitFor();
       expect(await output!.textContent()).toBe(`The answer is ${MARKUP}.\n{"source":"wiki"}\n`);
-      await page.screenshot({ path: '/tmp/logs-shot.png', fullPage: true }); // SHOT
       expect([await inaccessible(page), faults]).toEqual([[], []]);
     } finally {
       gate.emit('fail');

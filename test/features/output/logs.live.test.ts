@@ -93,7 +93,10 @@ describe.each(['memory', 'Redis'])('in %s', (store) => {
       },
       how === 'timeout' ? { ...ONCE, timeoutMs: 1000 } : {},
     );
-    await eventually(() => messages(id), ({ length }) => length > 0);
+    await eventually(
+      () => messages(id),
+      ({ length }) => length > 0,
+    );
     if (how === 'cancel') await client.cancel(id);
     if (how === 'stop') await running.stop();
     expect(await messages(id, { follow: how !== 'stop' })).toEqual(['working', 'aborted']);
@@ -164,10 +167,13 @@ it('prints the log, and its end in the explanation of a failure', async () => {
   expect((await muster(['task', 'logs', id, '--json'], environment)).out.trim().split('\n')).toHaveLength(21);
   expect((await muster(['task', 'logs', id, '--level', 'loud'], environment)).code).toBe(2);
 
-  const letter = await eventually(async () => (await json(['dlq', 'list'], environment)).document.find(isOf(id)), Boolean);
+  const letters = await eventually<{ id: string; task?: string }[]>(
+    async () => (await json(['dlq', 'list'], environment)).document,
+    (found) => found.some(isOf(id)),
+  );
   for (const words of [
     ['task', 'why', id],
-    ['dlq', 'show', letter.id],
+    ['dlq', 'show', letters.find(isOf(id))!.id],
   ]) {
     const { out } = await muster(words, environment);
     expect(out).toMatch(/Last log lines.*\n.* row 12\n/);
