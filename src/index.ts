@@ -31,6 +31,9 @@ export { Client, type RunHandle, type SubmitOptions, TaskHandle, type WaitOption
 export { type ConnectOptions, connect } from './client/connect.js';
 export type { CapabilityOptions } from './client/contract.js';
 export { serve } from './client/serve.js';
+export type { Artifacts } from './features/artifacts/client.js';
+export type { Artifact, ArtifactOptions } from './features/artifacts/contract.js';
+export type { BlobContent } from './features/blobs/contract.js';
 export type { BreakerOptions } from './features/breakers/dependency-call.js';
 export type {
   Amounts,

@@ -302,6 +302,9 @@ class RequestContext implements Context {
     throw NotSupported('A request has no budget', 'Submit a task with a budget instead');
   };
   readonly reserve = this.spend;
+  readonly artifact = async (): Promise<never> => {
+    throw NotSupported('A request is not stored, so it has no artifacts', 'Submit a task instead');
+  };
   readonly handoffs: Context['handoffs'] = async () => [];
 
   #step<Name extends keyof ReturnType<typeof requestSteps>>(name: Name): Context[Name] {

@@ -1,4 +1,4 @@
-// Parses request bodies: JSON strictly, and NDJSON as a stream for the route to read.
+// Parses request bodies: JSON strictly, and NDJSON and bytes as a stream for the route to read.
 import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { UnreadableRequest } from '../base/errors/http-errors.js';
@@ -9,13 +9,14 @@ import { withIdleTimeout } from './request-timeouts.js';
 
 export const JSON_TYPE = 'application/json';
 export const NDJSON_TYPE = 'application/x-ndjson';
+export const BYTES_TYPE = 'application/octet-stream';
 
 export function addBodyParsers(app: FastifyInstance, clock: Clock): void {
   app.removeAllContentTypeParsers();
   app.addContentTypeParser(JSON_TYPE, { parseAs: 'buffer' }, async (request: FastifyRequest, body: string | Buffer) =>
     parseJsonBody(Buffer.from(body), charsetOf(request.headers['content-type'])),
   );
-  app.addContentTypeParser(NDJSON_TYPE, async (_request: unknown, stream: IncomingMessage) =>
+  app.addContentTypeParser([NDJSON_TYPE, BYTES_TYPE], async (_request: unknown, stream: IncomingMessage) =>
     withIdleTimeout(stream, clock),
   );
 }

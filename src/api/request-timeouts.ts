@@ -6,7 +6,7 @@ import { HeadersTooLarge, RequestTooSlow, UnreadableRequest } from '../base/erro
 import type { MusterError } from '../base/errors/muster-error.js';
 import type { Cancel, Clock } from '../base/time/clock.js';
 
-/** Applies to the headers, and again to the whole body. For an NDJSON upload it applies between chunks. */
+/** Applies to the headers, and again to the whole body. For a streamed upload it applies between chunks. */
 export const RECEIVE_TIMEOUT_MS = 30_000;
 
 /** Translates an error of Node's HTTP parser, or its header timeout. */

@@ -3,6 +3,7 @@
 import { FEATURES, operationsOf } from '../operations/catalog.js';
 import { routeOf } from './operation-route.js';
 import type { Route } from './route.js';
+import { downloadArtifact, uploadArtifact } from './routes/artifacts.js';
 import { claimTasks } from './routes/claim.js';
 import { exportDeadLetters, importDeadLetters } from './routes/dead-letter-transfer.js';
 import { eventRoutes } from './routes/events.js';
@@ -18,6 +19,8 @@ const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   showTask: [taskResult],
   showWaterfall: [runResult, exportRun],
   cancelRun: requestRoutes,
+  listArtifacts: [downloadArtifact],
+  dependencyResults: [uploadArtifact],
   agentHealth: [claimTasks],
   releaseTask: eventRoutes,
   countDeadLetters: [exportDeadLetters],

@@ -6,18 +6,20 @@ import { UnsupportedMediaType } from '../base/errors/http-errors.js';
 import type { MusterError } from '../base/errors/muster-error.js';
 import { newTraceparent, traceIdOf } from '../base/telemetry/tracing.js';
 import type { Ports } from '../features/instance.js';
-import { JSON_TYPE, NDJSON_TYPE } from './body-parsers.js';
+import { JSON_TYPE } from './body-parsers.js';
 import { PROBLEM_TYPE, type Problem, problemOf } from './problem.js';
 import type { Route, RouteResponse } from './route.js';
 
 const LINGER_MS = 1000;
 
-/** Throws UNSUPPORTED_MEDIA_TYPE if a route that reads NDJSON gets JSON, or vice versa. */
+/** Throws UNSUPPORTED_MEDIA_TYPE if the body has a type that only other routes read. */
 export function checkBodyType({ body, bodyType }: Route, request: FastifyRequest): void {
   if (request.body === undefined || (body === undefined && bodyType === undefined)) return;
-  const isStream = typeof request.body === 'object' && request.body !== null && Symbol.asyncIterator in request.body;
-  if (isStream === (bodyType !== undefined)) return;
-  throw UnsupportedMediaType(`of the type '${isStream ? NDJSON_TYPE : JSON_TYPE}'`, bodyType ?? JSON_TYPE);
+  const [given, wanted] = [
+    request.headers['content-type']?.split(';', 1)[0]?.trim().toLowerCase(),
+    bodyType ?? JSON_TYPE,
+  ];
+  if (given !== wanted) throw UnsupportedMediaType(`of the type '${given}'`, wanted);
 }
 
 export function sendResponse(

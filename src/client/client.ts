@@ -12,6 +12,7 @@ import { currentTraceparent, isTracing } from '../base/telemetry/tracing.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
 import type { Await, WaitOptions } from '../base/waiting.js';
+import type { Artifacts } from '../features/artifacts/client.js';
 import type { Autonomy } from '../features/autonomy/client.js';
 import { type BreakerOptions, underBreaker } from '../features/breakers/dependency-call.js';
 import type { Amounts } from '../features/budgets/contract.js';
@@ -80,6 +81,7 @@ export class Client {
   #handoffs: Handoffs | undefined;
   #autonomy: Autonomy | undefined;
   #triggers: Triggers | undefined;
+  #artifacts: Artifacts | undefined;
   #locks: Locks | undefined;
   #sessions: Sessions | undefined;
   readonly #holder: LockHolder | undefined;
@@ -145,6 +147,16 @@ export class Client {
       });
     }
     return this.#threads;
+  }
+
+  /** The files that tasks have stored with `context.artifact()`. */
+  get artifacts(): Artifacts {
+    if (this.#artifacts === undefined) {
+      const { Artifacts } =
+        require('../features/artifacts/client.js') as typeof import('../features/artifacts/client.js');
+      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs);
+    }
+    return this.#artifacts;
   }
 
   /** Triggers, which submit a task when something fails. */

@@ -11,6 +11,7 @@ import { generalEvents } from '../base/telemetry/events.js';
 import type * as generalMetrics from '../base/telemetry/metrics.js';
 import * as accessErrors from './access/errors.js';
 import { accessKeys } from './access/keys.js';
+import * as artifactErrors from './artifacts/errors.js';
 import { auditEvents } from './audit/events.js';
 import { autonomyEvents } from './autonomy/events.js';
 import { autonomyKeys } from './autonomy/keys.js';
@@ -21,6 +22,7 @@ import { riskKeys } from './autonomy/risk/keys.js';
 import { routingEvents } from './autonomy/routing/events.js';
 import { routingKeys } from './autonomy/routing/keys.js';
 import * as blobErrors from './blobs/errors.js';
+import { blobEvents } from './blobs/events.js';
 import { blobKeys } from './blobs/keys.js';
 import * as breakerErrors from './breakers/errors.js';
 import { breakerEvents } from './breakers/events.js';
@@ -103,6 +105,7 @@ const errors = [
   voteErrors,
   budgetErrors,
   blobErrors,
+  artifactErrors,
   handoffErrors,
   graphErrors,
   threadErrors,
@@ -179,6 +182,7 @@ export const EVENTS = {
   ...triggerEvents,
   ...costEvents,
   ...budgetEvents,
+  ...blobEvents,
   ...overviewEvents,
   ...generalEvents,
 };
@@ -218,6 +222,7 @@ export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readon
     require('./sessions/metrics.js'),
     require('./events/metrics.js'),
     require('./votes/metrics.js'),
+    require('./blobs/metrics.js'),
     require('./threads/metrics.js'),
     require('./handoffs/metrics.js'),
     require('./autonomy/metrics.js'),

@@ -3,6 +3,7 @@
 import { repeat, type Service } from '../base/async/service.js';
 import { riskApprover } from '../features/autonomy/risk/approver.js';
 import { routingTuner } from '../features/autonomy/routing/tuner.js';
+import { blobSweeper } from '../features/blobs/sweeper.js';
 import { indexSyncOf } from '../features/dead-letters/dead-letters.js';
 import { letterIndexer } from '../features/dead-letters/indexer.js';
 import { successRecorder } from '../features/dead-letters/last-success.js';
@@ -48,6 +49,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     voteCloser(instance),
     threadArchiver(instance),
     graphSweeper(instance),
+    blobSweeper(instance),
     workflowKeeper(instance),
     reaper(instance, (holder, cause) => rescueAll(settling, holder, cause)),
     lockSweeper(instance),

@@ -25,7 +25,7 @@ export const FEATURES: readonly Feature[] = [
     tag: 'tasks',
     about: 'Stored units of work.',
     command: 'task',
-    files: () => [require('./tasks.js'), require('./task-trees.js')],
+    files: () => [require('./tasks.js'), require('./task-trees.js'), require('./artifacts.js')],
   },
   {
     tag: 'runs',

@@ -40,6 +40,7 @@ const FEATURES = [
   'budgets',
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   'tasks limits schedules',
+  'artifacts',
   'dead-letters',
   'audit',
   'throughput',

@@ -363,6 +363,15 @@ export class Attempt implements Context, EndedAttempt, Host {
   readonly reserve: Context['reserve'] = (amounts, options) => this.#openBudget().reserve(amounts, options);
   readonly handoffs: Context['handoffs'] = () => this.client.handoffs.list(this.id);
 
+  readonly artifact: Context['artifact'] = (name, content, options) => {
+    // Loaded on first use, since most handlers store no files.
+    const { writeArtifact } =
+      require('../../features/artifacts/write.js') as typeof import('../../features/artifacts/write.js');
+    const { id, token, root, signal, effects } = this;
+    const retry = effects.retryUntilStored.bind(effects);
+    return markHandled(writeArtifact(this.client.instance, { id, token, root, signal, retry }, name, content, options));
+  };
+
   readonly resetFailureCount = (): void => {
     this.#isFailureCountReset = true;
     const { tasks, emitter } = this.#deps;

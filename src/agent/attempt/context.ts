@@ -7,6 +7,8 @@ import { reportFailure } from '../../base/async/service.js';
 import type { Priority } from '../../base/priority.js';
 import type { Client, TaskHandle } from '../../client/client.js';
 import type { CapabilityContract } from '../../client/contract.js';
+import type { Artifact, ArtifactOptions } from '../../features/artifacts/contract.js';
+import type { BlobContent } from '../../features/blobs/contract.js';
 import type { BreakerOptions } from '../../features/breakers/dependency-call.js';
 import type { Amounts, ReserveOptions } from '../../features/budgets/contract.js';
 import type { Reservation } from '../../features/budgets/reservations.js';
@@ -161,6 +163,12 @@ export interface Context {
    * budget asks for more. Rejects with NOT_SUPPORTED in a request.
    */
   reserve(this: void, amounts: Amounts, options?: ReserveOptions): Promise<Reservation>;
+  /**
+   * Stores a file in the blob store, and resolves to a small JSON reference that can be part of a result. A stream is
+   * uploaded in constant memory. The artifact replaces an earlier one of the same name, and is deleted with the tree.
+   * Rejects with NO_BLOB_STORE, ARTIFACT_TOO_LARGE or LEASE_LOST, and with NOT_SUPPORTED in a request.
+   */
+  artifact(this: void, name: string, content: BlobContent, options?: ArtifactOptions): Promise<Artifact>;
   /** The handoffs of this task, oldest first, each with its sender, reason and context. */
   handoffs(this: void): Promise<readonly Handoff[]>;
   /**

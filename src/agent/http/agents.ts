@@ -9,6 +9,9 @@ import type { RetryAdvice } from '../../base/errors/retry-advice.js';
 import { agentOf, OVER_HTTP } from '../../base/instances.js';
 import { name as nameSchema } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
+import type { Artifact, ArtifactOptions } from '../../features/artifacts/contract.js';
+import { writeArtifact } from '../../features/artifacts/write.js';
+import type { BlobContent } from '../../features/blobs/contract.js';
 import type { Amounts } from '../../features/budgets/contract.js';
 import { type HandoffAsked, Handoffs } from '../../features/handoffs/client.js';
 import type { HandoffTerms } from '../../features/handoffs/contract.js';
@@ -150,6 +153,13 @@ export class HttpAgents {
     const outcomes = await this.#instance.ports.tasks.dependencies(task.id);
     const completed = Object.entries(outcomes).filter(([, { status }]) => status === 'completed');
     return Object.fromEntries(completed.map(([key, { output }]) => [key, output ?? null]));
+  }
+
+  /** Stores an artifact; see writeArtifact. The agent retries after an outage. Rejects with LEASE_LOST. */
+  async artifact(attempt: AttemptRef, name: string, content: BlobContent, options: ArtifactOptions): Promise<Artifact> {
+    const { task, token } = await this.#held(attempt);
+    const { id, run, root = run } = task;
+    return writeArtifact(this.#instance, { id, token, root, retry: (call) => call() }, name, content, options);
   }
 
   /** Acquires a lock for the attempt; see HttpLocks.take. Rejects with LEASE_LOST, DEADLOCK or LOCK_LOST. */

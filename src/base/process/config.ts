@@ -80,7 +80,7 @@ export const settings = z.object({
   MUSTER_BLOBS: z
     .string()
     .regex(
-      /^(file:\/\/\/[^?#]+|s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/(?!\.\.?(\/|$))[\w.-]+)*\/?)$/,
+      /^(file:\/\/\/([^?#%]|%(?!2[Ff])[\dA-Fa-f]{2})+|s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/(?!\.\.?(\/|$))[\w.-]+)*\/?)$/,
       'must be file:///absolute/directory or s3://bucket/prefix',
     )
     .optional()
@@ -88,6 +88,18 @@ export const settings = z.object({
       description:
         "Blob store for large values and artifacts: `file:///directory` or `s3://bucket/prefix`. Default: the installation's directory, if it has one.",
     }),
+  MUSTER_MAX_ARTIFACT: number(1_073_741_824, 1024, 68_719_476_736).meta({
+    description: 'Maximum size of an artifact, in bytes.',
+  }),
+  AWS_ACCESS_KEY_ID: z.string().optional().meta({ description: 'Access key for an `s3://` blob store.' }),
+  AWS_SECRET_ACCESS_KEY: z.string().optional().meta({ description: 'Secret for AWS_ACCESS_KEY_ID.' }),
+  AWS_SESSION_TOKEN: z.string().optional().meta({ description: 'Session token, if the access key is temporary.' }),
+  AWS_REGION: z.string().default('us-east-1').meta({ description: 'Region of the bucket.' }),
+  AWS_ENDPOINT_URL_S3: z
+    .string()
+    .optional()
+    .meta({ description: "URL of an S3-compatible service. Default: AWS_ENDPOINT_URL, or Amazon's endpoint." }),
+  AWS_ENDPOINT_URL: z.string().optional().meta({ description: 'Used if AWS_ENDPOINT_URL_S3 is not set.' }),
   MUSTER_USER: z.string().min(1).optional().meta({
     description: 'User name for RabbitMQ and Redis, if their URLs contain no credentials.',
   }),
@@ -393,6 +405,7 @@ export function loadConfig(
   }
   for (const name of ['AMQP_URL', 'REDIS_URL', 'MUSTER_MANAGEMENT_URL', 'MUSTER_LLM_URL'] as const)
     refusePlaintext(name, config[name] ?? '', config);
+  if (config.MUSTER_BLOBS?.startsWith('s3:')) checkS3(config);
   const plain = config.MUSTER_INSECURE === 'allow' ? undefined : plaintextPostgres(config.MUSTER_POSTGRES_URL ?? '');
   if (plain !== undefined)
     throw InvalidConfig(
@@ -401,6 +414,21 @@ export function loadConfig(
     );
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
   return Object.freeze({ ...config, source, file });
+}
+
+export const s3Endpoint = (config: Config): string | undefined => config.AWS_ENDPOINT_URL_S3 ?? config.AWS_ENDPOINT_URL;
+
+/** Other programs use the AWS variables too, so they are checked only if the blob store is a bucket. */
+function checkS3(config: Config): void {
+  if (config.AWS_ACCESS_KEY_ID === undefined || config.AWS_SECRET_ACCESS_KEY === undefined)
+    throw InvalidConfig('MUSTER_BLOBS names a bucket, which needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
+  if (!/^[\w-]+$/.test(config.AWS_REGION)) throw InvalidConfig('AWS_REGION must be a region, such as eu-west-1');
+  const endpoint = s3Endpoint(config);
+  if (endpoint === undefined) return;
+  const name = config.AWS_ENDPOINT_URL_S3 === undefined ? 'AWS_ENDPOINT_URL' : 'AWS_ENDPOINT_URL_S3';
+  if (!/^https?:\/\/[^@?#]+$/.test(endpoint) || !URL.canParse(endpoint))
+    throw InvalidConfig(`${name} must be an http:// or https:// URL without a login or query`);
+  refusePlaintext(name, endpoint, config);
 }
 
 /** Whitespace and quotes around these values are kept, since they may be part of the secret. */

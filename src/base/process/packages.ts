@@ -12,6 +12,7 @@ export const OPTIONAL_PACKAGES = {
   'The MCP server': ['@modelcontextprotocol/server', '@modelcontextprotocol/node'],
   'Signing in with tokens of an identity provider': ['fast-jwt'],
   'Storing states of workflows in PostgreSQL': ['pg'],
+  'Storing blobs in S3': ['aws4fetch'],
   'Sending log lines to Loki': ['pino-loki'],
   'Parsing JavaScript and TypeScript in the reference agents': ['@babel/parser'],
   'Sending traces': [

@@ -5,6 +5,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { loadConfig } from '../../base/process/config.js';
@@ -103,6 +104,8 @@ async function startProcesses(
     WORKSPACE_DIR: workspaces,
     MUSTER_DRAIN_MS: String(options.drainMs),
     MUSTER_LOG_LEVEL: 'info',
+    // Existing servers may have agents on other machines, which could not see this directory.
+    ...(services !== undefined && { MUSTER_BLOBS: pathToFileURL(join(options.servicesDirectory, 'blobs')).href }),
     ...nonEmpty(process.env),
     ...addresses,
     MUSTER_PREFIX: options.prefix,

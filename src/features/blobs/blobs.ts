@@ -7,8 +7,9 @@ import type { Config } from '../../base/process/config.js';
 import { isDenied } from '../../base/redis/store-errors.js';
 import { randomName } from '../../base/time/clock.js';
 import type { Stores } from '../stores.js';
+import { chunksOf } from './content.js';
 import { type BlobContent, type BlobRef, blobRef, rootOfBlob } from './contract.js';
-import { BlobCorrupt, BlobMissing, BlobStoreMismatch, NoBlobStore } from './errors.js';
+import { BlobCorrupt, BlobMissing, BlobStoreMismatch, BlobStoreNotChosen, NoBlobStore } from './errors.js';
 import { openBlobStore } from './open.js';
 import type { BlobIndex, BlobLocation, BlobStore } from './store.js';
 
@@ -43,9 +44,10 @@ export class Blobs {
       await this.verify();
       return true;
     } catch (error) {
-      const { code } = error as { code?: unknown };
-      // A Redis user that predates blobs may not read the location.
-      if (code === NoBlobStore.code || code === BlobStoreMismatch.code || isDenied(error)) return false;
+      const { code, cause } = error as { code?: unknown; cause?: { code?: unknown } };
+      // The Redis user may predate blobs, and the directory may belong to another user.
+      const isForbidden = isDenied(error) || cause?.code === 'EACCES';
+      if (code === NoBlobStore.code || code === BlobStoreMismatch.code || isForbidden) return false;
       throw error;
     }
   }
@@ -96,6 +98,27 @@ export class Blobs {
     return rootOfBlob(ref) === root ? ref : this.put(root, { [Symbol.asyncIterator]: () => this.#chunks(ref) });
   }
 
+  /** Deletes a blob whose reference was never passed on. */
+  async discard(ref: BlobRef): Promise<void> {
+    await (await this.verify()).store.delete(ref.blob);
+    await this.#index.remove(rootOfBlob(ref), [ref.blob]);
+  }
+
+  /** For managers: records MUSTER_BLOBS as the installation's store, also if the store has moved there. */
+  async announce(): Promise<void> {
+    const { store, location } = await this.verify();
+    if (store.url !== location.url) await this.#index.setLocation({ ...location, url: store.url });
+  }
+
+  /** Checks that this process may read, write and delete. Resolves to the URL of the store. */
+  async probe(): Promise<string> {
+    const { store, location } = await this.verify();
+    const key = `${location.id}/probe-${randomName(10)}.txt`;
+    await store.put(key, chunksOf(MARKER));
+    await store.delete(key);
+    return store.url;
+  }
+
   /**
    * The store, after checking that it is the installation's. The first process with MUSTER_BLOBS makes its store the
    * installation's. Nothing is cached, since a mount may disappear and Redis may lose its data.
@@ -125,7 +148,7 @@ export class Blobs {
     const location = await this.#index.setLocation({ url: store.url, id }).catch(async (error) => {
       if (!isDenied(error)) throw error;
       await store.delete(markerKey(id));
-      throw BlobStoreMismatch('no store yet', 'only a manager may choose one: start a manager with MUSTER_BLOBS');
+      throw BlobStoreNotChosen();
     });
     if (location.id !== id) await store.delete(markerKey(id));
     return location;
@@ -142,15 +165,6 @@ export class Blobs {
     if (location === undefined) throw NoBlobStore();
     if (!location.url.startsWith('file:')) throw BlobStoreMismatch(location.url, 'this process has no MUSTER_BLOBS');
     return openBlobStore(location.url, this.#config);
-  }
-}
-
-async function* chunksOf(content: BlobContent): AsyncGenerator<Uint8Array> {
-  const isWhole = typeof content === 'string' || ArrayBuffer.isView(content);
-  for await (const chunk of isWhole ? [content] : content) {
-    if (typeof chunk === 'string') yield Buffer.from(chunk);
-    else if (ArrayBuffer.isView(chunk)) yield new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength);
-    else throw InvalidInput('The stream', `it yields ${show(chunk)}, which is neither bytes nor a string`);
   }
 }
 

@@ -1,5 +1,6 @@
 // The BlobStore in a directory: one file per blob.
-import { type FileHandle, mkdir, open, rename, rm, rmdir } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { type FileHandle, mkdir, open, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorMessage } from '../../base/errors/record.js';
 import { BlobStoreUnavailable } from './errors.js';
@@ -40,8 +41,10 @@ export class DirectoryBlobStore implements BlobStore {
   }
 
   async get(key: string): Promise<AsyncIterable<Uint8Array> | undefined> {
+    const path = join(this.#directory, key);
     try {
-      return this.#read(await open(join(this.#directory, key)));
+      await stat(path);
+      return this.#read(path);
     } catch (error) {
       if (hasCode(error, 'ENOENT')) return undefined;
       throw this.#unavailable(error);
@@ -59,9 +62,9 @@ export class DirectoryBlobStore implements BlobStore {
     });
   }
 
-  async *#read(file: FileHandle): AsyncGenerator<Uint8Array> {
+  async *#read(path: string): AsyncGenerator<Uint8Array> {
     try {
-      yield* file.createReadStream({ highWaterMark: READ_BYTES });
+      yield* createReadStream(path, { highWaterMark: READ_BYTES });
     } catch (error) {
       throw this.#unavailable(error);
     }

@@ -13,6 +13,12 @@ export const BlobStoreMismatch = defineError(
   (theirs: string, problem: string) =>
     `This installation stores its blobs in ${theirs}, but ${problem}. Nothing was written. Next: give this process access to the same directory or bucket, and set MUSTER_BLOBS to it (docs/guides/large-values.md).`,
 );
+export const BlobStoreNotChosen = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  () =>
+    'This installation has no blob store yet, and the Redis user of this process may not choose one. Nothing was written. Next: start a manager with MUSTER_BLOBS.',
+);
 export const BlobMissing = defineError(
   'BLOB_MISSING',
   { status: 410, retryable: false, exit: 'notFound' },

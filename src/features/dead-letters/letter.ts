@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { HeaderValue, IncomingMessage, OutgoingMessage } from '../../base/bus/port.js';
 import { deadLetterQueue, malformedQueue, plainKey } from '../../base/bus/topology.js';
 import { errorMessage, errorRecord } from '../../base/errors/record.js';
-import { NAME_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../base/names.js';
+import { NAME_PATTERN, RUN_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../base/names.js';
 import { PRIORITIES } from '../../base/priority.js';
 import { innerErrorsOf } from '../tasks/attempts/dead-letter.js';
 import { type PastAttempt, pastAttempt } from '../tasks/contract.js';
@@ -66,6 +66,7 @@ export function readLetter(message: IncomingMessage, queue: string): DeadLetter 
   const brokerDied = Math.min(numberHeader(headers, 'x-first-death-time') ?? 0, Date.UTC(9999, 11, 31));
   const optional = {
     run: of.task === undefined ? undefined : splitTaskId(of.task).run,
+    root: of.task !== undefined || body.length <= MAX_EXAMINED ? rootIn(body) : undefined,
     priority: priority === undefined ? undefined : PRIORITIES[Number(priority) as 0 | 1 | 2 | 3],
     agent: textHeader(headers, 'x-muster-agent'),
     agent_version: textHeader(headers, 'x-muster-agent-version'),
@@ -209,6 +210,17 @@ function historyOf(given: string | undefined): PastAttempt[] {
     return parsed.success ? parsed.data : [];
   } catch {
     return [];
+  }
+}
+
+/** The root that a task message names. The blobs of that tree are kept as long as the dead letter. */
+function rootIn(body: Buffer): string | undefined {
+  if (!body.includes('"root"')) return undefined;
+  try {
+    const { root } = JSON.parse(body.toString());
+    return typeof root === 'string' && RUN_PATTERN.test(root) ? root : undefined;
+  } catch {
+    return undefined;
   }
 }
 

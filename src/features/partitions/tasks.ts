@@ -230,6 +230,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
         ...(behind.length === 0 ? {} : { reconcile: Math.max(...behind.map(([, until]) => until)) }),
       };
     },
+    lastDataLoss: async () => Math.max(...(await router.all((store) => store.lastDataLoss()))),
     async reconcile(_, recheckMs, limit) {
       const answers = await Promise.all(behind.map(([store, until]) => store.reconcile(until, recheckMs, limit)));
       return { count: sum(answers.map(({ count }) => count)), more: answers.some(({ more }) => more) };

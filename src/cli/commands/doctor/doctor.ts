@@ -1,5 +1,5 @@
 // `muster doctor`: checks the settings, RabbitMQ, Redis, PostgreSQL and the fleet, and prints each problem with its
-// effect and remedy. Read-only. If one server is unreachable, the others are still checked.
+// effect and remedy. It changes no data. If one server is unreachable, the others are still checked.
 
 import type { Redis } from 'ioredis';
 import { openBus } from '../../../base/bus/bus.js';
@@ -26,6 +26,7 @@ import { type Output, paint } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
 import { checkBroker, checkStore, readPartitions } from '../../runtime/connections.js';
 import { inspectPostgres } from '../doctor-postgres.js';
+import { inspectBlobs } from './blobs.js';
 import {
   brokerFindings,
   type CapabilityInfo,
@@ -56,6 +57,7 @@ export async function doctor(output: Output): Promise<number> {
     ]);
     findings.push(...loginFindings(config), ...(await checkBrokerSettings(config)), ...(await inspectPostgres(config)));
     try {
+      if (store !== undefined) findings.push(await inspectBlobs(store.stores, config));
       if (store !== undefined)
         findings.push(...(await inspectPartitions(store)), ...(await inspectFleet(config, store, bus)));
     } finally {

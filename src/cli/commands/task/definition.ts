@@ -49,6 +49,15 @@ export function registerTasks(program: Command): void {
   );
   withAction(
     task
+      .command('artifacts')
+      .argument('<id>', 'a task')
+      .argument('[name]', 'save the artifact with this name')
+      .description('list the files that a task has stored, or save one')
+      .option('-o, --output <file>', 'a new file, or - for stdout (default: the name of the artifact)'),
+    async () => (await import('./artifacts.js')).taskArtifacts,
+  );
+  withAction(
+    task
       .command('why')
       .argument('<id>', 'a task, or a run')
       .description('explain in one sentence why a task is waiting, is running or has failed'),

@@ -372,6 +372,8 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.carryOut({ do: 'detectDataLoss', manager, last, next });
   }
 
+  lastDataLoss = async (): Promise<number> => this.#model.epoch.noticedAt ?? 0;
+
   async reconcile(
     ...[until, recheckMs, limit]: Parameters<TaskStore['reconcile']>
   ): ReturnType<TaskStore['reconcile']> {

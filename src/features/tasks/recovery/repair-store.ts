@@ -78,6 +78,8 @@ export interface TaskRepair {
    * Redis holds a lower one, it has lost recent writes.
    */
   detectDataLoss(manager: string, last: number | undefined, next: number): Promise<DataLossCheck>;
+  /** When a manager last detected a loss or a restart, in Unix ms on the store's clock. 0: never. */
+  lastDataLoss(): Promise<number>;
   /**
    * Redispatches the ready tasks that RabbitMQ confirmed before `until`. Redis may have lost their claims, in which
    * case their messages are gone.

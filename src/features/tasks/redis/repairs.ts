@@ -1,8 +1,10 @@
 // The repair methods of the Redis TaskStore, and script execution.
 import type { Redis } from 'ioredis';
 import { type Argument, type Reply, runScript, type Script } from '../../../base/redis/script.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../catalog.js';
 import type { TaskState } from '../contract.js';
+import { EPOCH } from '../keys.js';
 import type {
   DataLossCheck,
   RecountAnswer,
@@ -105,6 +107,10 @@ export class TaskRepairs extends TaskQueries implements TaskRepair {
       ...(cause === '' ? {} : { cause: cause as NonNullable<DataLossCheck['cause']> }),
       ...(until === '' ? {} : { reconcile: Number(until) }),
     };
+  }
+
+  async lastDataLoss(): Promise<number> {
+    return Number(await withStoreErrors(() => this.redis.hget(this.keys.epoch, EPOCH.noticed_at.stored), 'epoch'));
   }
 
   async reconcile(

@@ -7,6 +7,9 @@ export const MAX_EFFECTS = 1000;
 export const CALL = '#call:';
 export const MAX_CALL_RECORDS = 200_000;
 
+/** The prefix of the effects that record artifacts. A number from 1 follows it. */
+export const ARTIFACT = '#artifact:';
+
 /** Represents the approval in a task's list of wait targets. */
 export const APPROVAL = '#approval';
 /** Represents the earlier tasks of its order key in a blocked task's list of wait targets. */
