@@ -4,6 +4,7 @@
 
 import { MemoryBroker } from '../base/bus/memory/broker.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
+import { MemoryStreamTokenStore } from './access/memory-store.js';
 import { MemoryAuditStore, type RegistryView } from './audit/memory-store.js';
 import type { AuditStore } from './audit/store.js';
 import { MemoryAutonomyStore } from './autonomy/memory-store.js';
@@ -22,6 +23,7 @@ import type { Ports } from './instance.js';
 import { MemoryJournal } from './journal/memory-store.js';
 import { MemoryLimitStore } from './limits/memory-store.js';
 import { MemoryLockStore, MemoryLockWorld } from './locks/memory-store.js';
+import { MemoryOutputStore } from './output/memory-store.js';
 import { MemoryOverviewStore } from './overview/memory-store.js';
 import { MemoryAgentStore } from './registry/memory-store.js';
 import { MemoryRegistryWorld } from './registry/memory-world.js';
@@ -56,6 +58,7 @@ export class MemoryWorld {
   readonly sessions: MemorySessionStore;
   readonly graphs: MemoryGraphStore;
   readonly journal: MemoryJournal;
+  readonly streamTokens: MemoryStreamTokenStore;
   readonly blobIndex: MemoryBlobIndex;
   readonly blobStore = new MemoryBlobStore();
   readonly votes: MemoryVoteStore;
@@ -68,6 +71,7 @@ export class MemoryWorld {
   readonly routing: MemoryRoutingStore;
   readonly triggers = new MemoryTriggerStore();
   readonly feed: MemoryFeed;
+  readonly output: MemoryOutputStore;
   /** The number of clients and agents that use the world. It is removed with the last one. */
   users = 0;
   /** The manager of this world, started with its first user. */
@@ -110,6 +114,7 @@ export class MemoryWorld {
     this.graphs = new MemoryGraphStore(this.clock, retention);
     this.blobIndex = new MemoryBlobIndex(this.clock);
     this.journal = new MemoryJournal(this.clock);
+    this.streamTokens = new MemoryStreamTokenStore(this.clock);
     this.votes = new MemoryVoteStore(this.clock, retention);
     this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
@@ -117,6 +122,7 @@ export class MemoryWorld {
     this.throughput = new MemoryThroughputStore(this.clock);
     this.autonomy = new MemoryAutonomyStore(this.clock);
     this.risks = new MemoryRiskStore(this.clock);
+    this.output = new MemoryOutputStore(this.tasks, this.clock);
     this.feed = new MemoryFeed(this.clock);
     this.tasks.onClaimedOrEnded((id) => this.agents.releaseReserved(id));
     this.tasks.registry = this.agents;
@@ -163,11 +169,13 @@ export function memoryStores(world: MemoryWorld): Stores {
     locks: new MemoryLockStore(world.locks),
     budgets: world.budgets,
     costs: world.budgets.costs,
+    output: world.output,
     letters: new MemoryDeadLetterStore(world.letters),
     replays: world.replays,
     sessions: world.sessions,
     graphs: world.graphs,
     journal: world.journal,
+    streamTokens: world.streamTokens,
     blobIndex: world.blobIndex,
     blobStore: world.blobStore,
     votes: world.votes,

@@ -1,8 +1,10 @@
 // The Redis stores of all features. A new feature adds its store here, and its in-memory store in memory-stores.ts.
+
 import type { Redis } from 'ioredis';
 import type { Bus } from '../base/bus/port.js';
 import type { Postgres } from '../base/postgres/client.js';
 import type { Config } from '../base/process/config.js';
+import type { StreamTokenStore } from './access/store.js';
 import type { AuditStore } from './audit/store.js';
 import type { RiskStore } from './autonomy/risk/store.js';
 import type { RoutingStore } from './autonomy/routing/store.js';
@@ -20,6 +22,7 @@ import type { GraphStore } from './graphs/store.js';
 import type { Journal } from './journal/store.js';
 import type { LimitStore } from './limits/store.js';
 import type { LockStore } from './locks/store.js';
+import type { OutputStore } from './output/store.js';
 import type { OverviewStore } from './overview/store.js';
 import { RedisAgentStore } from './registry/redis-store.js';
 import type { AgentStore } from './registry/store.js';
@@ -61,6 +64,7 @@ export interface Stores {
   readonly sessions: SessionStore;
   readonly graphs: GraphStore;
   readonly journal: Journal;
+  readonly streamTokens: StreamTokenStore;
   readonly blobIndex: BlobIndex;
   /** Set only in memory. Otherwise MUSTER_BLOBS or the index names the store. */
   readonly blobStore?: BlobStore;
@@ -69,6 +73,8 @@ export interface Stores {
   readonly workflows: WorkflowStore;
   readonly budgets: BudgetStore;
   readonly costs: CostStore;
+  /** Chunks and log lines. */
+  readonly output: OutputStore;
   readonly threads: ThreadStore;
   readonly throughput: ThroughputStore;
   readonly autonomy: AutonomyStore;
@@ -188,9 +194,18 @@ export function redisStores(connections: StoreConnections): Stores {
       const { RedisBlobIndex } = require('./blobs/redis-store.js') as typeof import('./blobs/redis-store.js');
       return new RedisBlobIndex(redis, keys);
     }),
+    output: atFirstUse(() => {
+      const { RedisOutputStore } = require('./output/redis-store.js') as typeof import('./output/redis-store.js');
+      return new RedisOutputStore(redis, subscriber, keys, options);
+    }),
     journal: atFirstUse(() => {
       const { RedisJournal } = require('./journal/redis-store.js') as typeof import('./journal/redis-store.js');
       return new RedisJournal(redis, keys);
+    }),
+    streamTokens: atFirstUse(() => {
+      const { RedisStreamTokenStore } =
+        require('./access/redis-stream-tokens.js') as typeof import('./access/redis-stream-tokens.js');
+      return new RedisStreamTokenStore(redis, keys);
     }),
     votes: atFirstUse(() => {
       const { RedisVoteStore } = require('./votes/redis-store.js') as typeof import('./votes/redis-store.js');

@@ -12,6 +12,7 @@ const FOLDERS = [
   'manager',
   'client',
   'agent',
+  'ai',
   'reference',
   'operations',
   'api',
@@ -41,6 +42,7 @@ const FEATURES = [
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   'tasks limits schedules',
   'artifacts',
+  'output',
   'dead-letters',
   'audit',
   'throughput',

@@ -40,6 +40,12 @@ const hosts = (description: string) =>
     .default('')
     .meta({ description });
 
+/** Browsers send the origin in its canonical form, so any other spelling would never match. */
+const isOrigin = (text: string): boolean =>
+  /^https?:\/\/[^*]+$/.test(text) && URL.canParse(text) && new URL(text).origin === text;
+const areOrigins = (text: string): boolean =>
+  text === '' || text === '*' || text.split(',').every((one) => isOrigin(one.trim()));
+
 /** Parsed by readCapabilities() in names.ts. */
 const capabilities = z
   .string()
@@ -133,6 +139,12 @@ export const settings = z.object({
   }),
   MUSTER_RETENTION_MS: number(86_400_000, 1000, 31_536_000_000).meta({
     description: 'How long finished runs, votes and threads are kept, and sessions after their last change.',
+  }),
+  MUSTER_STREAM_RETENTION_MS: number(3_600_000, 1000, 31_536_000_000).meta({
+    description: 'How long chunks are kept after their task and its root have ended. Managers apply it.',
+  }),
+  MUSTER_STREAM_MAX_BYTES: number(8_388_608, 1024, 1_073_741_824).meta({
+    description: 'Maximum size of the chunks of one task. Each chunk counts as its JSON plus 32 bytes.',
   }),
   MUSTER_THREAD_IDLE_MS: number(604_800_000, 1000, 31_536_000_000).meta({
     description: 'A thread is archived after this long without a message.',
@@ -328,8 +340,14 @@ export const settings = z.object({
     .default('127.0.0.1')
     .meta({ description: 'Address the HTTP API listens on.' }),
   MUSTER_API_STREAMS: number(500, 1, 100_000).meta({
-    description: 'Maximum concurrent live event streams (docs/integrations/live-events.md) per API process.',
+    description: 'Maximum concurrent streams of live events and task output per API process.',
   }),
+  MUSTER_API_CORS_ORIGINS: z
+    .string()
+    .max(4000)
+    .refine(areOrigins, "must be '*', or comma-separated origins without a path, such as https://app.example")
+    .default('')
+    .meta({ description: 'Origins whose web pages may call the HTTP API, separated by commas; `*`: any origin.' }),
   MUSTER_API_RATE: number(6000, 0, 10_000_000).meta({
     description: 'Requests per minute for each principal or unauthenticated address, per API process; 0: unlimited.',
   }),
