@@ -34,6 +34,12 @@ x-muster: &muster
     REDIS_URL: ${MUSTER_REDIS_URL:-redis://redis:6379}
     # If unset, workflow and graph state is stored in Redis.
     MUSTER_POSTGRES_URL: ${MUSTER_POSTGRES_URL-}
+    # The bucket for large values and artifacts. If unset, there is no blob store.
+    MUSTER_BLOBS: ${MUSTER_BLOBS-}
+    AWS_ACCESS_KEY_ID: ${MUSTER_S3_KEY_ID-}
+    AWS_SECRET_ACCESS_KEY: ${MUSTER_S3_SECRET-}
+    AWS_REGION: ${MUSTER_S3_REGION-}
+    AWS_ENDPOINT_URL_S3: ${MUSTER_S3_ENDPOINT-}
     # The login for RabbitMQ and Redis. Each pool has a separate login, so it cannot impersonate another pool.
     MUSTER_USER: muster.manager
     MUSTER_PASSWORD: ${MUSTER_MANAGER_PASSWORD:?run sh ../secrets.sh .env}

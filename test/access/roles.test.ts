@@ -85,8 +85,9 @@ describe('roles', () => {
 
 describe('objects of an agent', () => {
   let count = 0;
-  /** These create something, or act only in the name of the caller. */
+  /** These create something, or only read, or act only in the name of the caller. */
   const OPEN = [
+    'downloadArtifact',
     'submitTask submitRun startWorkflow runPattern createWorkflow askAgent',
     'openVote waitingVotes castBallot openThread sendMessage unreadMessages readMessage',
     'startSession joinSession updateSessionContext claimQuestion releaseQuestion postFinding validateHypothesis proposeAction',

@@ -1,9 +1,13 @@
 // A client built only from /openapi.json calls every operation and triggers every documented error. Each response is
 // validated against the document.
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import { z } from 'zod';
 import { capability } from '../../src/agent/capability.js';
 import { workflow } from '../../src/agent/workflow/workflow.js';
@@ -785,7 +789,7 @@ describe('every error', () => {
       const query = { [id === 'isReady' ? 'needs' : 'no_such_parameter']: 1 };
       if (operation.parameters.some((parameter) => parameter.in === 'query'))
         await meets(main.api.url, id, 'INVALID_INPUT', { query });
-      if (operation.requestBody !== undefined)
+      if (operation.requestBody !== undefined && id !== 'uploadArtifact')
         await meets(main.api.url, id, 'INVALID_INPUT', {
           body: known.id === 'importDeadLetters' ? 'no letter' : { no_such_field: 1 },
         });
@@ -802,7 +806,11 @@ describe('every error', () => {
       await meets(main.api.url, id, 'UNREADABLE_REQUEST', { body: '{"a":' });
     const { url } = await another({ MUSTER_MAX_PAYLOAD: 10_000 });
     const large = JSON.stringify('x'.repeat(400_000));
-    for (const { id } of naming('PAYLOAD_TOO_LARGE')) await meets(url, id, 'PAYLOAD_TOO_LARGE', { body: large });
+    for (const { id } of naming('PAYLOAD_TOO_LARGE')) 
+      await meets(url, id, 'PAYLOAD_TOO_LARGE', {
+        body: large,
+        ...(id === 'uploadArtifact' && { headers: { 'content-type': 'application/json' } }),
+      });
   });
 
   it('an unauthenticated or unauthorized caller, on every protected route', async () => {
@@ -899,7 +907,7 @@ describe('every error', () => {
         if (!(except as readonly string[]).includes(id))
           await meets(main.api.url, id, code, {
             body: VALID[id],
-            ...(id === 'dependencyResults' ? { query: { token: 1 } } : {}),
+            ...(['dependencyResults', 'uploadArtifact'].includes(id) ? { query: { token: 1 } } : {}),
           });
     await meets(main.api.url, 'submitTask', 'TASK_NOT_FOUND', { body: { capability: 'mill', after: ['never.a'] } });
     const pattern = { pattern: 'own', steps: { a: { value: 1 } } };
@@ -912,6 +920,35 @@ describe('every error', () => {
     await meets(main.api.url, 'showCosts', 'TASK_NOT_FOUND', { query: { root: 'never' } });
     await meets(main.api.url, 'audit', 'TASK_NOT_FOUND', { query: { run: 'never' } });
     await meets(main.api.url, 'repairAudit', 'TASK_NOT_FOUND', { body: { run: 'never' } });
+  });
+
+  it('artifacts, and each way in which their store fails', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'muster-document-'));
+    opened.push({ stop: async () => rmSync(folder, { recursive: true }) });
+    const { url } = await another({ MUSTER_BLOBS: pathToFileURL(folder).href, MUSTER_MAX_ARTIFACT: 1024 });
+    const card = { agent_id: 'printer', agent_name: 'Printer', capabilities: [{ name: 'print' }] };
+    fleet.note('printer', ['print']);
+    await call('registerAgent', { body: card });
+    await call('submitTask', { body: { capability: 'print' } });
+    const claim = { path: { agent_id: 'printer' }, body: { holding: [], wait_seconds: 30 } };
+    const [{ id, token }] = (await call('claimTasks', claim)).body.tasks;
+    const path = { agent_id: 'printer', task_id: id, name: 'a.txt' };
+    const upload = { path, query: { token }, body: 'abc' };
+    await meets(main.api.url, 'uploadArtifact', 'NO_BLOB_STORE', upload);
+    await meets(url, 'uploadArtifact', 'ARTIFACT_TOO_LARGE', { ...upload, body: 'x'.repeat(1025) });
+    await meets(url, 'downloadArtifact', 'ARTIFACT_NOT_FOUND', { path });
+    const { body: artifact } = await document.call(url, 'uploadArtifact', upload);
+    await call('completeTask', { path, body: { token } });
+    expect((await call('listArtifacts', { path })).body.artifacts).toEqual([artifact]);
+    expect((await call('downloadArtifact', { path })).text).toBe('abc');
+    const file = join(folder, fleet.prefix, artifact.blob);
+    writeFileSync(file, 'abd');
+    await meets(url, 'downloadArtifact', 'BLOB_CORRUPT', { path });
+    rmSync(file);
+    await meets(url, 'downloadArtifact', 'BLOB_MISSING', { path });
+    rmSync(join(folder, fleet.prefix), { recursive: true });
+    await meets(url, 'downloadArtifact', 'BLOB_STORE_MISMATCH', { path });
+    await fleet.redis.del(keysFor(fleet.prefix).blobLocation);
   });
 
   it('conflicts with existing state', async () => {

@@ -14,6 +14,7 @@ const OTHER_ROUTES: Readonly<Record<string, string>> = {
   runResult: 'run',
   exportRun: 'run export',
   askAgent: 'request',
+  downloadArtifact: 'task artifacts',
   exportDeadLetters: 'dlq export',
   importDeadLetters: 'dlq import',
   streamEvents: 'events',
@@ -46,6 +47,7 @@ const ALONE: Readonly<Record<string, string>> = {
 /** Routes without a command, which only programs call. An operation indicates this by omitting its command. */
 const FOR_PROGRAMS: readonly string[] = [
   'claimTasks',
+  'uploadArtifact',
   'metrics',
   'showCaller',
   ...OPERATIONS.filter(({ command }) => command === undefined).map(({ id }) => id),

@@ -23,6 +23,7 @@ components:
   - ../../components/external-broker
   - ../../components/external-redis
   - ../../components/external-postgres
+  - ../../components/external-blobs
   - ../../components/network-policies
 `;
 const OVERLAYS = ['dev', 'prod', 'elsewhere', 'one-login'];

@@ -34,6 +34,10 @@ describe('muster up', () => {
     const later = muster(below, 'submit', 'nobody-offers-this', '--json');
     expect(await later.ended).toBe(0);
 
+    const doctor = muster(below, 'doctor');
+    await doctor.ended;
+    expect(doctor.out()).toContain('.muster/data/blobs can be written');
+
     const second = muster(folder, 'up');
     expect(await second.ended).not.toBe(0);
     expect(second.err()).toContain(`Process ${first.process.pid} (muster up) is already running`);

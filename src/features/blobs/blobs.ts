@@ -7,7 +7,7 @@ import type { Config } from '../../base/process/config.js';
 import { isDenied } from '../../base/redis/store-errors.js';
 import { randomName } from '../../base/time/clock.js';
 import type { Stores } from '../stores.js';
-import { chunksOf } from './content.js';
+import { chunksOf, gathered } from './content.js';
 import { type BlobContent, type BlobRef, blobRef, rootOfBlob } from './contract.js';
 import { BlobCorrupt, BlobMissing, BlobStoreMismatch, BlobStoreNotChosen, NoBlobStore } from './errors.js';
 import { openBlobStore } from './open.js';
@@ -64,7 +64,7 @@ export class Blobs {
     const hash = createHash('sha256');
     let size = 0;
     async function* measured(): AsyncGenerator<Uint8Array> {
-      for await (const chunk of chunksOf(content)) {
+      for await (const chunk of gathered(chunksOf(content))) {
         hash.update(chunk);
         size += chunk.length;
         yield chunk;

@@ -96,9 +96,7 @@ export class S3Bucket {
     try {
       return await retryCall({ clock: systemClock, shouldRetry }, () => {
         const timeout = new AbortController();
-        const cancel = systemClock.after(TIMEOUT_MS, () =>
-          timeout.abort(new Error(`no response within ${TIMEOUT_MS / 1000} s`)),
-        );
+        const cancel = systemClock.after(TIMEOUT_MS, () => timeout.abort(`no response within ${TIMEOUT_MS / 1000} s`));
         return attempt(timeout.signal).finally(cancel);
       });
     } catch (cause) {

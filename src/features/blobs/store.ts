@@ -7,7 +7,10 @@
 export interface BlobStore {
   /** For messages. Contains no credentials. */
   readonly url: string;
-  /** Stores all of `content` durably, or nothing. An error of `content` is rethrown unchanged. */
+  /**
+   * Stores all of `content` durably, or nothing. A chunk is valid only until the next one is requested. An error of
+   * `content` is rethrown unchanged.
+   */
   put(key: string, content: AsyncIterable<Uint8Array>): Promise<void>;
   /** Undefined if there is no such blob. The caller must read to the end or break off, which frees the connection. */
   get(key: string): Promise<AsyncIterable<Uint8Array> | undefined>;

@@ -20,7 +20,7 @@ async function run<T>(handle: (context: Context) => Promise<T>): Promise<{ id: s
   const offer = capability('write').handle((_, context) => handle(context));
   const running = await agent('ann', offer).start(client);
   stop = () => running.stop();
-  const { id } = await client.submit('write', {}, { retry: { max_attempts: 2, initial_delay: 0.001 } });
+  const { id } = await client.submit('write', {}, { retry: { max_attempts: 2, base_ms: 1 } });
   return { id, result: (await client.result(id)) as T };
 }
 const textOf = async (artifact: Artifact) => String(await client.artifacts.bytes(artifact));
@@ -61,7 +61,7 @@ it('replaces what a retry changes, and stores nothing again that it repeats', as
 
 it('gives workflow code equal references after a suspension', async () => {
   const seen: Artifact[][] = [];
-  const offer = workflow('write').run(async (_, flow) => {
+  const offer = workflow('write', async (_, flow) => {
     const inStep = await flow.step('render', () => flow.context.artifact('a', 'a'));
     seen.push([inStep, await flow.context.artifact('b', Readable.from(['b']))]);
     await flow.approval('go');

@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { inspectBlobs } from '../../../src/cli/commands/doctor/blobs.js';
+import { aclRules, type RedisUser, redisUsers } from '../../../src/features/access/redis-users.js';
+import type { Roster } from '../../../src/features/access/roster.js';
 import { Blobs } from '../../../src/features/blobs/blobs.js';
 import type { BlobRef } from '../../../src/features/blobs/contract.js';
 import { MemoryBlobIndex } from '../../../src/features/blobs/memory-store.js';
@@ -66,6 +68,29 @@ describe('the store of an installation', () => {
     const { ports, config } = fleet.client.instance;
     expect(await inspectBlobs(ports, config)).toMatchObject({ level: 'warning' });
     expect(readdirSync(folder)).toEqual([]);
+  });
+
+  it("is used, but not chosen, by a client's Redis user, and is absent for a user that predates blobs", async () => {
+    const roster = { agents: [], users: [{ name: 'shop', role: 'publisher' }] } as unknown as Roster;
+    const [user] = redisUsers(fleet.prefix, roster) as [RedisUser];
+    const grant = (rules: readonly string[]) =>
+      fleet.redis.call('ACL', 'SETUSER', user.name, ...aclRules({ ...user, rules }, 'password'));
+    await grant(user.rules);
+    const redis = fleet.redis.duplicate({ username: user.name, password: 'password' });
+    const stores = { blobIndex: new RedisBlobIndex(redis, keysFor(fleet.prefix)) };
+    const { config } = fleet.client.instance;
+    try {
+      const choosing = new Blobs(stores, { ...config, MUSTER_BLOBS: urlOf('other') });
+      await expect(choosing.put('root', 'a')).rejects.toThrow('start a manager with MUSTER_BLOBS');
+      await withManager();
+      const blobs = new Blobs(stores, config);
+      await blobs.discard(await blobs.put('root', 'a'));
+      await grant(user.rules.filter((rule) => !rule.includes(':blob')));
+      expect(await blobs.available()).toBe(false);
+    } finally {
+      redis.disconnect();
+      await fleet.redis.call('ACL', 'DELUSER', user.name);
+    }
   });
 
   it('is the same for processes that race to choose one', async () => {

@@ -3,10 +3,31 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DirectoryBlobStore } from '../../../src/features/blobs/directory-store.js';
-import { MemoryBlobStore } from '../../../src/features/blobs/memory-store.js';
+import { createHash, randomBytes } from 'node:crypto';
+import { Readable } from 'node:stream';
+import fc from 'fast-check';
+import { loadConfig } from '../../../src/base/process/config.js';
+import { systemClock } from '../../../src/base/time/clock.js';
+import { Blobs } from '../../../src/features/blobs/blobs.js';
+import { MemoryBlobIndex, MemoryBlobStore } from '../../../src/features/blobs/memory-store.js';
 import { inChunks, testBlobStore } from './store.suite.js';
 
 describe('in memory', () => testBlobStore(() => new MemoryBlobStore()));
+
+it('returns the content, size and digest of any sequence of chunks', async () => {
+  const stores = { blobIndex: new MemoryBlobIndex(systemClock), blobStore: new MemoryBlobStore() };
+  const blobs = new Blobs(stores, loadConfig({}, tmpdir()));
+  const sizes = fc.array(fc.constantFrom(0, 1, 30_000, 65_535, 65_536, 65_537));
+  await fc.assert(
+    fc.asyncProperty(sizes, async (all) => {
+      const chunks = all.map((size) => randomBytes(size));
+      const whole = Buffer.concat(chunks);
+      const ref = await blobs.put('root', Readable.from(chunks));
+      expect(ref).toMatchObject({ size: whole.length, sha256: createHash('sha256').update(whole).digest('hex') });
+      expect((await blobs.read(ref)).equals(whole)).toBe(true);
+    }),
+  );
+});
 
 describe('in a directory', () => {
   let folder: string;

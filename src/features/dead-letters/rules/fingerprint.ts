@@ -1,5 +1,7 @@
 // The fingerprint of a failure: its reason, its error code, its message without the parts that vary between tasks, and
 // the top stack frames. This file builds the string, and letter.ts hashes it.
+import { BLOBS_HINT } from '../../../base/errors/errors.js';
+
 /** Number of significant characters of the message. */
 const WORDS = 300;
 /** Number of significant stack frames. Outer frames identify the caller, not the failure. */
@@ -26,7 +28,7 @@ const VARIABLE: readonly (readonly [RegExp, string])[] = [
 
 /** Replaces the ids, numbers, times, paths and quoted strings in a message with placeholders. */
 export function normalizeMessage(message: string): string {
-  let words = message.slice(0, 4000);
+  let words = message.slice(0, 4000).replace(BLOBS_HINT, '');
   for (const [pattern, mark] of VARIABLE) words = words.replace(pattern, mark);
   // A word that still has a digit is a number or an id. A long word of hex digits is an id even without a digit.
   words = words.replace(/[A-Za-z0-9_-]*\d[A-Za-z0-9_.-]*|\b[a-f]{12,}\b/g, (word) => {
