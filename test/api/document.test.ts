@@ -806,7 +806,7 @@ describe('every error', () => {
       await meets(main.api.url, id, 'UNREADABLE_REQUEST', { body: '{"a":' });
     const { url } = await another({ MUSTER_MAX_PAYLOAD: 10_000 });
     const large = JSON.stringify('x'.repeat(400_000));
-    for (const { id } of naming('PAYLOAD_TOO_LARGE')) 
+    for (const { id } of naming('PAYLOAD_TOO_LARGE'))
       await meets(url, id, 'PAYLOAD_TOO_LARGE', {
         body: large,
         ...(id === 'uploadArtifact' && { headers: { 'content-type': 'application/json' } }),

@@ -1,7 +1,7 @@
 // The examples of these pages print the documented output, both without services and unchanged on RabbitMQ and Redis.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -14,6 +14,10 @@ beforeAll(async () => {
   foreign = await Foreign.open();
 });
 afterAll(() => foreign.close());
+
+const blobs = mkdtempSync(path.join(tmpdir(), 'muster-blobs-'));
+const MUSTER_BLOBS = pathToFileURL(blobs).href;
+afterAll(() => rmSync(blobs, { recursive: true }));
 
 let examples: ChildProcess;
 let errors = '';
@@ -48,6 +52,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
     ['autonomy', [['keeper', 'restart']]],
     ['breakers', [['cashier', 'charge']]],
     ['provider-errors', [['writer', 'ask']]],
+    ['artifacts', [['ann', 'squares']]],
     ['retries', [['cashier', 'charge']]],
     [
       'locks',
@@ -200,7 +205,7 @@ describe.each(EXAMPLES)('the example of %s', (name, owns) => {
   it('prints the same on RabbitMQ and Redis', async () => {
     for (const [agent, capability] of owns) foreign.remember(agent, capability);
     const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = foreign.settings;
-    expect(await run(file, { AMQP_URL, REDIS_URL, MUSTER_PREFIX })).toBe(printed);
+    expect(await run(file, { AMQP_URL, REDIS_URL, MUSTER_PREFIX, MUSTER_BLOBS })).toBe(printed);
   }, 120_000);
 });
 

@@ -1,14 +1,15 @@
 // The BlobStore in memory and in a directory.
+
+import { createHash, randomBytes } from 'node:crypto';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { DirectoryBlobStore } from '../../../src/features/blobs/directory-store.js';
-import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { loadConfig } from '../../../src/base/process/config.js';
 import { systemClock } from '../../../src/base/time/clock.js';
 import { Blobs } from '../../../src/features/blobs/blobs.js';
+import { DirectoryBlobStore } from '../../../src/features/blobs/directory-store.js';
 import { MemoryBlobIndex, MemoryBlobStore } from '../../../src/features/blobs/memory-store.js';
 import { inChunks, testBlobStore } from './store.suite.js';
 
