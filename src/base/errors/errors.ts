@@ -12,13 +12,11 @@ export const InvalidInput = defineError(
   (what: string, problems: string) =>
     `${what} is not valid: ${problems}. Nothing was done with it; correct it and send it again.`,
 );
-/** Not part of the fingerprint. */
-export const BLOBS_HINT = ' Inputs and results can be larger if MUSTER_BLOBS names a blob store.';
 export const PayloadTooLarge = defineError(
   'PAYLOAD_TOO_LARGE',
   { status: 413, retryable: false },
   (what: string, bytes: number, limit: number) =>
-    `${what} is ${bytes} bytes, above the limit of ${limit}. It was not sent; send a reference (a URL or path), or raise MUSTER_MAX_PAYLOAD.${BLOBS_HINT}`,
+    `${what} is ${bytes} bytes, above the limit of ${limit}. It was not sent; send a reference (a URL or path), or raise MUSTER_MAX_PAYLOAD. Inputs and results can be larger if MUSTER_BLOBS names a blob store.`,
 );
 export const ResultNotJson = defineError(
   'RESULT_NOT_JSON',

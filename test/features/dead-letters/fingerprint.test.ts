@@ -1,7 +1,14 @@
 // Equivalent failures share a fingerprint, and different failures do not.
+import { PayloadTooLarge } from '../../../src/base/errors/errors.js';
 import { fingerprintText, innermost, normalizeMessage } from '../../../src/features/dead-letters/rules/fingerprint.js';
 
 describe('normalized error messages', () => {
+  it('are the same for PAYLOAD_TOO_LARGE as in the first release', () => {
+    expect(normalizeMessage(PayloadTooLarge('The result', 2, 1).message)).toBe(
+      'The result is <n> bytes, above the limit of <n>. It was not sent; send a reference (a URL or path), or raise MUSTER_MAX_PAYLOAD.',
+    );
+  });
+
   it.each([
     ['order 4711 not found', 'order 12 not found', 'order <n> not found'],
     ['user user-17 is locked', 'user k3j9x2 is locked', 'user <id> is locked'],

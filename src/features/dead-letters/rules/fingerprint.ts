@@ -1,7 +1,5 @@
 // The fingerprint of a failure: its reason, its error code, its message without the parts that vary between tasks, and
 // the top stack frames. This file builds the string, and letter.ts hashes it.
-import { BLOBS_HINT } from '../../../base/errors/errors.js';
-
 /** Number of significant characters of the message. */
 const WORDS = 300;
 /** Number of significant stack frames. Outer frames identify the caller, not the failure. */
@@ -16,6 +14,8 @@ const AWAITED = /^(?!new )[a-z]+ (?=[A-Za-z_$<])/;
 /** The order matters: a pattern that can contain others comes first. */
 const VARIABLE: readonly (readonly [RegExp, string])[] = [
   [/\u001b\[[0-9;]*m/g, ''],
+  // Earlier versions report PAYLOAD_TOO_LARGE without this sentence, and their dead letters belong in the same group.
+  [/ Inputs and results can be larger if MUSTER_BLOBS names a blob store\./, ''],
   [/\b[a-z][a-z0-9+.-]*:\/\/[^\s'"`<>)\]]+/gi, '<url>'],
   [/[\w.+-]+@[\w-]+(\.[\w-]+)+/g, '<email>'],
   [/"[^"\n]*"|`[^`\n]*`|“[^”\n]*”|(?<![A-Za-z0-9])'[^'\n]*'(?![A-Za-z0-9])/g, '<text>'],
@@ -28,7 +28,7 @@ const VARIABLE: readonly (readonly [RegExp, string])[] = [
 
 /** Replaces the ids, numbers, times, paths and quoted strings in a message with placeholders. */
 export function normalizeMessage(message: string): string {
-  let words = message.slice(0, 4000).replace(BLOBS_HINT, '');
+  let words = message.slice(0, 4000);
   for (const [pattern, mark] of VARIABLE) words = words.replace(pattern, mark);
   // A word that still has a digit is a number or an id. A long word of hex digits is an id even without a digit.
   words = words.replace(/[A-Za-z0-9_-]*\d[A-Za-z0-9_.-]*|\b[a-f]{12,}\b/g, (word) => {
