@@ -1,6 +1,7 @@
 // A workflow's timeline: finished steps, steps in progress, and restoring to an earlier step.
 import { useRef, useState } from 'preact/hooks';
 import { describeError } from '../base/errors/describe.js';
+import { blobText } from '../features/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../features/workflows/contract.js';
 import { decisionText } from '../features/workflows/decision-text.js';
 import { get } from './api.js';
@@ -226,9 +227,10 @@ const KINDS: Readonly<Record<WorkflowStep['kind'], string>> = {
 };
 
 /** A one-line summary of a step's outcome. CSS truncates it to fit. */
-function outcomeSummary({ kind, output, error, state, decision }: WorkflowStep): string {
+function outcomeSummary({ kind, output, output_blob, error, state, decision }: WorkflowStep): string {
   if (error !== undefined) return describeError(error).slice(0, 200);
   if (decision !== undefined) return decisionText(decision).slice(0, 200);
+  if (output_blob !== undefined) return blobText(output_blob);
   if (kind === 'approval') return output === true ? 'approved' : 'not approved';
   if (kind === 'event' && output === undefined) return 'timed out';
   if (kind === 'vote') return String((output as { decision?: unknown } | undefined)?.decision ?? '');

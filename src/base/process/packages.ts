@@ -14,6 +14,7 @@ export const OPTIONAL_PACKAGES = {
   'Signing in with tokens of an identity provider': ['fast-jwt'],
   'Storing states of workflows in PostgreSQL': ['pg'],
   'Storing blobs in S3': ['aws4fetch'],
+  'Looking up the prices of models': ['@pydantic/genai-prices'],
   'Sending log lines to Loki': ['pino-loki'],
   'Parsing JavaScript and TypeScript in the reference agents': ['@babel/parser'],
   'Sending traces': [
