@@ -7,6 +7,7 @@ import { registerAccess } from './commands/access/definition.js';
 import { registerAgents } from './commands/agent/definition.js';
 import { registerApi } from './commands/api/definition.js';
 import { registerApprovals } from './commands/approvals/definition.js';
+import { registerAsk } from './commands/ask/definition.js';
 import { registerAudit } from './commands/audit/definition.js';
 import { registerAutonomy } from './commands/autonomy/definition.js';
 import { registerBreakers } from './commands/breaker/definition.js';
@@ -48,7 +49,7 @@ import { registerOperationCommands } from './program/operation-commands.js';
 /** The headings of `muster --help`, and the functions that register their commands, in order. Add new commands here. */
 const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   Start: [registerUp, registerDemo],
-  Work: [registerSubmit, registerRun, registerRequest, registerSchedules, registerTriggers],
+  Work: [registerSubmit, registerAsk, registerRun, registerRequest, registerSchedules, registerTriggers],
   'Inspect and manage': [
     registerOpen,
     registerStatus,

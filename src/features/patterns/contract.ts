@@ -56,7 +56,7 @@ const common = {
 };
 
 const innerStep = z.strictObject(common);
-const step = z.strictObject({
+export const patternStep = z.strictObject({
   ...common,
   repeat: z
     .strictObject({
@@ -69,7 +69,7 @@ const step = z.strictObject({
       description: 'Repeats steps. The result has `rounds`, `is_met`, and the step results of the last round by name.',
     }),
 });
-export type PatternStep = z.output<typeof step>;
+export type PatternStep = z.output<typeof patternStep>;
 
 export const pattern = z.strictObject({
   pattern: name.meta({ description: 'The name of the pattern.' }),
@@ -78,7 +78,7 @@ export const pattern = z.strictObject({
     .record(z.string(), json)
     .default({})
     .meta({ description: 'The input: a JSON Schema, or the short form {"task": "str", "reviews": "int?"}.' }),
-  steps: z.record(name, step).meta({ description: 'Steps run in file order, unless they set `after`.' }),
+  steps: z.record(name, patternStep).meta({ description: 'Steps run in file order, unless they set `after`.' }),
   output: json.optional().meta({ description: 'The result of the pattern. Default: the result of the last step.' }),
 });
 export type Pattern = z.output<typeof pattern>;

@@ -1,0 +1,73 @@
+// `muster ask`: submits a request to the planner, has its plans approved, and prints the summary.
+import { MusterError } from '../../../base/errors/muster-error.js';
+import { validate } from '../../../base/validation/validate.js';
+import type { Client } from '../../../client/client.js';
+import { rootOptions } from '../../../features/tasks/client.js';
+import type { TaskOutcome } from '../../../features/tasks/contract.js';
+import { catalogOf } from '../../../planner/catalog.js';
+import { PLAN_AND_RUN, planRequest, planResult } from '../../../planner/contract.js';
+import { amountsText, planText } from '../../../planner/text.js';
+import { readDuration } from '../../input/option-values.js';
+import { readRootOptions } from '../../input/root-options.js';
+import { type Output, painted } from '../../output/output.js';
+import { type Action, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { withClient } from '../../runtime/connections.js';
+import { withTimeout } from '../../runtime/wait-for-result.js';
+import { type Approver, Follower } from './follower.js';
+
+export const ask: Action = async (output, [request], options) => {
+  const replans = text(options, 'maxReplans');
+  const given = {
+    request,
+    capabilities: options.capability,
+    max_replans: replans === undefined || !/^\d+$/.test(replans) ? replans : Number(replans),
+    dry_run: options.dryRun,
+  };
+  const input = validate(planRequest, given, 'The request');
+  const root = rootOptions(readRootOptions(options));
+  const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
+  const isInteractive = process.stdin.isTTY === true && process.stderr.isTTY === true;
+  const approver: Approver = options.yes === true ? 'flag' : isInteractive ? 'prompt' : 'others';
+  return withClient(async (client) => {
+    await checkFleet(client, input.capabilities);
+    const { id } = await client.submit(PLAN_AND_RUN, input, root);
+    output.note(`workflow ${id} (continues if you interrupt this command; 'muster workflow cancel ${id}' stops it)`);
+    const outcome = await withTimeout(client, timeoutMs, new Follower(output, client, id, approver).follow());
+    if (outcome !== 'timeout') return show(output, client, outcome);
+    output.result({ workflow_id: id, timed_out: true }, () => id);
+    output.note(`The request did not finish within --wait-timeout, and continues. See 'muster task why ${id}'.`);
+    return EXITS.timeout.code;
+  });
+};
+
+/** Without these checks, the request would wait for an agent indefinitely, or become a dead letter. */
+async function checkFleet(client: Client, requested: readonly string[] | undefined): Promise<void> {
+  const agents = (await client.instance.ports.agents.all()).filter(({ status }) => status !== 'offline');
+  if (!agents.some(({ capabilities }) => capabilities.some(({ name }) => name === PLAN_AND_RUN)))
+    throw new MusterError(
+      'NO_AGENT_AVAILABLE',
+      { status: 503, retryable: true },
+      'No online agent offers the planner, so nothing was submitted. The orchestrator offers it only if it has a language model. ' +
+        "Next: set MUSTER_LLM_URL, MUSTER_LLM_KEY and MUSTER_LLM_MODEL and run 'muster up --agents', or add planner() to your own agent.",
+    );
+  catalogOf(agents, { requested });
+}
+
+async function show(output: Output, client: Client, outcome: TaskOutcome): Promise<number> {
+  const { id, status, error, reason } = outcome;
+  const { total: cost } = await client.costs({ root: id });
+  const spent = Object.keys(cost).length === 0 ? [] : [`Cost: ${amountsText(cost)}`];
+  if (status !== 'completed') {
+    const summary = error?.message ?? reason;
+    output.result({ workflow_id: id, status, summary, error, cost }, () => [`${painted(status)}: ${summary}`, ...spent]);
+    return EXITS.failed.code;
+  }
+  const result = planResult.parse(outcome.output);
+  output.result({ workflow_id: id, ...result, cost }, () =>
+    result.status === 'planned'
+      ? planText(result.plans[0]!)
+      : [`${painted(result.status.replace('_', ' '))}: ${result.summary}`, ...spent],
+  );
+  return result.status === 'completed' || result.status === 'planned' ? EXITS.ok.code : EXITS.failed.code;
+}

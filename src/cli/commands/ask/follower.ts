@@ -1,0 +1,109 @@
+// Follows a request of `muster ask`: shows each plan, answers its approval, and reports the tasks as they end.
+import { createInterface } from 'node:readline';
+import { sleep } from '../../../base/time/clock.js';
+import type { Client } from '../../../client/client.js';
+import { isFinal, type TaskOutcome } from '../../../features/tasks/contract.js';
+import { explain } from '../../../features/tasks/views/why.js';
+import { storeReader } from '../../../features/stores.js';
+import { plannerState } from '../../../planner/contract.js';
+import { planText } from '../../../planner/text.js';
+import type { Output } from '../../output/output.js';
+import { EXITS } from '../../program/exits.js';
+
+/** Who approves plans: --yes, the person at the terminal, or anyone with `muster task approve`. */
+export type Approver = 'flag' | 'prompt' | 'others';
+
+const POLL_MS = 250;
+
+export class Follower {
+  readonly #output: Output;
+  readonly #client: Client;
+  readonly #id: string;
+  readonly #approver: Approver;
+  readonly #reported = new Set<string>();
+  /** The approval of the plan that was shown last. `isApproved` is set until the answer has been delivered. */
+  #pending: { readonly key: string; isApproved?: boolean | undefined; closePrompt?: (() => void) | undefined } | undefined;
+
+  constructor(output: Output, client: Client, id: string, approver: Approver) {
+    this.#output = output;
+    this.#client = client;
+    this.#id = id;
+    this.#approver = approver;
+  }
+
+  async follow(): Promise<TaskOutcome> {
+    const { clock } = this.#client.instance.ports;
+    try {
+      for (;;) {
+        const task = await this.#client.task(this.#id);
+        await this.#reportTasks();
+        if (task === undefined || isFinal(task.status)) return await this.#client.outcome(this.#id);
+        await this.#answerApproval();
+        if (this.#pending?.closePrompt === undefined)
+          this.#output.progress((await explain(storeReader(this.#client.instance), this.#id)).sentence);
+        await sleep(clock, POLL_MS);
+      }
+    } finally {
+      this.#pending?.closePrompt?.();
+    }
+  }
+
+  /** Answers only the planner's own approval of the plan that was shown, never that of a task or a budget. */
+  async #answerApproval(): Promise<void> {
+    const { plan, awaits: key } = plannerState.parse((await this.#client.workflows.getState(this.#id))?.state ?? {});
+    if (key !== this.#pending?.key) {
+      this.#pending?.closePrompt?.();
+      this.#pending = key === undefined ? undefined : { key };
+      if (key === undefined || plan === undefined) return;
+      // The failure that led to this plan comes first.
+      await this.#reportTasks();
+      this.#output.note(`\n${planText(plan)}\n`);
+      if (this.#approver === 'flag') this.#pending!.isApproved = true;
+      else if (this.#approver === 'prompt') this.#prompt();
+      else this.#output.note(`Waiting for approval: muster task approve ${this.#id} (or: task refuse)`);
+    }
+    const pending = this.#pending;
+    if (pending?.isApproved === undefined) return;
+    // The plan is in the state shortly before its approval is requested. Until then, these calls return false.
+    const isDelivered = pending.isApproved
+      ? await this.#client.approve(this.#id, { key: pending.key })
+      : await this.#client.refuse(this.#id, { key: pending.key, reason: 'Declined at the prompt of muster ask' });
+    if (isDelivered) pending.isApproved = undefined;
+  }
+
+  /** Does not block, because someone else may decide first. The end of the input declines. */
+  #prompt(): void {
+    const pending = this.#pending!;
+    const lines = createInterface({ input: process.stdin, output: process.stderr });
+    pending.closePrompt = () => lines.close();
+    lines.on('SIGINT', () => process.exit(EXITS.interrupted.code));
+    lines.on('close', () => {
+      pending.closePrompt = undefined;
+      pending.isApproved ??= false;
+    });
+    lines.question('Run this plan? [y/N] ', (answer) => {
+      pending.isApproved = /^y(es)?$/i.test(answer.trim());
+      lines.close();
+    });
+  }
+
+  async #reportTasks(): Promise<void> {
+    const nodes = (await this.#client.tree(this.#id))?.nodes ?? [];
+    for (const { id, parent, name, status, error } of nodes)
+      if (parent === this.#id && status !== 'expired' && isFinal(status))
+        this.#once(id, `${name}: ${status}${error === undefined ? '' : `: ${error.message}`}`);
+    if (!nodes.some(({ status }) => status === 'suspended' || status === 'blocked')) return;
+    const names = new Map(nodes.map(({ id, name }) => [id, name]));
+    for (const { task, approvals, questions } of await this.#client.approvals({ limit: 1000 })) {
+      const keys = approvals.filter((key) => task !== this.#id || !key.startsWith('approve plan '));
+      if (!names.has(task) || (task === this.#id && keys.length === 0)) continue;
+      const asked = keys.map((key) => ` ${questions?.[key] ?? ''}`.trimEnd()).join('');
+      this.#once(`${task} ${keys}`, `${names.get(task)}: waiting for approval.${asked}\n  muster task approve ${task}`);
+    }
+  }
+
+  #once(key: string, line: string): void {
+    if (!this.#reported.has(key)) this.#output.note(line);
+    this.#reported.add(key);
+  }
+}
