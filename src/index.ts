@@ -78,3 +78,4 @@ export type { BallotSpec, Vote } from './features/votes/contract.js';
 export type { Conversation, NewWorkflow, PostOptions, StateChange, Workflows } from './features/workflows/client.js';
 export type { WorkflowState, WorkflowStep } from './features/workflows/contract.js';
 export type { Manager } from './manager/manager.js';
+export { type PlannerOptions, type PlanResult, planner } from './planner/index.js';

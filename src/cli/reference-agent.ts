@@ -1,4 +1,5 @@
 /** Entry point of a sample agent process: `node dist/cli/reference-agent.js code-review [agent id]`. */
+import { loadConfig } from '../base/process/config.js';
 import { deployableAgents } from '../reference/agents.js';
 import { runProcess, writeLine } from './runtime/run-process.js';
 
@@ -12,7 +13,7 @@ if (agent === undefined) {
   process.exitCode = 2;
 } else {
   void runProcess(async () => {
-    const running = await agent.as(copy).start({ signals: false });
+    const running = await agent.as(copy, loadConfig()).start({ signals: false });
     return {
       async stop() {
         await running.stop();

@@ -9,6 +9,10 @@ import { patternStep } from '../features/patterns/contract.js';
 export const PLAN_AND_RUN = 'plan-and-run';
 export const MAX_STEPS = 30;
 
+/** The key of a plan's approval. */
+export const approvalKey = (plan: number): string => `approve plan #${plan}`;
+export const isApprovalKey = (key: string): boolean => /^approve plan #\d+$/.test(key);
+
 export const planRequest = z.strictObject({
   request: z.string().trim().min(1).max(10_000).meta({ description: 'What to do, in plain language.' }),
   capabilities: z.array(name).min(1).max(256).optional().meta({

@@ -17,8 +17,8 @@ export interface Executed {
   /** In the order of the plan. */
   readonly steps: readonly StepReport[];
   readonly finished: Finished;
-  /** The ids of the tasks that are dead or cancelled. */
-  readonly failedTasks: readonly string[];
+  /** The errors of the tasks that failed. */
+  readonly errors: readonly Error[];
 }
 
 /** The input of each task of a step, or the reason why the step cannot run. */
@@ -37,7 +37,7 @@ const resultOf = (step: PlanStep, results: readonly unknown[]): unknown =>
 export async function execute(flow: Flow, plan: number, steps: PlanSteps, earlier: Finished): Promise<Executed> {
   const after = dependenciesOf(steps);
   const finished = new Map(earlier);
-  const failedTasks: string[] = [];
+  const allErrors: Error[] = [];
   let hasFailed = false;
   type End = Pick<StepReport, 'status' | 'error'> & { readonly result?: unknown };
 
@@ -62,7 +62,7 @@ export async function execute(flow: Flow, plan: number, steps: PlanSteps, earlie
       finished.set(key, end.value);
       return end.value;
     });
-    failedTasks.push(...errors.flatMap((error) => (error as { details?: { task?: string } }).details?.task ?? []));
+    allErrors.push(...errors);
     if (errors.length > 0) {
       const share = step.each === undefined ? '' : `${errors.length} of ${tasks.length} tasks failed. `;
       return { status: 'failed', error: `${share}${errors[0]!.message}`.slice(0, 1000) };
@@ -87,7 +87,7 @@ export async function execute(flow: Flow, plan: number, steps: PlanSteps, earlie
   };
   await Promise.all(Object.keys(steps).map(begin));
   const reports = Object.entries(steps).map(([step, { task }]) => ({ plan, step, capability: task, ...ends.get(step) }));
-  return { steps: reports as StepReport[], finished, failedTasks };
+  return { steps: reports as StepReport[], finished, errors: allErrors };
 }
 
 /** The steps that are certain to submit no task, because earlier plans have completed all their tasks. */

@@ -2,6 +2,8 @@
 import type { Offer } from '../agent/capability.js';
 import { type AgentDefinition, agent } from '../agent/define.js';
 import { patterns } from '../agent/workflow/patterns.js';
+import type { Config } from '../base/process/config.js';
+import { planner } from '../planner/index.js';
 import {
   applyChangeContract,
   breakDemoSiteContract,
@@ -33,8 +35,11 @@ import { selfHealing } from './workflows/self-healing.js';
 
 export interface ReferenceAgent {
   readonly definition: AgentDefinition;
-  /** The same agent under another id. Two processes with the same id would replace each other. */
-  as(id: string): AgentDefinition;
+  /**
+   * The same agent under another id. Two processes with the same id would replace each other. If `config` has a
+   * language model, the agent also offers the capabilities that need one.
+   */
+  as(id: string, config?: Pick<Config, 'MUSTER_LLM_MODEL'>): AgentDefinition;
   /** Stops anything that outlives the agent's tasks, such as served sites. Call it after the agent has stopped. */
   cleanUp(): Promise<void>;
 }
@@ -75,7 +80,7 @@ export const referenceAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
     ],
     { concurrency: 3 },
   ),
-  one('orchestrator', 'Orchestrator', [prDeployment, selfHealing, parallelDocumentation, patterns()]),
+  one('orchestrator', 'Orchestrator', [prDeployment, selfHealing, parallelDocumentation, patterns()], { withModel: planner }),
 ]);
 
 /**
@@ -87,12 +92,21 @@ export const deployableAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
   one('greeter', 'Greeter', greet),
 ]);
 
+interface Options {
+  readonly cleanUp?: () => Promise<void>;
+  readonly concurrency?: number;
+  readonly withModel?: () => Offer;
+}
+
 function one(
   id: string,
   name: string,
   offers: Offer | readonly Offer[],
-  { cleanUp = none, ...options }: { readonly cleanUp?: () => Promise<void>; readonly concurrency?: number } = {},
+  { cleanUp = none, withModel, ...options }: Options = {},
 ): [string, ReferenceAgent] {
-  const as = (other: string): AgentDefinition => agent(other, offers, { name, tags: ['reference'], ...options });
+  const as: ReferenceAgent['as'] = (other, config) => {
+    const more = withModel === undefined || config?.MUSTER_LLM_MODEL === undefined ? [] : [withModel()];
+    return agent(other, [offers, more].flat(), { name, tags: ['reference'], ...options });
+  };
   return [id, { definition: as(id), as, cleanUp }];
 }

@@ -1,8 +1,10 @@
-// A small language model client for the OpenAI Chat Completions API and the Anthropic Messages API. Agents display a
-// model's response but never act on it.
-import { z } from 'zod';
+// Asks the configured language model for an opinion. Agents display the response but never act on it, and continue
+// without it if the model fails.
 import type { Context } from '../agent/attempt/context.js';
+import { type ConfiguredModel, configuredModel } from '../ai/configured.js';
 import { errorRecord } from '../base/errors/record.js';
+import { adviceOf } from '../base/errors/retry-advice.js';
+import { type Clock, sleep } from '../base/time/clock.js';
 import { ReferenceFailure } from './errors.js';
 
 export interface LanguageModel {
@@ -23,86 +25,57 @@ export interface Question {
   readonly maxTokens: number;
 }
 
-const timeoutMs = 60_000;
-const maxCharacters = 60_000;
-const tokens = z.int().min(0);
-const chatAnswer = z.object({
-  choices: z.array(z.object({ message: z.object({ content: z.string() }) })).min(1),
-  usage: z.object({ total_tokens: tokens }).optional(),
-});
-const messagesAnswer = z.object({
-  content: z.array(z.object({ text: z.string().optional() })),
-  usage: z.object({ input_tokens: tokens, output_tokens: tokens }).optional(),
-});
+const TIMEOUT_MS = 60_000;
+const MAX_CHARACTERS = 60_000;
+const MAX_TRIES = 3;
+const MAX_RETRY_AFTER_MS = 10_000;
 
 /** The configured model, or undefined if there is none. Its tokens count towards the task's budget. */
 export function languageModel({ client, signal, spend }: Context): LanguageModel | undefined {
-  const { MUSTER_LLM_URL: url, MUSTER_LLM_KEY: key, MUSTER_LLM_MODEL: name } = client.instance.config;
-  if (url === undefined || key === undefined || name === undefined) return undefined;
-  const isMessages = new URL(url).pathname.endsWith('/messages');
+  const { config, ports } = client.instance;
+  if (config.MUSTER_LLM_MODEL === undefined) return undefined;
   return {
-    name,
-    async ask({ task, text, maxTokens }) {
-      const about = text.slice(0, maxCharacters);
-      const request = isMessages
-        ? { system: task, messages: [{ role: 'user', content: about }], max_tokens: maxTokens }
-        : {
-            messages: [
-              { role: 'system', content: task },
-              { role: 'user', content: about },
-            ],
-            // Newer OpenAI models reject `max_tokens`, and other servers do not support `max_completion_tokens`.
-            [new URL(url).hostname === 'api.openai.com' ? 'max_completion_tokens' : 'max_tokens']: maxTokens,
-          };
-      const headers: Record<string, string> = isMessages
-        ? { 'x-api-key': key, 'anthropic-version': '2023-06-01' }
-        : { authorization: `Bearer ${key}` };
-      const answer = await post(url, headers, { model: name, ...request }, signal);
-      const { reply, used } = isMessages ? readMessages(answer) : readChat(answer);
-      if (used > 0) await spend({ tokens: used });
-      return reply.trim();
+    name: config.MUSTER_LLM_MODEL,
+    async ask(question) {
+      const call = async () => generate(configuredModel(config, TIMEOUT_MS)!, question, signal);
+      const { content, usage, finishReason } = await withRetries(call, ports.clock, signal);
+      // Some servers report only the total. A refusal costs tokens too.
+      const parts = (usage.inputTokens.total ?? 0) + (usage.outputTokens.total ?? 0);
+      const tokens = Math.max(parts, Number(usage.raw?.total_tokens) || 0);
+      if (tokens > 0) await spend({ tokens });
+      const reply = content.map((part) => (part.type === 'text' ? part.text : '')).join('');
+      if (finishReason.unified === 'content-filter') throw failed('the model refused');
+      if (reply.trim() !== '') return reply.trim();
+      throw failed(finishReason.unified === 'length' ? 'the model reached its token limit' : 'the response has no text');
     },
   };
 }
 
-async function post(
-  url: string,
-  headers: Readonly<Record<string, string>>,
-  body: object,
-  signal: AbortSignal,
-): Promise<unknown> {
-  try {
-    const response = await fetch(url, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', ...headers },
-      body: JSON.stringify(body),
-      // Never send the API key to another address.
-      redirect: 'error',
-      signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
-    });
-    const text = await response.text();
-    if (!response.ok) throw failed(`HTTP ${response.status}: ${text.slice(0, 200)}`);
-    return JSON.parse(text);
-  } catch (error) {
-    signal.throwIfAborted();
-    if (error instanceof ReferenceFailure) throw error;
-    const { message, cause } = errorRecord(error);
-    throw failed(cause?.message ?? message, error);
+const generate = (model: ConfiguredModel, { task, text, maxTokens }: Question, abortSignal: AbortSignal) =>
+  model.doGenerate({
+    prompt: [
+      { role: 'system', content: task },
+      { role: 'user', content: [{ type: 'text', text: text.slice(0, MAX_CHARACTERS) }] },
+    ],
+    maxOutputTokens: maxTokens,
+    abortSignal,
+  });
+
+/** Retries an overloaded provider in place: retrying the task would repeat its real work for an optional opinion. */
+async function withRetries<T>(call: () => Promise<T>, clock: Clock, signal: AbortSignal): Promise<T> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await call();
+    } catch (error) {
+      signal.throwIfAborted();
+      const { status, retryable, retryAfterMs = 1000 } = adviceOf(error, clock.now());
+      if (status === undefined || !retryable || tries === MAX_TRIES || retryAfterMs > MAX_RETRY_AFTER_MS) {
+        const { message } = errorRecord(error);
+        throw failed(`${status === undefined ? '' : `HTTP ${status}: `}${message.slice(0, 300)}`, error);
+      }
+      await sleep(clock, retryAfterMs, signal);
+    }
   }
-}
-
-function readChat(answer: unknown): { readonly reply: string; readonly used: number } {
-  const parsed = chatAnswer.safeParse(answer);
-  if (!parsed.success) throw failed('the response is not a chat completion');
-  return { reply: parsed.data.choices[0]!.message.content, used: parsed.data.usage?.total_tokens ?? 0 };
-}
-
-function readMessages(answer: unknown): { readonly reply: string; readonly used: number } {
-  const parsed = messagesAnswer.safeParse(answer);
-  if (!parsed.success) throw failed('the response is not a message');
-  const { content, usage } = parsed.data;
-  const reply = content.map(({ text = '' }) => text).join('');
-  return { reply, used: usage === undefined ? 0 : usage.input_tokens + usage.output_tokens };
 }
 
 function failed(why: string, cause?: unknown): ReferenceFailure {

@@ -198,7 +198,7 @@ export const settings = z.object({
     .optional()
     .meta({
       description:
-        'Language model endpoint for the sample agents: the full URL, ending in /chat/completions (OpenAI and many others) or /messages (Anthropic).',
+        'Language model endpoint for the sample agents and the planner: the full URL, ending in /chat/completions (OpenAI and many others) or /messages (Anthropic).',
     }),
   MUSTER_LLM_KEY: z.string().min(1).optional().meta({ description: 'API key for MUSTER_LLM_URL.' }),
   MUSTER_LLM_MODEL: z.string().min(1).max(200).optional().meta({ description: 'Model name for MUSTER_LLM_URL.' }),

@@ -14,6 +14,7 @@ export const OPTIONAL_PACKAGES = {
   'Storing states of workflows in PostgreSQL': ['pg'],
   'Sending log lines to Loki': ['pino-loki'],
   'Parsing JavaScript and TypeScript in the reference agents': ['@babel/parser'],
+  'The language model of MUSTER_LLM_URL': ['@ai-sdk/anthropic', '@ai-sdk/openai-compatible'],
   'Sending traces': [
     '@opentelemetry/core',
     '@opentelemetry/exporter-jaeger',

@@ -5,7 +5,7 @@ import type { Client } from '../../../client/client.js';
 import { isFinal, type TaskOutcome } from '../../../features/tasks/contract.js';
 import { explain } from '../../../features/tasks/views/why.js';
 import { storeReader } from '../../../features/stores.js';
-import { plannerState } from '../../../planner/contract.js';
+import { isApprovalKey, plannerState } from '../../../planner/contract.js';
 import { planText } from '../../../planner/text.js';
 import type { Output } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
@@ -95,7 +95,7 @@ export class Follower {
     if (!nodes.some(({ status }) => status === 'suspended' || status === 'blocked')) return;
     const names = new Map(nodes.map(({ id, name }) => [id, name]));
     for (const { task, approvals, questions } of await this.#client.approvals({ limit: 1000 })) {
-      const keys = approvals.filter((key) => task !== this.#id || !key.startsWith('approve plan '));
+      const keys = approvals.filter((key) => task !== this.#id || !isApprovalKey(key));
       if (!names.has(task) || (task === this.#id && keys.length === 0)) continue;
       const asked = keys.map((key) => ` ${questions?.[key] ?? ''}`.trimEnd()).join('');
       this.#once(`${task} ${keys}`, `${names.get(task)}: waiting for approval.${asked}\n  muster task approve ${task}`);
