@@ -73,7 +73,7 @@ async function withRetries<T>(call: () => Promise<T>, clock: Clock, signal: Abor
         const { message } = errorRecord(error);
         throw failed(`${status === undefined ? '' : `HTTP ${status}: `}${message.slice(0, 300)}`, error);
       }
-      await sleep(clock, retryAfterMs, signal);
+      await sleep(clock, retryAfterMs);
     }
   }
 }

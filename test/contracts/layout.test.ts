@@ -12,6 +12,7 @@ const FOLDERS = [
   'manager',
   'client',
   'agent',
+  'planner',
   'reference',
   'operations',
   'api',

@@ -46,6 +46,14 @@ function run(file: string, environment: Record<string, string> = {}): Promise<st
 const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agent: string, capability: string])[]])[] =
   [
     ['autonomy', [['keeper', 'restart']]],
+    [
+      'planner',
+      [
+        ['releaser', 'check-pr'],
+        ['releaser', 'release-pr'],
+        ['releaser', 'plan-and-run'],
+      ],
+    ],
     ['breakers', [['cashier', 'charge']]],
     ['provider-errors', [['writer', 'ask']]],
     ['retries', [['cashier', 'charge']]],

@@ -122,6 +122,15 @@ it.each([
   expect(asked).toHaveLength(1);
 });
 
+it.each([
+  ['/v1/chat/completions', { choices: [{ message: { content: '' }, finish_reason: 'length' }] }, /token limit/],
+  ['/v1/messages', { content: [], stop_reason: 'refusal' }, /the model refused/],
+])('reviews without a model that returns no text: %s', async (path, body, note) => {
+  answer = [200, body];
+  const check = expect.objectContaining({ name: 'language model', note: expect.stringMatching(note) });
+  expect((await review(path)).output).toMatchObject({ model: null, checks: expect.arrayContaining([check]) });
+});
+
 it('stops when the model used more tokens than the budget allows', async () => {
   answer = [200, { choices: [{ message: { content: said } }], usage: { total_tokens: 70 } }];
   expect(await review('/v1/chat/completions', { tokens: 50 })).toMatchObject({

@@ -232,6 +232,9 @@ function nextSteps(id: string, fleet: Fleet): string[] {
     `  ${paint.bold(`npx muster workflow steps ${id}`)}   each step with its agent and result`,
     `  ${paint.bold(`npx muster workflow start pr-deployment --input '{"head":"change"}'`)}   a change that the review rejects`,
     `  ${paint.bold('npx muster workflow start self-healing')}   breaks a site, and repairs it`,
+    ...(loadConfig().MUSTER_LLM_MODEL === undefined
+      ? []
+      : [`  ${paint.bold('npx muster ask "write the documentation of the demo repository"')}   the model plans it`]),
     `  ${paint.bold('npx muster open')}   the dashboard`,
     `  ${paint.bold('npx muster task list')}   ${paint.bold('npx muster agent list')}   ${paint.bold('npx muster events')}`,
     '',
