@@ -91,7 +91,7 @@ class Request {
     );
     let prompt = planPrompt(request, catalog, this.#plans, this.#steps);
     for (let repairs = 0; ; repairs++) {
-      const { text, ending } = await this.#ask(prompt);
+      const { text, ending } = await this.#ask(`plan #${number}.${repairs + 1}`, prompt);
       if (ending === 'refused') return 'The model refused to write a plan.';
       // A step, so that a running workflow keeps its verdict when an upgrade changes the rules.
       const checked = await flow.step(
@@ -139,7 +139,7 @@ class Request {
   async #summarize(): Promise<string> {
     const { signal, log } = this.#flow.context;
     try {
-      const { text, ending } = await this.#ask(summaryPrompt(this.#input.request, this.#steps));
+      const { text, ending } = await this.#ask('summary', summaryPrompt(this.#input.request, this.#steps));
       if (ending === 'complete' && text !== '') return text;
     } catch (error) {
       const { code, message } = errorRecord(error);

@@ -12,6 +12,7 @@ const FOLDERS = [
   'manager',
   'client',
   'agent',
+  'ai',
   'planner',
   'reference',
   'operations',

@@ -1,0 +1,55 @@
+// Sends the planner's prompts to its model. Each call is a step of `muster/ai`, which counts towards the budget.
+import type { Flow } from '../agent/workflow/flow.js';
+import type { Models } from '../ai/call.js';
+import { configuredModel } from '../ai/configured.js';
+import { durable } from '../ai/durable.js';
+import type { ModelOptions } from '../ai/model.js';
+import type { Answer, ModelRequest } from '../ai/protocol.js';
+import { NotSupported } from '../base/errors/errors.js';
+import type { Prompt } from './prompts.js';
+
+export interface ModelChoice {
+  /** The first argument of ai.model(). Default: the model of MUSTER_LLM_URL. */
+  readonly model?: Models;
+  /** The second argument of ai.model(). */
+  readonly modelOptions?: Omit<ModelOptions, 'name' | 'changedPrompt'>;
+}
+
+export interface Reply {
+  readonly text: string;
+  readonly ending: 'complete' | 'truncated' | 'refused';
+}
+
+/** `name` is unique in the workflow. */
+export type Ask = (name: string, prompt: Prompt) => Promise<Reply>;
+
+const TIMEOUT_MS = 300_000;
+/** Some models reject a higher limit. */
+const MAX_OUTPUT_TOKENS = 4096;
+
+/** Throws NOT_SUPPORTED if there is no model. */
+export function askerOf(flow: Flow, { model, modelOptions }: ModelChoice): Ask {
+  const chosen = model ?? configuredModel(flow.context.client.instance.config, TIMEOUT_MS);
+  if (chosen === undefined)
+    throw NotSupported(
+      'The planner has no language model',
+      'Set MUSTER_LLM_URL, MUSTER_LLM_KEY and MUSTER_LLM_MODEL for its agent, or pass a model to planner()',
+    );
+  return async (name, { system, messages }) => {
+    const request: ModelRequest = {
+      prompt: [
+        { role: 'system', content: system },
+        ...messages.map(({ role, text }) => ({ role, content: [{ type: 'text', text }] })),
+      ],
+      maxOutputTokens: MAX_OUTPUT_TOKENS,
+    };
+    // The name identifies the call, so a running workflow survives an upgrade that rewords a prompt.
+    const recorded = durable(flow).model(chosen, { ...modelOptions, name, changedPrompt: 'reuse' });
+    const { content, finishReason } = (await recorded.doGenerate(request as never)) as Answer;
+    const { unified } = finishReason;
+    return {
+      text: content.flatMap((part) => (part.type === 'text' ? [part.text] : [])).join('').trim(),
+      ending: unified === 'length' ? 'truncated' : unified === 'content-filter' ? 'refused' : 'complete',
+    };
+  };
+}
