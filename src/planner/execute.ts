@@ -53,7 +53,9 @@ export async function execute(flow: Flow, plan: number, steps: PlanSteps, earlie
       input,
     }));
     const open = tasks.filter(({ key }) => !earlier.has(key));
-    const ended = await flow.allSettled(Object.fromEntries(open.map((one) => [one.name, [step.task, one.input] as const])));
+    const ended = await flow.allSettled(
+      Object.fromEntries(open.map((one) => [one.name, [step.task, one.input] as const])),
+    );
     const errors: Error[] = [];
     const results = tasks.map(({ name, key }) => {
       if (earlier.has(key)) return earlier.get(key);
@@ -86,7 +88,12 @@ export async function execute(flow: Flow, plan: number, steps: PlanSteps, earlie
     return begun.get(name)!;
   };
   await Promise.all(Object.keys(steps).map(begin));
-  const reports = Object.entries(steps).map(([step, { task }]) => ({ plan, step, capability: task, ...ends.get(step) }));
+  const reports = Object.entries(steps).map(([step, { task }]) => ({
+    plan,
+    step,
+    capability: task,
+    ...ends.get(step),
+  }));
   return { steps: reports as StepReport[], finished, errors: allErrors };
 }
 
@@ -108,7 +115,13 @@ export function doneSteps(steps: PlanSteps, earlier: Finished): string[] {
       if (keys.length === 0 || !keys.every((key) => earlier.has(key))) continue;
       done.add(name);
       if (step.when === undefined || (isKnown(step.when) && holds(step.when, scope, TRUTH)))
-        results.set(name, resultOf(step, keys.map((key) => earlier.get(key))));
+        results.set(
+          name,
+          resultOf(
+            step,
+            keys.map((key) => earlier.get(key)),
+          ),
+        );
     }
   }
   return Object.keys(steps).filter((name) => done.has(name));

@@ -48,7 +48,10 @@ export function askerOf(flow: Flow, { model, modelOptions }: ModelChoice): Ask {
     const { content, finishReason } = (await recorded.doGenerate(request as never)) as Answer;
     const { unified } = finishReason;
     return {
-      text: content.flatMap((part) => (part.type === 'text' ? [part.text] : [])).join('').trim(),
+      text: content
+        .flatMap((part) => (part.type === 'text' ? [part.text] : []))
+        .join('')
+        .trim(),
       ending: unified === 'length' ? 'truncated' : unified === 'content-filter' ? 'refused' : 'complete',
     };
   };

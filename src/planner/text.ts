@@ -2,8 +2,8 @@
 import type { Amounts } from '../features/budgets/contract.js';
 import type { Estimate, Proposal, StepReport } from './contract.js';
 
-/** The model's text must not be able to forge a line of the plan. */
-const oneLine = (text: string): string => text.replace(/\s+/g, ' ');
+/** The model's text must not be able to forge a line of the plan, or to hide one with a colour. */
+const oneLine = (text: string): string => text.replace(/[\s\p{Cc}]+/gu, ' ');
 
 export const amountsText = (cost: Amounts): string =>
   Object.keys(cost)

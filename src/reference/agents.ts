@@ -80,7 +80,9 @@ export const referenceAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
     ],
     { concurrency: 3 },
   ),
-  one('orchestrator', 'Orchestrator', [prDeployment, selfHealing, parallelDocumentation, patterns()], { withModel: planner }),
+  one('orchestrator', 'Orchestrator', [prDeployment, selfHealing, parallelDocumentation, patterns()], {
+    withModel: planner,
+  }),
 ]);
 
 /**

@@ -46,7 +46,9 @@ export function languageModel({ client, signal, spend }: Context): LanguageModel
       const reply = content.map((part) => (part.type === 'text' ? part.text : '')).join('');
       if (finishReason.unified === 'content-filter') throw failed('the model refused');
       if (reply.trim() !== '') return reply.trim();
-      throw failed(finishReason.unified === 'length' ? 'the model reached its token limit' : 'the response has no text');
+      throw failed(
+        finishReason.unified === 'length' ? 'the model reached its token limit' : 'the response has no text',
+      );
     },
   };
 }

@@ -47,13 +47,16 @@ describe('with a model', () => {
     server.next(plan('greet'));
     expect(await muster(['ask', 'greet Ann', '--dry-run'], environmentOf(w))).toMatchObject({
       code: 0,
-      out: 'Plan 1: Greet. 2. forged ␛[2J\n1. hello: greet {"name":"Ann"}\nEstimated cost: unknown for hello\n',
+      out: 'Plan 1: Greet. 2. forged [2J\n1. hello: greet {"name":"Ann"}\nEstimated cost: unknown for hello\n',
     });
   });
 
   it('approves with --yes, and prints progress, the summary and the cost', async () => {
     server.next(plan('greet'));
-    const { code, err, document } = await json(['ask', 'greet Ann', '--yes', '--budget', 'tokens=50000'], environmentOf(w));
+    const { code, err, document } = await json(
+      ['ask', 'greet Ann', '--yes', '--budget', 'tokens=50000'],
+      environmentOf(w),
+    );
     expect(document).toMatchObject({ status: 'completed', summary: 'Ann was greeted.', cost: { tokens: 30 } });
     expect([code, err]).toEqual([0, expect.stringMatching(/1\. hello: greet[\s\S]*\nhello: completed\n/)]);
   });
@@ -62,7 +65,11 @@ describe('with a model', () => {
     server.next(plan('guarded'));
     const command = start(['ask', 'greet Ann', '--yes'], environmentOf(w));
     const hint = /hello: waiting for approval. Really\?\n {2}muster task approve (\S+)/;
-    const err = await eventually(async () => command.err(), (text) => hint.test(text), { withinMs: 60_000 });
+    const err = await eventually(
+      async () => command.err(),
+      (text) => hint.test(text),
+      { withinMs: 60_000 },
+    );
     expect(await w.client.approve(hint.exec(err)![1]!)).toBe(true);
     expect(await command.ended).toMatchObject({ code: 0, out: 'completed: Ann was greeted.\nCost: 30 tokens\n' });
   });
@@ -70,7 +77,11 @@ describe('with a model', () => {
   it('waits for an ordinary approval without a terminal, and exits with 1 if it is refused', async () => {
     server.next(plan('greet'));
     const ended = muster(['ask', 'greet Ann'], environmentOf(w), 'y\n');
-    const [asked] = await eventually(() => w.client.approvals(), (found) => found.length > 0, { withinMs: 60_000 });
+    const [asked] = await eventually(
+      () => w.client.approvals(),
+      (found) => found.length > 0,
+      { withinMs: 60_000 },
+    );
     await w.client.refuse(asked!.task, { reason: 'no' });
     expect(await ended).toMatchObject({ code: 1, out: expect.stringMatching(/^refused: Plan 1 did not run/) });
   });

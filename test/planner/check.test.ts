@@ -12,7 +12,11 @@ const catalog = [
     output: z.object({ status: z.enum(['passed', 'failed']), commit: z.string(), files: z.array(z.string()) }),
   }),
   capability('deploy', {
-    input: z.object({ commit: z.string().length(7), to: z.enum(['staging', 'live']).optional(), copies: z.int().optional() }),
+    input: z.object({
+      commit: z.string().length(7),
+      to: z.enum(['staging', 'live']).optional(),
+      copies: z.int().optional(),
+    }),
   }),
 ].map((one) => {
   const { name, description, parameters, result } = one.handle(() => null as never).record;
@@ -27,7 +31,11 @@ it('accepts conditions, passed results and loops over lists, inside prose', () =
   const steps = {
     test,
     deploy: { ...deploy, when: "${steps.test.status == 'passed'}" },
-    all: { task: 'deploy', each: '${steps.test.files}', input: { commit: '${item}', copies: '${steps.test.files.length}' } },
+    all: {
+      task: 'deploy',
+      each: '${steps.test.files}',
+      input: { commit: '${item}', copies: '${steps.test.files.length}' },
+    },
   };
   const plan = { explanation: 'Do it.', steps };
   expect(checkResponse(`Here:\n\`\`\`json\n${JSON.stringify(plan)}\n\`\`\``, catalog)).toEqual({ plan });
@@ -69,16 +77,29 @@ it('returns a verdict for any JSON in a step', () => {
 });
 
 it('accepts a valid input whichever of its parts become templates', () => {
-  const tree = z.object({ name: z.string(), get children() { return z.array(tree).optional(); } });
+  const tree = z.object({
+    name: z.string(),
+    get children() {
+      return z.array(tree).optional();
+    },
+  });
   const schema = z.toJSONSchema(
     z.strictObject({
-      kind: z.discriminatedUnion('is', [z.object({ is: z.literal('a'), n: z.int() }), z.object({ is: z.literal('b') })]),
+      kind: z.discriminatedUnion('is', [
+        z.object({ is: z.literal('a'), n: z.int() }),
+        z.object({ is: z.literal('b') }),
+      ]),
       pair: z.tuple([z.string(), z.int()]),
       limits: z.record(z.string(), z.int().min(1)),
       tree,
     }),
   );
-  const valid = { kind: { is: 'a', n: 1 }, pair: ['x', 2], limits: { cpu: 2 }, tree: { name: 'r', children: [{ name: 'c' }] } };
+  const valid = {
+    kind: { is: 'a', n: 1 },
+    pair: ['x', 2],
+    limits: { cpu: 2 },
+    tree: { name: 'r', children: [{ name: 'c' }] },
+  };
   const templated = (value: unknown, coins: Iterator<boolean>): unknown => {
     if (coins.next().value) return '${steps.a}';
     if (typeof value !== 'object') return value;
@@ -86,7 +107,10 @@ it('accepts a valid input whichever of its parts become templates', () => {
     return Object.fromEntries(Object.entries(value!).map(([key, inner]) => [key, templated(inner, coins)]));
   };
   const problems = (input: unknown) => compileSchema(JSON.stringify(ignoringTemplates(schema, input)))(input);
-  const coins = fc.array(fc.nat(4).map((n) => n === 0), { minLength: 15 });
+  const coins = fc.array(
+    fc.nat(4).map((n) => n === 0),
+    { minLength: 15 },
+  );
   fc.assert(
     fc.property(coins, (flips) => void expect(problems(templated(valid, flips.values()))).toEqual([])),
     { seed: 1, numRuns: 40 },

@@ -1,8 +1,18 @@
 // The planner's workflow, in memory, with a scripted model on loopback.
 import { createOpenAI } from '@ai-sdk/openai';
 import { z } from 'zod';
-import { agent, type Client, capability, connect, NonRetryableError, type RunningAgent } from '../../src/index.js';
-import { patterns, planner, type SubmitOptions, type TaskHandle } from '../../src/index.js';
+import {
+  agent,
+  type Client,
+  capability,
+  connect,
+  NonRetryableError,
+  patterns,
+  planner,
+  type RunningAgent,
+  type SubmitOptions,
+  type TaskHandle,
+} from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
 import { type ModelServer, modelServer } from '../support/model-server.js';
 
@@ -14,13 +24,14 @@ let agents: RunningAgent[];
 let ran: string[];
 
 const offers = [
-  capability('test', { input: z.object({ pr: z.int() }), output: z.object({ passed: z.boolean(), log: z.string() }) }).handle(
-    async ({ pr }, context) => {
-      ran.push(`test ${pr}`);
-      await context.spend({ minutes: 2 });
-      return { passed: pr === 42, log: 'postgres://app:hunter2@db ${steps.secret}' };
-    },
-  ),
+  capability('test', {
+    input: z.object({ pr: z.int() }),
+    output: z.object({ passed: z.boolean(), log: z.string() }),
+  }).handle(async ({ pr }, context) => {
+    ran.push(`test ${pr}`);
+    await context.spend({ minutes: 2 });
+    return { passed: pr === 42, log: 'postgres://app:hunter2@db ${steps.secret}' };
+  }),
   capability('deploy', { input: z.object({ to: z.string(), note: z.string().optional() }) }).handle(({ to, note }) => {
     ran.push(`deploy ${to}`);
     if (to.startsWith('broken')) throw new NonRetryableError(`${to} is down`);
@@ -56,7 +67,8 @@ afterEach(async () => {
 const plan = (steps: object): string => JSON.stringify({ explanation: 'Do it.', steps });
 const tests = (pr: number) => ({ task: 'test', input: { pr } });
 const deploy = (to: string, more = {}) => ({ task: 'deploy', input: { to }, ...more });
-const submit = (input = {}, options: SubmitOptions = {}) => client.submit(planner(), { request: 'ship it', ...input }, options);
+const submit = (input = {}, options: SubmitOptions = {}) =>
+  client.submit(planner(), { request: 'ship it', ...input }, options);
 const sent = (call: number): string => JSON.stringify(server.calls[call]!.body.messages);
 
 async function waiting(key: string) {
@@ -110,13 +122,19 @@ it('has the model repair a plan twice at most', async () => {
   expect(sent(1)).toContain("unknown 'run-pattern'");
   expect(sent(2)).toContain('token limit');
   server.reset(plan({ a: { task: 'plan-and-run' } }));
-  expect(await client.result(await submit())).toMatchObject({ status: 'no_plan', summary: expect.stringMatching(/still invalid/) });
+  expect(await client.result(await submit())).toMatchObject({
+    status: 'no_plan',
+    summary: expect.stringMatching(/still invalid/),
+  });
   expect(server.calls).toHaveLength(3);
 });
 
 it('reports a request that the model cannot or will not plan', async () => {
   server.next(JSON.stringify({ explanation: 'Nobody makes coffee.', steps: {} }));
-  expect(await client.result(await submit())).toMatchObject({ status: 'no_plan', summary: expect.stringMatching(/coffee/) });
+  expect(await client.result(await submit())).toMatchObject({
+    status: 'no_plan',
+    summary: expect.stringMatching(/coffee/),
+  });
 });
 
 it('lets the caller narrow the capabilities of the agent, but not widen them', async () => {
@@ -134,7 +152,10 @@ it('runs nothing if the plan is refused', async () => {
   const task = await submit();
   await waiting('approve plan #1');
   await client.refuse(task, { reason: 'not today', by: 'ann' });
-  expect(await client.result(task)).toMatchObject({ status: 'refused', summary: expect.stringMatching(/ann refused it: not today/) });
+  expect(await client.result(task)).toMatchObject({
+    status: 'refused',
+    summary: expect.stringMatching(/ann refused it: not today/),
+  });
   expect(ran).toEqual([]);
 });
 
@@ -154,7 +175,9 @@ it('replans with a new approval and repeats no finished task or model call, also
   expect(await approve(task, 2)).toContain('already done');
   const { status, plans, steps } = await client.result(task);
   expect([status, plans[1]!.done]).toEqual(['completed', ['again', 'eu']]);
-  expect(steps.map((step) => step.status).join()).toBe('completed,completed,failed,not_started,reused,reused,completed');
+  expect(steps.map((step) => step.status).join()).toBe(
+    'completed,completed,failed,not_started,reused,reused,completed',
+  );
   expect(ran.sort()).toEqual(['deploy broken', 'deploy eu', 'deploy spare', 'deploy us', 'test 42']);
   expect(server.calls).toHaveLength(3);
 });
@@ -181,7 +204,10 @@ it('stops at its budget, and resumes when the budget is raised', async () => {
   server.next(plan({ first: deploy('eu'), a: { task: 'expensive' } }));
   const task = await submit({}, { budget: { minutes: 10 } });
   await approve(task, 1);
-  expect(await client.outcome(task)).toMatchObject({ status: 'dead', error: { message: expect.stringMatching(/budget/i) } });
+  expect(await client.outcome(task)).toMatchObject({
+    status: 'dead',
+    error: { message: expect.stringMatching(/budget/i) },
+  });
   await eventually(
     () => client.budgets.raise(task, { minutes: 1000 }, { replay: true }).then(() => client.task(task)),
     (found) => found?.status !== 'dead',

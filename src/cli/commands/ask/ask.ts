@@ -60,7 +60,10 @@ async function show(output: Output, client: Client, outcome: TaskOutcome): Promi
   const spent = Object.keys(cost).length === 0 ? [] : [`Cost: ${amountsText(cost)}`];
   if (status !== 'completed') {
     const summary = error?.message ?? reason;
-    output.result({ workflow_id: id, status, summary, error, cost }, () => [`${painted(status)}: ${summary}`, ...spent]);
+    output.result({ workflow_id: id, status, summary, error, cost }, () => [
+      `${painted(status)}: ${summary}`,
+      ...spent,
+    ]);
     return EXITS.failed.code;
   }
   const result = planResult.parse(outcome.output);

@@ -1,10 +1,12 @@
 // Follows a request of `muster ask`: shows each plan, answers its approval, and reports the tasks as they end.
 import { createInterface } from 'node:readline';
+import { retryCall } from '../../../base/async/retry-call.js';
+import { errorRecord } from '../../../base/errors/record.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { Client } from '../../../client/client.js';
+import { storeReader } from '../../../features/stores.js';
 import { isFinal, type TaskOutcome } from '../../../features/tasks/contract.js';
 import { explain } from '../../../features/tasks/views/why.js';
-import { storeReader } from '../../../features/stores.js';
 import { isApprovalKey, plannerState } from '../../../planner/contract.js';
 import { planText } from '../../../planner/text.js';
 import type { Output } from '../../output/output.js';
@@ -14,6 +16,7 @@ import { EXITS } from '../../program/exits.js';
 export type Approver = 'flag' | 'prompt' | 'others';
 
 const POLL_MS = 250;
+const MAX_POLL_MS = 5000;
 
 export class Follower {
   readonly #output: Output;
@@ -22,7 +25,9 @@ export class Follower {
   readonly #approver: Approver;
   readonly #reported = new Set<string>();
   /** The approval of the plan that was shown last. `isApproved` is set until the answer has been delivered. */
-  #pending: { readonly key: string; isApproved?: boolean | undefined; closePrompt?: (() => void) | undefined } | undefined;
+  #pending:
+    | { readonly key: string; isApproved?: boolean | undefined; closePrompt?: (() => void) | undefined }
+    | undefined;
 
   constructor(output: Output, client: Client, id: string, approver: Approver) {
     this.#output = output;
@@ -33,19 +38,28 @@ export class Follower {
 
   async follow(): Promise<TaskOutcome> {
     const { clock } = this.#client.instance.ports;
+    const shouldRetry = (error: unknown): boolean => errorRecord(error).code === 'STORE_UNAVAILABLE';
     try {
       for (;;) {
-        const task = await this.#client.task(this.#id);
-        await this.#reportTasks();
-        if (task === undefined || isFinal(task.status)) return await this.#client.outcome(this.#id);
-        await this.#answerApproval();
-        if (this.#pending?.closePrompt === undefined)
-          this.#output.progress((await explain(storeReader(this.#client.instance), this.#id)).sentence);
-        await sleep(clock, POLL_MS);
+        const began = clock.monotonic();
+        if (await retryCall({ clock, shouldRetry }, () => this.#poll())) return await this.#client.outcome(this.#id);
+        // A large tree takes longer to read, and is read less often.
+        await sleep(clock, Math.min(MAX_POLL_MS, Math.max(POLL_MS, 5 * (clock.monotonic() - began))));
       }
     } finally {
       this.#pending?.closePrompt?.();
     }
+  }
+
+  /** Resolves to whether the request has ended. */
+  async #poll(): Promise<boolean> {
+    const task = await this.#client.task(this.#id);
+    await this.#reportTasks();
+    if (task === undefined || isFinal(task.status)) return true;
+    await this.#answerApproval();
+    if (this.#pending?.closePrompt === undefined)
+      this.#output.progress((await explain(storeReader(this.#client.instance), this.#id)).sentence);
+    return false;
   }
 
   /** Answers only the planner's own approval of the plan that was shown, never that of a task or a budget. */
@@ -53,10 +67,10 @@ export class Follower {
     const { plan, awaits: key } = plannerState.parse((await this.#client.workflows.getState(this.#id))?.state ?? {});
     if (key !== this.#pending?.key) {
       this.#pending?.closePrompt?.();
-      this.#pending = key === undefined ? undefined : { key };
-      if (key === undefined || plan === undefined) return;
       // The failure that led to this plan comes first.
       await this.#reportTasks();
+      this.#pending = key === undefined ? undefined : { key };
+      if (key === undefined || plan === undefined) return;
       this.#output.note(`\n${planText(plan)}\n`);
       if (this.#approver === 'flag') this.#pending!.isApproved = true;
       else if (this.#approver === 'prompt') this.#prompt();
