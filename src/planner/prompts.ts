@@ -67,7 +67,7 @@ ${JSON.stringify(plans.map((plan) => plan.steps))}
 Their steps ended as follows:
 ${reportOf(steps)}
 
-Write a complete new plan that avoids the failure, or no steps if there is none. To use a completed step's result, include the step unchanged: a task with the same capability and input as a completed one never runs again, and returns the earlier result.`;
+Write a complete new plan that fulfils the whole request and avoids the failure, or no steps if there is none. To use a completed step's result, include the step unchanged: a task with the same capability and input as a completed one never runs again, and returns the earlier result.`;
   return { system, messages: [{ role: 'user', text: `Request: ${request}${plans.length === 0 ? '' : replan}` }] };
 }
 
