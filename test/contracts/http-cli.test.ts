@@ -29,6 +29,7 @@ const ALONE: Readonly<Record<string, string>> = {
   'agent run': 'is a process of its own',
   api: 'is the process that serves HTTP',
   mcp: 'is a process of its own',
+  ask: 'follows the workflow plan-and-run, which the routes of workflows start, show and approve',
   open: 'starts a browser on the machine it runs on',
   doctor: 'looks at the settings and servers of the machine it runs on',
   'pattern check': 'reads a file of the machine it runs on',
