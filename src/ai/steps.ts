@@ -20,6 +20,8 @@ export interface Steps {
   readonly policy: RetryPolicy;
   /** The steps that have ended, by name. */
   recorded(): Promise<ReadonlyMap<string, StepEntry>>;
+  /** Whether a step has ended or waits. Call it after recorded(). */
+  hasBegun(name: string): boolean;
   /**
    * Identifies the code that is calling, if a replay may skip it: the body of a step or of once(), or a handler that
    * has received a handoff. Call it after recorded().
@@ -28,6 +30,8 @@ export interface Steps {
   code<T>(name: string, act: (idempotencyKey: string) => Promise<T>, retry?: RetryPolicy): Promise<T>;
   decision(name: string, options: DecisionOptions): Promise<Decision>;
   task(name: string, capability: Named, input: unknown, options: SubtaskOptions): Promise<unknown>;
+  /** Discards the chunks that the calling step has emitted so far. */
+  retract(): void;
   /** Keeps the task from being suspended until the promise is settled. */
   holding<T>(promise: Promise<T>): Promise<T>;
   /** Fails the attempt, even if the caller catches the error. */
@@ -52,6 +56,12 @@ export function stepsOf(target: Flow | Context): Steps {
       const within = attempt.calls.scopeKey?.replace(`${context.id}/`, '') || undefined;
       return (received ?? within) && digestOf([received, within]).slice(0, 8);
     },
+    hasBegun(name: string) {
+      const { steps, waits, requested } = isFlow(target) ? (target as RunningFlow).progress : execution!.progress;
+      // ContextSteps records a subtask under a name with this prefix.
+      return requested.has(name) || [name, `#task:${name}`].some((each) => steps.has(each) || waits.has(each));
+    },
+    retract: () => attempt.retractChunks(),
     holding: <T>(promise: Promise<T>) => promise.finally(execution?.hold()),
     abort: (error: unknown) => execution?.abort(error) ?? Promise.reject(error),
   };
@@ -85,6 +95,7 @@ function unrecorded(context: Context): Steps {
     isWorkflow: false,
     policy: {},
     recorded: async () => new Map(),
+    hasBegun: () => false,
     scope: () => undefined,
     async code(name, act, retry) {
       if (failure !== undefined) throw failure.error;
@@ -94,6 +105,7 @@ function unrecorded(context: Context): Steps {
     },
     decision: (name, options) => context.decision(name, options),
     task: (name, capability, input, options) => context.subtask(name, capability as never, input, options),
+    retract: () => undefined,
     holding: (promise) => promise,
     abort(error) {
       failure ??= { error };

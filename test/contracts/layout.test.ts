@@ -32,6 +32,7 @@ const FEATURES = [
   'declarations',
   'journal',
   'blobs',
+  'values',
   'events',
   'breakers',
   'registry',

@@ -11,6 +11,7 @@ import type { Reports } from '../tasks/bus-only/reports.js';
 import type { TaskCommands } from '../tasks/commands.js';
 import type { Outcomes } from '../tasks/outcomes.js';
 import type { TaskStore } from '../tasks/store.js';
+import type { Values } from '../values/values.js';
 import type { DeadLetter } from './contract.js';
 import { containsText, type LetterFilter, matches } from './rules/filter.js';
 import { nameOf, scanQueue } from './scan-queue.js';
@@ -34,6 +35,7 @@ export interface LetterDeps {
   readonly reports: Reports;
   readonly prefix: string;
   readonly maxPayload: number;
+  readonly values: Values;
   /** The actor recorded in the journal. */
   readonly actor: string;
 }
