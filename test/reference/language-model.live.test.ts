@@ -98,7 +98,7 @@ it.each([
   expect(asked).toMatchObject([
     { url: path, headers: { [header]: key }, body: { model: 'small-1', max_tokens: 2000 } },
   ]);
-  expect(asked[0]!.body.messages.at(-1)!.content).toContain('+two();');
+  expect(JSON.stringify(asked[0]!.body.messages.at(-1))).toContain('+two();');
 });
 
 it.each([
