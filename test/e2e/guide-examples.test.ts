@@ -55,6 +55,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
       ],
     ],
     ['breakers', [['cashier', 'charge']]],
+    ['models', [['critic', 'rate']]],
     ['provider-errors', [['writer', 'ask']]],
     ['retries', [['cashier', 'charge']]],
     [
@@ -163,6 +164,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['ann', 'release'],
       ],
     ],
+    ['browsers', [['writer', 'answer']]],
     ['ordering', [['ann', 'reply']]],
     [
       'votes',
@@ -183,6 +185,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
 
 /** The pages of the examples that have no guide of the same name. */
 const PAGES: Record<string, string> = {
+  browsers: 'integrations/browsers',
   langgraph: 'integrations/langgraph',
   'inter-agent-events': 'guides/requests',
 };
