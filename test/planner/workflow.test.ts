@@ -135,6 +135,8 @@ it('reports a request that the model cannot or will not plan', async () => {
     status: 'no_plan',
     summary: expect.stringMatching(/coffee/),
   });
+  server.next({ text: 'No.', ending: 'refusal' });
+  expect(await client.result(await submit())).toMatchObject({ summary: 'The model refused to write a plan.' });
 });
 
 it('lets the caller narrow the capabilities of the agent, but not widen them', async () => {
@@ -214,6 +216,15 @@ it('stops at its budget, and resumes when the budget is raised', async () => {
   );
   expect(await client.result(task)).toMatchObject({ status: 'completed' });
   expect([ran, server.calls.length]).toEqual([['deploy eu'], 2]);
+});
+
+it('reports finished work although the budget has no room for a summary', async () => {
+  server.next({ text: plan({ a: deploy('eu') }), usage: { input: 19_990, output: 5 } });
+  const task = await submit({}, { budget: { tokens: 20_000 } });
+  await approve(task, 1);
+  const summary = 'The model wrote no summary.\na: completed';
+  expect(await client.result(task)).toMatchObject({ status: 'completed', summary });
+  expect(server.calls).toHaveLength(1);
 });
 
 it('fails immediately without a model', async () => {
