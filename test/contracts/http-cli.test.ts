@@ -11,6 +11,7 @@ const OPERATIONS = FEATURES.flatMap(operationsOf);
 /** Routes that are not operations of a feature, with their equivalent commands. */
 const OTHER_ROUTES: Readonly<Record<string, string>> = {
   taskResult: 'submit',
+  streamTask: 'task stream',
   runResult: 'run',
   exportRun: 'run export',
   askAgent: 'request',
