@@ -21,6 +21,7 @@ const figures = {
   ...require('./figures/slots.cjs'),
   ...require('./figures/graphs.cjs'),
   ...require('./figures/trees.cjs'),
+  ...require('./figures/streams.cjs'),
   ...require('./figures/standing.cjs'),
   ...require('./figures/doors.cjs'),
   ...require('./figures/fleets.cjs'),

@@ -368,7 +368,7 @@ export class Client {
     this.#checkOpen();
     checkOptions('stream', options, { after: true, tree: true, signal: true });
     const { readStream } = require('../features/output/stream.js') as typeof import('../features/output/stream.js');
-    return readStream(this.#instance, runIdOf(task), options);
+    return readStream(this.#instance, runIdOf(task), { ...options, during: this.#await });
   }
 
   /** Waits for all tasks of a run. Rejects like outcome(). */

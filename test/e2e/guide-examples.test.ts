@@ -155,6 +155,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['ann', 'release'],
       ],
     ],
+    ['streaming', [['ann', 'narrate']]],
     ['ordering', [['ann', 'reply']]],
     [
       'votes',

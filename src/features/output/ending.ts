@@ -49,8 +49,9 @@ export async function checkEnd(tasks: TaskStore, { id, root }: Subject, pending:
   for (let before = -1; root !== undefined && members.length !== before; ) {
     before = before === -1 ? 0 : members.length;
     members = (await membersOf(tasks, root)).filter((member) => isUnder(id, member.id, member.path));
-    const open = members.find(({ status }) => !isFinal(status));
-    if (open !== undefined) return open.id;
+    const open = members.filter(({ status }) => !isFinal(status));
+    // The newest task is likely to end last, so that the tree is read only a few times.
+    if (open.length > 0) return open.reduce((a, b) => (b.submittedAt >= a.submittedAt ? b : a)).id;
   }
   const own = members.filter((member) => isUnder(id, member.id, []));
   if (own.length === 0) throw TaskNotFound(id);

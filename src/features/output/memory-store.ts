@@ -128,7 +128,9 @@ export class MemoryOutputStore implements OutputStore {
 
   async segments(id: string): Promise<readonly Segment[]> {
     this.#checkAvailable();
-    return [...(this.#outputs.get(`chunks:${id}`)?.segments.values() ?? [])];
+    const output = this.#outputs.get(`chunks:${id}`);
+    if (output === undefined || output.born !== this.#tasks.model.tasks.get(id)?.submittedAt) return [];
+    return [...output.segments.values()];
   }
 
   async read({ channel, id, root, after, since }: ReadQuery): Promise<OutputPage | Unreadable> {

@@ -1,17 +1,22 @@
 // Reads the chunks or log lines of a task or tree. A reader pulls one page at a time, so a slow one holds no more.
+
 import { onAbort } from '../../base/async/on-abort.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import type { Cancel } from '../../base/time/clock.js';
+import type { Await } from '../../base/waiting.js';
 import type { Instance } from '../instance.js';
 import type { EndEntry, StreamOptions } from './contract.js';
 import { checkEnd, findSubject, type Subject } from './ending.js';
 import { OutputGone } from './errors.js';
 import { fromCursor, toCursor } from './rules.js';
 import type { Channel, OutputPage, OutputStore } from './store.js';
+import { News } from './wakeups.js';
 
 export interface ReadOptions extends StreamOptions {
   /** false: stops after what is stored now. The entry 'end' then comes only if the task has ended. Default: true. */
   readonly follow?: boolean | undefined;
+  /** Wraps each wait, so that a handler that reads lends its slot to the task that it reads. */
+  readonly during?: Await | undefined;
 }
 
 /** A chunk or a log line. */
@@ -42,7 +47,7 @@ export async function* readOutput(
   instance: Instance,
   channel: Channel,
   id: string,
-  { after, tree = false, signal, follow = true }: ReadOptions = {},
+  { after, tree = false, signal, follow = true, during }: ReadOptions = {},
 ): AsyncGenerator<readonly OutputEntry[], void> {
   const { tasks, output, clock, partitions } = instance.ports;
   const positions = fromCursor(after, partitions?.count ?? 1);
@@ -59,31 +64,30 @@ export async function* readOutput(
       throw error;
     });
 
-  let [hasNews, mayHaveEnded] = [true, true];
-  let resume: (() => void) | undefined;
-  const wake = (isAboutEnd: boolean): void => {
-    hasNews = true;
-    mayHaveEnded ||= isAboutEnd;
-    resume?.();
-  };
-  const offs = [signal, instance.ending].map((each) => onAbort(each, () => wake(false)));
+  const news = new News();
+  const offs: Cancel[] = [];
   let offNotice: Cancel | undefined;
+  const release = (): void => {
+    offNotice?.();
+    for (const off of offs.splice(0)) off();
+    news.add(false);
+  };
   let pending: string | undefined;
   try {
-    if (follow) offs.push(await instance.outputWakeups.listen(`${channel}:${subject.root ?? id}`, wake));
+    if (follow) offs.push(await instance.outputWakeups.listen(`${channel}:${subject.root ?? id}`, news.add));
+    // Also releases a reader that its caller has abandoned between two entries.
+    offs.push(onAbort(signal, release), onAbort(instance.ending, release));
     for (;;) {
-      if (!hasNews) await new Promise<void>((resolve) => (resume = resolve));
       checkOpen();
-      const checksEnd = mayHaveEnded;
-      hasNews = false;
-      mayHaveEnded = false;
+      if (!news.hasAny) await (during?.(id, (until) => news.next(until), undefined) ?? news.next());
+      checkOpen();
       // Before the read: a task has stored all its chunks when it ends.
-      const end = checksEnd ? await call(() => checkEnd(tasks, subject, pending ?? id)) : pending!;
+      const end = news.take() ? await call(() => checkEnd(tasks, subject, pending ?? id)) : pending!;
       if (follow && typeof end === 'string' && end !== pending) {
         pending = end;
         offNotice?.();
-        offNotice = instance.outcomes.onNotice(end, () => wake(true));
-        if ((await call(() => tasks.watch(end, instance.id))) !== 'pending') wake(true);
+        offNotice = instance.outcomes.onNotice(end, () => news.add(true));
+        if ((await call(() => tasks.watch(end, instance.id))) !== 'pending') news.add(true);
       }
       for (let more = true; more; checkOpen()) {
         const page = await call(() => readPage(output, channel, subject, positions));
@@ -94,8 +98,7 @@ export async function* readOutput(
       if (!follow) return;
     }
   } finally {
-    offNotice?.();
-    for (const off of offs) off();
+    release();
   }
 }
 

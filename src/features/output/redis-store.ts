@@ -1,4 +1,5 @@
 // The OutputStore on Redis. The writes and reads of one tick share a script call.
+
 import type { Redis } from 'ioredis';
 import { batched } from '../../base/async/batch.js';
 import { Channels } from '../../base/redis/channels.js';
@@ -6,6 +7,8 @@ import { type Argument, loadScript, runScript } from '../../base/redis/script.js
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
+import { TASK } from '../tasks/keys.js';
+import { OUTPUT } from './keys.js';
 import { DISCARDED_FACTOR, MAX_LOG_LINES, RECHECK_MS, sizeOf } from './rules.js';
 import {
   type Change,
@@ -57,7 +60,13 @@ export class RedisOutputStore implements OutputStore {
   });
 
   async segments(id: string): Promise<readonly Segment[]> {
-    const state = await withStoreErrors(() => this.#redis.hgetall(this.#keys.outputState('chunks', id)));
+    const [state, born] = await withStoreErrors(() =>
+      Promise.all([
+        this.#redis.hgetall(this.#keys.outputState('chunks', id)),
+        this.#redis.hget(this.#keys.task(id), TASK.submitted_at.stored),
+      ]),
+    );
+    if (state[OUTPUT.born.stored] !== born) return [];
     return Object.entries(state).flatMap(([field, bytes]) => {
       if (!field.startsWith('s')) return [];
       const segment = field.slice(1);

@@ -1,4 +1,5 @@
 // Wakes the readers of a process: by one subscription for all of them, and by a poll in case a notice is lost.
+import { onAbort } from '../../base/async/on-abort.js';
 import { reportFailure } from '../../base/async/service.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../emitter.js';
@@ -6,8 +7,7 @@ import type { OutputStore } from './store.js';
 
 const POLL_MS = 2000;
 
-/** `isPoll`: anything may have changed, including the state of the task. */
-type Listener = (isPoll: boolean) => void;
+type Listener = (mayHaveEnded: boolean) => void;
 
 export class Wakeups {
   readonly #store: OutputStore;
@@ -59,5 +59,39 @@ export class Wakeups {
       for (const listeners of this.#listeners.values()) for (const listener of listeners) listener(true);
     };
     this.#cancelPoll = this.#clock.after(POLL_MS, poll, 'poll');
+  }
+}
+
+/** What has happened since one reader last read. At first, anything may have. */
+export class News {
+  hasAny = true;
+  #mayHaveEnded = true;
+  #resume: (() => void) | undefined;
+
+  readonly add: Listener = (mayHaveEnded) => {
+    this.hasAny = true;
+    this.#mayHaveEnded ||= mayHaveEnded;
+    this.#resume?.();
+  };
+
+  /** Clears the news. Returns whether the task may have ended. */
+  take(): boolean {
+    const mayHaveEnded = this.#mayHaveEnded;
+    this.hasAny = false;
+    this.#mayHaveEnded = false;
+    this.#resume = undefined;
+    return mayHaveEnded;
+  }
+
+  /** Resolves when there is news. Rejects with the reason of the signal. */
+  async next(signal?: AbortSignal): Promise<void> {
+    signal?.throwIfAborted();
+    if (this.hasAny) return;
+    const off = onAbort(signal, () => this.#resume?.());
+    await new Promise<void>((resolve) => {
+      this.#resume = resolve;
+    });
+    off();
+    signal?.throwIfAborted();
   }
 }

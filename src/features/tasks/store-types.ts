@@ -165,7 +165,7 @@ export interface Grant {
   readonly waitedMs: number;
   /** Unix ms. May differ from the message, because a redrive removes an expired deadline. */
   readonly deadlineAt?: number;
-  /** An earlier attempt has stored chunks. */
+  /** An earlier attempt may have stored chunks. */
   readonly emitted?: true;
 }
 export type ClaimAnswer =

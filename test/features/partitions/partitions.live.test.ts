@@ -1,5 +1,6 @@
 // An installation with three partitions, on one node of a real cluster. test/faults/redis-cluster.test.ts has them on several nodes.
 // `MUSTER_TEST_PARTITIONS=3 npx jest test/agent` gives partitions to other tests.
+
 import { capability } from '../../../src/agent/capability.js';
 import { isSpread, partitionOf } from '../../../src/base/partitions.js';
 import { connect } from '../../../src/client/connect.js';
@@ -11,6 +12,7 @@ import { eventually } from '../../support/eventually.js';
 import { RedisCluster } from '../../support/redis-cluster.js';
 import { step, type World, world } from '../../support/world.js';
 import { theApproval } from '../budgets/fleet.js';
+import { entriesWithCuts, outline } from '../output/reading.js';
 
 let cluster: RedisCluster;
 let w: World;
@@ -188,6 +190,22 @@ it('dead letters of all partitions are listed in one order, and replayed togethe
   const desk = await DeadLetters.of(w.client.instance, 'ann@desk');
   expect(await desk.replay({ filter: {} })).toMatchObject({ redriven: ids.length });
   expect(await Promise.all(ids.map((id) => w.client.result(id)))).toEqual(ids.map(() => 'mended'));
+});
+
+it('streams a tree that spans partitions', async () => {
+  const top = capability('top').handle(async (_, { id, emit, once, client }) => {
+    await once('first', () => emit('top'));
+    // A run with an id of its own is in partition 0.
+    await client.runOutcome(
+      await client.run({ id: `of-${id.slice(0, 20)}`, tasks: [{ key: 'a', capability: 'leaf' }] }),
+    );
+    await emit('top again');
+    return null;
+  });
+  await w.join('ann', [top, capability('leaf').handle((_, { emit }) => emit('leaf').then(() => null))]);
+  const id = (await everywhere('top', {})).find((each) => partitionOf(each) === 2);
+  expect(outline(await entriesWithCuts(w.client, id, { tree: true }))).toEqual(['top', 'leaf', 'top again', 'END']);
+  expect(outline(await entriesWithCuts(w.client, id))).toEqual(['top', 'top again', 'END']);
 });
 
 it('new partitions are used once all agents know them', async () => {

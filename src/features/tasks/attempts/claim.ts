@@ -254,7 +254,17 @@ function grantOf(task: Task, token: number): Grant {
   const { id, attempt, failed_attempts: failedAttempts, max_attempts: maxAttempts, deadline_at: deadline } = task;
   const waitedMs = Math.max(0, Date.parse(task.started_at ?? '') - Date.parse(task.ready_at ?? '') || 0);
   const deadlineAt = deadline === undefined ? undefined : Date.parse(deadline);
-  return { id, attempt, token, failedAttempts, maxAttempts, waitedMs, deadlineAt };
+  // The record does not show whether an earlier attempt has chunks, so the agent must check.
+  return {
+    id,
+    attempt,
+    token,
+    failedAttempts,
+    maxAttempts,
+    waitedMs,
+    deadlineAt,
+    ...(attempt > 1 && { emitted: true }),
+  };
 }
 
 /** The task that the store granted to an agent when it settled the previous one. This task bypasses RabbitMQ. */

@@ -1,0 +1,26 @@
+// Runs the OutputStore contract tests on Redis, as an agent whose Redis user was created before output existed.
+import { type RedisUser, redisUsers } from '../../../src/features/access/redis-users.js';
+import { RedisOutputStore } from '../../../src/features/output/redis-store.js';
+import { RedisTaskStore } from '../../../src/features/tasks/redis/store.js';
+import { liveTasks } from '../../support/live-tasks.js';
+import { testOutputStore } from './store.suite.js';
+
+testOutputStore(async () => {
+  const { keys, redis, storedKeys, close } = await liveTasks();
+  const agents = [{ id: 'ann', pool: false, kind: 'full' as const, capabilities: [] }];
+  const [{ name, rules }] = redisUsers(keys.prefix, { agents, users: [] }) as [RedisUser];
+  const earlier = rules.filter((rule) => !rule.includes('#'));
+  await redis.call('ACL', 'SETUSER', name, 'reset', 'on', '>secret', ...earlier);
+  const [own, subscriber] = [1, 2].map(() => redis.duplicate({ username: name, password: 'secret' }));
+  return {
+    tasks: new RedisTaskStore(redis, redis, keys, { retentionMs: 1 }),
+    output: new RedisOutputStore(own!, subscriber!, keys, { retentionMs: 1 }),
+    stored: async () => (await storedKeys()).filter((key) => key.includes(':once:#') && key !== keys.outputPosition),
+    async close() {
+      own!.disconnect();
+      subscriber!.disconnect();
+      await redis.call('ACL', 'DELUSER', name);
+      await close();
+    },
+  };
+});
