@@ -25,6 +25,7 @@ import { Limits } from '../features/limits/client.js';
 import type { Locks } from '../features/locks/client.js';
 import type { LockHolder } from '../features/locks/keeper.js';
 import type { StreamEntry, StreamOptions } from '../features/output/contract.js';
+import type { StreamResponseOptions, StreamTokenOptions } from '../features/output/web/contract.js';
 import { type AgentMatch, type AgentQuery, type AgentRecord, agentQuery } from '../features/registry/contract.js';
 import { candidatesFor } from '../features/requests/candidates.js';
 import type { ResponseEvent } from '../features/requests/contract.js';
@@ -68,6 +69,9 @@ const plainWait: Await = (_id, wait, signal) => wait(signal);
 
 const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
   String((run as Partial<RunHandle> | undefined)?.id ?? run);
+
+/** Loaded lazily, since most processes serve no browsers. */
+const webStreams = () => require('../features/output/web/serve.js') as typeof import('../features/output/web/serve.js');
 
 export class Client {
   readonly #instance: Instance;
@@ -371,6 +375,24 @@ export class Client {
     return readStream(this.#instance, runIdOf(task), { ...options, during: this.#await });
   }
 
+  /**
+   * Resolves to a token with which a browser can read the stream of this task from the HTTP API, and do nothing else.
+   * Rejects with TASK_NOT_FOUND.
+   */
+  async streamToken(task: TaskHandle | RunHandle | string, options: StreamTokenOptions = {}): Promise<string> {
+    this.#checkOpen();
+    return (await webStreams().streamToken(this.#instance, runIdOf(task), options)).token;
+  }
+
+  /**
+   * The stream of a task as server-sent events, for a route of your own web server. It omits the message and stack of
+   * the task's error. Rejects with TASK_NOT_FOUND, INVALID_INPUT or OUTPUT_GONE.
+   */
+  async streamResponse(task: TaskHandle | RunHandle | string, options: StreamResponseOptions = {}): Promise<Response> {
+    this.#checkOpen();
+    return webStreams().streamResponse(this.#instance, runIdOf(task), options);
+  }
+
   /** Waits for all tasks of a run. Rejects like outcome(). */
   async runOutcome(run: RunHandle | string, options?: WaitOptions | AbortSignal): Promise<RunOutcome> {
     this.#checkOpen();
@@ -446,10 +468,10 @@ export class Client {
 
   /** The stored record of a task with its own cost, or undefined if it does not exist or has expired. */
   async task(id: TaskHandle | string): Promise<(Task & { readonly cost?: Amounts }) | undefined> {
-    const { ports } = this.#instance;
+    const { ports, values } = this.#instance;
     const task = await ports.tasks.find(String(id));
     const { ownCost } = require('../features/costs/read.js') as typeof import('../features/costs/read.js');
-    return task && { ...task, ...(await ownCost(ports, task)) };
+    return task && { ...(await values.load(task)), ...(await ownCost(ports, task)) };
   }
 
   /** Lists up to `limit` (default 100) tasks, newest first, by run, tree, parent, label, time, state or capability. */

@@ -55,6 +55,8 @@ import { lockEvents } from './locks/events.js';
 import { lockKeys } from './locks/keys.js';
 import type * as lockMetrics from './locks/metrics.js';
 import * as modelErrors from './models/errors.js';
+import { modelEvents } from './models/events.js';
+import { modelKeys } from './models/keys.js';
 import * as outputErrors from './output/errors.js';
 import { outputKeys } from './output/keys.js';
 import { overviewEvents } from './overview/events.js';
@@ -83,6 +85,7 @@ import * as triggerErrors from './triggers/errors.js';
 import { triggerEvents } from './triggers/events.js';
 import { triggerKeys } from './triggers/keys.js';
 import type * as triggerMetrics from './triggers/metrics.js';
+import { InputUnavailable } from './values/errors.js';
 import * as voteErrors from './votes/errors.js';
 import { voteEvents } from './votes/events.js';
 import { voteKeys } from './votes/keys.js';
@@ -105,10 +108,12 @@ const errors = [
   accessErrors,
   voteErrors,
   budgetErrors,
+  modelErrors,
   blobErrors,
+  // Its other errors are variants of PAYLOAD_TOO_LARGE.
+  { InputUnavailable },
   handoffErrors,
   graphErrors,
-  modelErrors,
   threadErrors,
   riskErrors,
   workflowErrors,
@@ -141,6 +146,7 @@ export const KEYS = {
   ...blobKeys,
   ...budgetKeys,
   ...costKeys,
+  ...modelKeys,
   ...graphKeys,
   ...threadKeys,
   ...throughputKeys,
@@ -184,6 +190,7 @@ export const EVENTS = {
   ...coordinationEvents,
   ...triggerEvents,
   ...costEvents,
+  ...modelEvents,
   ...budgetEvents,
   ...overviewEvents,
   ...generalEvents,
@@ -231,6 +238,7 @@ export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readon
     require('./triggers/metrics.js'),
     require('./costs/metrics.js'),
     require('./budgets/metrics.js'),
+    require('./models/metrics.js'),
     require('../base/telemetry/metrics.js'),
   ];
   return {

@@ -22,6 +22,7 @@ import type { GraphStore } from './graphs/store.js';
 import type { Journal } from './journal/store.js';
 import type { LimitStore } from './limits/store.js';
 import type { LockStore } from './locks/store.js';
+import type { AnswerCache } from './models/store.js';
 import type { OutputStore } from './output/store.js';
 import type { OverviewStore } from './overview/store.js';
 import { RedisAgentStore } from './registry/redis-store.js';
@@ -33,6 +34,7 @@ import type { TaskStore } from './tasks/store.js';
 import type { ThreadStore } from './threads/store.js';
 import type { ThroughputStore } from './throughput/store.js';
 import type { TriggerStore } from './triggers/store.js';
+import type { Values } from './values/values.js';
 import type { VoteStore } from './votes/store.js';
 import type { WorkflowStore } from './workflows/store.js';
 
@@ -73,6 +75,8 @@ export interface Stores {
   readonly workflows: WorkflowStore;
   readonly budgets: BudgetStore;
   readonly costs: CostStore;
+  /** Answers of language models. */
+  readonly answers: AnswerCache;
   /** Chunks and log lines. */
   readonly output: OutputStore;
   readonly threads: ThreadStore;
@@ -89,6 +93,7 @@ export interface Stores {
 /** For operations that only read Redis, and work without RabbitMQ. */
 export interface StoreReader extends Stores {
   readonly config: Config;
+  readonly values: Pick<Values, 'load'>;
   /** Ms since 1970 on the Redis clock, for comparison with stored times. */
   now(): Promise<number>;
   broker(): Promise<'ready' | 'blocked' | 'unreachable'>;
@@ -97,13 +102,14 @@ export interface StoreReader extends Stores {
 /** The part of an Instance that a StoreReader is made from. */
 interface ReaderDeps {
   readonly config: Config;
+  readonly values: Values;
   readonly ports: Stores & { readonly bus: Bus };
 }
 
-export function storeReader({ config, ports }: ReaderDeps): StoreReader {
+export function storeReader({ config, ports, values }: ReaderDeps): StoreReader {
   const { schedules, bus } = ports;
   const broker = async () => (bus.state === 'ready' || bus.state === 'blocked' ? bus.state : 'unreachable');
-  return { ...ports, config, now: () => schedules.now(), broker };
+  return { ...ports, config, values, now: () => schedules.now(), broker };
 }
 
 /** @internal */
@@ -193,6 +199,10 @@ export function redisStores(connections: StoreConnections): Stores {
     blobIndex: atFirstUse(() => {
       const { RedisBlobIndex } = require('./blobs/redis-store.js') as typeof import('./blobs/redis-store.js');
       return new RedisBlobIndex(redis, keys);
+    }),
+    answers: atFirstUse(() => {
+      const { RedisAnswerCache } = require('./models/redis-store.js') as typeof import('./models/redis-store.js');
+      return new RedisAnswerCache(redis, keys);
     }),
     output: atFirstUse(() => {
       const { RedisOutputStore } = require('./output/redis-store.js') as typeof import('./output/redis-store.js');

@@ -9,7 +9,9 @@ import { name, taskId } from '../base/names.js';
 import { isoTime } from '../base/time/clock.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import { amounts } from '../features/budgets/contract.js';
+import { modelName } from '../features/costs/contract.js';
 import { lockMode, lockName } from '../features/locks/contract.js';
+import { VALUE_ERRORS } from '../features/values/errors.js';
 import { type Operation, operation } from './operation.js';
 
 const params = z.strictObject({ agent_id: name, task_id: taskId });
@@ -88,6 +90,7 @@ const spending = takes(
   'Spending',
   fence.extend({
     used: amounts.meta({ description: 'Amounts by unit, such as { "tokens": 1200, "usd": 0.03 }.' }),
+    model: modelName.optional(),
     key: z.string().min(1).max(100).optional().meta({
       description: 'Identifies this report within the attempt. If it is repeated within 15 minutes, it counts once.',
     }),
@@ -117,7 +120,11 @@ const reserved = gives(
 );
 const settlement = takes(
   'ReservationSettlement',
-  fence.extend({ key: reservationKey, used: amounts.meta({ description: 'The actual usage, by unit.' }) }),
+  fence.extend({
+    key: reservationKey,
+    used: amounts.meta({ description: 'The actual usage, by unit.' }),
+    model: modelName.optional(),
+  }),
 );
 const unreserve = takes('ReservationRelease', fence.extend({ key: reservationKey }));
 const left = gives(
@@ -136,7 +143,7 @@ const dependencyResults = operation({
   input: z.strictObject({ token: z.coerce.number().int().min(0) }),
   output: dependencies,
   answer: 'The results of the completed dependencies, by key.',
-  errors: ERRORS,
+  errors: [...ERRORS, ...VALUE_ERRORS],
   ofAgent: ({ agent_id: id }) => id,
   run: ({ client }, given) => httpAgentsOf(client.instance).dependencies(attemptOf(given)),
 });
@@ -153,8 +160,13 @@ export const operations = [
   report('extend', 'extendAttempt', 'Extend the time limit of an attempt', extension, (agents, attempt, given) =>
     agents.extend(attempt, given.seconds * 1000),
   ),
-  report('complete', 'completeTask', 'Complete a task with its result', completion, (agents, attempt, { output }) =>
-    agents.complete(attempt, output),
+  report(
+    'complete',
+    'completeTask',
+    'Complete a task with its result',
+    completion,
+    (agents, attempt, { output }) => agents.complete(attempt, output),
+    { carriesValues: true },
   ),
   report(
     'fail',
@@ -193,7 +205,7 @@ export const operations = [
     'reportSpending',
     'Report the budget usage of an attempt',
     spending,
-    async (agents, attempt, { used, key }) => ({ left: await agents.spend(attempt, used, key) }),
+    async (agents, attempt, { used, model, key }) => ({ left: await agents.spend(attempt, { used, model }, key) }),
     { output: left, answer: 'The remaining budget.', errors: ['BUDGET_SPENT', 'SUSPENDED'] },
   ),
   report(
@@ -211,7 +223,9 @@ export const operations = [
     'settleReservation',
     'Replace a reservation with the actual usage',
     settlement,
-    async (agents, attempt, { key, used }) => ({ left: await agents.settleReservation(attempt, key, used) }),
+    async (agents, attempt, { key, used, model }) => ({
+      left: await agents.settleReservation(attempt, key, { used, model }),
+    }),
     { output: left, answer: 'The remaining budget.' },
   ),
   report('unreserve', 'releaseReservation', 'Give a reservation back', unreserve, (agents, attempt, { key }) =>
@@ -233,7 +247,7 @@ function report<B extends z.ZodType<Fence>>(
     given: z.output<B>,
     signal: AbortSignal | undefined,
   ) => Promise<unknown>,
-  { errors = [], ...more }: Partial<Pick<Operation, 'output' | 'answer' | 'errors'>> = {},
+  { errors = [], ...more }: Partial<Pick<Operation, 'output' | 'answer' | 'errors' | 'carriesValues'>> = {},
 ): Operation {
   return {
     id,

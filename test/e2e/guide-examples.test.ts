@@ -47,6 +47,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
   [
     ['autonomy', [['keeper', 'restart']]],
     ['breakers', [['cashier', 'charge']]],
+    ['models', [['critic', 'rate']]],
     ['provider-errors', [['writer', 'ask']]],
     ['retries', [['cashier', 'charge']]],
     [
@@ -156,6 +157,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
       ],
     ],
     ['streaming', [['ann', 'narrate']]],
+    ['browsers', [['writer', 'answer']]],
     ['ordering', [['ann', 'reply']]],
     [
       'votes',
@@ -176,6 +178,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
 
 /** The pages of the examples that have no guide of the same name. */
 const PAGES: Record<string, string> = {
+  browsers: 'integrations/browsers',
   langgraph: 'integrations/langgraph',
   'inter-agent-events': 'guides/requests',
 };

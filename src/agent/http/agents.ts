@@ -4,7 +4,7 @@
 
 import type { z } from 'zod';
 import { inBackground } from '../../base/async/service.js';
-import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
+import { InvalidInput } from '../../base/errors/errors.js';
 import type { RetryAdvice } from '../../base/errors/retry-advice.js';
 import { agentOf, OVER_HTTP } from '../../base/instances.js';
 import { name as nameSchema } from '../../base/names.js';
@@ -24,8 +24,9 @@ import { reportsOf } from '../../features/tasks/bus-only/reports.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { LeaseLost, TaskNotFound } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
+import { dependenciesOf } from '../attempt/dependencies.js';
 import { bindReturns, declareAgentQueues } from '../intake/agent-queues.js';
-import { HttpBudgets, type HttpReservation } from './budget.js';
+import { HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
 import type { HttpTask } from './claimed-task.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
@@ -147,9 +148,8 @@ export class HttpAgents {
   /** The results of the task's completed dependencies, by key. Rejects with LEASE_LOST. */
   async dependencies(attempt: AttemptRef): Promise<Readonly<Record<string, unknown>>> {
     const { task } = await this.#held(attempt);
-    const outcomes = await this.#instance.ports.tasks.dependencies(task.id);
-    const completed = Object.entries(outcomes).filter(([, { status }]) => status === 'completed');
-    return Object.fromEntries(completed.map(([key, { output }]) => [key, output ?? null]));
+    const { ports, values } = this.#instance;
+    return { ...(await dependenciesOf({ tasks: ports.tasks, values }, task.id)) };
   }
 
   /** Acquires a lock for the attempt; see HttpLocks.take. Rejects with LEASE_LOST, DEADLOCK or LOCK_LOST. */
@@ -169,8 +169,8 @@ export class HttpAgents {
    * Reports the task's usage, and resolves to its remaining budget. Rejects with BUDGET_SPENT, or with LEASE_LOST if the
    * attempt has ended. The usage is recorded in both cases.
    */
-  async spend(attempt: AttemptRef, used: Amounts, key?: string): Promise<Amounts> {
-    const report = await this.#budgets.record(await this.#ran(attempt), attempt.token, used, key);
+  async spend(attempt: AttemptRef, usage: HttpUsage, key?: string): Promise<Amounts> {
+    const report = await this.#budgets.record(await this.#ran(attempt), attempt.token, usage, key);
     return this.#budgets.enforce(await this.#held(attempt), report);
   }
 
@@ -180,8 +180,8 @@ export class HttpAgents {
   }
 
   /** Also accepted after the attempt has ended. Rejects with LEASE_LOST. */
-  async settleReservation(attempt: AttemptRef, key: string, used: Amounts): Promise<Amounts> {
-    return this.#budgets.settle(await this.#ran(attempt), attempt.token, key, used);
+  async settleReservation(attempt: AttemptRef, key: string, usage: HttpUsage): Promise<Amounts> {
+    return this.#budgets.settle(await this.#ran(attempt), attempt.token, key, usage);
   }
 
   /** Returns a task that this agent runs or has run, and may therefore report usage for. Throws LEASE_LOST. */
@@ -204,9 +204,8 @@ export class HttpAgents {
   /** Completes the task. Safe to retry if the response was lost. Rejects with LEASE_LOST or PAYLOAD_TOO_LARGE. */
   async complete(attempt: AttemptRef, output: unknown): Promise<void> {
     const text = JSON.stringify(output) ?? 'null';
-    const { MUSTER_MAX_PAYLOAD: maxBytes } = this.#instance.config;
-    const bytes = Buffer.byteLength(text);
-    if (bytes > maxBytes) throw PayloadTooLarge(`The result of task '${attempt.task}'`, bytes, maxBytes);
+    const { values } = this.#instance;
+    if (values.isLarge(text)) await values.checkSize(`The result of task '${attempt.task}'`, text);
     const task = await this.#instance.ports.tasks.find(attempt.task);
     // The token that completed the task marks a retried request. Any other token belongs to another attempt, and is
     // rejected below.

@@ -17,7 +17,10 @@ const ofTask = (kind: string) => (id: string) => {
 export const taskKeys = {
   task: key(ofTask('task'), 'hash; state, attempt, token, holder and times of one task; until retention ends'),
   body: key(ofTask('body'), 'string; the body of the task message, as submitted; with the task'),
-  outcome: key(ofTask('outcome'), 'string; JSON of output or error of a finished task; with the task'),
+  outcome: key(
+    ofTask('outcome'),
+    'string; JSON of the output (or `output_blob`, its reference) or error of a finished task; with the task',
+  ),
   open: key(
     ofTask('open'),
     'set; what a task waits for: dependency keys, #approval and #order if blocked, task ids, #run:<id> and #approval:<key> if suspended; until the wait ends',
@@ -33,7 +36,7 @@ export const taskKeys = {
   ),
   once: key(
     ofTask('once'),
-    'hash; key -> JSON result of an effect that runs once across attempts, plus the approval requests of the handler and their answers; with the task',
+    'hash; key -> JSON result (or @ and its blob reference) of an effect that runs once across attempts, plus the approval requests of the handler and their answers; with the task',
   ),
   waiters: key(
     (target: string) => `waiters:${target}`,

@@ -4,6 +4,7 @@ import { redactPayload } from '../../../base/telemetry/redact.js';
 import type { Client } from '../../../client/client.js';
 import { abbreviateDigests, durationSince } from '../../../features/tasks/rules/why-snapshot.js';
 import { readPaths } from '../../../features/tasks/tree-view/paths.js';
+import { blobText } from '../../../features/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../../../features/workflows/contract.js';
 import { decisionText } from '../../../features/workflows/decision-text.js';
 import { startable } from '../../../features/workflows/rules.js';
@@ -225,9 +226,10 @@ function stepLines(steps: readonly WorkflowStep[]): string[] {
   );
 }
 
-function resultOf({ kind, output, error, state, decision }: WorkflowStep): string | undefined {
+function resultOf({ kind, output, output_blob, error, state, decision }: WorkflowStep): string | undefined {
   if (error !== undefined) return `failed: ${abbreviateDigests(error.message)}`;
   if (decision !== undefined) return decisionText(decision);
+  if (output_blob !== undefined) return blobText(output_blob);
   if (kind === 'repeat') return 'runs again in the next attempt';
   return kind === 'undo' ? 'undone' : JSON.stringify(output ?? state);
 }
