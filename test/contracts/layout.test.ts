@@ -42,8 +42,8 @@ const FEATURES = [
   'budgets',
   'models',
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
-  'tasks limits schedules',
-  'output',
+  // A script that stores chunks marks their task.
+  'tasks limits schedules output',
   'dead-letters',
   'audit',
   'throughput',

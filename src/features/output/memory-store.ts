@@ -59,10 +59,11 @@ export class MemoryOutputStore implements OutputStore {
     this.#clock = clock;
   }
 
-  async write({ channel, id, root, token, attempt, batch, changes, maxBytes = Infinity }: Write): Promise<Written> {
+  async write({ channel, id, token, attempt, batch, changes, maxBytes = Infinity }: Write): Promise<Written> {
     this.#checkAvailable();
     const task = this.#tasks.model.tasks.get(id);
     if (task?.token !== token) return 'stale';
+    const root = task.context.root || task.run;
     const known = this.#outputs.get(`${channel}:${id}`);
     const output: TaskOutput =
       known?.born === task.submittedAt

@@ -51,9 +51,9 @@ export class RedisOutputStore implements OutputStore {
   readonly write = batched(BATCH_SIZE, async (writes: readonly Write[]) => {
     const args: Argument[] = [this.#keys.prefix, MAX_LOG_LINES, DISCARDED_FACTOR];
     for (const write of writes) {
-      const { channel, id, root, token, batch, maxBytes = '' } = write;
+      const { channel, id, token, batch, maxBytes = '' } = write;
       const changes = write.changes.flatMap((change) => toArguments(write, change));
-      args.push(channel, id, root, token, batch, maxBytes, changes.length);
+      args.push(channel, id, token, batch, maxBytes, changes.length);
       for (const change of changes) args.push(...change);
     }
     return (await runScript(this.#redis, scripts.write, args)) as Written[];

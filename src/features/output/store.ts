@@ -6,7 +6,6 @@ export type Channel = 'chunks' | 'logs';
 /** The attempt that writes. */
 export interface Author {
   readonly id: string;
-  readonly root: string;
   readonly token: number;
   readonly attempt: number;
 }

@@ -1,7 +1,7 @@
 -- Applies batches of chunks or log lines, and notifies readers.
 --
 -- ARGV[2..3]: the log lines kept per task, and the multiple of the limit that includes discarded chunks
--- Then for each batch: channel, id, root, token, batch number, limit in bytes | '', number of changes
+-- Then for each batch: channel, id, token, batch number, limit in bytes | '', number of changes
 -- Then for each of its changes:
 --   segment | '-' for a log line | '!' for a discard
 --   number of items
@@ -10,7 +10,7 @@
 --   JSON of the record
 -- Reply: 'stored', 'stale' or 'full' for each batch
 local MAX_LINES, DISCARDED_FACTOR = tonumber(ARGV[2]), tonumber(ARGV[3])
-local HEADER, CHANGE = 7, 5
+local HEADER, CHANGE = 6, 5
 local POSITION = PREFIX .. ':once:#position'
 local seconds, micros = unpack(redis.call('TIME'))
 local now_us = seconds * 1000000 + micros
@@ -39,9 +39,10 @@ local function measure(key, from, to, is_new)
   return added, freed, sizes
 end
 
-local function write(from, to, channel, id, root, token, batch, max)
-  local task = HMGET(task_key(id), TASK.state, TASK.token, TASK.submitted_at)
+local function write(from, to, channel, id, token, batch, max)
+  local task = HMGET(task_key(id), TASK.state, TASK.token, TASK.submitted_at, TASK.root)
   if task.token ~= token then return 'stale' end
+  local root = task.root or run_of(id)
   local key = state_key(channel, id)
   local state = HMGET(key, OUTPUT.born, OUTPUT.token, OUTPUT.batch, OUTPUT.live, OUTPUT.total)
   local is_new = state.born ~= task.submitted_at
@@ -94,10 +95,10 @@ end
 
 local replies, at = {}, 4
 while at <= #ARGV do
-  local channel, id, root, token, batch, max, changes = unpack(ARGV, at, at + HEADER - 1)
+  local channel, id, token, batch, max, changes = unpack(ARGV, at, at + HEADER - 1)
   local from = at + HEADER
   at = from + changes * CHANGE
-  replies[#replies + 1] = write(from, at - 1, channel, id, root, token, batch, tonumber(max))
+  replies[#replies + 1] = write(from, at - 1, channel, id, token, batch, tonumber(max))
 end
 if #topics > 0 then
   redis.call('SET', POSITION, digits(position))

@@ -1,12 +1,18 @@
-// Gathers the chunks and log lines of all attempts in a process, and writes them a few times a second.
+// Gathers the chunks and log lines of all attempts in a process, and writes them in rounds.
 import { untilStored } from '../../base/async/retry-call.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../emitter.js';
 import { sizeOf } from './rules.js';
 import type { Author, Change, Channel, Items, OutputStore, SegmentNote, Written } from './store.js';
 
-/** How long items wait for others to share their write. */
-const GATHER_MS = 40;
+/** The time between two rounds of writes. */
+const ROUND_MS = 20;
+/**
+ * A round writes for this many attempts, or for a share of those that wait if that is more. Many streams therefore take
+ * turns, with more items in each record, and Redis and the readers get a steady load instead of bursts.
+ */
+const ROUND_APPENDERS = 100;
+const ROUND_SHARE = 1 / 4;
 /** A record takes no further items above this size, so that a page of records stays small. */
 const RECORD_BYTES = 16_384;
 /** A batch ends with the change that reaches either of these. */
@@ -28,21 +34,23 @@ export interface AppenderOptions {
 
 export class OutputWriter {
   readonly #deps: WriterDeps;
+  /** Longest waiting first. */
   readonly #waiting = new Set<Appender>();
+  #isPlanned = false;
 
   constructor(deps: WriterDeps) {
     this.#deps = deps;
   }
 
   /** An attempt may have one appender per channel, since the appender numbers the batches. */
-  open(channel: Channel, { id, root, token, attempt }: Author, { maxBytes, isOver }: AppenderOptions): Appender {
+  open(channel: Channel, { id, token, attempt }: Author, { maxBytes, isOver }: AppenderOptions): Appender {
     const { store, clock, emitter, isClosed } = this.#deps;
     const retrying = { what: `write ${channel}`, clock, emitter, isOver: () => isClosed() || isOver() };
     let batches = 0;
     return new Appender(
       channel,
       (changes) => {
-        const write = { channel, id, root, token, attempt, batch: ++batches, changes, maxBytes };
+        const write = { channel, id, token, attempt, batch: ++batches, changes, maxBytes };
         return untilStored(retrying, () => store.write(write));
       },
       (appender) => this.#schedule(appender),
@@ -50,14 +58,25 @@ export class OutputWriter {
   }
 
   #schedule(appender: Appender): void {
-    if (this.#waiting.size === 0) this.#deps.clock.after(GATHER_MS, () => this.#sendAll());
     this.#waiting.add(appender);
+    this.#planRound();
   }
 
-  #sendAll(): void {
-    const waiting = [...this.#waiting];
-    this.#waiting.clear();
-    for (const appender of waiting) appender.send();
+  #planRound(): void {
+    if (this.#isPlanned || this.#waiting.size === 0) return;
+    this.#isPlanned = true;
+    this.#deps.clock.after(ROUND_MS, () => this.#round());
+  }
+
+  #round(): void {
+    this.#isPlanned = false;
+    let left = Math.max(ROUND_APPENDERS, this.#waiting.size * ROUND_SHARE);
+    for (const appender of this.#waiting) {
+      if (left-- <= 0) break;
+      this.#waiting.delete(appender);
+      appender.send();
+    }
+    this.#planRound();
   }
 }
 

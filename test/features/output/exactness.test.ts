@@ -37,7 +37,8 @@ function offersOf(self: Self, chance: Chance, unique: () => number) {
       // A handler that does not repeat itself.
       if (action === 'vary') return flow === undefined ? say(...['x', 'y', 'z'].filter(() => chance.hit(0.7))) : [];
       if (action === 'step') return step(name, () => work(0.25));
-      if (action === 'retried') return flow?.step(name, () => work(0.5), { retry: { max_attempts: 50 } }) ?? [];
+      if (action === 'retried')
+        return flow?.step(name, () => work(0.5), { retry: { max_attempts: 50, cap_ms: 1500 } }) ?? [];
       if (action === 'caught') return flow?.step(name, () => work(0.5)).catch(() => []) ?? [];
       if (action === 'once') return context.once(name, () => work(0));
       if (action === 'nested')
@@ -51,7 +52,7 @@ function offersOf(self: Self, chance: Chance, unique: () => number) {
     return counted;
   }
   return [
-    workflow('flow', (actions: Action[], flow) => play(actions, flow.context, flow)),
+    workflow(capability('flow', { breaker: false }), (actions, flow) => play(actions as Action[], flow.context, flow)),
     capability('plain', { breaker: false }).handle((actions, context) => play(actions as Action[], context)),
   ];
 }
@@ -68,7 +69,7 @@ it.each(Array.from({ length: SEEDS }, (_, n) => n + 1))(
       const actions = Array.from({ length: chance.from(3, 10) }, () => chance.one(ACTIONS));
       const lateMs = chance.below(5000);
       const perform = async (client: Client): Promise<string[]> => {
-        const task = await client.submit(name, actions, { retry: { max_attempts: 100, cap_ms: 1000 } });
+        const task = await client.submit(name, actions, { retry: { max_attempts: 100, cap_ms: 200 } });
         const late = new Promise<void>((resolve) => client.instance.ports.clock.after(lateMs, resolve));
         const readers = await Promise.all([
           entriesOf(client, task),
@@ -78,7 +79,7 @@ it.each(Array.from({ length: SEEDS }, (_, n) => n + 1))(
         readers.push(await entriesOf(client, task));
         // Chunks that replace others come after those of the steps that have finished in the meantime.
         const isOrdered = name === 'flow' || !actions.includes('vary');
-        seen.push({ isOrdered, result: await client.result(task), readers });
+        seen.push({ isOrdered, result: await client.result(task).catch(String), readers });
         return [task.id];
       };
       return { id: `${name}-${n}`, at: 500, client: 1, text: `runs ${actions.join(', ')}`, perform };

@@ -32,22 +32,22 @@ export function testOutputStore(open: () => Promise<OutputWorld>): void {
   });
   afterEach(() => w.close());
 
-  async function claim(id: string, root = id): Promise<Author & { emitted?: true }> {
+  async function claim(id: string): Promise<Author & { emitted?: true }> {
     const answer = await w.tasks.claim({ id, holder: HOLDER, redelivered: false, deaths: 0, attempt: 0, copy: 0 });
     if (answer.outcome !== 'granted') throw new Error(`${id} is ${answer.outcome}`);
-    return { ...answer, root };
+    return answer;
   }
   /** `path`: the tasks above it, from the root down. */
   async function start(id: string, ...path: string[]): Promise<Author> {
     const root = path[0] ?? id;
     const lineage = { parent: path.at(-1), ancestors: path.length > 1 ? path.slice(0, -1) : undefined };
     await w.tasks.submit(aTask(id, path.length > 0 ? { lineage } : {}), aContext({ root, hops: path.length }), 'd');
-    return claim(id, root);
+    return claim(id);
   }
   const settle = ({ id, token }: Author, verdict: Verdict) => w.tasks.settle({ id, token, holder: HOLDER, verdict });
   async function again(author: Author) {
     await settle(author, { do: 'hand_back' });
-    return claim(author.id, author.root);
+    return claim(author.id);
   }
   const write = (author: Author, changes: Change[], over: Partial<Write> = {}) =>
     w.output.write({ ...author, channel: 'chunks', batch: ++batches, changes, ...over });

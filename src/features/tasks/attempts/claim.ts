@@ -212,7 +212,7 @@ export async function claimReported(
   { tasks, clock, emitter }: Pick<ClaimDeps['ports'], 'tasks' | 'clock'> & Pick<ClaimDeps, 'emitter'>,
   task: Task,
   by: Omit<ClaimRequest, 'id'>,
-): Promise<Pick<Grant, 'attempt' | 'token'> | undefined> {
+): Promise<Pick<Grant, 'attempt' | 'token' | 'emitted'> | undefined> {
   const { holder, redelivered, copy } = by;
   // A report with `copy` goes through the claim, which checks whether the agent started from another copy.
   if (task.status === 'running' && task.agent === holder && !redelivered && copy === undefined) {

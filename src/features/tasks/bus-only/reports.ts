@@ -13,6 +13,8 @@ import { sleep } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
 import { type IdentityRule, senderProblem } from '../../access/identity.js';
 import type { Instance } from '../../instance.js';
+import { discardUnfinished } from '../../output/discard.js';
+import type { OutputStore } from '../../output/store.js';
 import { AgentNotFound } from '../../registry/errors.js';
 import type { AgentStore } from '../../registry/store.js';
 import { claimReported } from '../attempts/claim.js';
@@ -32,6 +34,7 @@ import { type Report, type ReportResponse, report as reportSchema } from './cont
 export interface ReportsDeps extends SettleForDeps {
   readonly bus: Bus;
   readonly agents: AgentStore;
+  readonly output: OutputStore;
   readonly prefix: string;
   readonly heartbeatMs: number;
   readonly limits: Limits;
@@ -188,6 +191,7 @@ export class Reports {
       emitter.emit('task.stale', { task: task.id, capability: task.capability, agent: report.agent_id });
       return false;
     }
+    if (grant.emitted) await discardUnfinished(this.#deps.output, { ...grant, id: task.id });
     if (started) return true;
     if (report.type === 'task.progressed') {
       const noted = await tasks.progress(task.id, grant.token, report.fraction, report.note);
@@ -309,6 +313,7 @@ async function make(instance: Instance): Promise<Reports> {
     ...(await settleForDeps(instance)),
     bus: ports.bus,
     agents: ports.agents,
+    output: ports.output,
     prefix: config.MUSTER_PREFIX,
     heartbeatMs: config.MUSTER_HEARTBEAT_MS,
     limits: { maxPayload: config.MUSTER_MAX_PAYLOAD },
