@@ -156,6 +156,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['ann', 'release'],
       ],
     ],
+    ['streaming', [['ann', 'narrate']]],
     ['browsers', [['writer', 'answer']]],
     ['ordering', [['ann', 'reply']]],
     [

@@ -1,4 +1,5 @@
 // The OutputStore on Redis. The writes and reads of one tick share a script call.
+
 import type { Redis } from 'ioredis';
 import { batched } from '../../base/async/batch.js';
 import { Channels } from '../../base/redis/channels.js';
@@ -6,6 +7,8 @@ import { type Argument, loadScript, runScript } from '../../base/redis/script.js
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
+import { TASK } from '../tasks/keys.js';
+import { OUTPUT } from './keys.js';
 import { DISCARDED_FACTOR, MAX_LOG_LINES, RECHECK_MS, sizeOf } from './rules.js';
 import {
   type Change,
@@ -48,16 +51,22 @@ export class RedisOutputStore implements OutputStore {
   readonly write = batched(BATCH_SIZE, async (writes: readonly Write[]) => {
     const args: Argument[] = [this.#keys.prefix, MAX_LOG_LINES, DISCARDED_FACTOR];
     for (const write of writes) {
-      const { channel, id, root, token, batch, maxBytes = '' } = write;
+      const { channel, id, token, batch, maxBytes = '' } = write;
       const changes = write.changes.flatMap((change) => toArguments(write, change));
-      args.push(channel, id, root, token, batch, maxBytes, changes.length);
+      args.push(channel, id, token, batch, maxBytes, changes.length);
       for (const change of changes) args.push(...change);
     }
     return (await runScript(this.#redis, scripts.write, args)) as Written[];
   });
 
   async segments(id: string): Promise<readonly Segment[]> {
-    const state = await withStoreErrors(() => this.#redis.hgetall(this.#keys.outputState('chunks', id)));
+    const [state, born] = await withStoreErrors(() =>
+      Promise.all([
+        this.#redis.hgetall(this.#keys.outputState('chunks', id)),
+        this.#redis.hget(this.#keys.task(id), TASK.submitted_at.stored),
+      ]),
+    );
+    if (state[OUTPUT.born.stored] !== born) return [];
     return Object.entries(state).flatMap(([field, bytes]) => {
       if (!field.startsWith('s')) return [];
       const segment = field.slice(1);
