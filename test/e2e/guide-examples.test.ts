@@ -164,6 +164,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['ann', 'release'],
       ],
     ],
+    ['streaming', [['ann', 'narrate']]],
     ['browsers', [['writer', 'answer']]],
     ['ordering', [['ann', 'reply']]],
     [
