@@ -88,7 +88,7 @@ describe('objects of an agent', () => {
   /** These create something, or only read, or act only in the name of the caller. */
   const OPEN = [
     'downloadArtifact',
-    'submitTask submitRun startWorkflow runPattern createWorkflow askAgent',
+    'submitTask submitRun startWorkflow runPattern createWorkflow askAgent createStreamToken',
     'openVote waitingVotes castBallot openThread sendMessage unreadMessages readMessage',
     'startSession joinSession updateSessionContext claimQuestion releaseQuestion postFinding validateHypothesis proposeAction',
   ].flatMap((line) => line.split(' '));

@@ -13,6 +13,7 @@ const FOLDERS = [
   'client',
   'agent',
   'ai',
+  'planner',
   'reference',
   'operations',
   'api',
@@ -42,9 +43,9 @@ const FEATURES = [
   'budgets',
   'models',
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
-  'tasks limits schedules',
+  // A script that stores chunks marks their task.
+  'tasks limits schedules output',
   'artifacts',
-  'output',
   'dead-letters',
   'audit',
   'throughput',

@@ -50,6 +50,14 @@ function run(file: string, environment: Record<string, string> = {}): Promise<st
 const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agent: string, capability: string])[]])[] =
   [
     ['autonomy', [['keeper', 'restart']]],
+    [
+      'planner',
+      [
+        ['releaser', 'check-pr'],
+        ['releaser', 'release-pr'],
+        ['releaser', 'plan-and-run'],
+      ],
+    ],
     ['breakers', [['cashier', 'charge']]],
     ['models', [['critic', 'rate']]],
     ['provider-errors', [['writer', 'ask']]],
@@ -161,6 +169,8 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['ann', 'release'],
       ],
     ],
+    ['streaming', [['ann', 'narrate']]],
+    ['browsers', [['writer', 'answer']]],
     ['ordering', [['ann', 'reply']]],
     [
       'votes',
@@ -181,6 +191,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
 
 /** The pages of the examples that have no guide of the same name. */
 const PAGES: Record<string, string> = {
+  browsers: 'integrations/browsers',
   langgraph: 'integrations/langgraph',
   'inter-agent-events': 'guides/requests',
 };

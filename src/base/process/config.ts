@@ -52,6 +52,10 @@ const capabilities = z
   .regex(/^(\*|[a-z0-9][a-z0-9_-]*(,[a-z0-9][a-z0-9_-]*)*)?$/, "must be '*' or a comma-separated list of capabilities")
   .default('');
 
+/** No encoded slash in a directory, and no '..' in a bucket's prefix. */
+const BLOBS_URL =
+  /^(file:\/\/\/([^?#%]|%(?!2[Ff])[\dA-Fa-f]{2})+|s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/(?!\.\.?(\/|$))[\w.-]+)*\/?)$/;
+
 /** Every setting: its variable, meaning and default. docs/reference/settings.md is checked against this. */
 export const settings = z.object({
   AMQP_URL: z
@@ -85,10 +89,7 @@ export const settings = z.object({
     .meta({ description: 'PostgreSQL URL for workflow and graph state. Default: state is stored in Redis.' }),
   MUSTER_BLOBS: z
     .string()
-    .regex(
-      /^(file:\/\/\/([^?#%]|%(?!2[Ff])[\dA-Fa-f]{2})+|s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/(?!\.\.?(\/|$))[\w.-]+)*\/?)$/,
-      'must be file:///absolute/directory or s3://bucket/prefix',
-    )
+    .refine((url) => BLOBS_URL.test(url), 'must be file:///absolute/directory or s3://bucket/prefix')
     .optional()
     .meta({
       description:
@@ -228,7 +229,7 @@ export const settings = z.object({
     .optional()
     .meta({
       description:
-        'Language model endpoint for the sample agents: the full URL, ending in /chat/completions (OpenAI and many others) or /messages (Anthropic).',
+        'Language model endpoint for the sample agents and the planner: the full URL, ending in /chat/completions (OpenAI and many others) or /messages (Anthropic).',
     }),
   MUSTER_LLM_KEY: z.string().min(1).optional().meta({ description: 'API key for MUSTER_LLM_URL.' }),
   MUSTER_LLM_MODEL: z.string().min(1).max(200).optional().meta({ description: 'Model name for MUSTER_LLM_URL.' }),

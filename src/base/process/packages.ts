@@ -17,6 +17,7 @@ export const OPTIONAL_PACKAGES = {
   'Looking up the prices of models': ['@pydantic/genai-prices'],
   'Sending log lines to Loki': ['pino-loki'],
   'Parsing JavaScript and TypeScript in the reference agents': ['@babel/parser'],
+  'The language model of MUSTER_LLM_URL': ['@ai-sdk/anthropic', '@ai-sdk/openai-compatible'],
   'Sending traces': [
     '@opentelemetry/core',
     '@opentelemetry/exporter-jaeger',

@@ -59,10 +59,11 @@ export class MemoryOutputStore implements OutputStore {
     this.#clock = clock;
   }
 
-  async write({ channel, id, root, token, attempt, batch, changes, maxBytes = Infinity }: Write): Promise<Written> {
+  async write({ channel, id, token, attempt, batch, changes, maxBytes = Infinity }: Write): Promise<Written> {
     this.#checkAvailable();
     const task = this.#tasks.model.tasks.get(id);
     if (task?.token !== token) return 'stale';
+    const root = task.context.root || task.run;
     const known = this.#outputs.get(`${channel}:${id}`);
     const output: TaskOutput =
       known?.born === task.submittedAt
@@ -128,7 +129,9 @@ export class MemoryOutputStore implements OutputStore {
 
   async segments(id: string): Promise<readonly Segment[]> {
     this.#checkAvailable();
-    return [...(this.#outputs.get(`chunks:${id}`)?.segments.values() ?? [])];
+    const output = this.#outputs.get(`chunks:${id}`);
+    if (output === undefined || output.born !== this.#tasks.model.tasks.get(id)?.submittedAt) return [];
+    return [...output.segments.values()];
   }
 
   async read({ channel, id, root, after, since }: ReadQuery): Promise<OutputPage | Unreadable> {
