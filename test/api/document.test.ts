@@ -110,7 +110,7 @@ describe('every operation', () => {
       (seen) => seen.needs.some(({ task }: { task?: string }) => task === held.id),
     );
     expect(needs).toContainEqual(expect.objectContaining({ kind: 'approval', title: 'mill is waiting for approval' }));
-    await call('cancelTask', { path: { task_id: held.path.task_id } });
+    await call('cancelTask', { path: { task_id: held.id } });
   });
 
   it('per-minute counts', async () => {
@@ -163,8 +163,8 @@ describe('every operation', () => {
     const { body: held } = await call('submitTask', {
       body: { capability: 'mill', constraints: { requires_approval: true } },
     });
-    expect((await call('taskResult', { path: { task_id: held.path.task_id } })).status).toBe(202);
-    expect((await call('whyTask', { path: { task_id: held.path.task_id } })).body).toMatchObject({
+    expect((await call('taskResult', { path: { task_id: held.id } })).status).toBe(202);
+    expect((await call('whyTask', { path: { task_id: held.id } })).body).toMatchObject({
       hint: `muster task approve ${held.id}`,
       action: { do: 'approve', task: held.id },
     });
@@ -182,12 +182,12 @@ describe('every operation', () => {
       reason: 'refused',
       error: { message: expect.stringMatching(/ refused it: too dear$/) },
     });
-    const approval = { path: { task_id: held.path.task_id }, body: { note: 'it is cheap' } };
+    const approval = { path: { task_id: held.id }, body: { note: 'it is cheap' } };
     expect((await call('approveTask', approval)).body.approved).toBe(true);
     const { body: noted } = await call('listJournal', { query: { object: held.id } });
     expect(noted.items).toMatchObject([{ action: 'task.approve', reason: 'it is cheap' }]);
     expect((await call('listApprovals')).body.items).toEqual([]);
-    await call('taskResult', { path: { task_id: held.path.task_id }, query: { wait: 20 } });
+    await call('taskResult', { path: { task_id: held.id }, query: { wait: 20 } });
 
     const { body: slow } = await call('submitTask', { body: { capability: 'sleep' } });
     expect((await call('cancelTask', { path: { task_id: slow.id } })).body).toMatchObject({ cancelled: true });
@@ -383,7 +383,7 @@ describe('every operation', () => {
     expect((await say('settleReservation', held, { key: 'a', used: { usd: 1 } })).body).toEqual({ left: { usd: 3 } });
     expect((await say('reportSpending', held, { used: { usd: 5 } })).body.code).toBe('BUDGET_SPENT');
     expect((await say('completeTask', held, { output: 'cloth' })).status).toBe(204);
-    expect((await call('taskResult', { path: { task_id: held.path.task_id }, query: { wait: 20 } })).body.output).toBe(
+    expect((await call('taskResult', { path: { task_id: held.id }, query: { wait: 20 } })).body.output).toBe(
       'cloth',
     );
     await call('submitTask', { body: { capability: 'weave', budget: { usd: 1 }, on_budget_spent: 'ask' } });
@@ -1192,7 +1192,7 @@ describe('every error', () => {
       const { body: made } = await call('submitTask', { body: { capability: 'knit' } });
       const [held] = (await claim(20)).body.tasks;
       expect(held).toMatchObject({ id: made.id, attempt: 1 });
-      const told = { path: { ...path, task_id: held.path.task_id }, body: { token: held.token } };
+      const told = { path: { ...path, task_id: held.id }, body: { token: held.token } };
       expect((await call('completeTask', told)).status).toBe(204);
     }
     await call('removeAgent', { path });
