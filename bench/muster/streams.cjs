@@ -11,7 +11,7 @@ const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 const speak = capability('bench-speak').handle(async ({ everyMs, until }, { emit }) => {
   let count = 0;
-  for (let due = now(); due < until; due += everyMs) {
+  for (let due = Math.floor(now()); due < until; due += everyMs) {
     const early = due - now();
     if (early > 0) await pause(Math.ceil(early));
     await emit({ n: count++, due, text: ' token' });

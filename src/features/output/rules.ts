@@ -34,7 +34,15 @@ export const isUnder = (top: string, id: string, path: readonly string[]): boole
 
 /** A cursor holds one position per partition, since a tree can span several. 0: nothing was read there. */
 export const toCursor = (positions: readonly number[]): string =>
-  positions.map((position) => position.toString(36)).join('-');
+  positions.length === 1 ? base36(positions[0]!) : positions.map(base36).join('-');
+
+const LOW = 36 ** 5;
+/** In two halves, because toString(36) is several times slower for a number above 2^31. */
+function base36(position: number): string {
+  const high = Math.floor(position / LOW);
+  const low = ((position - high * LOW) | 0).toString(36);
+  return high === 0 ? low : high.toString(36) + low.padStart(5, '0');
+}
 
 /** Throws INVALID_INPUT. */
 export function fromCursor(cursor: string | undefined, partitions: number): number[] {

@@ -1,7 +1,7 @@
 // The stream of a task or tree: its chunks, resets and end.
 import type { Instance } from '../instance.js';
-import type { StreamEntry } from './contract.js';
-import { type ReadOptions, readOutput } from './reader.js';
+import type { ChunkEntry, StreamEntry } from './contract.js';
+import { type OutputItem, type ReadOptions, readOutput } from './reader.js';
 
 /** Yields pages of entries, none of them empty. Rejects like readOutput(). */
 export async function* readStreamPages(
@@ -11,6 +11,8 @@ export async function* readStreamPages(
 ): AsyncGenerator<readonly StreamEntry[], void> {
   // A reader from the start needs no reset for segments that it never received.
   const received = options.after === undefined ? new Set<string>() : undefined;
+  let last: OutputItem | undefined;
+  let segment = '';
   for await (const page of readOutput(instance, 'chunks', id, options)) {
     const entries: StreamEntry[] = [];
     for (const entry of page) {
@@ -23,10 +25,14 @@ export async function* readStreamPages(
         if (discard.length > 0) entries.push({ type: 'reset', cursor, task, discard });
       } else {
         const { data, step, attempt } = entry;
-        const segment = `${task}/${entry.segment}`;
-        received?.add(segment);
-        const at = new Date(entry.at).toISOString();
-        entries.push({ type: 'chunk', cursor, task, data, segment, ...(step !== undefined && { step }), attempt, at });
+        if (entry.segment !== last?.segment || task !== last?.task) {
+          segment = `${task}/${entry.segment}`;
+          received?.add(segment);
+        }
+        last = entry;
+        const chunk: ChunkEntry = { type: 'chunk', cursor, task, data, segment, attempt, at: isoOf(entry.at) };
+        if (step !== undefined) chunk.step = step;
+        entries.push(chunk);
       }
     }
     if (entries.length > 0) yield entries;
@@ -43,4 +49,12 @@ export async function* readStream(
       options.signal?.throwIfAborted();
       yield entry;
     }
+}
+
+let latest = { ms: -1, iso: '' };
+
+/** Formatting a time costs as much as the rest of an entry, and the records of one script call share theirs. */
+function isoOf(ms: number): string {
+  if (ms !== latest.ms) latest = { ms, iso: new Date(ms).toISOString() };
+  return latest.iso;
 }
