@@ -15,6 +15,7 @@ const OTHER_ROUTES: Readonly<Record<string, string>> = {
   runResult: 'run',
   exportRun: 'run export',
   askAgent: 'request',
+  downloadArtifact: 'task artifacts',
   exportDeadLetters: 'dlq export',
   importDeadLetters: 'dlq import',
   streamEvents: 'events',
@@ -30,6 +31,7 @@ const ALONE: Readonly<Record<string, string>> = {
   'agent run': 'is a process of its own',
   api: 'is the process that serves HTTP',
   mcp: 'is a process of its own',
+  ask: 'follows the workflow plan-and-run, which the routes of workflows start, show and approve',
   open: 'starts a browser on the machine it runs on',
   doctor: 'looks at the settings and servers of the machine it runs on',
   'pattern check': 'reads a file of the machine it runs on',
@@ -47,6 +49,7 @@ const ALONE: Readonly<Record<string, string>> = {
 /** Routes without a command, which only programs call. An operation indicates this by omitting its command. */
 const FOR_PROGRAMS: readonly string[] = [
   'claimTasks',
+  'uploadArtifact',
   'metrics',
   'showCaller',
   ...OPERATIONS.filter(({ command }) => command === undefined).map(({ id }) => id),

@@ -13,6 +13,7 @@ const FOLDERS = [
   'client',
   'agent',
   'ai',
+  'planner',
   'reference',
   'operations',
   'api',
@@ -44,6 +45,7 @@ const FEATURES = [
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   // A script that stores chunks marks their task.
   'tasks limits schedules output',
+  'artifacts',
   'dead-letters',
   'audit',
   'throughput',
