@@ -4,6 +4,9 @@ const { actor } = require('../actor.cjs');
 const { now, percentile } = require('../measure.cjs');
 const { agent, capability, connect } = require('../../dist/index.js');
 
+/** The streams continue for this long after the measurement, so that it does not include 1,000 tasks ending at once. */
+const TAIL_MS = 500;
+
 let client;
 let running;
 
@@ -29,12 +32,12 @@ actor({
     const latencies = [];
     let chunks = 0;
     const one = async () => {
-      const task = await client.submit(speak, { everyMs: 1000 / rate, until: from + ms });
+      const task = await client.submit(speak, { everyMs: 1000 / rate, until: from + ms + TAIL_MS });
       let count = 0;
       for await (const { type, data } of client.stream(task)) {
         if (type !== 'chunk') continue;
         if (data.n !== count++) throw new Error(`Chunk ${data.n} of ${task} came in place of ${count - 1}.`);
-        if (data.due >= from) latencies.push(now() - data.due);
+        if (data.due >= from && data.due < from + ms) latencies.push(now() - data.due);
       }
       if (count !== (await client.result(task))) throw new Error(`The stream of ${task} ended after ${count} chunks.`);
       chunks += count;

@@ -1,5 +1,6 @@
 // A task's outcome does not depend on the kind of agent: the same scenarios run for SDK, HTTP and bus-only agents.
 
+import { entriesOf, outline } from '../features/output/reading.js';
 import { reportsOf } from '../../src/features/tasks/bus-only/reports.js';
 import { runIdOfKey } from '../../src/features/tasks/prepare.js';
 import { rescueAll } from '../../src/features/tasks/recovery/rescuer.js';
@@ -29,6 +30,18 @@ describe.each(KINDS)('an agent %s', (kind) => {
     fleet.events
       .map(({ event }) => event)
       .filter((event) => /^task\.(started|completed|retrying|put_off|dead|stale|duplicate|rescued)$/.test(event));
+
+  it('discards the chunks of a failed attempt, even if its retry emits nothing', async () => {
+    const { id } = await submit();
+    const first = await next();
+    const { tasks, output } = fleet.client.instance.ports;
+    const token = (await tasks.token(id, (await stored(id)).agent!))!;
+    const changes = [{ segment: 'first', items: ['"wrong"'] }];
+    expect(await output.write({ id, token, attempt: 1, channel: 'chunks', batch: 1, changes })).toBe('stored');
+    await fleet.until(first.fail(ERROR));
+    await fleet.until((await next()).complete(null));
+    expect(outline(await fleet.until(entriesOf(fleet.client, id)))).toEqual(['END']);
+  });
 
   it('completes a task: the result is stored and announced once', async () => {
     const { id } = await submit();

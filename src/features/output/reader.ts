@@ -73,8 +73,14 @@ export async function* readOutput(
     news.add(false);
   };
   let pending: string | undefined;
+  let hasRead = false;
+  // A reader that is receiving entries skips a poll, so that many busy readers do not all check their tasks at once.
+  const wake = (isPoll: boolean): void => {
+    if (isPoll && hasRead) hasRead = false;
+    else news.add(isPoll);
+  };
   try {
-    if (follow) offs.push(await instance.outputWakeups.listen(`${channel}:${subject.root ?? id}`, news.add));
+    if (follow) offs.push(await instance.outputWakeups.listen(`${channel}:${subject.root ?? id}`, wake));
     // Also releases a reader that its caller has abandoned between two entries.
     offs.push(onAbort(signal, release), onAbort(instance.ending, release));
     for (;;) {
@@ -92,7 +98,9 @@ export async function* readOutput(
       for (let more = true; more; checkOpen()) {
         const page = await call(() => readPage(output, channel, subject, positions));
         more = page.more;
-        if (page.entries.length > 0) yield page.entries;
+        if (page.entries.length === 0) continue;
+        hasRead = true;
+        yield page.entries;
       }
       if (typeof end !== 'string') return yield [{ type: 'end', cursor: toCursor(positions), task: id, ...end }];
       if (!follow) return;

@@ -7,7 +7,7 @@ import type { OutputStore } from './store.js';
 
 const POLL_MS = 2000;
 
-type Listener = (mayHaveEnded: boolean) => void;
+type Listener = (isPoll: boolean) => void;
 
 export class Wakeups {
   readonly #store: OutputStore;
@@ -68,11 +68,11 @@ export class News {
   #mayHaveEnded = true;
   #resume: (() => void) | undefined;
 
-  readonly add: Listener = (mayHaveEnded) => {
+  add(mayHaveEnded: boolean): void {
     this.hasAny = true;
     this.#mayHaveEnded ||= mayHaveEnded;
     this.#resume?.();
-  };
+  }
 
   /** Clears the news. Returns whether the task may have ended. */
   take(): boolean {

@@ -173,6 +173,20 @@ describe('a workflow', () => {
     expect(chunksOf(await w.until(reading))).toEqual(expected);
   });
 
+  it('keeps the chunks of a parallel step that are interleaved with discarded ones', async () => {
+    let runs = 0;
+    const flow = workflow('flow', async (_, { step, context: { emit } }) => {
+      const speak = async (name: string, fails: boolean) => {
+        for (const n of [1, 2]) await emit(`${name}${n}`).then(() => pause());
+        if (fails) throw new Error('try again');
+      };
+      await Promise.all([step('a', () => speak('a', ++runs === 1), { retry: {} }), step('b', () => speak('b', false))]);
+    });
+    const entries = await follow(flow);
+    expect(outline(entries)).toEqual(['a1', 'b1', 'a2', 'b2', 'RESET', 'a1', 'a2', 'END']);
+    expect(chunksOf(entries)).toEqual(['b1', 'b2', 'a1', 'a2']);
+  });
+
   it('does not emit again while compensation replays its code', async () => {
     const task = await submit(
       workflow('flow', async (_, { step, context: { emit } }) => {
