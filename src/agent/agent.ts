@@ -6,6 +6,8 @@ import { waitForAll } from '../base/async/wait-for-all.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { hasReplaced } from '../base/instances.js';
 import { name as nameSchema } from '../base/names.js';
+import { wholeEnvironment } from '../base/process/config.js';
+import { redactorFor } from '../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../base/time/clock.js';
 import { validate } from '../base/validation/validate.js';
 import { Client } from '../client/client.js';
@@ -73,7 +75,8 @@ export class RunningAgent {
     this.client = new Client(instance, () => this.stop());
     const { ports, config, emitter } = instance;
     const prefix = config.MUSTER_PREFIX;
-    const log = createHandlerLog(config.MUSTER_LOG_LEVEL, { component: 'handler', agent_id: id }, ports.logSink);
+    const hide = redactorFor(wholeEnvironment(), config);
+    const log = createHandlerLog(config.MUSTER_LOG_LEVEL, { component: 'handler', agent_id: id }, ports.logSink, hide);
     this.#intake = new Intake({
       instance,
       agentId: id,

@@ -8,6 +8,7 @@ import { claimTasks } from './routes/claim.js';
 import { exportDeadLetters, importDeadLetters } from './routes/dead-letter-transfer.js';
 import { eventRoutes } from './routes/events.js';
 import { healthRoutes } from './routes/health.js';
+import { followLogs } from './routes/logs.js';
 import { showCaller } from './routes/me.js';
 import { requestRoutes } from './routes/requests.js';
 import { runResult, taskResult } from './routes/results.js';
@@ -18,6 +19,7 @@ import { streamTask } from './routes/stream.js';
 const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   showOverview: [showCaller],
   showTask: [taskResult],
+  listLogs: [followLogs],
   listChunks: [streamTask],
   showWaterfall: [runResult, exportRun],
   cancelRun: requestRoutes,

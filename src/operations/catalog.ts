@@ -29,6 +29,7 @@ export const FEATURES: readonly Feature[] = [
       require('./tasks.js'),
       require('./task-trees.js'),
       require('./streams.js'),
+      require('./logs.js'),
       require('./artifacts.js'),
     ],
   },

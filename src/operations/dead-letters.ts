@@ -6,6 +6,8 @@ import { gives, page } from '../base/validation/named-schemas.js';
 import { deadLetter, letterEdit, letterGroup } from '../features/dead-letters/contract.js';
 import { DeadLetters } from '../features/dead-letters/dead-letters.js';
 import { filterQuery, letterParams, toFilter } from '../features/dead-letters/selection.js';
+import { lastLogLines } from '../features/output/logs/contract.js';
+import { logsOfFailure } from '../features/output/logs/read.js';
 import { taskPath } from '../features/tasks/contract.js';
 import { withPaths } from '../features/tasks/tree-view/paths.js';
 import { type Caller, operation } from './operation.js';
@@ -16,6 +18,7 @@ const openLetter = gives(
   deadLetter.extend({
     path: taskPath,
     edits: z.array(letterEdit),
+    logs: lastLogLines,
     body: z.string().optional().meta({ description: 'The body after the last edit, if it is text.' }),
     body_base64: z.string().optional().meta({ description: 'The body after the last edit, if it is not text.' }),
   }),
@@ -105,7 +108,8 @@ export const showDeadLetter = operation({
     const text = body.toString();
     const isText = Buffer.from(text).equals(body);
     const [named = found] = await withPaths(caller.client.instance.ports.tasks, [found], ({ task }) => task);
-    return { ...named, edits, ...(isText ? { body: text } : { body_base64: body.toString('base64') }) };
+    const logs = await logsOfFailure(caller.client.instance.ports, found.task);
+    return { ...named, edits, ...logs, ...(isText ? { body: text } : { body_base64: body.toString('base64') }) };
   },
 });
 

@@ -12,6 +12,7 @@ const OPERATIONS = FEATURES.flatMap(operationsOf);
 const OTHER_ROUTES: Readonly<Record<string, string>> = {
   taskResult: 'submit',
   streamTask: 'task stream',
+  followLogs: 'task logs',
   runResult: 'run',
   exportRun: 'run export',
   askAgent: 'request',

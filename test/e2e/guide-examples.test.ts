@@ -172,6 +172,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
     ['streaming', [['ann', 'narrate']]],
     ['browsers', [['writer', 'answer']]],
     ['ordering', [['ann', 'reply']]],
+    ['logs', [['ann', 'import-orders']]],
     [
       'votes',
       [

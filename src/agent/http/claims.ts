@@ -18,6 +18,7 @@ import { RoundRobin, sourcesOf } from '../intake/round-robin.js';
 import type { HttpBudgets } from './budget.js';
 import { deliverable, type HttpTask } from './claimed-task.js';
 import { HttpOpenCapabilities } from './open-capabilities.js';
+import { discardEarlierChunks } from './output.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
 import { SharedConsumers } from './shared-consumers.js';
 
@@ -198,6 +199,8 @@ export class HttpClaims {
     const known = new Set(holding);
     const unknown = (await tasks.held(holder)).filter((id) => !known.has(id)).slice(0, max);
     const found = await Promise.all(unknown.map((id) => heldTask(tasks, id, holder)));
+    for (const task of found)
+      if (task && task.grant.attempt > 1) await discardEarlierChunks(this.#instance, task.grant);
     const admitted = await Promise.all(found.map((task) => task && this.#budgets.admits(holder, task)));
     const delivered = found.map((task, i) => (admitted[i] ? deliverable(this.#instance, holder, task!) : undefined));
     return (await Promise.all(delivered)).filter((task) => task !== undefined);

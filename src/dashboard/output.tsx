@@ -1,0 +1,153 @@
+// The streamed output and the log of a task. Both are polled from a cursor, since writing them emits no event.
+import type { ComponentChildren } from 'preact';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { ChunkEntry, StreamEntry } from '../features/output/contract.js';
+import type { LogLine } from '../features/output/logs/contract.js';
+import { droppedText, fieldsText } from '../features/output/logs/text.js';
+import { get, Problem } from './api.js';
+import './output.css';
+import { saved } from './saved.js';
+import type { Page } from './types.js';
+
+const POLL_MS = 1000;
+/** Only the end of a longer output is shown. */
+const MAX_TEXT = 100_000;
+const MAX_LINES = 1000;
+
+interface Props {
+  readonly id: string;
+  readonly isEnded: boolean;
+}
+
+/** Folds the pages of a channel into a list. */
+function useChannel<Entry, Item>(
+  { id, isEnded }: Props,
+  channel: 'chunks' | 'logs',
+  fold: (items: readonly Item[], entries: readonly Entry[]) => readonly Item[],
+): { readonly items: readonly Item[]; readonly problem?: Problem } {
+  const [state, setState] = useState<{ items: readonly Item[]; problem?: Problem }>({ items: [] });
+  const cursor = useRef<string | undefined>(undefined);
+  useEffect(() => {
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    let isStopped = false;
+    // The last lines of a cancelled task are stored shortly after its end.
+    let pollsLeft = isEnded ? 1 : Number.POSITIVE_INFINITY;
+    const load = async (): Promise<void> => {
+      const after = cursor.current === undefined ? '' : `&after=${cursor.current}`;
+      const path = `/api/v1/tasks/${encodeURIComponent(id)}/${channel}?limit=1000${after}`;
+      const page = await get<Page<Entry> & { readonly more: boolean }>(path).catch((error: Problem) => error);
+      if (isStopped) return;
+      if (page instanceof Problem) {
+        if (page.status === 410) setState({ items: [], problem: page });
+        // Other errors are shown by the panel, which loads the same task.
+        else if (page.status !== 404) timer = setTimeout(load, POLL_MS);
+        return;
+      }
+      cursor.current = page.next;
+      if (page.items.length > 0) setState(({ items }) => ({ items: fold(items, page.items) }));
+      if (page.more) void load();
+      else if (saved === undefined && pollsLeft-- > 0) timer = setTimeout(load, POLL_MS);
+    };
+    void load();
+    return () => {
+      isStopped = true;
+      clearTimeout(timer);
+    };
+  }, [id, isEnded]);
+  return state;
+}
+
+/** A box that stays at its end as it grows, unless the user has scrolled up. */
+function Tail({ label, children }: { readonly label: string; readonly children: ComponentChildren }) {
+  const box = useRef<HTMLElement>(null);
+  const isAtEnd = useRef(true);
+  useLayoutEffect(() => {
+    if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
+  });
+  const onScroll = (): void => {
+    const { scrollHeight, scrollTop, clientHeight } = box.current!;
+    isAtEnd.current = scrollHeight - scrollTop - clientHeight < 8;
+  };
+  return (
+    <div class="code tail">
+      <h3>{label}</h3>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a box that scrolls must be reachable with the keyboard. */}
+      <section ref={box} tabIndex={0} aria-label={label} onScroll={onScroll}>
+        {children}
+      </section>
+    </div>
+  );
+}
+
+function withEntries(before: readonly ChunkEntry[], entries: readonly StreamEntry[]): ChunkEntry[] {
+  const discarded = new Set(entries.flatMap((entry) => (entry.type === 'reset' ? entry.discard : [])));
+  const chunks = entries.filter((entry) => entry.type === 'chunk');
+  return [...before, ...chunks].filter(({ segment }) => !discarded.has(segment));
+}
+
+/** The chunks of the AI SDK that only frame others. */
+const FRAMING = /^(?:(?:text|reasoning)-(?:start|end)|tool-input-(?:start|delta)|(?:start|finish)-step)$/;
+
+/** Text is joined. Any other chunk gets a line of its own. */
+function textOf(chunks: readonly ChunkEntry[]): string {
+  const parts: string[] = [];
+  for (const { data } of chunks) {
+    const { type, delta } = Object(data) as { type?: unknown; delta?: unknown };
+    const text = type === 'text-delta' || type === 'reasoning-delta' ? delta : data;
+    const lineEnd = parts.at(-1)?.endsWith('\n') === false ? '\n' : '';
+    const part =
+      typeof text === 'string'
+        ? text
+        : lineEnd + (typeof type === 'string' && FRAMING.test(type) ? '' : `${JSON.stringify(data)}\n`);
+    if (part !== '') parts.push(part);
+  }
+  const text = parts.join('');
+  return text.length > MAX_TEXT ? `…${text.slice(-MAX_TEXT)}` : text;
+}
+
+export function Output(props: Props) {
+  const { items, problem } = useChannel(props, 'chunks', withEntries);
+  if (problem === undefined && items.length === 0) return null;
+  return <Tail label="Output">{problem ? <p class="soft">{problem.message}</p> : <pre>{textOf(items)}</pre>}</Tail>;
+}
+
+function withLines(before: readonly LogLine[], lines: readonly LogLine[]): LogLine[] {
+  const all = [...before, ...lines];
+  // A count includes all earlier lines, so only the last one matters.
+  const counted = Math.max(
+    0,
+    all.findLastIndex(({ dropped }) => dropped !== undefined),
+  );
+  const from = Math.max(counted, all.length - MAX_LINES);
+  const dropped = (all[counted]!.dropped ?? 0) + from - counted;
+  return dropped === 0 ? all : [{ ...all[from]!, dropped }, ...all.slice(from + 1)];
+}
+
+export function Logs(props: Props) {
+  const { items } = useChannel(props, 'logs', withLines);
+  if (items.length === 0) return null;
+  return (
+    <Tail label="Logs">
+      <ol class="log">
+        {items.map((line, i) => (
+          <li key={line.cursor}>
+            {line.dropped !== undefined && <p class="soft">{droppedText(line.dropped)}</p>}
+            {line.attempt !== (items[i - 1]?.attempt ?? 1) && (
+              <p class="soft">
+                Attempt {line.attempt} on {line.agent}
+              </p>
+            )}
+            <pre>
+              <time class="soft" dateTime={line.at} title={line.at}>
+                {new Date(line.at).toLocaleTimeString('en', { hourCycle: 'h23' })}
+              </time>{' '}
+              <span class={`level-${line.level}`}>{line.level}</span>{' '}
+              {line.step !== undefined && <span class="soft">[{line.step}] </span>}
+              {line.message} <span class="soft">{fieldsText(line)}</span>
+            </pre>
+          </li>
+        ))}
+      </ol>
+    </Tail>
+  );
+}
