@@ -4,6 +4,7 @@
 import { reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
 import type { Instance } from '../../features/instance.js';
+import { discardUnfinished } from '../../features/output/discard.js';
 import {
   announceStart,
   type ClaimedTask,
@@ -14,7 +15,6 @@ import {
 import type { HttpBudgets } from './budget.js';
 import { deliverable, type HttpTask } from './claimed-task.js';
 import type { HttpOpenCapabilities, InstanceCapability, ProbePermit } from './open-capabilities.js';
-import { discardEarlierChunks } from './output.js';
 
 export interface DeliveryClaimerDeps {
   readonly agentId: string;
@@ -113,7 +113,7 @@ export class DeliveryClaimer {
   async #admit(task: ClaimedTask): Promise<HttpTask | undefined> {
     const { budgets, holder } = this.#deps;
     try {
-      if (task.grant.emitted === true) await discardEarlierChunks(this.#instance, task.grant);
+      if (task.grant.emitted === true) await discardUnfinished(this.#instance.ports.output, task.grant);
       return (await budgets.admits(holder, task)) ? await deliverable(this.#instance, holder, task) : undefined;
     } catch (error) {
       reportFailure(this.#instance.emitter, 'admit a claimed task', error);

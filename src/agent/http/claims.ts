@@ -8,6 +8,7 @@ import { Forbidden, Overloaded } from '../../base/errors/http-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { forbiddenCapability } from '../../features/access/rules.js';
 import type { Instance } from '../../features/instance.js';
+import { discardUnfinished } from '../../features/output/discard.js';
 import type { AgentRecord } from '../../features/registry/contract.js';
 import { AgentNotFound, AgentReplaced } from '../../features/registry/errors.js';
 import { heldTask } from '../../features/tasks/attempts/claim.js';
@@ -18,7 +19,6 @@ import { RoundRobin, sourcesOf } from '../intake/round-robin.js';
 import type { HttpBudgets } from './budget.js';
 import { deliverable, type HttpTask } from './claimed-task.js';
 import { HttpOpenCapabilities } from './open-capabilities.js';
-import { discardEarlierChunks } from './output.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
 import { SharedConsumers } from './shared-consumers.js';
 
@@ -199,8 +199,7 @@ export class HttpClaims {
     const known = new Set(holding);
     const unknown = (await tasks.held(holder)).filter((id) => !known.has(id)).slice(0, max);
     const found = await Promise.all(unknown.map((id) => heldTask(tasks, id, holder)));
-    for (const task of found)
-      if (task && task.grant.attempt > 1) await discardEarlierChunks(this.#instance, task.grant);
+    for (const task of found) if (task?.grant.emitted) await discardUnfinished(this.#instance.ports.output, task.grant);
     const admitted = await Promise.all(found.map((task) => task && this.#budgets.admits(holder, task)));
     const delivered = found.map((task, i) => (admitted[i] ? deliverable(this.#instance, holder, task!) : undefined));
     return (await Promise.all(delivered)).filter((task) => task !== undefined);
