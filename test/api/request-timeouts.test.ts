@@ -95,7 +95,7 @@ it('stops waiting for a body that was rejected before it was read', async () => 
       cancel();
     };
   });
-  expect(await http.ask('POST /api/v1/tasks', { body: 'x'.repeat(1_100_000) })).toMatchObject({ status: 413 });
+  expect(await http.ask('POST /register', { body: 'x'.repeat(1_100_000) })).toMatchObject({ status: 413 });
   await eventually(
     () => waits,
     ([isWaiting]) => isWaiting === false,
