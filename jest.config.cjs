@@ -14,6 +14,7 @@ const SLOW = [
   'upgrade/',
   // Fault and end-to-end tests in other folders: they kill processes, or start servers of their own.
   'access/permissions.test.ts',
+  'ai/killed.live.test.ts',
   'features/audit/audit.live.test.ts',
   'features/locks/failover.live.test.ts',
   'features/partitions/partitions.live.test.ts',

@@ -155,6 +155,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['ann', 'release'],
       ],
     ],
+    ['ai-sdk', [['helpdesk', 'support']]],
     ['ordering', [['ann', 'reply']]],
     [
       'votes',
@@ -175,6 +176,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
 
 /** The pages of the examples that have no guide of the same name. */
 const PAGES: Record<string, string> = {
+  'ai-sdk': 'integrations/ai-sdk',
   langgraph: 'integrations/langgraph',
   'inter-agent-events': 'guides/requests',
 };

@@ -1,0 +1,32 @@
+// A durable tool loop of the AI SDK, with an approval. See docs/integrations/ai-sdk.md.
+import { generateText, stepCountIs, tool } from 'ai';
+import { agent, connect, workflow } from 'muster';
+import { durable } from 'muster/ai';
+import { z } from 'zod';
+import { standInModel } from './stand-in-model.mjs';
+
+// Replace it with a real model, such as openai('gpt-5').
+const model = standInModel(['lookUp', { order: 7 }], ['refund', { usd: 25 }]);
+const lookUp = tool({ inputSchema: z.object({ order: z.number() }), execute: () => ({ usd: 25 }) });
+const refund = tool({ inputSchema: z.object({ usd: z.number() }), execute: ({ usd }) => `refunded $${usd}` });
+
+const support = workflow('support', async ({ prompt }, flow) => {
+  const ai = durable(flow);
+  const { text } = await generateText({
+    model: ai.model(model),
+    tools: ai.tools({ lookUp, refund }, { approve: ['refund'] }),
+    stopWhen: stepCountIs(10),
+    prompt,
+  });
+  return text;
+});
+
+const client = await connect();
+const helpdesk = await agent('helpdesk', support).start(client);
+const task = await client.submit(support, { prompt: 'Order 7 arrived broken.' });
+// Normally a person runs: muster task approve ID
+while (!(await client.approve(task))) await new Promise((resolve) => setTimeout(resolve, 50));
+console.log(await client.result(task));
+for (const { name } of await client.workflows.steps(task)) console.log(`- ${name}`);
+await helpdesk.stop();
+await client.close();
