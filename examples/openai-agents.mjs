@@ -42,6 +42,6 @@ const task = await client.submit(support, { prompt: 'Order 7 arrived broken.' })
 while ((await client.task(task.id)).status !== 'suspended') await new Promise((resolve) => setTimeout(resolve, 50));
 await client.approve(task);
 console.log(await client.result(task));
-console.log(`${model.calls} model calls, ${(await client.budget(task)).used.tokens} tokens`);
+console.log(`${model.calls} model calls, ${(await client.budgets.get(task)).spent.tokens} tokens`);
 await helpdesk.stop();
 await client.close();

@@ -68,7 +68,14 @@ function testKilled(folder: string, how: string): void {
       const start = (): ChildProcess => fork(join(folder, 'test/ai/loop-agent.mjs'), [given], { execArgv: [] });
       w.note('helpdesk', ['support']);
       const task = await w.client.submit('support', {});
-      const steps = ['model 1', 'tool search 1/1', 'model 1.2', 'approve refund 1.2/1', 'tool refund 1.2/1', 'model 1.3'];
+      const steps = [
+        'model 1',
+        'tool search 1/1',
+        'model 1.2',
+        'approve refund 1.2/1',
+        'tool refund 1.2/1',
+        'model 1.3',
+      ];
       for (const [i, step] of steps.entries()) {
         child = start();
         const exited = once(child, 'exit');

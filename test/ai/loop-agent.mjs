@@ -19,7 +19,8 @@ const logged = (name) => ({
 });
 
 const LOOPS = {
-  generateText: async (model, tools) => (await generateText({ model, tools, stopWhen: stepCountIs(5), prompt: 'Go' })).text,
+  generateText: async (model, tools) =>
+    (await generateText({ model, tools, stopWhen: stepCountIs(5), prompt: 'Go' })).text,
   streamText: (model, tools) => streamText({ model, tools, stopWhen: stepCountIs(5), prompt: 'Go' }).text,
   async '@openai/agents'(model, tools) {
     const { Agent, run, tool } = agents;
@@ -48,6 +49,6 @@ const support = workflow('support', (_, flow) => {
 });
 
 const client = await connect({ settings });
-client.instance.emitter.on('workflow.step.completed', () => process.kill(process.pid, 'SIGKILL'));
+client.instance.emitter.on(({ event }) => event === 'workflow.step.completed' && process.kill(process.pid, 'SIGKILL'));
 process.on('disconnect', () => process.exit());
 await agent('helpdesk', support).start(client);
