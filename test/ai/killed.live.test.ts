@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { applyEntries, type StreamEntry } from 'muster';
-import { eventually } from '../support/eventually.js';
+import { eventually, WITHIN_MS } from '../support/eventually.js';
 import { type ModelServer, modelServer } from '../support/model-server.js';
 import { type World, world } from '../support/world.js';
 
@@ -78,7 +78,7 @@ function testKilled(folder: string, how: string): void {
       ];
       for (const [i, step] of steps.entries()) {
         child = start();
-        const exited = once(child, 'exit');
+        const exited = once(child, 'exit', { signal: AbortSignal.timeout(WITHIN_MS) });
         if (step.startsWith('approve')) {
           const isSuspended = async () => (await w.client.task(task.id))?.status === 'suspended';
           await eventually(isSuspended, Boolean);

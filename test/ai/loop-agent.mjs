@@ -42,6 +42,9 @@ const agents = how === '@openai/agents' && {
 if (agents) agents.setTracingDisabled(true);
 
 const support = workflow('support', (_, flow) => {
+  flow.context.client.instance.emitter.on(({ event }) => {
+    if (event === 'workflow.step.completed') process.kill(process.pid, 'SIGKILL');
+  });
   const ai = durable(flow);
   const model = ai.model(createOpenAI({ baseURL, apiKey: 'test' }).chat('gpt-4o'));
   const refund = { ...logged('refund'), needsApproval: true };
@@ -49,6 +52,5 @@ const support = workflow('support', (_, flow) => {
 });
 
 const client = await connect({ settings });
-client.instance.emitter.on(({ event }) => event === 'workflow.step.completed' && process.kill(process.pid, 'SIGKILL'));
 process.on('disconnect', () => process.exit());
 await agent('helpdesk', support).start(client);
