@@ -157,6 +157,8 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
       ],
     ],
     ['ai-sdk', [['helpdesk', 'support']]],
+    ['streaming', [['ann', 'narrate']]],
+    ['browsers', [['writer', 'answer']]],
     ['ordering', [['ann', 'reply']]],
     [
       'votes',
@@ -178,6 +180,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
 /** The pages of the examples that have no guide of the same name. */
 const PAGES: Record<string, string> = {
   'ai-sdk': 'integrations/ai-sdk',
+  browsers: 'integrations/browsers',
   langgraph: 'integrations/langgraph',
   'inter-agent-events': 'guides/requests',
 };
