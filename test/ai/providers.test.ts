@@ -15,6 +15,7 @@ import {
 import { agent, applyEntries, type Client, connect, type Flow, type StreamEntry, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import { z } from 'zod';
+import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
 import { eventually } from '../support/eventually.js';
 import { type ModelCall, type ModelServer, modelServer, type Reply } from '../support/model-server.js';
 import { interrupt, toolOf } from './scripted.js';
@@ -52,7 +53,7 @@ const searching = ({ toolResults }: ModelCall): Reply =>
 
 let workflows = 0;
 /** Runs the code as a workflow, and once more as a replay. Each execution must give the same result. */
-async function submit(code: (ai: Durable, flow: Flow) => PromiseLike<unknown>) {
+async function submit(code: (ai: Durable, flow: Flow) => PromiseLike<unknown>, options: object = {}) {
   const results: unknown[] = [];
   const offered = workflow(`chat-${++workflows}`, async (_, flow) => {
     results.push(await code(durable(flow), flow));
@@ -61,7 +62,7 @@ async function submit(code: (ai: Durable, flow: Flow) => PromiseLike<unknown>) {
   });
   const running = await agent('writer', offered).start(client);
   stop = () => running.stop();
-  const task = await client.submit(offered.name, {}, { retry: { base_ms: 1 } });
+  const task = await client.submit(offered.name, {}, { retry: { base_ms: 1 }, ...options });
   const result = async (): Promise<unknown> => {
     await client.result(task);
     expect(results[1]).toEqual(results[0]);
@@ -159,6 +160,16 @@ describe.each([
     expect(JSON.stringify(history).match(/Find x/g)).toHaveLength(1);
   });
 
+  it('a replay of the dead letter resumes with the call that failed', async () => {
+    server.reset(searching);
+    server.next(searching, { status: 401 });
+    const { task, result } = await submit(loop);
+    await client.outcome(task);
+    await (await DeadLetters.of(client.instance)).replay({ filter: { task: task.id } });
+    expect(await result()).toBe('I found x today');
+    expect(server.calls).toHaveLength(3);
+  });
+
   it('status 429 waits for Retry-After, and uses no attempt', async () => {
     const times: number[] = [];
     server.next(searching, { status: 529 }, { status: 529 }, () => {
@@ -207,6 +218,25 @@ it('works with structured output and with ToolLoopAgent', async () => {
   });
   expect(await result()).toEqual([{ n: 1 }, { n: 2 }, { n: 3 }, 'I found x today', 'I found x today']);
   expect(server.calls).toHaveLength(7);
+});
+
+it('discards the streamed text of a model when the call falls back to another', async () => {
+  server.next({ text: 'this is all wrong', errorAfter: 2 }, 'right');
+  const models = [PROVIDERS['Anthropic Messages'](), model()];
+  const { task, result } = await submit((ai) => streamText({ model: ai.model(models), prompt: 'Hi' }).text);
+  expect(await result()).toBe('right');
+  expect((await read(task)).parts).toMatchObject([{ type: 'step-start' }, { text: 'right' }]);
+  expect(server.calls.map((call) => call.model)).toEqual(['claude-sonnet-4-5', 'gpt-4o']);
+});
+
+it('stops a streamed loop whose budget is spent, instead of returning the text so far', async () => {
+  server.reset((call) => ({ ...searching(call), usage: { input: 1000 } }));
+  const loop = (ai: Durable) =>
+    streamText({ model: ai.model(model()), tools: ai.tools({ search }), stopWhen, maxOutputTokens: 50, prompt: 'Hi' })
+      .text;
+  const { task } = await submit(loop, { budget: { tokens: 1000 } });
+  expect(await client.outcome(task)).toMatchObject({ status: 'dead', error: { code: 'BUDGET_SPENT' } });
+  expect(server.calls).toHaveLength(1);
 });
 
 it('keeps the files and the timestamp of an answer', async () => {
