@@ -53,7 +53,9 @@ function testKilled(folder: string, how: string): void {
       await w.manager();
       server = await modelServer(({ toolResults }) => {
         const name = ['search', 'refund'][toolResults.length];
-        return name === undefined ? toolResults.join(', ') : { toolCalls: [{ name, input: {}, id: 'call_0' }] };
+        // The Agents SDK refuses a repeated id.
+        const id = how === '@openai/agents' ? undefined : 'call_0';
+        return name === undefined ? toolResults.join(', ') : { toolCalls: [{ name, input: {}, id }] };
       });
     });
     afterEach(async () => {
