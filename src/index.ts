@@ -55,6 +55,7 @@ export type { LockOptions, LockQuery, Locks } from './features/locks/client.js';
 export type { Lock, LockMode } from './features/locks/contract.js';
 export type { HeldLock } from './features/locks/keeper.js';
 export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './features/output/contract.js';
+export type { LogLine, LogOptions } from './features/output/logs/contract.js';
 export { applyEntries } from './features/output/rules.js';
 export type { StreamResponseOptions, StreamTokenOptions } from './features/output/web/contract.js';
 export { merge } from './features/patterns/merge.js';
