@@ -165,6 +165,7 @@ it('accepts any event', () => {
       messages: 1,
       late_ms: 1,
       moments: 1,
+      blobs: 1,
     });
 });
 
