@@ -42,7 +42,9 @@ function isProviderFault(error: unknown): boolean {
   const { status, rateLimited } = adviceOf(error, 0);
   if (rateLimited === true || chain.some(isMusterError)) return false;
   if (status !== undefined) return status >= 500 || status === 408;
-  return receivedBefore(error) !== undefined || chain.some((each) => propertyOf(each, 'isRetryable') === true);
+  const isTransient = (each: unknown) =>
+    propertyOf(each, 'isRetryable') === true || propertyOf(each, 'name') === 'TimeoutError';
+  return receivedBefore(error) !== undefined || chain.some(isTransient);
 }
 
 /** Whether another model may succeed. A rejected request or key is a mistake that a fallback would hide. */

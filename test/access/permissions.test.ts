@@ -169,6 +169,14 @@ describe('within its permissions', () => {
     await graphs.delete('talk');
   });
 
+  it('it caches the answers of models, and reads the pause of their limit', async () => {
+    const { answers, limits } = (await locked.w.connect('ann', locked.settings('agent.ann'))).instance.ports;
+    await answers.put('call', 'answer', 60_000);
+    await limits.pause('provider', 60_000);
+    expect(await answers.get('call')).toBe('answer');
+    expect((await limits.find('provider'))?.pausedMs).toBeGreaterThan(0);
+  });
+
   it('it responds to requests, and takes tasks addressed to it', async () => {
     expect(await client.request('ann', 'review', {})).toBe('fine');
     expect(await client.result(await client.submit('work', {}, { assignedTo: 'ann' }))).toBe('task 1');

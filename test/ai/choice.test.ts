@@ -1,9 +1,11 @@
 // Lists of models: choice, escalation and fallback. And the cache.
+import { createOpenAI } from '@ai-sdk/openai';
 import { generateText, Output, streamText, tool } from 'ai';
+import { applyEntries } from 'muster';
 import type { Durable, ModelOptions } from 'muster/ai';
 import { z } from 'zod';
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
-import { openBreaker } from '../../src/features/breakers/manage.js';
+import { closeBreaker, openBreaker } from '../../src/features/breakers/manage.js';
 import { eventually } from '../support/eventually.js';
 import type { Reply } from '../support/model-server.js';
 import { PRICES, useFleet } from './fleet.js';
@@ -24,6 +26,15 @@ const ask = (options?: ModelOptions, more?: object) => async (ai: Durable) =>
   (await generateText({ model: both(ai, options), ...request, ...more })).text;
 const score = (options?: ModelOptions) => async (ai: Durable) =>
   (await generateText({ model: both(ai, options), ...request, output })).output;
+
+/** The text that a reader of the task's stream ends up with. */
+async function streamedText(id: string): Promise<string> {
+  const entries = [];
+  for await (const entry of fleet.client.stream(id)) entries.push(entry);
+  return applyEntries(entries)
+    .map(({ data }) => (data as { delta?: string }).delta ?? '')
+    .join('');
+}
 
 describe('choice', () => {
   it('follows the complexity, and then the remaining budget', async () => {
@@ -94,6 +105,12 @@ describe('escalation', () => {
     expect(records).toMatchObject([{ model: 'large', reason: 'escalation', cost, tries }]);
   });
 
+  it('streams only the answer that counts', async () => {
+    fleet.server.next('not JSON', '{"score":3}');
+    const { id } = await fleet.run(async (ai) => streamText({ model: both(ai), ...request, output }).output);
+    expect(await streamedText(id)).toBe('{"score":3}');
+  });
+
   it('replaces a tool call that fails its schema, but not one that matches', async () => {
     const tools = { find: tool({ inputSchema: z.object({ id: z.number() }) }) };
     fleet.server.reset({ toolCalls: [{ name: 'find', input: { id: 1 } }] });
@@ -132,6 +149,29 @@ describe('fallback', () => {
     });
   });
 
+  it("follows a timeout of the provider's client", async () => {
+    fleet.server.reset(({ model }) => (model === 'small' ? new Promise(() => undefined) : 'The other'));
+    const impatient = createOpenAI({
+      baseURL: fleet.server.url,
+      apiKey: 'test',
+      fetch: (url, init) => fetch(url, { ...init, signal: AbortSignal.timeout(50) }),
+    });
+    const { output } = await fleet.run(async (ai) => {
+      const model = ai.model([impatient.chat('small'), fleet.anthropic()('large')], { prices: PRICES });
+      return (await generateText({ model, ...request })).text;
+    });
+    expect(output).toBe('The other');
+  });
+
+  it("does not follow the caller's abort", async () => {
+    const caller = new AbortController();
+    fleet.server.reset(() => new Promise(() => caller.abort(new Error('Stopped'))));
+    const stopped = await fleet.run((ai) =>
+      ask({}, { abortSignal: caller.signal })(ai).catch(({ message }) => message),
+    );
+    expect([stopped.output, fleet.asked()]).toEqual(['Stopped', ['small']]);
+  });
+
   it.each([400, 401])('does not hide status %d', async (status) => {
     fleet.server.next({ status });
     const { error, reserved } = await fleet.run(ask());
@@ -152,7 +192,7 @@ describe('fallback', () => {
 
   it('defers the task, without using an attempt, while its only provider has an open breaker', async () => {
     const order = { by: 'operator', reason: 'an outage' };
-    await openBreaker(fleet.agent.instance, 'openai', { ...order, forMs: 1000 });
+    await openBreaker(fleet.agent.instance, 'openai', order);
     const { id } = await fleet.submit(
       async (ai) => (await generateText({ model: ai.model(fleet.openai().chat('gpt-4o')), ...request })).text,
     );
@@ -160,6 +200,7 @@ describe('fallback', () => {
       () => fleet.client.task(id),
       (task) => task?.error?.code === 'CIRCUIT_OPEN',
     );
+    await closeBreaker(fleet.agent.instance, 'openai', order);
     const { output, reserved } = await fleet.ended(id);
     const failed = (await fleet.client.task(id))?.failed_attempts;
     expect([output, fleet.asked().length, failed, reserved]).toEqual(['Hello', 1, 0, []]);
@@ -193,7 +234,7 @@ describe('the cache', () => {
   it('answers an identical call, also streamed and under a small budget, and reports the savings', async () => {
     await fleet.run(cached());
     const streamed = async (ai: Durable) => streamText({ model: both(ai, { cache: true }), ...request }).text;
-    await fleet.run(streamed);
+    expect(await streamedText((await fleet.run(streamed)).id)).toBe('answer 0');
     const hit = await fleet.run(cached(), { budget: { usd: 0.000001 } });
     const saved = { tokens: 15, usd: 0.00002 };
     expect(hit).toMatchObject({ output: 'answer 0', records: [{ saved }], spent: { tokens: 0, usd: 0 } });

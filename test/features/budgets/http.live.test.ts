@@ -68,6 +68,19 @@ it('records usage that is reported after the attempt has ended, but not by anoth
   expect(await Promise.all(held.map(async ({ id }) => (await w.client.task(id))?.cost?.usd))).toEqual([1, 1, 1]);
 });
 
+it('sums usage by the model that a report or a settlement names', async () => {
+  await payRun(w.client, 1, { usd: 10 });
+  const task = await ann.one({ max: 1 });
+  await say('spend', task, { used: { usd: 1 }, model: 'small' });
+  await say('reserve', task, { key: 'call', amounts: { usd: 3 } });
+  await say('settle', task, { key: 'call', used: { usd: 2 }, model: 'large' });
+  await ann.say('complete', task);
+  expect((await w.client.costs({ by: 'model', root: task.id })).items).toEqual([
+    { key: 'large', cost: { usd: 2 } },
+    { key: 'small', cost: { usd: 1 } },
+  ]);
+});
+
 it('suspends an attempt that reserves or keeps reporting under a budget that asks', async () => {
   const run = await payRun(w.client, 3, { usd: 1 }, 'ask');
   const [first, second] = [await ann.one({ max: 1 }), await ann.one({ max: 1 })];
