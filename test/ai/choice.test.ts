@@ -5,7 +5,7 @@ import { applyEntries } from 'muster';
 import type { Durable, ModelOptions } from 'muster/ai';
 import { z } from 'zod';
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
-import { closeBreaker, openBreaker } from '../../src/features/breakers/manage.js';
+import { openBreaker } from '../../src/features/breakers/manage.js';
 import { eventually } from '../support/eventually.js';
 import type { Reply } from '../support/model-server.js';
 import { PRICES, useFleet } from './fleet.js';
@@ -191,19 +191,17 @@ describe('fallback', () => {
   });
 
   it('defers the task, without using an attempt, while its only provider has an open breaker', async () => {
-    const order = { by: 'operator', reason: 'an outage' };
-    await openBreaker(fleet.agent.instance, 'openai', order);
+    await openBreaker(fleet.agent.instance, 'openai', { by: 'operator', reason: 'an outage' });
     const { id } = await fleet.submit(
-      async (ai) => (await generateText({ model: ai.model(fleet.openai().chat('gpt-4o')), ...request })).text,
+      (ai) => generateText({ model: ai.model(fleet.openai().chat('gpt-4o')), ...request }),
+      { budget: { usd: 1 } },
     );
-    await eventually(
+    const task = await eventually(
       () => fleet.client.task(id),
       (task) => task?.error?.code === 'CIRCUIT_OPEN',
     );
-    await closeBreaker(fleet.agent.instance, 'openai', order);
-    const { output, reserved } = await fleet.ended(id);
-    const failed = (await fleet.client.task(id))?.failed_attempts;
-    expect([output, fleet.asked().length, failed, reserved]).toEqual(['Hello', 1, 0, []]);
+    expect([task?.status, task?.failed_attempts, fleet.asked()]).toEqual(['retrying', 0, []]);
+    expect((await fleet.client.budgets.get(id)).spent).toEqual({});
   });
 
   it('a 429 pauses the limit, and other tasks then avoid the provider', async () => {
