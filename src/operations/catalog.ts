@@ -25,7 +25,13 @@ export const FEATURES: readonly Feature[] = [
     tag: 'tasks',
     about: 'Stored units of work.',
     command: 'task',
-    files: () => [require('./tasks.js'), require('./task-trees.js'), require('./streams.js')],
+    files: () => [
+      require('./tasks.js'),
+      require('./task-trees.js'),
+      require('./streams.js'),
+      require('./logs.js'),
+      require('./artifacts.js'),
+    ],
   },
   {
     tag: 'runs',

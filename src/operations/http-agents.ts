@@ -11,6 +11,7 @@ import { gives, takes } from '../base/validation/named-schemas.js';
 import { amounts } from '../features/budgets/contract.js';
 import { modelName } from '../features/costs/contract.js';
 import { lockMode, lockName } from '../features/locks/contract.js';
+import { logLevel } from '../features/output/logs/contract.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import { type Operation, operation } from './operation.js';
 
@@ -31,6 +32,27 @@ const fence = z.strictObject({ token, instance });
 const progress = takes(
   'Progress',
   fence.extend({ fraction: z.number().min(0).max(1), note: z.string().max(500).optional() }),
+);
+const output = takes(
+  'OutputBatch',
+  fence.extend({
+    batch: z.int().min(1).max(1_000_000_000).meta({
+      description:
+        'Numbers the requests of this attempt, from 1. Send them one at a time: a number that is not above the last one is ignored as a repeat.',
+    }),
+    chunks: z.array(json).max(1000).default([]).meta({ description: "Appended to the task's stream." }),
+    logs: z
+      .array(
+        z.strictObject({
+          level: logLevel.default('info'),
+          message: z.string(),
+          fields: z.record(z.string(), json).optional(),
+        }),
+      )
+      .max(250)
+      .default([])
+      .meta({ description: "Appended to the task's log." }),
+  }),
 );
 const extension = takes(
   'Extension',
@@ -156,6 +178,14 @@ export const operations = [
     'Report the progress of an attempt',
     progress,
     (agents, attempt, { fraction, note }) => agents.progress(attempt, fraction, note),
+  ),
+  report(
+    'output',
+    'writeOutput',
+    'Append chunks and log lines to a task',
+    output,
+    (agents, attempt, given) => agents.output(attempt, given),
+    { errors: ['OUTPUT_TOO_LARGE'] },
   ),
   report('extend', 'extendAttempt', 'Extend the time limit of an attempt', extension, (agents, attempt, given) =>
     agents.extend(attempt, given.seconds * 1000),

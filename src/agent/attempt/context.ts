@@ -7,6 +7,8 @@ import { reportFailure } from '../../base/async/service.js';
 import type { Priority } from '../../base/priority.js';
 import type { Client, TaskHandle } from '../../client/client.js';
 import type { CapabilityContract } from '../../client/contract.js';
+import type { Artifact, ArtifactOptions } from '../../features/artifacts/contract.js';
+import type { BlobContent } from '../../features/blobs/contract.js';
 import type { BreakerOptions } from '../../features/breakers/dependency-call.js';
 import type { Amounts, ReserveOptions } from '../../features/budgets/contract.js';
 import type { Reservation } from '../../features/budgets/reservations.js';
@@ -169,6 +171,12 @@ export interface Context {
    * budget asks for more. Rejects with NOT_SUPPORTED in a request.
    */
   reserve(this: void, amounts: Amounts, options?: ReserveOptions): Promise<Reservation>;
+  /**
+   * Stores a file in the blob store, and resolves to a small JSON reference that can be part of a result. A stream is
+   * uploaded in constant memory. The artifact replaces an earlier one of the same name, and is deleted with the tree.
+   * Rejects with NO_BLOB_STORE, ARTIFACT_TOO_LARGE or LEASE_LOST, and with NOT_SUPPORTED in a request.
+   */
+  artifact(this: void, name: string, content: BlobContent, options?: ArtifactOptions): Promise<Artifact>;
   /** The handoffs of this task, oldest first, each with its sender, reason and context. */
   handoffs(this: void): Promise<readonly Handoff[]>;
   /**
@@ -183,7 +191,10 @@ export interface Context {
    * and attempts.
    */
   lock<T>(this: void, lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T>;
-  /** A logger that adds the task id, run id and attempt number to each line. */
+  /**
+   * Stores lines with the task, for client.logs() and `muster task logs`, and writes them to stderr. A call never throws
+   * or waits. The lines of a request go to stderr only.
+   */
   readonly log: Log;
   /** Submits tasks and sends requests on behalf of this task, in the same trace and under the same root. */
   readonly client: Client;

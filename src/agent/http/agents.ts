@@ -9,6 +9,9 @@ import type { RetryAdvice } from '../../base/errors/retry-advice.js';
 import { agentOf, OVER_HTTP } from '../../base/instances.js';
 import { name as nameSchema } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
+import type { Artifact, ArtifactOptions } from '../../features/artifacts/contract.js';
+import { writeArtifact } from '../../features/artifacts/write.js';
+import type { BlobContent } from '../../features/blobs/contract.js';
 import type { Amounts } from '../../features/budgets/contract.js';
 import { type HandoffAsked, Handoffs } from '../../features/handoffs/client.js';
 import type { HandoffTerms } from '../../features/handoffs/contract.js';
@@ -30,6 +33,7 @@ import { HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
 import type { HttpTask } from './claimed-task.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
+import { type HttpOutput, writeOutput } from './output.js';
 
 /** The length of an agent's lease, in heartbeat intervals. */
 const LEASE_BEATS = 3;
@@ -135,6 +139,13 @@ export class HttpAgents {
     emitter.emit('task.progressed', { task: task.id, capability: task.capability, fraction, note });
   }
 
+  /** Stores chunks and log lines. Safe to repeat. Rejects with LEASE_LOST or OUTPUT_TOO_LARGE. */
+  async output(attempt: AttemptRef, output: HttpOutput): Promise<void> {
+    const held = await this.#held(attempt);
+    await writeOutput(this.#instance, held, attempt.agent, output);
+    await this.#instance.ports.agents.beat(held.holder, this.#leaseMs);
+  }
+
   /** Moves the time limit of the attempt to `ms` from now. Rejects with LEASE_LOST. */
   async extend(attempt: AttemptRef, ms: number): Promise<void> {
     if (!(ms > 0 && ms <= MAX_EXTENSION_MS))
@@ -150,6 +161,13 @@ export class HttpAgents {
     const { task } = await this.#held(attempt);
     const { ports, values } = this.#instance;
     return { ...(await dependenciesOf({ tasks: ports.tasks, values }, task.id)) };
+  }
+
+  /** Stores an artifact; see writeArtifact. The agent retries after an outage. Rejects with LEASE_LOST. */
+  async artifact(attempt: AttemptRef, name: string, content: BlobContent, options: ArtifactOptions): Promise<Artifact> {
+    const { task, token } = await this.#held(attempt);
+    const { id, run, root = run } = task;
+    return writeArtifact(this.#instance, { id, token, root, retry: (call) => call() }, name, content, options);
   }
 
   /** Acquires a lock for the attempt; see HttpLocks.take. Rejects with LEASE_LOST, DEADLOCK or LOCK_LOST. */

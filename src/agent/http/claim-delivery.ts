@@ -14,6 +14,7 @@ import {
 import type { HttpBudgets } from './budget.js';
 import { deliverable, type HttpTask } from './claimed-task.js';
 import type { HttpOpenCapabilities, InstanceCapability, ProbePermit } from './open-capabilities.js';
+import { discardEarlierChunks } from './output.js';
 
 export interface DeliveryClaimerDeps {
   readonly agentId: string;
@@ -112,9 +113,10 @@ export class DeliveryClaimer {
   async #admit(task: ClaimedTask): Promise<HttpTask | undefined> {
     const { budgets, holder } = this.#deps;
     try {
+      if (task.grant.emitted === true) await discardEarlierChunks(this.#instance, task.grant);
       return (await budgets.admits(holder, task)) ? await deliverable(this.#instance, holder, task) : undefined;
     } catch (error) {
-      reportFailure(this.#instance.emitter, 'check a budget', error);
+      reportFailure(this.#instance.emitter, 'admit a claimed task', error);
       return undefined;
     }
   }

@@ -52,6 +52,10 @@ const capabilities = z
   .regex(/^(\*|[a-z0-9][a-z0-9_-]*(,[a-z0-9][a-z0-9_-]*)*)?$/, "must be '*' or a comma-separated list of capabilities")
   .default('');
 
+/** No encoded slash in a directory, and no '..' in a bucket's prefix. */
+const BLOBS_URL =
+  /^(file:\/\/\/([^?#%]|%(?!2[Ff])[\dA-Fa-f]{2})+|s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/(?!\.\.?(\/|$))[\w.-]+)*\/?)$/;
+
 /** Every setting: its variable, meaning and default. docs/reference/settings.md is checked against this. */
 export const settings = z.object({
   AMQP_URL: z
@@ -85,15 +89,24 @@ export const settings = z.object({
     .meta({ description: 'PostgreSQL URL for workflow and graph state. Default: state is stored in Redis.' }),
   MUSTER_BLOBS: z
     .string()
-    .regex(
-      /^(file:\/\/\/[^?#]+|s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/(?!\.\.?(\/|$))[\w.-]+)*\/?)$/,
-      'must be file:///absolute/directory or s3://bucket/prefix',
-    )
+    .refine((url) => BLOBS_URL.test(url), 'must be file:///absolute/directory or s3://bucket/prefix')
     .optional()
     .meta({
       description:
         "Blob store for large values and artifacts: `file:///directory` or `s3://bucket/prefix`. Default: the installation's directory, if it has one.",
     }),
+  MUSTER_MAX_ARTIFACT: number(1_073_741_824, 1024, 68_719_476_736).meta({
+    description: 'Maximum size of an artifact, in bytes.',
+  }),
+  AWS_ACCESS_KEY_ID: z.string().optional().meta({ description: 'Access key for an `s3://` blob store.' }),
+  AWS_SECRET_ACCESS_KEY: z.string().optional().meta({ description: 'Secret for AWS_ACCESS_KEY_ID.' }),
+  AWS_SESSION_TOKEN: z.string().optional().meta({ description: 'Session token, if the access key is temporary.' }),
+  AWS_REGION: z.string().default('us-east-1').meta({ description: 'Region of the bucket.' }),
+  AWS_ENDPOINT_URL_S3: z
+    .string()
+    .optional()
+    .meta({ description: "URL of an S3-compatible service. Default: AWS_ENDPOINT_URL, or Amazon's endpoint." }),
+  AWS_ENDPOINT_URL: z.string().optional().meta({ description: 'Used if AWS_ENDPOINT_URL_S3 is not set.' }),
   MUSTER_USER: z.string().min(1).optional().meta({
     description: 'User name for RabbitMQ and Redis, if their URLs contain no credentials.',
   }),
@@ -216,7 +229,7 @@ export const settings = z.object({
     .optional()
     .meta({
       description:
-        'Language model endpoint for the sample agents: the full URL, ending in /chat/completions (OpenAI and many others) or /messages (Anthropic).',
+        'Language model endpoint for the sample agents and the planner: the full URL, ending in /chat/completions (OpenAI and many others) or /messages (Anthropic).',
     }),
   MUSTER_LLM_KEY: z.string().min(1).optional().meta({ description: 'API key for MUSTER_LLM_URL.' }),
   MUSTER_LLM_MODEL: z.string().min(1).max(200).optional().meta({ description: 'Model name for MUSTER_LLM_URL.' }),
@@ -364,6 +377,10 @@ export const settings = z.object({
     .enum(['trace', 'debug', 'info', 'warn', 'error', 'silent'])
     .default('warn')
     .meta({ description: 'Minimum level of log lines on stderr.' }),
+  MUSTER_TASK_LOG_LEVEL: z
+    .enum(['debug', 'info', 'warn', 'error', 'silent'])
+    .default('info')
+    .meta({ description: 'Minimum level of the log lines that are stored with their task. silent: store none.' }),
 });
 export type Config = Readonly<z.infer<typeof settings>>;
 
@@ -417,6 +434,7 @@ export function loadConfig(
   }
   for (const name of ['AMQP_URL', 'REDIS_URL', 'MUSTER_MANAGEMENT_URL', 'MUSTER_LLM_URL'] as const)
     refusePlaintext(name, config[name] ?? '', config);
+  if (config.MUSTER_BLOBS?.startsWith('s3:')) checkS3(config);
   const plain = config.MUSTER_INSECURE === 'allow' ? undefined : plaintextPostgres(config.MUSTER_POSTGRES_URL ?? '');
   if (plain !== undefined)
     throw InvalidConfig(
@@ -425,6 +443,21 @@ export function loadConfig(
     );
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
   return Object.freeze({ ...config, source, file });
+}
+
+export const s3Endpoint = (config: Config): string | undefined => config.AWS_ENDPOINT_URL_S3 ?? config.AWS_ENDPOINT_URL;
+
+/** Other programs use the AWS variables too, so they are checked only if the blob store is a bucket. */
+function checkS3(config: Config): void {
+  if (config.AWS_ACCESS_KEY_ID === undefined || config.AWS_SECRET_ACCESS_KEY === undefined)
+    throw InvalidConfig('MUSTER_BLOBS names a bucket, which needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
+  if (!/^[\w-]+$/.test(config.AWS_REGION)) throw InvalidConfig('AWS_REGION must be a region, such as eu-west-1');
+  const endpoint = s3Endpoint(config);
+  if (endpoint === undefined) return;
+  const name = config.AWS_ENDPOINT_URL_S3 === undefined ? 'AWS_ENDPOINT_URL' : 'AWS_ENDPOINT_URL_S3';
+  if (!/^https?:\/\/[^@?#]+$/.test(endpoint) || !URL.canParse(endpoint))
+    throw InvalidConfig(`${name} must be an http:// or https:// URL without a login or query`);
+  refusePlaintext(name, endpoint, config);
 }
 
 /** Whitespace and quotes around these values are kept, since they may be part of the secret. */
@@ -461,6 +494,9 @@ export const withoutLineEnd = (text: string): string => text.replace(/[\r\n]+$/,
 /** An environment variable that is not a setting, such as the password of a user that `muster access apply` creates. */
 export const fromEnvironment = (name: string): string | undefined =>
   withoutLineEnd(process.env[name] ?? '') || undefined;
+
+/** All environment variables, so that the secrets among them can be kept out of logs. */
+export const wholeEnvironment = (): Readonly<Record<string, string | undefined>> => process.env;
 
 /**
  * Throws for an address on another machine without TLS, since passwords and payloads would cross the network in plain

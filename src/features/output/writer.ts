@@ -14,7 +14,7 @@ const ROUND_MS = 20;
 const ROUND_APPENDERS = 100;
 const ROUND_SHARE = 1 / 4;
 /** A record takes no further items above this size, so that a page of records stays small. */
-const RECORD_BYTES = 16_384;
+export const RECORD_BYTES = 16_384;
 /** A batch ends with the change that reaches either of these. */
 export const BATCH_BYTES = 131_072;
 const BATCH_RECORDS = 250;
