@@ -3,10 +3,12 @@
 import { FEATURES, operationsOf } from '../operations/catalog.js';
 import { routeOf } from './operation-route.js';
 import type { Route } from './route.js';
+import { downloadArtifact, uploadArtifact } from './routes/artifacts.js';
 import { claimTasks } from './routes/claim.js';
 import { exportDeadLetters, importDeadLetters } from './routes/dead-letter-transfer.js';
 import { eventRoutes } from './routes/events.js';
 import { healthRoutes } from './routes/health.js';
+import { followLogs } from './routes/logs.js';
 import { showCaller } from './routes/me.js';
 import { requestRoutes } from './routes/requests.js';
 import { runResult, taskResult } from './routes/results.js';
@@ -17,9 +19,12 @@ import { streamTask } from './routes/stream.js';
 const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   showOverview: [showCaller],
   showTask: [taskResult],
+  listLogs: [followLogs],
   listChunks: [streamTask],
   showWaterfall: [runResult, exportRun],
   cancelRun: requestRoutes,
+  listArtifacts: [downloadArtifact],
+  dependencyResults: [uploadArtifact],
   agentHealth: [claimTasks],
   releaseTask: eventRoutes,
   countDeadLetters: [exportDeadLetters],

@@ -12,6 +12,7 @@ import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Client } from '../client/client.js';
 import { ownCost } from '../features/costs/read.js';
 import type { Change } from '../features/journaled.js';
+import { logsOfFailure } from '../features/output/logs/read.js';
 import { countContinuing } from '../features/tasks/cancellation/members.js';
 import { submitTask } from '../features/tasks/client.js';
 import { parentTask, singleTaskSpec, type TaskState, task, taskState } from '../features/tasks/contract.js';
@@ -254,7 +255,7 @@ const whyTask = storeQuery({
   async run(stores, { task_id: id }) {
     const answer = await explain(stores, id);
     if (answer.reason === 'unknown_id') throw TaskNotFound(id);
-    return answer;
+    return { ...answer, ...(await logsOfFailure(stores, answer.id)) };
   },
 });
 

@@ -1,9 +1,13 @@
 // A client built only from /openapi.json calls every operation and triggers every documented error. Each response is
 // validated against the document.
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import { z } from 'zod';
 import { capability } from '../../src/agent/capability.js';
 import { workflow } from '../../src/agent/workflow/workflow.js';
@@ -106,7 +110,7 @@ describe('every operation', () => {
       (seen) => seen.needs.some(({ task }: { task?: string }) => task === held.id),
     );
     expect(needs).toContainEqual(expect.objectContaining({ kind: 'approval', title: 'mill is waiting for approval' }));
-    await call('cancelTask', { path: { task_id: held.id } });
+    await call('cancelTask', { path: { task_id: held.path.task_id } });
   });
 
   it('per-minute counts', async () => {
@@ -159,8 +163,8 @@ describe('every operation', () => {
     const { body: held } = await call('submitTask', {
       body: { capability: 'mill', constraints: { requires_approval: true } },
     });
-    expect((await call('taskResult', { path: { task_id: held.id } })).status).toBe(202);
-    expect((await call('whyTask', { path: { task_id: held.id } })).body).toMatchObject({
+    expect((await call('taskResult', { path: { task_id: held.path.task_id } })).status).toBe(202);
+    expect((await call('whyTask', { path: { task_id: held.path.task_id } })).body).toMatchObject({
       hint: `muster task approve ${held.id}`,
       action: { do: 'approve', task: held.id },
     });
@@ -178,12 +182,12 @@ describe('every operation', () => {
       reason: 'refused',
       error: { message: expect.stringMatching(/ refused it: too dear$/) },
     });
-    const approval = { path: { task_id: held.id }, body: { note: 'it is cheap' } };
+    const approval = { path: { task_id: held.path.task_id }, body: { note: 'it is cheap' } };
     expect((await call('approveTask', approval)).body.approved).toBe(true);
     const { body: noted } = await call('listJournal', { query: { object: held.id } });
     expect(noted.items).toMatchObject([{ action: 'task.approve', reason: 'it is cheap' }]);
     expect((await call('listApprovals')).body.items).toEqual([]);
-    await call('taskResult', { path: { task_id: held.id }, query: { wait: 20 } });
+    await call('taskResult', { path: { task_id: held.path.task_id }, query: { wait: 20 } });
 
     const { body: slow } = await call('submitTask', { body: { capability: 'sleep' } });
     expect((await call('cancelTask', { path: { task_id: slow.id } })).body).toMatchObject({ cancelled: true });
@@ -347,6 +351,12 @@ describe('every operation', () => {
     const say = (id: string, { path: to, token }: typeof held, more: object = {}) =>
       call(id, { path: to, body: { token, ...more } });
     expect((await say('reportProgress', held, { fraction: 0.5 })).status).toBe(204);
+    expect((await say('writeOutput', held, { batch: 1, logs: [{ message: 'halfway' }] })).status).toBe(204);
+    expect((await call('listLogs', { path: { task_id: held.path.task_id } })).body.items).toMatchObject([
+      { message: 'halfway' },
+    ]);
+    const ended = { path: { task_id: held.path.task_id }, query: { after: 'end' } };
+    expect((await call('followLogs', ended)).status).toBe(204);
     expect((await say('extendAttempt', held, { seconds: 60 })).status).toBe(204);
     const lock = { lock: 'env:loom' };
     expect((await say('takeLock', held, lock)).body.fencing_token).toEqual(expect.any(Number));
@@ -794,7 +804,7 @@ describe('every error', () => {
       const query = { [id === 'isReady' ? 'needs' : 'no_such_parameter']: 1 };
       if (operation.parameters.some((parameter) => parameter.in === 'query'))
         await meets(main.api.url, id, 'INVALID_INPUT', { query });
-      if (operation.requestBody !== undefined)
+      if (operation.requestBody !== undefined && id !== 'uploadArtifact')
         await meets(main.api.url, id, 'INVALID_INPUT', {
           body: known.id === 'importDeadLetters' ? 'no letter' : { no_such_field: 1 },
         });
@@ -811,7 +821,11 @@ describe('every error', () => {
       await meets(main.api.url, id, 'UNREADABLE_REQUEST', { body: '{"a":' });
     const { url } = await another({ MUSTER_MAX_PAYLOAD: 10_000 });
     const large = JSON.stringify('x'.repeat(400_000));
-    for (const { id } of naming('PAYLOAD_TOO_LARGE')) await meets(url, id, 'PAYLOAD_TOO_LARGE', { body: large });
+    for (const { id } of naming('PAYLOAD_TOO_LARGE'))
+      await meets(url, id, 'PAYLOAD_TOO_LARGE', {
+        body: large,
+        ...(id === 'uploadArtifact' && { headers: { 'content-type': 'application/json' } }),
+      });
   });
 
   it('an unauthenticated or unauthorized caller, on every protected route', async () => {
@@ -837,6 +851,7 @@ describe('every error', () => {
     registerAgent: { agent_id: 'never', agent_name: 'Never', capabilities: [] },
     claimTasks: { holding: [] },
     reportProgress: { token: 1, fraction: 1 },
+    writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
     completeTask: { token: 1 },
     failTask: { token: 1, error: { code: 'X', message: 'x' } },
@@ -908,7 +923,7 @@ describe('every error', () => {
         if (!(except as readonly string[]).includes(id))
           await meets(main.api.url, id, code, {
             body: VALID[id],
-            ...(id === 'dependencyResults' ? { query: { token: 1 } } : {}),
+            ...(['dependencyResults', 'uploadArtifact'].includes(id) ? { query: { token: 1 } } : {}),
           });
     await meets(main.api.url, 'submitTask', 'TASK_NOT_FOUND', { body: { capability: 'mill', after: ['never.a'] } });
     const pattern = { pattern: 'own', steps: { a: { value: 1 } } };
@@ -921,6 +936,35 @@ describe('every error', () => {
     await meets(main.api.url, 'showCosts', 'TASK_NOT_FOUND', { query: { root: 'never' } });
     await meets(main.api.url, 'audit', 'TASK_NOT_FOUND', { query: { run: 'never' } });
     await meets(main.api.url, 'repairAudit', 'TASK_NOT_FOUND', { body: { run: 'never' } });
+  });
+
+  it('artifacts, and each way in which their store fails', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'muster-document-'));
+    opened.push({ stop: async () => rmSync(folder, { recursive: true }) });
+    const { url } = await another({ MUSTER_BLOBS: pathToFileURL(folder).href, MUSTER_MAX_ARTIFACT: 1024 });
+    const card = { agent_id: 'printer', agent_name: 'Printer', capabilities: [{ name: 'print' }] };
+    fleet.note('printer', ['print']);
+    await call('registerAgent', { body: card });
+    await call('submitTask', { body: { capability: 'print' } });
+    const claim = { path: { agent_id: 'printer' }, body: { holding: [], wait_seconds: 30 } };
+    const [{ id, token }] = (await call('claimTasks', claim)).body.tasks;
+    const path = { agent_id: 'printer', task_id: id, name: 'a.txt' };
+    const upload = { path, query: { token }, body: 'abc' };
+    await meets(main.api.url, 'uploadArtifact', 'NO_BLOB_STORE', upload);
+    await meets(url, 'uploadArtifact', 'ARTIFACT_TOO_LARGE', { ...upload, body: 'x'.repeat(1025) });
+    await meets(url, 'downloadArtifact', 'ARTIFACT_NOT_FOUND', { path });
+    const { body: artifact } = await document.call(url, 'uploadArtifact', upload);
+    await call('completeTask', { path, body: { token } });
+    expect((await call('listArtifacts', { path })).body.artifacts).toEqual([artifact]);
+    expect((await call('downloadArtifact', { path })).text).toBe('abc');
+    const file = join(folder, fleet.prefix, artifact.blob);
+    writeFileSync(file, 'abd');
+    await meets(url, 'downloadArtifact', 'BLOB_CORRUPT', { path });
+    rmSync(file);
+    await meets(url, 'downloadArtifact', 'BLOB_MISSING', { path });
+    rmSync(join(folder, fleet.prefix), { recursive: true });
+    await meets(url, 'downloadArtifact', 'BLOB_STORE_MISMATCH', { path });
+    await fleet.redis.del(keysFor(fleet.prefix).blobLocation);
   });
 
   it('conflicts with existing state', async () => {
@@ -1148,7 +1192,7 @@ describe('every error', () => {
       const { body: made } = await call('submitTask', { body: { capability: 'knit' } });
       const [held] = (await claim(20)).body.tasks;
       expect(held).toMatchObject({ id: made.id, attempt: 1 });
-      const told = { path: { ...path, task_id: held.id }, body: { token: held.token } };
+      const told = { path: { ...path, task_id: held.path.task_id }, body: { token: held.token } };
       expect((await call('completeTask', told)).status).toBe(204);
     }
     await call('removeAgent', { path });

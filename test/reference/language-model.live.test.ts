@@ -98,7 +98,7 @@ it.each([
   expect(asked).toMatchObject([
     { url: path, headers: { [header]: key }, body: { model: 'small-1', max_tokens: 2000 } },
   ]);
-  expect(asked[0]!.body.messages.at(-1)!.content).toContain('+two();');
+  expect(JSON.stringify(asked[0]!.body.messages.at(-1))).toContain('+two();');
 });
 
 it.each([
@@ -120,6 +120,15 @@ it.each([
     checks: expect.arrayContaining([expect.objectContaining(check)]),
   });
   expect(asked).toHaveLength(1);
+});
+
+it.each([
+  ['/v1/chat/completions', { choices: [{ message: { content: '' }, finish_reason: 'length' }] }, /token limit/],
+  ['/v1/messages', { content: [], stop_reason: 'refusal' }, /the model refused/],
+])('reviews without a model that returns no text: %s', async (path, body, note) => {
+  answer = [200, body];
+  const check = expect.objectContaining({ name: 'language model', note: expect.stringMatching(note) });
+  expect((await review(path)).output).toMatchObject({ model: null, checks: expect.arrayContaining([check]) });
 });
 
 it('stops when the model used more tokens than the budget allows', async () => {

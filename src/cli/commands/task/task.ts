@@ -7,6 +7,7 @@ import type { GivenApproval } from '../../../features/autonomy/risk/contract.js'
 import { approvalReason } from '../../../features/autonomy/risk/rules.js';
 import { ownCost } from '../../../features/costs/read.js';
 import { costText } from '../../../features/costs/report.js';
+import { logsOfFailure } from '../../../features/output/logs/read.js';
 import type { StoreReader } from '../../../features/stores.js';
 import { type PastAttempt, TASK_STATES, type Task } from '../../../features/tasks/contract.js';
 import { TaskNotFound } from '../../../features/tasks/errors.js';
@@ -28,6 +29,7 @@ import { approveTask, cancelTask, cancelTree, isRun, refuseTask } from '../../..
 import { quote, readCount, readInputOnce, readName, readPastTime, readTaskId } from '../../input/option-values.js';
 import { reportCancelled } from '../../output/cancelled.js';
 import { errorPairs } from '../../output/error-lines.js';
+import { lastLinesText } from '../../output/log-lines.js';
 import { namedTable } from '../../output/named-table.js';
 import { columns, type Output, paint, painted, pairs, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -279,7 +281,11 @@ export async function taskWhy(output: Output, [word]: Args): Promise<number> {
   return withStores(async (stores) => {
     const answer: Why = await explain(stores, id);
     const subject = [answer.path, answer.id === id ? undefined : answer.id].filter((part) => part !== undefined);
-    output.result(answer, () => (subject.length === 0 ? answer.sentence : `${subject.join(', ')}: ${answer.sentence}`));
+    const { logs } = await logsOfFailure(stores, answer.id);
+    output.result({ ...answer, logs }, () => [
+      subject.length === 0 ? answer.sentence : `${subject.join(', ')}: ${answer.sentence}`,
+      ...lastLinesText(logs),
+    ]);
     return answer.reason === 'unknown_id' ? EXITS.notFound.code : EXITS.ok.code;
   });
 }
