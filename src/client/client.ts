@@ -12,6 +12,7 @@ import { currentTraceparent, isTracing } from '../base/telemetry/tracing.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
 import type { Await, WaitOptions } from '../base/waiting.js';
+import type { Artifacts } from '../features/artifacts/client.js';
 import type { Autonomy } from '../features/autonomy/client.js';
 import { type BreakerOptions, underBreaker } from '../features/breakers/dependency-call.js';
 import type { Amounts } from '../features/budgets/contract.js';
@@ -25,6 +26,7 @@ import { Limits } from '../features/limits/client.js';
 import type { Locks } from '../features/locks/client.js';
 import type { LockHolder } from '../features/locks/keeper.js';
 import type { StreamEntry, StreamOptions } from '../features/output/contract.js';
+import type { LogLine, LogOptions } from '../features/output/logs/contract.js';
 import type { StreamResponseOptions, StreamTokenOptions } from '../features/output/web/contract.js';
 import { type AgentMatch, type AgentQuery, type AgentRecord, agentQuery } from '../features/registry/contract.js';
 import { candidatesFor } from '../features/requests/candidates.js';
@@ -85,6 +87,7 @@ export class Client {
   #handoffs: Handoffs | undefined;
   #autonomy: Autonomy | undefined;
   #triggers: Triggers | undefined;
+  #artifacts: Artifacts | undefined;
   #locks: Locks | undefined;
   #sessions: Sessions | undefined;
   readonly #holder: LockHolder | undefined;
@@ -150,6 +153,16 @@ export class Client {
       });
     }
     return this.#threads;
+  }
+
+  /** The files that tasks have stored with `context.artifact()`. */
+  get artifacts(): Artifacts {
+    if (this.#artifacts === undefined) {
+      const { Artifacts } =
+        require('../features/artifacts/client.js') as typeof import('../features/artifacts/client.js');
+      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs);
+    }
+    return this.#artifacts;
   }
 
   /** Triggers, which submit a task when something fails. */
@@ -373,6 +386,17 @@ export class Client {
     checkOptions('stream', options, { after: true, tree: true, signal: true });
     const { readStream } = require('../features/output/stream.js') as typeof import('../features/output/stream.js');
     return readStream(this.#instance, runIdOf(task), { ...options, during: this.#await });
+  }
+
+  /**
+   * Reads the lines that a task has logged, oldest first. With `follow`, it continues until the task has ended. The
+   * iterator rejects with TASK_NOT_FOUND, INVALID_INPUT, or the reason of `signal`.
+   */
+  logs(task: TaskHandle | RunHandle | string, options: LogOptions = {}): AsyncGenerator<LogLine, void> {
+    this.#checkOpen();
+    checkOptions('logs', options, { after: true, tree: true, follow: true, level: true, signal: true });
+    const { readLogs } = require('../features/output/logs/read.js') as typeof import('../features/output/logs/read.js');
+    return readLogs(this.#instance, runIdOf(task), options);
   }
 
   /**

@@ -85,8 +85,9 @@ describe('roles', () => {
 
 describe('objects of an agent', () => {
   let count = 0;
-  /** These create something, or act only in the name of the caller. */
+  /** These create something, or only read, or act only in the name of the caller. */
   const OPEN = [
+    'downloadArtifact',
     'submitTask submitRun startWorkflow runPattern createWorkflow askAgent createStreamToken',
     'openVote waitingVotes castBallot openThread sendMessage unreadMessages readMessage',
     'startSession joinSession updateSessionContext claimQuestion releaseQuestion postFinding validateHypothesis proposeAction',
@@ -152,6 +153,7 @@ describe('objects of an agent', () => {
     acceptHandoff: { by: 'ann' },
     declineHandoff: { by: 'ann' },
     reportProgress: { token: 1, fraction: 0 },
+    writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
     failTask: { token: 1, error: { code: 'X', message: 'x' } },
     reportSpending: { token: 1, used: { usd: 1 } },

@@ -4,12 +4,14 @@ import { describeError } from '../../../base/errors/describe.js';
 import { indentedJson } from '../../../base/json/parse.js';
 import { redactBody, redactPayload } from '../../../base/telemetry/redact.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../features/dead-letters/dead-letters.js';
+import { logsOfFailure } from '../../../features/output/logs/read.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { count } from '../../../features/tasks/rules/why-snapshot.js';
 import type { TaskStore } from '../../../features/tasks/store.js';
 import { withPaths } from '../../../features/tasks/tree-view/paths.js';
 import { readCount } from '../../input/option-values.js';
 import { errorPairs } from '../../output/error-lines.js';
+import { lastLinesText } from '../../output/log-lines.js';
 import { namedTable } from '../../output/named-table.js';
 import { columns, type Output, paint, pairs, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -119,14 +121,16 @@ export async function dlqShow(output: Output, [id = '']: Args): Promise<number> 
     const isText = Buffer.from(text).equals(body);
     const shown = redactBody(text);
     const content = isText ? { body: shown } : { body_base64: body.toString('base64') };
-    const document = { ...(redactPayload(letter) as DeadLetter), edits, ...content };
-    output.result(document, () =>
-      showText(
+    const { logs } = await logsOfFailure(instance.ports, letter.task);
+    const document = { ...(redactPayload(letter) as DeadLetter), edits, logs, ...content };
+    output.result(document, () => [
+      ...showText(
         letter,
         edits,
         isText ? shown : `${body.length} bytes that are not text; 'muster dlq export' prints them`,
       ),
-    );
+      ...lastLinesText(logs),
+    ]);
     return EXITS.ok.code;
   });
 }

@@ -49,6 +49,15 @@ export function registerTasks(program: Command): void {
   );
   withAction(
     task
+      .command('artifacts')
+      .argument('<id>', 'a task')
+      .argument('[name]', 'save the artifact with this name')
+      .description('list the files that a task has stored, or save one')
+      .option('-o, --output <file>', 'a new file, or - for stdout (default: the name of the artifact)'),
+    async () => (await import('./artifacts.js')).taskArtifacts,
+  );
+  withAction(
+    task
       .command('stream')
       .argument('<id>', 'a task, or with --tree a run')
       .description('print what a task emits until it ends; exit 1 if it did not complete')
@@ -62,6 +71,17 @@ export function registerTasks(program: Command): void {
       .argument('<id>', 'a task, or a run')
       .description('explain in one sentence why a task is waiting, is running or has failed'),
     async () => (await module()).taskWhy,
+  );
+  withAction(
+    task
+      .command('logs')
+      .argument('<id>', 'a task, or a run')
+      .description('print the lines that the handler of a task has logged')
+      .option('-f, --follow', 'print new lines until the task or tree has ended')
+      .option('--tree', 'include its descendants')
+      .option('--level <level>', 'only this level and above: debug, info, warn or error')
+      .option('--after <cursor>', 'only after the line with this cursor, which --json prints'),
+    async () => (await import('./logs.js')).taskLogs,
   );
   withAction(
     task

@@ -14,6 +14,8 @@ const AWAITED = /^(?!new )[a-z]+ (?=[A-Za-z_$<])/;
 /** The order matters: a pattern that can contain others comes first. */
 const VARIABLE: readonly (readonly [RegExp, string])[] = [
   [/\u001b\[[0-9;]*m/g, ''],
+  // Earlier versions report PAYLOAD_TOO_LARGE without this sentence, and their dead letters belong in the same group.
+  [/ Inputs and results can be larger if MUSTER_BLOBS names a blob store\./, ''],
   [/\b[a-z][a-z0-9+.-]*:\/\/[^\s'"`<>)\]]+/gi, '<url>'],
   [/[\w.+-]+@[\w-]+(\.[\w-]+)+/g, '<email>'],
   [/"[^"\n]*"|`[^`\n]*`|“[^”\n]*”|(?<![A-Za-z0-9])'[^'\n]*'(?![A-Za-z0-9])/g, '<text>'],

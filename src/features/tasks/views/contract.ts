@@ -4,6 +4,7 @@ import { name, runId, taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
 import { givenApproval } from '../../autonomy/risk/contract.js';
 import { cost } from '../../costs/contract.js';
+import { lastLogLines } from '../../output/logs/contract.js';
 import { pastAttempt, run, TASK_REASONS, task, taskPath, taskState } from '../contract.js';
 
 export const shownTask = gives(
@@ -191,6 +192,7 @@ export const why = gives(
     hint: z.string().optional().meta({ description: 'The suggested command. Upper-case words are placeholders.' }),
     action: whyAction.optional().meta({ description: 'The suggested action and its arguments.' }),
     facts: z.record(z.string(), z.unknown()).meta({ description: 'The numbers and names in the sentence, as data.' }),
+    logs: lastLogLines,
   }),
 );
 export type WhyAnswer = z.infer<typeof why>;
