@@ -32,7 +32,7 @@ export async function writeOutput(
   agent: string,
   { batch, chunks, logs }: HttpOutput,
 ): Promise<void> {
-  const author: Author = { id: task.id, root: task.root ?? task.run, token, attempt: task.attempt };
+  const author: Author = { id: task.id, token, attempt: task.attempt };
   const maxBytes = config.MUSTER_STREAM_MAX_BYTES;
   const write = async (channel: Channel, changes: readonly Change[]): Promise<void> => {
     if (changes.length === 0) return;

@@ -48,8 +48,8 @@ local function read(channel, id, root, after, floor)
     local before = 0
     if not is_chunks then
       if not dropped[task] then
-        local state = HMGET(state_key(channel, task), OUTPUT.live, OUTPUT.total)
-        dropped[task] = (state.total or 0) - (state.live or 0)
+        local output = HMGET(state_key(channel, task), OUTPUT.live, OUTPUT.total)
+        dropped[task] = (output.total or 0) - (output.live or 0)
       end
       if dropped[task] == number - 1 then before = dropped[task] end
     elseif segment ~= '!' then

@@ -44,14 +44,14 @@ local function write(from, to, channel, id, token, batch, max)
   if task.token ~= token then return 'stale' end
   local root = task.root or run_of(id)
   local key = state_key(channel, id)
-  local state = HMGET(key, OUTPUT.born, OUTPUT.token, OUTPUT.batch, OUTPUT.live, OUTPUT.total)
-  local is_new = state.born ~= task.submitted_at
-  if is_new then state = {} end
-  if state.token == token and tonumber(batch) <= tonumber(state.batch) then return 'stored' end
+  local output = HMGET(key, OUTPUT.born, OUTPUT.token, OUTPUT.batch, OUTPUT.live, OUTPUT.total)
+  local is_new = output.born ~= task.submitted_at
+  if is_new then output = {} end
+  if output.token == token and tonumber(batch) <= tonumber(output.batch) then return 'stored' end
   local is_chunks = channel == 'chunks'
   if is_chunks and task.state ~= 'running' then return 'stale' end
   local added, freed, sizes = measure(key, from, to, is_new)
-  local live, total = (state.live or 0) + added - freed, (state.total or 0) + added
+  local live, total = (output.live or 0) + added - freed, (output.total or 0) + added
   if added > 0 and max and (live > max or total > max * DISCARDED_FACTOR) then return 'full' end
 
   if is_new then

@@ -86,7 +86,7 @@ export type Refusal = Exclude<Written, 'stored'> | { readonly error: unknown };
 interface Queued {
   readonly change:
     | Exclude<Change, Items>
-    | (Pick<Items, 'segment' | 'step'> & { items: string[]; note: SegmentNote | undefined });
+    | (Omit<Items, 'items' | 'note'> & { items: string[]; note: SegmentNote | undefined });
   bytes: number;
 }
 
@@ -127,12 +127,12 @@ export class Appender {
     this.pendingBytes += bytes;
     const last = this.#queue.at(-1);
     const joins = this.#channel === 'chunks' && last !== undefined && last.bytes < RECORD_BYTES;
-    const { items, segment, step, note } = change;
+    const { items, segment, note } = change;
     if (joins && 'items' in last.change && last.change.segment === segment) {
       for (const item of items) last.change.items.push(item);
       last.change.note = note ?? last.change.note;
       last.bytes += bytes;
-    } else this.#queue.push({ change: { items: items.slice(), segment, step, note }, bytes });
+    } else this.#queue.push({ change: { ...change, items: items.slice(), note }, bytes });
   }
 
   /** Resolves once everything pushed so far is stored, or to the reason why it never will be. Never rejects. */
