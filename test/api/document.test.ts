@@ -383,7 +383,7 @@ describe('every operation', () => {
     expect((await say('settleReservation', held, { key: 'a', used: { usd: 1 } })).body).toEqual({ left: { usd: 3 } });
     expect((await say('reportSpending', held, { used: { usd: 5 } })).body.code).toBe('BUDGET_SPENT');
     expect((await say('completeTask', held, { output: 'cloth' })).status).toBe(204);
-    expect((await call('taskResult', { path: { task_id: held.id }, query: { wait: 20 } })).body.output).toBe(
+    expect((await call('taskResult', { path: { task_id: held.path.task_id }, query: { wait: 20 } })).body.output).toBe(
       'cloth',
     );
     await call('submitTask', { body: { capability: 'weave', budget: { usd: 1 }, on_budget_spent: 'ask' } });

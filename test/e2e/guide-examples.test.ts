@@ -169,6 +169,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['ann', 'release'],
       ],
     ],
+    ['ai-sdk', [['helpdesk', 'support']]],
     ['streaming', [['ann', 'narrate']]],
     ['browsers', [['writer', 'answer']]],
     ['ordering', [['ann', 'reply']]],
@@ -192,6 +193,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
 
 /** The pages of the examples that have no guide of the same name. */
 const PAGES: Record<string, string> = {
+  'ai-sdk': 'integrations/ai-sdk',
   browsers: 'integrations/browsers',
   langgraph: 'integrations/langgraph',
   'inter-agent-events': 'guides/requests',
