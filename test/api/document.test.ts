@@ -352,6 +352,7 @@ describe('every operation', () => {
       call(id, { path: to, body: { token, ...more } });
     expect((await say('reportProgress', held, { fraction: 0.5 })).status).toBe(204);
     expect((await say('writeOutput', held, { batch: 1, logs: [{ message: 'halfway' }] })).status).toBe(204);
+    expect((await say('writeOutput', held, { batch: 2, chunks: ['x'.repeat(70_000)] })).status).toBe(413);
     expect((await call('listLogs', { path: { task_id: held.path.task_id } })).body.items).toMatchObject([
       { message: 'halfway' },
     ]);
