@@ -235,6 +235,10 @@ it('docs/internals/architecture.md names every folder of src/', () => {
   expect(rooms.filter((room) => !page.includes(`\`${room}\``))).toEqual([]);
 });
 
+it('README.md quotes the workflow of the research example', () => {
+  expect(read('README.md')).toContain(`\`\`\`js\n${read('examples/research/workflow.mjs')}\`\`\``);
+});
+
 it('README.md is short', () => {
   expect(read('README.md').split('\n').length).toBeLessThan(150);
 });

@@ -5,6 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Foreign } from '../protocol/foreign.js';
+import { eventually } from '../support/eventually.js';
 
 // Each test starts one or more programs.
 jest.setTimeout(240_000);
@@ -47,7 +48,7 @@ function run(file: string, settings: Record<string, string> = {}, ...words: stri
       said += text;
     });
   const ended = once(child, 'close').then(([code]) => ({ code, said }));
-  return { child, ended };
+  return { child, ended, said: () => said };
 }
 
 const PROGRAM = 'node_modules/muster/bin/muster.cjs';
@@ -171,6 +172,29 @@ export const world: Promise<ManualWorld> = ManualWorld.open();
         { cwd: project },
       );
       await workerAndClient('../bundled');
+    });
+
+    // Last, because the other tests must pass without `ai`.
+    it('runs the research example', async () => {
+      const { ai } = require('../../package.json').devDependencies;
+      const words = ['install', '--omit=optional', '--prefer-offline', '--no-audit', '--no-fund', `ai@${ai}`];
+      execFileSync('npm', words, { cwd: project });
+      foreign.remember('researcher', 'research');
+      const settings = { ...foreign.settings, PORT: '0', ANTHROPIC_API_KEY: '', OPENAI_API_KEY: '' };
+      const server = run('research/server.mjs', settings);
+      try {
+        const url = /Open (\S+)/.exec(await eventually(server.said, (said) => said.includes('Open ')))![1];
+        const started = await fetch(`${url}/start`, { method: 'POST', body: '{"question":"What is a budget?"}' });
+        const { id } = (await started.json()) as { id: string };
+        await eventually(() => foreign.client.approve(id), Boolean);
+        const report = expect.stringContaining('From budgets.md');
+        expect(await foreign.client.result(id)).toEqual({ report, approved: true });
+        expect(await (await fetch(`${url}/stream?id=${id}`)).text()).toContain('text-delta');
+        expect(await (await fetch(`${url}/`)).text()).toContain('<h1>Research</h1>');
+      } finally {
+        server.child.kill('SIGTERM');
+        await server.ended;
+      }
     });
   });
 });
