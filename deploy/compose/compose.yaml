@@ -36,10 +36,10 @@ x-muster: &muster
     MUSTER_POSTGRES_URL: ${MUSTER_POSTGRES_URL-}
     # The bucket for large values and artifacts. If unset, there is no blob store.
     MUSTER_BLOBS: ${MUSTER_BLOBS-}
-    AWS_ACCESS_KEY_ID: ${MUSTER_S3_KEY_ID-}
-    AWS_SECRET_ACCESS_KEY: ${MUSTER_S3_SECRET-}
-    AWS_REGION: ${MUSTER_S3_REGION-}
-    AWS_ENDPOINT_URL_S3: ${MUSTER_S3_ENDPOINT-}
+    AWS_ACCESS_KEY_ID: ${MUSTER_BLOBS_KEY_ID-}
+    AWS_SECRET_ACCESS_KEY: ${MUSTER_BLOBS_SECRET-}
+    AWS_REGION: ${MUSTER_BLOBS_REGION-}
+    AWS_ENDPOINT_URL_S3: ${MUSTER_BLOBS_ENDPOINT-}
     # The login for RabbitMQ and Redis. Each pool has a separate login, so it cannot impersonate another pool.
     MUSTER_USER: muster.manager
     MUSTER_PASSWORD: ${MUSTER_MANAGER_PASSWORD:?run sh ../secrets.sh .env}
