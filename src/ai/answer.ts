@@ -62,7 +62,7 @@ export async function collect(
   } catch (error) {
     throw new BrokenStream(error, answer);
   }
-  if (!isFinished(answer)) throw new BrokenStream(new Error('it ended without a finish reason'), answer);
+  if (!isFinished(answer)) throw new BrokenStream('it ended without a finish reason', answer);
   return answer;
 }
 
