@@ -32,12 +32,21 @@ export class RecordedTaskWorld extends MemoryTaskWorld {
   readonly #deps: RecordedDeps;
   readonly #seen = new Map<string, Seen>();
   readonly #do: CarryOut;
+  /** By trace id. */
+  readonly #operations = new Map<string, string>();
 
   constructor(deps: RecordedDeps) {
     super(deps.clock);
     this.#deps = deps;
     const carryOut: CarryOut = (command) => super.carryOut(command);
     this.#do = deps.tamper?.(carryOut, this.model) ?? carryOut;
+  }
+
+  /** A new trace, by which the history attributes tasks to an operation. */
+  traceparentOf(operation: string): string {
+    const trace = (this.#operations.size + 1).toString(16).padStart(32, '0');
+    this.#operations.set(trace, operation);
+    return `00-${trace}-${'ed'.repeat(8)}-01`;
   }
 
   override carryOut<Name extends CommandName>(command: Command<Name>): ReturnType<MemoryTaskWorld['carryOut']> & never {
@@ -94,7 +103,7 @@ export class RecordedTaskWorld extends MemoryTaskWorld {
           by,
           what: 'stored',
           task,
-          operation: record.context.root,
+          operation: this.#operations.get(record.context.traceparent.split('-')[1] ?? '') ?? record.context.root,
           state: first,
           after: record.task.dependencies.map(({ key, rule }) => ({
             task: key === '' ? record.run : `${record.run}.${key}`,

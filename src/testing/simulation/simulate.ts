@@ -170,7 +170,7 @@ class Workload {
     if (member.client === undefined) return;
     const by = String(member.process);
     this.#world.record({ at: this.#world.at, by, what: 'asked', operation: id, text });
-    const client = member.client.onBehalfOf({ traceparent: TRACEPARENT, root: id, hops: 0 });
+    const client = member.client.onBehalfOf({ traceparent: this.#world.tasks.traceparentOf(id) });
     try {
       const tasks = await operation.perform(client, (other) => this.#accepted.get(other) ?? []);
       this.#world.record({ at: this.#world.at, by, what: 'answered', operation: id, tasks });
@@ -206,5 +206,3 @@ class Workload {
     }
   }
 }
-
-const TRACEPARENT = `00-${'5e'.repeat(16)}-${'ed'.repeat(8)}-01`;
