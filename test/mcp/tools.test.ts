@@ -243,6 +243,20 @@ it('waits for results and sends requests with tools, and reports routes that can
   await expect(model('bob', '2025', { operations: ['streamEvents'] })).rejects.toThrow('works only over HTTP');
 });
 
+it('reads the log of a task with a tool', async () => {
+  const counts = capability('count').handle((_, { log }) => {
+    for (const word of ['one', 'two']) log.info(word);
+  });
+  const running = await agent('cy', counts).start(client);
+  closing.push(() => running.stop());
+  const ann = await model('ann', '2025', { operations: ['listLogs'] });
+  const { id } = await client.submit('count');
+  await client.result(id);
+  const last = await ann.call('muster.listLogs', { task_id: id, tail: true, limit: 1 });
+  expect(last).toMatchObject({ items: [{ message: 'two' }], more: false });
+  expect(await ann.refused('muster.listLogs', { task_id: 'missing' })).toMatch(/missing/);
+});
+
 it('the definitions of all tools are below 1,500 tokens', () => {
   const text = JSON.stringify({ tools: SWARM_TOOLS.map((tool) => definitionOf(tool, tool.name)) });
   // Counted as four characters a token.

@@ -30,6 +30,8 @@ export interface TaskStep {
   /** Kills the process immediately, as a bug in native code would. */
   readonly exits?: boolean;
   readonly untilStopped?: boolean;
+  /** Logs this message first. */
+  readonly logs?: string;
   /**
    * Requests http://127.0.0.1:<port>/<agent>, and fails unless the status is 200. `breaker` names a breaker for the
    * call.
@@ -80,6 +82,7 @@ async function work(input: unknown, context: Context): Promise<unknown> {
 
 async function perform(input: unknown, context: Context): Promise<unknown> {
   const step = (input ?? {}) as TaskStep;
+  if (step.logs !== undefined) context.log.info(step.logs);
   const {
     blocking = false,
     exits = false,

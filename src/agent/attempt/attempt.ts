@@ -257,7 +257,8 @@ export class Attempt implements Context, EndedAttempt, Host {
     const { AttemptLogs } = require('./logs.js') as typeof import('./logs.js');
     const { id, run, attempt, traceparent, agent } = this;
     const step = () => this.#calls?.step;
-    this.#storedLog = new AttemptLogs({ instance: this.client.instance, author: this, agent, step });
+    const mayResume = attempt > 1 && this.failedAttempts === 0 && !this.#offer?.record.tags.includes(WORKFLOW_TAG);
+    this.#storedLog = new AttemptLogs({ instance: this.client.instance, author: this, agent, step, mayResume });
     if (this.#end === undefined) void this.#storedLog.end();
     const subject = { task_id: id, run_id: run, ...inTree(id, this.root, this.message.step), attempt, traceparent };
     const isReplaying = (): boolean => this.#steps?.workflow?.execution.isReplaying === true;
@@ -322,6 +323,14 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.#chunks?.retain(counts);
   }
 
+  expectChunks(scopes: readonly string[]): void {
+    if (scopes.length > 0) this.#openChunks().expect(scopes);
+  }
+
+  reachChunks(scope: string): void {
+    this.#chunks?.reach(scope);
+  }
+
   #openChunks(): AttemptChunks {
     if (this.#chunks !== undefined) return this.#chunks;
     // Loaded on first use, since most tasks emit nothing.
@@ -352,6 +361,7 @@ export class Attempt implements Context, EndedAttempt, Host {
       );
     const once = (key: string) => this.effects.once(key, (idempotencyKey) => run(key, idempotencyKey, key));
     const workflow = this.#steps?.workflow;
+    this.reachChunks(`once ${key}`);
     if (workflow !== undefined) return workflow.steps.once(key, once) as Promise<Stored<T>>;
     // The handler caught SUSPENDED, or code that it started is still running. An effect now would react to a failure
     // that did not happen.

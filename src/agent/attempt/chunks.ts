@@ -76,6 +76,14 @@ export class AttemptChunks {
     this.#segments.retain(counts);
   }
 
+  expect(scopes: readonly string[]): void {
+    this.#segments.expect(scopes);
+  }
+
+  reach(scope: string): void {
+    this.#segments.reach(scope);
+  }
+
   discardStep(run: StepRun): void {
     this.#segments.discardStep(run);
   }
@@ -94,6 +102,8 @@ export class AttemptChunks {
   async completed(): Promise<void> {
     this.#checkSeen(this);
     this.#segments.end(false);
+    // Only a write finds out that Redis has lost the previous one.
+    if (this.#appender.pendingBytes === 0) this.#appender.push({ discard: [] });
     await this.#flush();
   }
 

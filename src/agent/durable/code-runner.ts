@@ -2,6 +2,7 @@
 // attempts and the task can be suspended between them.
 
 import type { Cancel } from '../../base/time/clock.js';
+import type { StepRun } from '../../features/output/segments.js';
 import { isInternal } from '../../features/workflows/history.js';
 import { keyOfStep } from '../../features/workflows/rules.js';
 import type { Activity } from './activity.js';
@@ -49,6 +50,13 @@ export class CodeRunner {
       const end = deps.history.progress.steps.get(scope.slice(STEP.length));
       return !scope.startsWith(STEP) || (end !== undefined && end.error === undefined);
     });
+    const emitted: string[] = [];
+    for (const [name, end] of deps.history.progress.steps) if (end.emitted) emitted.push(STEP + name);
+    deps.host.expectChunks(emitted);
+  }
+
+  onAsked(name: string): void {
+    this.#deps.host.reachChunks(STEP + name);
   }
 
   /** Resolves when the code has started, or waits for its next retry. */
@@ -104,13 +112,16 @@ export class CodeRunner {
     const attempts = tries.attempts + 1;
     const about = { agent: host.agent, ...(retry !== undefined && { attempts }) };
     let value: unknown;
+    let run: StepRun | undefined;
     try {
       if (host.workGuard !== undefined) await host.workGuard.beforeWork();
       // The code of an internal step is that of once(), whose chunks last as long as its effect.
       const act = isInternal(name)
         ? () => host.calls.within(key, () => step.act(key))
-        : () =>
-            host.calls.within(key, () => host.emitting({ scope: STEP + name, step: name }, () => step.act(key)), name);
+        : () => {
+            run = { scope: STEP + name, step: name };
+            return host.calls.within(key, () => host.emitting(run!, () => step.act(key)), name);
+          };
       value = await traceCode(host, name, attempts, () => throughOutages(instance, host.signal, act));
     } catch (error) {
       // After the attempt has ended, an error is most likely caused by its signal.
@@ -123,9 +134,10 @@ export class CodeRunner {
       return this.#deps.at(until, () => this.start(step));
     }
     const end = this.#endWith(step, value);
+    const emitted = run?.hasChunks && end.error === undefined ? ({ emitted: true } as const) : undefined;
     // The step took effect. Only a final failure stays in the history, where compensation finds it.
     if (end.error !== undefined && end.undo) await history.append([{ kind: 'final', steps: [name] }]);
-    await this.#deps.finish(step, Object.assign(about, end), beganAt);
+    await this.#deps.finish(step, Object.assign(about, end, emitted), beganAt);
   }
 
   /** The step fails if its result cannot be stored. */

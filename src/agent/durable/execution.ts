@@ -401,6 +401,7 @@ export class Execution implements Engine {
       return never();
     }
     const within = this.#workflow?.enclosingStep();
+    this.#code.onAsked(step.name);
     if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures(within);
     if (progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#interrupt);
     const delivered = this.#deliveries.ask(step.name);

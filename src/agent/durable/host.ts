@@ -49,6 +49,10 @@ export interface Host {
   emitting<T>(run: StepRun, code: () => T | Promise<T>): Promise<T>;
   /** Discards the chunks of the scopes that no longer count. */
   retainChunks(counts: (scope: string) => boolean): void;
+  /** These scopes have stored chunks. If Redis has lost any, readers are told. */
+  expectChunks(scopes: readonly string[]): void;
+  /** The code has reached the step with this scope, which may have finished in an earlier attempt. */
+  reachChunks(scope: string): void;
   /** Ends the attempt, and returns the SUSPENDED error. */
   suspend(end: Suspension): Error;
   /** Ends the attempt without settling it, because the task has ended or runs elsewhere. */

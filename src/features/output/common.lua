@@ -19,6 +19,17 @@ local function records_key(channel, id) return PREFIX .. ':once:#records:' .. ch
 local function state_key(channel, id) return PREFIX .. ':once:#output:' .. channel .. ':' .. id end
 local function index_key(channel, root) return PREFIX .. ':once:#tree:' .. channel .. ':' .. root end
 
+-- Refuses the readers of a task or its tree that have not passed this position. `check_at`: when the sweep first
+-- checks the root.
+local function mark_gone(id, root, position, check_at)
+  redis.call('HSET', state_key('chunks', id), OUTPUT.expired, position)
+  local of_root = state_key('chunks', root)
+  if tonumber(position) > (tonumber(redis.call('HGET', of_root, OUTPUT.tree_expired)) or 0) then
+    redis.call('HSET', of_root, OUTPUT.tree_expired, position)
+    redis.call('ZADD', DUE, 'NX', check_at, 'chunks ' .. root)
+  end
+end
+
 -- Deletes the oldest records of a task, and their index entries. -> the last position deleted | nil, and the count
 local function delete_oldest(channel, id, root, count)
   local popped = redis.call('ZPOPMIN', records_key(channel, id), count)

@@ -32,6 +32,6 @@ export const OUTPUT = defineHash('OUTPUT', {
   batch: number('b', 'number of its last batch'),
   live: number('l', 'bytes of the chunks that are not discarded, or number of log lines that are kept'),
   total: number('t', 'bytes of all chunks, or number of all log lines'),
-  expired: number('x', 'last position among the chunks that have expired'),
+  expired: number('x', 'last position among the chunks that have expired or were lost'),
   tree_expired: number('tx', 'for a root: the same for its whole tree'),
 });

@@ -7,6 +7,7 @@ import { DISCARDED_FACTOR, isUnder, MAX_LOG_LINES, sizeOf } from './rules.js';
 import {
   type Change,
   type Channel,
+  followsOf,
   type OutputPage,
   type OutputRecord,
   type OutputStore,
@@ -59,7 +60,8 @@ export class MemoryOutputStore implements OutputStore {
     this.#clock = clock;
   }
 
-  async write({ channel, id, token, attempt, batch, changes, maxBytes = Infinity }: Write): Promise<Written> {
+  async write(write: Write): Promise<Written> {
+    const { channel, id, token, attempt, batch, changes, maxBytes = Infinity } = write;
     this.#checkAvailable();
     const task = this.#tasks.model.tasks.get(id);
     if (task?.token !== token) return 'stale';
@@ -81,12 +83,18 @@ export class MemoryOutputStore implements OutputStore {
             dropped: 0,
             expired: 0,
           };
-    if (output.token === token && batch <= output.batch) return 'stored';
+    const lastBatch = output.token === token ? output.batch : 0;
+    if (batch <= lastBatch) return 'stored';
     if (channel === 'chunks' && task.state !== 'running') return 'stale';
     if (channel === 'chunks' && !fits(output, changes, maxBytes)) return 'full';
     if (known !== undefined && known !== output) this.#delete(known, known.records.length);
     this.#outputs.set(`${channel}:${id}`, Object.assign(output, { token, batch }));
     if (channel === 'chunks') task.emitted = true;
+    if (channel === 'chunks' && followsOf(write) > lastBatch) {
+      this.#position = this.#nextPosition();
+      output.expired = this.#position;
+      this.#treeOf(output).expired = this.#position;
+    }
     for (const change of changes) this.#apply(output, attempt, change);
     const excess = channel === 'logs' ? output.records.length - MAX_LOG_LINES : 0;
     if (excess > 0) {
@@ -97,21 +105,29 @@ export class MemoryOutputStore implements OutputStore {
     return 'stored';
   }
 
+  #nextPosition(): number {
+    return Math.max(this.#position + 1, Math.floor(this.#clock.now()) * 1000);
+  }
+
+  #treeOf({ channel, root }: TaskOutput): { records: Stored[]; expired: number } {
+    const tree = this.#trees.get(`${channel}:${root}`) ?? { root, records: [], expired: 0 };
+    this.#trees.set(`${channel}:${root}`, tree);
+    return tree;
+  }
+
   #apply(output: TaskOutput, attempt: number, change: Change): void {
-    const { channel, id, root, segments } = output;
+    const { channel, id, segments } = output;
     const append = (stored: Change, count: number): void => {
       const at = this.#clock.now();
-      const first = Math.max(this.#position + 1, Math.floor(at) * 1000);
+      const first = this.#nextPosition();
       this.#position = first + count - 1;
       const record = { task: id, first, last: this.#position, at, attempt, change: stored };
-      const tree = this.#trees.get(`${channel}:${root}`) ?? { root, records: [], expired: 0 };
-      this.#trees.set(`${channel}:${root}`, tree);
-      tree.records.push(record);
+      this.#treeOf(output).records.push(record);
       output.records.push(record);
     };
     if ('discard' in change) {
       for (const segment of change.discard) segments.delete(segment);
-      append({ discard: [...change.discard] }, 1);
+      if (change.discard.length > 0) append({ discard: [...change.discard] }, 1);
       return;
     }
     const { items, segment, step } = change;
@@ -144,7 +160,7 @@ export class MemoryOutputStore implements OutputStore {
     const { records: all = [], expired = 0 } = source ?? {};
     const from = Math.max(after, Math.floor(since) * 1000 - 1);
     if (channel === 'chunks') {
-      if (expired > from) return 'expired';
+      if (expired > from) return { goneUntil: expired };
       if (after > expired && (all[indexAfter(all, after - 1)]?.first ?? Infinity) > after) return 'unknown';
     }
     const records: OutputRecord[] = [];

@@ -3,8 +3,8 @@
 --
 -- ARGV[2..3]: the records and the bytes after which a page ends
 -- Then for each reader: channel, id, root | '' for one task, the position after which to read, the lowest such position
--- Reply, for each reader: 'expired' | 'unknown' | '<next> <1 if there is more>', and for each record a line
---   '<task> <dropped lines> <header>' and a line with its JSON
+-- Reply, for each reader: 'gone <position>' | 'unknown' | '<next> <1 if there is more>', and for each record a
+--   line '<task> <dropped lines> <header>' and a line with its JSON
 local MAX_RECORDS, MAX_BYTES = tonumber(ARGV[2]), tonumber(ARGV[3])
 -- Records are fetched a few at a time, since each may be large.
 local STEP = 16
@@ -32,11 +32,13 @@ local function read(channel, id, root, after, floor)
   if is_chunks then
     local field = is_tree and OUTPUT.tree_expired or OUTPUT.expired
     local expired = tonumber(redis.call('HGET', state_key(channel, is_tree and root or id), field)) or 0
-    if expired > tonumber(from) then return 'expired' end
+    if expired > tonumber(from) then return 'gone ' .. digits(expired) end
     if tonumber(after) > expired and redis.call('ZCOUNT', key, after, after) == 0 then
       local member = redis.call('ZRANGEBYSCORE', key, after, '+inf', 'LIMIT', 0, 1)[1]
       if not member then return 'unknown' end
-      local last, count = string.match(select(2, resolve(member)), '^(%d+) (%d+)')
+      local _, record = resolve(member)
+      if not record then return 'gone ' .. string.match(member, '^%d+') end
+      local last, count = string.match(record, '^(%d+) (%d+)')
       if last - count >= tonumber(after) then return 'unknown' end
     end
   end
@@ -69,10 +71,12 @@ local function read(channel, id, root, after, floor)
         break
       end
       local task, record = resolve(member)
+      -- Deleted from outside, as by eviction. An error would also fail the other readers of this call.
+      if not record and is_chunks then return 'gone ' .. string.match(member, '^%d+') end
       if wanted[task] == nil then wanted[task] = not is_tree or id == root or is_under(id, task) end
-      if wanted[task] then add(task, record) end
+      if wanted[task] and record then add(task, record) end
       next = string.match(member, '^%d+')
-      from, visited, bytes, budget = next, visited + 1, bytes + #record, budget - 1
+      from, visited, bytes, budget = next, visited + 1, bytes + #(record or ''), budget - 1
     end
   until not more or visited >= MAX_RECORDS or bytes >= MAX_BYTES or budget <= 0
   lines[1] = next .. (more and ' 1' or ' 0')

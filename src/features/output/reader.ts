@@ -2,15 +2,29 @@
 
 import { onAbort } from '../../base/async/on-abort.js';
 import { untilStored } from '../../base/async/retry-call.js';
-import type { Cancel } from '../../base/time/clock.js';
+import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
-import type { Instance } from '../instance.js';
+import type { Emitter } from '../emitter.js';
+import type { Stores } from '../stores.js';
+import type { Outcomes } from '../tasks/outcomes.js';
 import type { EndEntry, StreamOptions } from './contract.js';
 import { checkEnd, findSubject, type Subject } from './ending.js';
 import { OutputGone } from './errors.js';
 import { fromCursor, toCursor } from './rules.js';
 import type { Channel, OutputPage, OutputStore } from './store.js';
-import { News } from './wakeups.js';
+import { News, type Wakeups } from './wakeups.js';
+
+/** The part of an Instance that reading needs. */
+export interface OutputSource {
+  readonly id: string;
+  readonly ports: Pick<Stores, 'tasks' | 'output' | 'partitions'> & { readonly clock: Clock };
+  readonly emitter: Emitter;
+  readonly closed: boolean;
+  readonly ending: AbortSignal;
+  readonly outputWakeups: Pick<Wakeups, 'listen'>;
+  /** Without it, only polls find the end. */
+  readonly outcomes?: Pick<Outcomes, 'onNotice'>;
+}
 
 export interface ReadOptions extends StreamOptions {
   /** false: stops after what is stored now. The entry 'end' then comes only if the task has ended. Default: true. */
@@ -44,7 +58,7 @@ export type OutputEntry =
  * with TASK_NOT_FOUND, INVALID_INPUT, OUTPUT_GONE, STORE_UNAVAILABLE, CLOSED, or the reason of the signal.
  */
 export async function* readOutput(
-  instance: Instance,
+  instance: OutputSource,
   channel: Channel,
   id: string,
   { after, tree = false, signal, follow = true, during }: ReadOptions = {},
@@ -92,8 +106,8 @@ export async function* readOutput(
       if (follow && typeof end === 'string' && end !== pending) {
         pending = end;
         offNotice?.();
-        offNotice = instance.outcomes.onNotice(end, () => news.add(true));
-        if ((await call(() => tasks.watch(end, instance.id))) !== 'pending') news.add(true);
+        offNotice = instance.outcomes?.onNotice(end, () => news.add(true));
+        if (offNotice !== undefined && (await call(() => tasks.watch(end, instance.id))) !== 'pending') news.add(true);
       }
       for (let more = true; more; checkOpen()) {
         const page = await call(() => readPage(output, channel, subject, positions));
@@ -120,10 +134,13 @@ async function readPage(
   const read = async (partition: number): Promise<OutputPage & { partition: number }> => {
     const after = positions[partition] ?? 0;
     const page = await store.read({ channel, id, root, partition, after, since: partition === home ? since : 0 });
-    if (page === 'expired')
-      throw OutputGone(id, 'its chunks have expired', "Read the task's result, or raise MUSTER_STREAM_RETENTION_MS");
     if (page === 'unknown')
       throw OutputGone(id, 'the cursor is from another stream, or Redis has lost data', 'Read it from the start');
+    if ('goneUntil' in page) {
+      const rest = toCursor(positions.with(partition, page.goneUntil));
+      const instead = `Read the task's result, or the rest of the stream after the cursor '${rest}'`;
+      throw OutputGone(id, 'chunks have expired (MUSTER_STREAM_RETENTION_MS), or Redis has lost them', instead);
+    }
     return { ...page, partition };
   };
   const pages = await Promise.all(root === undefined ? [read(home)] : positions.map((_, i) => read(i)));

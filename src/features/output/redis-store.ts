@@ -12,6 +12,7 @@ import { OUTPUT } from './keys.js';
 import { DISCARDED_FACTOR, MAX_LOG_LINES, RECHECK_MS, sizeOf } from './rules.js';
 import {
   type Change,
+  followsOf,
   type OutputPage,
   type OutputRecord,
   type OutputStore,
@@ -33,7 +34,7 @@ export class RedisOutputStore implements OutputStore {
   readonly #redis: Redis;
   readonly #keys: Keys;
   readonly #channels: Channels<string>;
-  readonly #recheckMs: number;
+  readonly #taskRetentionMs: number;
 
   /** `retentionMs`: of tasks. Output is checked at least that often, so that it does not outlive its task for long. */
   constructor(
@@ -45,7 +46,7 @@ export class RedisOutputStore implements OutputStore {
     this.#redis = redis;
     this.#keys = keys;
     this.#channels = new Channels(subscriber, (text) => text.split(' '));
-    this.#recheckMs = Math.min(RECHECK_MS, retentionMs);
+    this.#taskRetentionMs = retentionMs;
   }
 
   readonly write = batched(BATCH_SIZE, async (writes: readonly Write[]) => {
@@ -53,7 +54,7 @@ export class RedisOutputStore implements OutputStore {
     for (const write of writes) {
       const { channel, id, token, batch, maxBytes = '' } = write;
       const changes = write.changes.flatMap((change) => toArguments(write, change));
-      args.push(channel, id, token, batch, maxBytes, changes.length);
+      args.push(channel, id, token, batch, followsOf(write), maxBytes, changes.length);
       for (const change of changes) args.push(...change);
     }
     return (await runScript(this.#redis, scripts.write, args)) as Written[];
@@ -83,8 +84,9 @@ export class RedisOutputStore implements OutputStore {
   });
 
   async sweep(retentionMs: number): Promise<boolean> {
-    const recheckMs = Math.min(this.#recheckMs, retentionMs);
-    return (await runScript(this.#redis, scripts.sweep, [this.#keys.prefix, retentionMs, recheckMs])) === 1;
+    const recheckMs = Math.min(RECHECK_MS, this.#taskRetentionMs, retentionMs);
+    const args = [this.#keys.prefix, retentionMs, this.#taskRetentionMs, recheckMs];
+    return (await runScript(this.#redis, scripts.sweep, args)) === 1;
   }
 
   onChange(listener: (topic: string) => void): Promise<Cancel> {
@@ -94,7 +96,8 @@ export class RedisOutputStore implements OutputStore {
 
 /** The changes as write.lua takes them. */
 function toArguments({ channel, attempt }: Write, change: Change): Argument[][] {
-  if ('discard' in change) return [['!', 1, change.discard.join(' '), '', JSON.stringify(change)]];
+  if ('discard' in change)
+    return change.discard.length === 0 ? [] : [['!', 1, change.discard.join(' '), '', JSON.stringify(change)]];
   const { items, segment, step, note, skipped = 0 } = change;
   const json = (some: readonly string[]): string =>
     `{"attempt":${attempt},${step === undefined ? '' : `"step":${JSON.stringify(step)},`}"items":[${some.join()}]}`;
@@ -103,7 +106,8 @@ function toArguments({ channel, attempt }: Write, change: Change): Argument[][] 
 }
 
 function toPage(reply: string): OutputPage | Unreadable {
-  if (reply === 'expired' || reply === 'unknown') return reply;
+  if (reply === 'unknown') return reply;
+  if (reply.startsWith('gone ')) return { goneUntil: Number(reply.slice('gone '.length)) };
   const lines = reply.split('\n');
   const [next, more] = lines[0]!.split(' ');
   const records: OutputRecord[] = [];

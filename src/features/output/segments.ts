@@ -15,6 +15,8 @@ export interface StepRun {
   readonly step?: string | undefined;
   /** Set once its code has returned or thrown. */
   hasEnded?: boolean;
+  /** Set if it has returned, and has chunks that count. */
+  hasChunks?: boolean;
 }
 
 interface Live {
@@ -49,6 +51,7 @@ export class Segments {
   #held: string[] = [];
   #outside: Live | undefined;
   #count = 0;
+  #isWorkflow = false;
 
   constructor(token: number, capability: string, push: (change: Change) => void) {
     this.#token = token;
@@ -56,8 +59,9 @@ export class Segments {
     this.#push = push;
   }
 
-  /** Takes over the segments of earlier attempts. `replays`: the code is known to repeat what it did before. */
-  resume(stored: readonly Segment[], replays: boolean): void {
+  /** Takes over the segments of earlier attempts. The code of a workflow is known to repeat what it did before. */
+  resume(stored: readonly Segment[], isWorkflow: boolean): void {
+    this.#isWorkflow = isWorkflow;
     const all = [...stored].sort(byOrder).map(({ segment, bytes, note = {} }): Live => ({ segment, bytes, note }));
     for (const each of all) {
       this.#live.add(each);
@@ -65,7 +69,7 @@ export class Segments {
       if (each.note.scope !== undefined) this.#byScope.set(each.note.scope, each);
     }
     // With nothing to keep, readers are told now rather than at the first difference.
-    const compares = replays || all.some(({ note }) => note.done);
+    const compares = isWorkflow || all.some(({ note }) => note.done);
     const isExpected = ({ note }: Live): boolean => compares && note.capability === this.#capability;
     this.#expected = all.filter(isExpected);
     this.#discard(all.filter((each) => !each.note.done && !isExpected(each)));
@@ -91,7 +95,38 @@ export class Segments {
   /** The code of a step has returned. */
   finishStep(run: StepRun): void {
     const own = this.#byRun.get(run);
-    if (own !== undefined && this.#live.has(own)) this.#markDone(own);
+    if (own === undefined || !this.#live.has(own)) return;
+    run.hasChunks = true;
+    this.#markDone(own);
+  }
+
+  /** These steps have finished with chunks. If the store has lost any, it is told, once. */
+  expect(scopes: readonly string[]): void {
+    for (const scope of scopes) {
+      if (this.#byScope.get(scope)?.note.done) continue;
+      this.discardStep({ scope });
+      const empty = this.#begin({ scope, done: true });
+      this.#byScope.set(scope, empty);
+      this.#push({ items: [], segment: empty.segment, note: empty.note, isAfterGap: true });
+    }
+  }
+
+  /**
+   * The code of a workflow has reached a step. If it has emitted as many chunks as are stored directly before those of
+   * that step, the stored ones stay even if they differ, as a time would. Their replacements would be out of order.
+   */
+  reach(scope: string): void {
+    if (!this.#isHeldInFull) return;
+    const live = [...this.#live];
+    const next = live[live.indexOf(this.#expected[0]!) + 1];
+    if (next?.note.scope !== scope || !next.note.done) return;
+    this.#expected.shift();
+    this.#held = [];
+  }
+
+  /** Whether the held chunks are as many as those of the first expected segment, but differ from them. */
+  get #isHeldInFull(): boolean {
+    return this.#held.length > 0 && this.#held.length === this.#expected[0]!.note.count;
   }
 
   /** The size of the stored chunks that the code has yet to repeat. They do not count towards the limit twice. */
@@ -100,6 +135,7 @@ export class Segments {
   }
 
   add(json: string, run: StepRun | undefined): void {
+    if (this.#isHeldInFull) this.#diverge(0);
     if (run !== undefined) this.#addToStep(json, run);
     else if (this.#expected.length === 0) this.#addOutside(json);
     else this.#compare(json);
@@ -132,11 +168,15 @@ export class Segments {
    */
   #makeWay(): void {
     if (this.#expected.length === 0) return;
-    const live = [...this.#live];
-    const lastKept = live.findLastIndex(({ note }) => note.scope !== undefined && note.done);
-    const trailing = new Set(live.slice(lastKept + 1));
+    const trailing = this.#trailing();
     const from = this.#expected.findIndex((each) => trailing.has(each));
     if (from !== -1) this.#diverge(from);
+  }
+
+  /** The segments after the last one of a finished step. */
+  #trailing(): Set<Live> {
+    const live = [...this.#live];
+    return new Set(live.slice(live.findLastIndex(({ note }) => note.scope !== undefined && note.done) + 1));
   }
 
   #addOutside(json: string): void {
@@ -152,7 +192,7 @@ export class Segments {
     if (this.#held.reduce(checksum, 0) === crc) {
       this.#expected.shift();
       this.#held = [];
-    } else this.#diverge(0);
+    } else if (!this.#isWorkflow || this.#trailing().has(this.#expected[0]!)) this.#diverge(0);
   }
 
   /** Discards the expected segments from this index on. */

@@ -30,19 +30,31 @@ export interface Items {
   readonly step?: string | undefined;
   /** For log lines: how many lines before these the writer has dropped. All earlier lines are then dropped too. */
   readonly skipped?: number | undefined;
+  /** For chunks: the writer has found that earlier ones were lost. */
+  readonly isAfterGap?: true;
   /** Replaces the note of the segment. */
   readonly note?: SegmentNote | undefined;
 }
+/** An empty `discard` stores no record. */
 export type Change = Items | { readonly discard: readonly string[] };
 
 export interface Write extends Author {
   readonly channel: Channel;
   /** Increases within the attempt and channel, from 1. A batch that is not above the last one is a repeat. */
   readonly batch: number;
+  /**
+   * The batch of this attempt that was stored last, if the writer knows it. If the store has lost that batch of chunks,
+   * the stream has a gap, and readers are refused.
+   */
+  readonly follows?: number | undefined;
   readonly changes: readonly Change[];
   /** For chunks: the limit for the segments that are not discarded, as sizeOf() counts. */
   readonly maxBytes?: number | undefined;
 }
+
+/** The batch that the store must have for the stream to be whole. It never has the batch that is being written. */
+export const followsOf = ({ batch, follows = 0, changes }: Write): number =>
+  changes.some((change) => 'isAfterGap' in change) ? batch : follows;
 
 /** 'stored' is also the response to a repeat. After 'stale' and 'full', nothing was changed. */
 export type Written = 'stored' | 'stale' | 'full';
@@ -93,10 +105,10 @@ export interface OutputPage {
 }
 
 /**
- * Only for chunks. 'expired': some of the requested chunks were deleted. 'unknown': nothing is stored at `after`, so
- * the position is from another stream, or the store has lost data.
+ * Only for chunks. `goneUntil`: some of the requested chunks were deleted or lost, and reading can continue after this
+ * position. 'unknown': nothing is stored at `after`, so it is from another stream, or the store has lost data.
  */
-export type Unreadable = 'expired' | 'unknown';
+export type Unreadable = { readonly goneUntil: number } | 'unknown';
 
 /** A page ends with the record that exceeds either of these. */
 export const PAGE_RECORDS = 128;

@@ -1,9 +1,9 @@
 #!lua flags=allow-oom
 -- Deletes chunks and log lines whose time has come, and schedules the next check of the others.
 --
--- ARGV[2..3]: how long chunks are kept after the end, and the time between two checks, both in ms
+-- ARGV[2..4]: how long chunks and tasks are kept after the end, and the time between two checks, all in ms
 -- Reply: 1 if more may be due | 0
-local RETENTION, RECHECK_MS = tonumber(ARGV[2]), tonumber(ARGV[3])
+local RETENTION, TASK_RETENTION, RECHECK_MS = tonumber(ARGV[2]), tonumber(ARGV[3]), tonumber(ARGV[4])
 local MAX_TASKS, STEP = 250, 100
 local seconds, micros = unpack(redis.call('TIME'))
 local now = seconds * 1000 + math.floor(micros / 1000)
@@ -29,14 +29,7 @@ local function delete_records(channel, id, root)
     local last, count = delete_oldest(channel, id, root, STEP)
     if not last then return true end
     records_left = records_left - count
-    if channel == 'chunks' then
-      redis.call('HSET', state_key(channel, id), OUTPUT.expired, last)
-      local of_root = state_key(channel, root)
-      if tonumber(last) > (tonumber(redis.call('HGET', of_root, OUTPUT.tree_expired)) or 0) then
-        redis.call('HSET', of_root, OUTPUT.tree_expired, last)
-        redis.call('ZADD', DUE, 'NX', digits(now + RECHECK_MS), channel .. ' ' .. root)
-      end
-    end
+    if channel == 'chunks' then mark_gone(id, root, last, digits(now + RECHECK_MS)) end
   end
   return false
 end
@@ -53,7 +46,14 @@ for _, member in ipairs(due) do
   end
   if expires <= now and not delete_records(channel, id, root) then return 1 end
   if task.state or run_or_task(id) then
-    redis.call('ZADD', DUE, digits(math.min(expires > now and expires or math.huge, now + RECHECK_MS)), member)
+    local check_at = now + RECHECK_MS
+    if channel == 'chunks' and expires > now then
+      check_at = math.min(expires, check_at)
+    elseif task.finished_at then
+      -- Most output belongs to finished tasks, and stays as long as they do.
+      check_at = math.max(check_at, task.finished_at + TASK_RETENTION)
+    end
+    redis.call('ZADD', DUE, digits(check_at), member)
   else
     redis.call('UNLINK', key)
     redis.call('ZREM', DUE, member)

@@ -1,7 +1,7 @@
 -- Applies batches of chunks or log lines, and notifies readers.
 --
 -- ARGV[2..3]: the log lines kept per task, and the multiple of the limit that includes discarded chunks
--- Then for each batch: channel, id, token, batch number, limit in bytes | '', number of changes
+-- Then for each batch: channel, id, token, batch number, the batch that it follows | 0, limit in bytes | '', number of changes
 -- Then for each of its changes:
 --   segment | '-' for a log line | '!' for a discard
 --   number of items
@@ -10,7 +10,7 @@
 --   JSON of the record
 -- Reply: 'stored', 'stale' or 'full' for each batch
 local MAX_LINES, DISCARDED_FACTOR = tonumber(ARGV[2]), tonumber(ARGV[3])
-local HEADER, CHANGE = 6, 5
+local HEADER, CHANGE = 7, 5
 local POSITION = PREFIX .. ':once:#position'
 local seconds, micros = unpack(redis.call('TIME'))
 local now_us = seconds * 1000000 + micros
@@ -39,7 +39,7 @@ local function measure(key, from, to, is_new)
   return added, freed, sizes
 end
 
-local function write(from, to, channel, id, token, batch, max)
+local function write(from, to, channel, id, token, batch, follows, max)
   local task = HMGET(task_key(id), TASK.state, TASK.token, TASK.submitted_at, TASK.root)
   if task.token ~= token then return 'stale' end
   local root = task.root or run_of(id)
@@ -47,7 +47,8 @@ local function write(from, to, channel, id, token, batch, max)
   local output = HMGET(key, OUTPUT.born, OUTPUT.token, OUTPUT.batch, OUTPUT.live, OUTPUT.total)
   local is_new = output.born ~= task.submitted_at
   if is_new then output = {} end
-  if output.token == token and tonumber(batch) <= tonumber(output.batch) then return 'stored' end
+  local last_batch = output.token == token and tonumber(output.batch) or 0
+  if tonumber(batch) <= last_batch then return 'stored' end
   local is_chunks = channel == 'chunks'
   if is_chunks and task.state ~= 'running' then return 'stale' end
   local added, freed, sizes = measure(key, from, to, is_new)
@@ -56,12 +57,18 @@ local function write(from, to, channel, id, token, batch, max)
 
   if is_new then
     -- Records of a deleted task with this id stay until the sweep. Readers skip them by their time.
+    local tree_expired = redis.call('HGET', key, OUTPUT.tree_expired)
     redis.call('UNLINK', key)
+    if tree_expired then redis.call('HSET', key, OUTPUT.tree_expired, tree_expired) end
     redis.call('HSET', key, OUTPUT.born, task.submitted_at, OUTPUT.root, root)
     redis.call('ZADD', DUE, NOW, channel .. ' ' .. id)
     if is_chunks then redis.call('HSET', task_key(id), TASK.emitted, 1) end
   end
   position = math.max(position, task.submitted_at * 1000)
+  if is_chunks and follows > last_batch then
+    position = position + 1
+    mark_gone(id, root, digits(position), NOW)
+  end
   local fields = { OUTPUT.token, token, OUTPUT.batch, batch }
   local function set(field, value)
     fields[#fields + 1] = field
@@ -99,10 +106,10 @@ end
 
 local replies, at = {}, 4
 while at <= #ARGV do
-  local channel, id, token, batch, max, changes = unpack(ARGV, at, at + HEADER - 1)
+  local channel, id, token, batch, follows, max, changes = unpack(ARGV, at, at + HEADER - 1)
   local from = at + HEADER
   at = from + changes * CHANGE
-  replies[#replies + 1] = write(from, at - 1, channel, id, token, batch, tonumber(max))
+  replies[#replies + 1] = write(from, at - 1, channel, id, token, batch, tonumber(follows), tonumber(max))
 end
 if #topics > 0 then
   redis.call('SET', POSITION, digits(position))

@@ -50,7 +50,7 @@ export class OutputWriter {
     return new Appender(
       channel,
       (changes) => {
-        const write = { channel, id, token, attempt, batch: ++batches, changes, maxBytes };
+        const write = { channel, id, token, attempt, follows: batches, batch: ++batches, changes, maxBytes };
         return untilStored(retrying, () => store.write(write));
       },
       (appender) => this.#schedule(appender),

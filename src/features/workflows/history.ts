@@ -41,6 +41,8 @@ export interface StepEntry extends EncodedValue {
   readonly thrown?: EncodedValue;
   /** It took effect, and the workflow can undo it. */
   readonly undo?: true;
+  /** Its code emitted chunks, which were stored before this entry. */
+  readonly emitted?: true;
   /** Replaces a large `output` in the store. An attempt loads it before it adds the entry to its Progress. */
   readonly output_blob?: ValueRef;
   /** The state after it, if it changed. */

@@ -1,11 +1,12 @@
 // Task logs from handler to reader: the SDK, HTTP, the CLI and HTTP agents, in memory and on real servers.
 import { once } from 'node:events';
 import { agent, applyEntries, type Client, type Context, capability, connect, type LogOptions } from 'muster';
+import { freePorts } from '../../../src/local/ports.js';
 import { environmentOf, json, muster } from '../../cli/terminal.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { HttpAgent } from '../../support/http-agent.js';
-import { type World, world } from '../../support/world.js';
+import { step, type World, world } from '../../support/world.js';
 
 const SECRET = 'whole-secret-of-this-process';
 const settings = { MUSTER_LOG_LEVEL: 'silent', MUSTER_CALLBACK_SECRET: SECRET, MUSTER_DRAIN_MS: 0 } as const;
@@ -180,5 +181,22 @@ it('prints the log, and its end in the explanation of a failure', async () => {
     expect(out).toContain(followed.out);
   }
 });
+
+it('follows the log of a task across a killed agent, without RabbitMQ', async () => {
+  const options = { can: ['doomed'] };
+  const ann = await fleet.spawnAgent('doomed-ann', options);
+  const { id } = await fleet.client.submit('doomed', step({ logs: 'working', untilStopped: true }));
+  const environment = { ...environmentOf(fleet), AMQP_URL: `amqp://127.0.0.1:${(await freePorts([undefined]))[0]}` };
+  const following = muster(['task', 'logs', id, '--follow'], environment);
+  await eventually(
+    () => all(fleet.client.logs(id)),
+    ({ length }) => length > 0,
+  );
+  await ann.kill();
+  await fleet.join('doomed-bob', [capability('doomed').handle((_, { log }) => log.info('working'))]);
+  const { code, out } = await following;
+  expect([code, out.match(/working/g)]).toEqual([0, ['working', 'working']]);
+  expect((await all(fleet.client.logs(id))).map(({ agent }) => agent)).toEqual(['doomed-ann', 'doomed-bob']);
+}, 90_000);
 
 const isOf = (id: string) => (letter: { task?: string }) => letter.task === id;

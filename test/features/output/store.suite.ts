@@ -57,12 +57,13 @@ export function testOutputStore(open: () => Promise<OutputWorld>): void {
     const all = [];
     for (let after = over.after ?? 0; ; ) {
       const read = await page(id, { ...over, after });
-      if (typeof read === 'string') throw new Error(read);
+      if (read === 'unknown' || 'goneUntil' in read) throw new Error(JSON.stringify(read));
       all.push(...read.records);
       if (!read.more) return all;
       after = read.next;
     }
   }
+  const isGone = async (id: string, over?: Partial<ReadQuery>) => 'goneUntil' in Object(await page(id, over));
   const values = async (id: string, over: Partial<ReadQuery> = {}) =>
     (await records(id, over)).flatMap((record) => ('items' in record ? record.items : []));
   /** Sweeps until `read` gives the expected value, since output is due only after a few ms. */
@@ -206,13 +207,25 @@ export function testOutputStore(open: () => Promise<OutputWorld>): void {
     await settle(alone, COMPLETE);
     await w.output.sweep(HOUR);
     expect(await values('alone')).toEqual([1, 2]);
-    await sweptUntil(1, () => page('alone'), 'expired');
+    await sweptUntil(1, () => isGone('alone'), true);
     expect(await values('a')).toEqual([1, 2]);
     await settle(r, COMPLETE);
-    await sweptUntil(1, () => page('a'), 'expired');
-    expect([await page('r', { root: 'r' }), await page('a', { after: last - 1 })]).toEqual(['expired', 'expired']);
+    await sweptUntil(1, () => isGone('a'), true);
+    expect([await isGone('r', { root: 'r' }), await isGone('a', { after: last - 1 })]).toEqual([true, true]);
     expect([await values('a', { after: last }), await values('r')]).toEqual([[], []]);
     expect([await values('dead'), await values('a', { channel: 'logs' })]).toEqual([[1, 2], ['line']]);
+  });
+
+  it('refuses the readers before a lost batch, and lets them continue after it', async () => {
+    const [r, a] = [await start('r'), await start('a', 'r')];
+    await write(a, [items('s', 1)], { batch: 1, follows: 0 });
+    await write(a, [{ discard: [] }], { batch: 2, follows: 1 });
+    expect(await records('a')).toHaveLength(1);
+    for (const _ of [1, 2]) await write(a, [items('s', 4)], { batch: 4, follows: 3 });
+    await write(r, [items('s', 5)]);
+    const { goneUntil: after } = (await page('a')) as { goneUntil: number };
+    expect(await page('r', { root: 'r' })).toEqual({ goneUntil: after });
+    expect([await values('a', { after }), await values('r', { root: 'r', after })]).toEqual([[4], [4, 5]]);
   });
 
   it('leaves nothing once the tasks are deleted', async () => {

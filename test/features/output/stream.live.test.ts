@@ -39,6 +39,43 @@ it('gives readers in other processes the exact chunks of many tasks', async () =
     expect(chunksOf(entries)).toEqual(numbers);
 });
 
+/** Redis loses the chunks of a task, while its attempt and history remain. */
+async function loseChunks(id: string): Promise<void> {
+  await w.redis.del(await w.redis.keys(`*:once:#*:chunks:${id}`));
+}
+
+/** The entries after the cursor that OUTPUT_GONE names. */
+async function afterGap(id: string): Promise<unknown[]> {
+  const error = await entriesOf(w.client, id).catch((error) => error);
+  expect(error).toMatchObject({ code: 'OUTPUT_GONE' });
+  return outline(await entriesOf(w.client, id, { after: /cursor '(.*)'/.exec(error.message)![1] }));
+}
+
+it.each([[['rest']], [[]]])('tells readers that Redis lost chunks of an attempt that then emits %j', async (rest) => {
+  const work = capability('work').handle(async (_, { id, emit, once }) => {
+    await once('first', () => emit('lost'));
+    await loseChunks(id);
+    for (const chunk of rest) await emit(chunk);
+  });
+  await w.join('ann', work);
+  const task = await w.client.submit('work');
+  await w.client.result(task);
+  expect(await afterGap(task.id)).toEqual([...rest, 'END']);
+});
+
+it('tells readers once that Redis lost the chunks of a finished step', async () => {
+  const flow = workflow('work', async (_, { step, context: { id, emit, attempt } }) => {
+    await step('one', () => emit('lost'));
+    if (attempt === 1) await loseChunks(id);
+    else await step('two', () => emit('rest'));
+    if (attempt < 3) throw new Error('try again');
+  });
+  await w.join('ann', flow);
+  const task = await w.client.submit('work', {}, { retry: { base_ms: 1, cap_ms: 1 } });
+  await w.client.result(task);
+  expect(await afterGap(task.id)).toEqual(['rest', 'END']);
+});
+
 it('continues the stream when a dead letter is replayed', async () => {
   let isFixed = false;
   const flow = workflow('work', async (_, { step, context: { emit } }) => {

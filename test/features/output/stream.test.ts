@@ -187,6 +187,29 @@ describe('a workflow', () => {
     expect(chunksOf(entries)).toEqual(['b1', 'b2', 'a1', 'a2']);
   });
 
+  it('keeps the order if its code emits the time between steps', async () => {
+    const flow = workflow('flow', async (_, { step, sleep, context: { emit, once } }) => {
+      for (const n of [1, 2]) {
+        await emit(`part ${n} at ${w.clock.now()}`);
+        await (n === 1 ? step : once)(`text ${n}`, () => emit(`text ${n}`));
+        await sleep(`nap ${n}`, 60_000);
+      }
+    });
+    const [one, two] = ['part 1', 'part 2'].map((text) => expect.stringContaining(text));
+    expect(outline(await follow(flow))).toEqual([one, 'text 1', two, 'text 2', 'END']);
+  });
+
+  it.each([[['x']], [['x', 'y', 'z']]])('loses no chunk if a replay emits %j before a step', async (second) => {
+    const flow = workflow('flow', async (_, { step, sleep, context: { emit, attempt } }) => {
+      for (const chunk of attempt === 1 ? ['a', 'b'] : second) await emit(chunk);
+      await step('one', () => emit('one'));
+      await emit('c');
+      await step('two', () => emit('two'));
+      await sleep('nap', 60_000);
+    });
+    expect(chunksOf(await follow(flow)).sort()).toEqual(['c', 'one', 'two', ...second]);
+  });
+
   it('does not emit again while compensation replays its code', async () => {
     const task = await submit(
       workflow('flow', async (_, { step, context: { emit } }) => {

@@ -192,9 +192,10 @@ it('dead letters of all partitions are listed in one order, and replayed togethe
   expect(await Promise.all(ids.map((id) => w.client.result(id)))).toEqual(ids.map(() => 'mended'));
 });
 
-it('streams a tree that spans partitions', async () => {
-  const top = capability('top').handle(async (_, { id, emit, once, client }) => {
+it('streams the chunks and log lines of a tree that spans partitions', async () => {
+  const top = capability('top').handle(async (_, { id, emit, once, client, log }) => {
     await once('first', () => emit('top'));
+    log.info('top');
     // A run with an id of its own is in partition 0.
     await client.runOutcome(
       await client.run({ id: `of-${id.slice(0, 20)}`, tasks: [{ key: 'a', capability: 'leaf' }] }),
@@ -202,10 +203,18 @@ it('streams a tree that spans partitions', async () => {
     await emit('top again');
     return null;
   });
-  await w.join('ann', [top, capability('leaf').handle((_, { emit }) => emit('leaf').then(() => null))]);
+  const leaf = capability('leaf').handle((_, { emit, log }) => emit('leaf').then(() => log.info('leaf')));
+  await w.join('ann', [top, leaf]);
   const id = (await everywhere('top', {})).find((each) => partitionOf(each) === 2);
   expect(outline(await entriesWithCuts(w.client, id, { tree: true }))).toEqual(['top', 'leaf', 'top again', 'END']);
   expect(outline(await entriesWithCuts(w.client, id))).toEqual(['top', 'top again', 'END']);
+  const logs = async (...words: string[]): Promise<{ message: string; cursor: string }[]> => {
+    const { out } = await muster(['task', 'logs', id!, '--tree', '--json', ...words], environmentOf(w));
+    return JSON.parse(`[${out.trim().split('\n')}]`);
+  };
+  const lines = await logs('--follow');
+  expect(lines.map(({ message }) => message).sort()).toEqual(['leaf', 'top']);
+  expect(await logs('--after', lines[0]!.cursor)).toEqual([lines[1]]);
 });
 
 it('new partitions are used once all agents know them', async () => {

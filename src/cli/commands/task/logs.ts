@@ -1,12 +1,14 @@
 // `muster task logs`: prints the log lines of a task or tree.
+import { systemClock } from '../../../base/time/clock.js';
 import { logLevel } from '../../../features/output/logs/contract.js';
-import { isRun } from '../../../operations/tasks.js';
+import { readLogs } from '../../../features/output/logs/read.js';
+import { polledSource } from '../../../features/output/polled.js';
 import { readAs, readTaskId } from '../../input/option-values.js';
 import { logFormatter } from '../../output/log-lines.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { withClient } from '../../runtime/connections.js';
+import { withStores } from '../../runtime/connections.js';
 
 export async function taskLogs(
   output: Output,
@@ -15,12 +17,13 @@ export async function taskLogs(
 ): Promise<number> {
   const id = readTaskId(word ?? '');
   const level = readAs(logLevel, text(options, 'level') ?? 'debug', '--level');
-  return withClient(async (client) => {
-    const tree = options.tree === true || (await isRun(client, id));
+  return withStores(async (stores) => {
+    // An id that is not a task's may be a run's.
+    const tree = options.tree === true || (await stores.tasks.findTreeTasks([id])).length === 0;
     const format = logFormatter(tree);
     let isEmpty = true;
-    const lines = client.logs(id, { tree, level, follow: options.follow === true, after: text(options, 'after') });
-    for await (const line of lines) {
+    const query = { tree, level, follow: options.follow === true, after: text(options, 'after') };
+    for await (const line of readLogs(polledSource(stores, systemClock), id, query)) {
       output.item(line, () => format(line));
       isEmpty = false;
     }

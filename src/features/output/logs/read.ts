@@ -2,10 +2,9 @@
 import { partitionOf } from '../../../base/partitions.js';
 import { isoTime, sleep } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { Instance } from '../../instance.js';
 import type { Stores } from '../../stores.js';
 import type { EndEntry } from '../contract.js';
-import { type OutputItem, readOutput } from '../reader.js';
+import { type OutputItem, type OutputSource, readOutput } from '../reader.js';
 import { toCursor } from '../rules.js';
 import { type LogLine, type LogOptions, logLevel } from './contract.js';
 import { isAtLeast, type StoredLine } from './rules.js';
@@ -17,7 +16,7 @@ const LAST_LINES = 10;
 
 /** Yields lines, and then the end if the task or tree has ended. Rejects like readOutput(). */
 export async function* readLogEntries(
-  instance: Instance,
+  instance: OutputSource,
   id: string,
   { level, follow = false, ...options }: LogOptions,
 ): AsyncGenerator<LogLine | EndEntry, void> {
@@ -40,7 +39,7 @@ export async function* readLogEntries(
   }
 }
 
-export async function* readLogs(instance: Instance, id: string, options: LogOptions): AsyncGenerator<LogLine, void> {
+export async function* readLogs(instance: OutputSource, id: string, options: LogOptions): AsyncGenerator<LogLine, void> {
   for await (const entry of readLogEntries(instance, id, options)) if (entry.type === 'line') yield entry;
 }
 
@@ -56,7 +55,7 @@ export async function logsOfFailure(
   let logs: LogLine[] = [];
   for (let after = 0, more = true; more; ) {
     const page = await output.read({ ...query, after });
-    if (typeof page === 'string') break;
+    if (page === 'unknown' || 'goneUntil' in page) break;
     for (const record of page.records) {
       if (!('items' in record)) continue;
       const cursor = toCursor([...Array<number>(partition).fill(0), record.last]);
