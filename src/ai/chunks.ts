@@ -3,8 +3,8 @@ import type { Context } from '../agent/attempt/context.js';
 import { errorMessage } from '../base/errors/record.js';
 import { redactText } from '../base/telemetry/redact.js';
 import { MAX_CHUNK_BYTES } from '../features/output/contract.js';
-import { parsedInput } from './conversations.js';
-import type { Part, ToolCallPart } from './protocol.js';
+import { parsedInput, type Turn } from './conversations.js';
+import type { Message, Part, ToolCallPart } from './protocol.js';
 import type { Steps } from './steps.js';
 
 /** JSON takes at most 6 bytes for a UTF-16 code unit. */
@@ -83,6 +83,24 @@ export const toolError = (toolCallId: string, error: unknown): Part => ({
   toolCallId,
   errorText: redactText(errorMessage(error)).slice(0, MAX_DELTA),
 });
+
+/**
+ * Emits the errors with which the SDK has answered tool calls in `prompt`. A chat cannot send its next message while a
+ * call has no result.
+ */
+export async function reportSkipped(
+  steps: Steps,
+  skipped: NonNullable<Turn['skipped']>,
+  prompt: readonly Message[],
+): Promise<void> {
+  const results = prompt.at(-1)!.content as readonly Part[];
+  for (const { call, position, streamId } of skipped) {
+    const { type, value } = Object(results.find(({ toolCallId }) => toolCallId === call.toolCallId)?.output);
+    if (streamId === undefined || type !== 'error-text') continue;
+    const emit = () => new Chunks(steps.context).emit(toolError(streamId, value));
+    await steps.code(`report ${position}`, emit).catch(steps.abort);
+  }
+}
 
 /** Converts a part of a model's stream. Undefined if readers do not get it. */
 function chunkOf(part: Part, position: string): Part | undefined {

@@ -31,6 +31,8 @@ export interface Turn {
   readonly conversation: string;
   readonly round: number;
   readonly prompt: PromptDigests;
+  /** The calls of the previous answer that the SDK has answered itself, for example because their input was invalid. */
+  readonly skipped?: readonly (Requested & { readonly call: ToolCallPart })[];
 }
 
 export const positionOf = ({ conversation, round }: Turn): string =>
@@ -144,9 +146,9 @@ export class Conversations {
     );
     if (open === undefined) return undefined;
     this.#open.delete(open);
-    // The SDK has not executed these, for example because their input was invalid.
-    for (const each of this.#requested) if (open.calls.includes(each.call)) this.#requested.delete(each);
-    return open.turn;
+    const skipped = [...this.#requested].filter(({ call }) => open.calls.includes(call));
+    for (const each of skipped) this.#requested.delete(each);
+    return { ...open.turn, skipped };
   }
 
   async #first(series: Series, digests: PromptDigests, identity: Identity): Promise<string> {

@@ -10,7 +10,7 @@ import { validate } from '../base/validation/validate.js';
 import { ModelCallFailed } from '../features/models/errors.js';
 import { collect, generate, partsOf } from './answer.js';
 import { CALL_OPTIONS, type CallOptions, type CallResult, callModel, type Models, modelsOf } from './call.js';
-import { AnswerChunks, streamIdOf } from './chunks.js';
+import { AnswerChunks, reportSkipped, streamIdOf } from './chunks.js';
 import { isControlError, isMusterError } from './control.js';
 import { type Conversations, modelStep, type PromptDigests, positionOf } from './conversations.js';
 import { fromExact, toExact } from './exact.js';
@@ -76,6 +76,7 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
   async function call(request: ModelRequest, isStreamed: boolean): Promise<Answer> {
     const { prompt, abortSignal } = request;
     const turn = await conversations.turnOf(prompt, options);
+    if (turn.skipped?.length) await reportSkipped(steps, turn.skipped, prompt);
     const position = positionOf(turn);
     const emits = context.kind === 'task' && (options.emit ?? isStreamed);
     const act = async (): Promise<ModelRecord> => {

@@ -155,8 +155,7 @@ export function gapText({ reason, from, to }: FeedGap): string {
  */
 export function sseStream(live: LiveEvents, place: FeedPlace, select: FeedSelector, signal: AbortSignal): Readable {
   const { clock } = live;
-  async function* texts(closed: AbortSignal): AsyncGenerator<string> {
-    const ended = AbortSignal.any([signal, closed]);
+  async function* texts(ended: AbortSignal): AsyncGenerator<string> {
     let lastAt = clock.monotonic();
     let after = place.after;
     // Start with an id, so that a browser that disconnects before the first event resumes from here. Omit it if a gap
@@ -176,7 +175,7 @@ export function sseStream(live: LiveEvents, place: FeedPlace, select: FeedSelect
       ? `event: ${ENDED}\ndata: ${endedText(signal.reason, after)}\n\n`
       : `: the API is stopping; resume after ${after}\n\n`;
   }
-  return sseBody(clock, texts, { keepAlive: false });
+  return sseBody(clock, texts, { signal, keepAlive: false });
 }
 
 function endedText(error: MusterError, after: string): string {

@@ -20,6 +20,6 @@ export function sseResponse(
   events: (signal: AbortSignal) => AsyncIterable<string>,
 ): RouteResponse {
   const allowed = live.admit(operation, { principal, credentials: { headers, address } }, signal);
-  const body = sseBody(live.clock, (closed) => events(AbortSignal.any([allowed, closed])));
+  const body = sseBody(live.clock, events, { signal: allowed });
   return { status: 200, headers: UNBUFFERED, body };
 }

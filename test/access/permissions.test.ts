@@ -78,7 +78,8 @@ describe('within its permissions', () => {
     await locked.startManager();
     const work = capability('work').handle(async (input, context) => {
       const { attempt, kind } = context;
-      const { fail, child, vote, thread, lock } = input as {
+      const { fail, child, vote, thread, lock, emit } = input as {
+        emit?: string;
         fail?: number;
         child?: boolean;
         vote?: string;
@@ -90,6 +91,7 @@ describe('within its permissions', () => {
       if (thread !== undefined) await context.client.threads.send(thread, 'Voted.');
       if (fail !== undefined && attempt <= fail) throw new Error(`attempt ${attempt} was to fail`);
       if (child === true) await context.client.submit('review', {});
+      if (emit !== undefined) await context.emit(emit);
       return `${kind} ${attempt}`;
     });
     await locked.w.join('ann', [work, capability('review').handle(() => 'fine')], {}, locked.settings('agent.ann'));
@@ -167,6 +169,12 @@ describe('within its permissions', () => {
     expect(await graphs.find('talk', '')).toMatchObject({ values: { 'a 1': '7' }, writes: [{ text: 'y' }] });
     expect([await graphs.list('talk', { limit: 1 }), await graphs.threads(0, 1)]).toEqual([[name], ['talk']]);
     await graphs.delete('talk');
+  });
+
+  it('it emits chunks, and its client serves them and creates a stream token', async () => {
+    const task = await client.submit('work', { emit: 'hello' });
+    expect(await (await client.streamResponse(task, { tree: true })).text()).toMatch(/"hello".*"completed"/s);
+    expect(await client.streamToken(task)).toMatch(/^mss_/);
   });
 
   it('it caches the answers of models, and reads the pause of their limit', async () => {

@@ -243,6 +243,29 @@ describe('a stream token', () => {
     );
   });
 
+  it('does not open a later task with the same id', async () => {
+    const brief = await world({ settings: { MUSTER_RETENTION_MS: '1000' } });
+    await brief.manager();
+    await brief.join('bob', [capability('say').handle((text, { emit }) => emit(text))]);
+    const server = await serving(brief.client);
+    try {
+      const submit = async (text: string) => (await brief.client.submit('say', text, { idempotencyKey: 'k' })).id;
+      const id = await submit('first');
+      const old = await brief.client.streamToken(id);
+      await eventually(
+        () => brief.client.task(id),
+        (task) => task === undefined,
+      );
+      expect(await submit('second')).toBe(id);
+      const token = await brief.client.streamToken(id);
+      expect(textOf(entriesIn((await server.ask(`GET ${pathOf(id)}`, bearer(token))).text))).toBe('second');
+      expect((await server.ask(`GET ${pathOf(id)}`, bearer(old))).body.code).toBe('FORBIDDEN');
+    } finally {
+      await server.stop();
+      await brief.close();
+    }
+  });
+
   it('ends its stream when it expires, and is then deleted', async () => {
     const id = await say([null]);
     const stored = async () => (await fleet.redis.keys(keysFor(fleet.prefix).streamToken('*'))).sort();

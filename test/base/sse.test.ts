@@ -40,3 +40,17 @@ it('stops pulling for a client that does not read, and disconnects it after a mi
   clock.advance(KEEPALIVE_MS);
   expect(body.destroyed).toBe(true);
 });
+
+it('disconnects such a client within seconds once the stream must end', async () => {
+  const clock = new ManualClock();
+  const stopping = new AbortController();
+  async function* endless() {
+    for (;;) yield 'x'.repeat(16_384);
+  }
+  const body = sseBody(clock, endless, { signal: stopping.signal });
+  body.read();
+  await turn();
+  stopping.abort();
+  for (let i = 0; i < 2; i++) clock.advance(2000);
+  expect([body.destroyed, clock.waiting]).toEqual([true, 0]);
+});

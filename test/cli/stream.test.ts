@@ -1,5 +1,5 @@
 // `muster task stream` and `muster submit --stream`.
-import { capability } from '../../src/index.js';
+import { capability, workflow } from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
 import { type World, world } from '../support/world.js';
 import { environmentOf, muster, start } from './terminal.js';
@@ -21,7 +21,12 @@ beforeAll(async () => {
       throw new Error('it broke');
     },
   );
-  await fleet.join('ann', [say, stumble]);
+  const parent = workflow('parent', async (_, flow) => {
+    await flow.step('before', () => flow.context.emit('before'));
+    await flow.task('child', 'say', ['be', 'low']);
+    await flow.context.emit('after');
+  });
+  await fleet.join('ann', [say, stumble, parent]);
 });
 afterAll(() => fleet.close());
 
@@ -60,6 +65,13 @@ it('prints one JSON document per line, and resumes after a cursor', async () => 
     out: 'b\n',
     err: '',
   });
+});
+
+it('prints a tree, and names the task whenever it changes', async () => {
+  const { id } = await fleet.client.submit('parent');
+  const { code, out, err } = await run('task', 'stream', id, '--tree');
+  const [child] = await fleet.client.tasks({ parent: id });
+  expect([code, out, err]).toEqual([0, 'before\nbelow\nafter\n', `[${child!.id}]\n[${id}]\n`]);
 });
 
 it('reports a reset, and exits with 1 if the task fails', async () => {

@@ -151,6 +151,25 @@ it.each<[string, () => Graph]>([
     },
   ],
   [
+    'a node is retried after once() has called a model',
+    () => {
+      const [failsWithin, failsAfter] = [failsFirst(), failsFirst()];
+      return sequence({
+        async write(_, runtime) {
+          await contextOf(runtime)!.once('draft', says('ab', failsWithin));
+          await says('c', failsAfter)();
+        },
+      });
+    },
+  ],
+  [
+    'a node continues after once() has failed',
+    () =>
+      sequence({
+        write: (_, runtime) => contextOf(runtime)!.once('draft', says('wrong', failsFirst())).catch(says('abc')),
+      }),
+  ],
+  [
     'a model breaks off and another takes over',
     () => {
       class Broken extends FakeListChatModel {

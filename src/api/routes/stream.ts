@@ -27,6 +27,11 @@ export const streamTask = route({
     format: streamFormat.meta({
       description: "`ai-sdk`: the AI SDK's UI message stream, which always starts at the beginning.",
     }),
+    continues: z
+      .string()
+      .min(1)
+      .optional()
+      .meta({ description: 'For `ai-sdk`: the id of the assistant message that the task continues.' }),
     token: z
       .string()
       .optional()
@@ -40,9 +45,9 @@ export const streamTask = route({
   errors: ['TASK_NOT_FOUND', 'OUTPUT_GONE', 'OVERLOADED'],
   async handle(call) {
     const { client, principal, params, query } = call;
-    const { format, tree = false } = query;
+    const { format, continues, tree = false } = query;
     await requireScope(call, params.task_id, tree);
-    const request = { format, tree, after: resumeAfter(call, query.after), view: viewOf(principal) };
+    const request = { format, continues, tree, after: resumeAfter(call, query.after), view: viewOf(principal) };
     const opened = await openStream(client.instance, params.task_id, request);
     if (opened === undefined) return { status: 204 };
     const response = sseResponse(call, 'streamTask', opened.events);

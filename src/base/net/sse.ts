@@ -1,23 +1,33 @@
 // The body of a server-sent events response, with backpressure, keep-alives and a timeout for stalled clients.
 import { Readable } from 'node:stream';
+import { onAbort } from '../async/on-abort.js';
 import type { Clock } from '../time/clock.js';
 
 /** Some proxies close connections after a minute of silence. */
 export const KEEPALIVE_MS = 15_000;
 /** A client that has read nothing for this long is disconnected. */
 const STALLED_MS = 60_000;
+/** The same once the stream must end, so that such a client does not delay a shutdown. */
+const ENDING_MS = 2000;
 
 export const SSE_TYPE = 'text/event-stream';
 /** Otherwise nginx buffers the response, and events arrive late. */
 export const UNBUFFERED = { 'x-accel-buffering': 'no' } as const;
 
-/** Yields whole events, and no empty string. Must return when `closed` aborts. */
-export type SseSource = (closed: AbortSignal) => AsyncIterable<string>;
+/** Yields whole events, and no empty string. Must return when `ended` aborts. */
+export type SseSource = (ended: AbortSignal) => AsyncIterable<string>;
 
-/** Pulls from `source` only as fast as the client reads. `keepAlive: false`: the source sends its own keep-alives. */
-export function sseBody(clock: Clock, source: SseSource, { keepAlive = true } = {}): Readable {
+export interface SseOptions {
+  /** Ends the stream. The source may still send its last events. */
+  readonly signal?: AbortSignal | undefined;
+  /** false: the source sends its own keep-alives. */
+  readonly keepAlive?: boolean;
+}
+
+/** Pulls from `source` only as fast as the client reads. */
+export function sseBody(clock: Clock, source: SseSource, { signal, keepAlive = true }: SseOptions = {}): Readable {
   const closed = new AbortController();
-  const texts = source(closed.signal)[Symbol.asyncIterator]();
+  const texts = source(signal ? AbortSignal.any([signal, closed.signal]) : closed.signal)[Symbol.asyncIterator]();
   let isPulling = false;
   let pushedAt = clock.monotonic();
   let cancel = (): void => undefined;
@@ -37,6 +47,7 @@ export function sseBody(clock: Clock, source: SseSource, { keepAlive = true } = 
       );
     },
     destroy(error, done) {
+      offAbort();
       cancel();
       closed.abort();
       Promise.resolve(texts.return?.()).then(() => done(error), done);
@@ -44,14 +55,19 @@ export function sseBody(clock: Clock, source: SseSource, { keepAlive = true } = 
   });
   const check = (): void => {
     const idleMs = clock.monotonic() - pushedAt;
-    if (!isPulling && idleMs > STALLED_MS) return void body.destroy();
+    if (!isPulling && idleMs > (signal?.aborted ? ENDING_MS : STALLED_MS)) return void body.destroy();
     if (isPulling && keepAlive) {
       pushedAt = clock.monotonic();
       body.push(': keep-alive\n\n');
     }
-    cancel = clock.after(KEEPALIVE_MS, check, 'poll');
+    schedule();
   };
-  cancel = clock.after(KEEPALIVE_MS, check, 'poll');
+  const schedule = (): void => {
+    cancel();
+    cancel = clock.after(signal?.aborted ? ENDING_MS : KEEPALIVE_MS, check, 'poll');
+  };
+  const offAbort = onAbort(signal, schedule);
+  schedule();
   return body;
 }
 

@@ -1,7 +1,9 @@
 // Prints the entries of a stream. Text goes to stdout as it arrives, and everything about it to stderr.
+import type { Clock } from '../../base/time/clock.js';
 import type { ChunkEntry, StreamEntry } from '../../features/output/contract.js';
 import { isUiChunk } from '../../features/output/web/ui-message.js';
 import { type Output, paintErr, printable, printableJson, write } from './output.js';
+import { Untangler } from './untangler.js';
 
 export class StreamPrinter {
   readonly #output: Output;
@@ -9,13 +11,16 @@ export class StreamPrinter {
   readonly #printed = new Set<string>();
   /** Whether an earlier command printed the beginning. */
   readonly #isResumed: boolean;
+  readonly #untangler: Untangler;
   #task: string;
   #isInLine = false;
 
-  constructor(output: Output, task: string, isResumed = false) {
+  constructor(output: Output, clock: Clock, task: string, isResumed = false) {
     this.#output = output;
     this.#task = task;
     this.#isResumed = isResumed;
+    const lines = { isInLine: () => this.#isInLine, endLine: () => this.#endLine(), print: this.#chunk.bind(this) };
+    this.#untangler = new Untangler(lines, clock, task);
   }
 
   get hasPrinted(): boolean {
@@ -24,19 +29,30 @@ export class StreamPrinter {
 
   print(entry: StreamEntry): void {
     if (this.#output.json) this.#output.item(entry, () => '');
-    else if (entry.type === 'chunk') this.#chunk(entry);
-    else if (entry.type === 'end') this.endLine();
-    else if (entry.discard.filter((segment) => this.#printed.delete(segment)).length > 0 || this.#isResumed)
+    else if (entry.type === 'chunk') this.#untangler.add(entry);
+    else if (entry.type === 'end') this.finish();
+    else this.#reset(entry.discard);
+  }
+
+  /** Prints what is held back, and ends the line. */
+  finish(): void {
+    this.#untangler.flush();
+    this.#endLine();
+  }
+
+  #reset(segments: readonly string[]): void {
+    this.#untangler.discard(segments);
+    if (segments.filter((segment) => this.#printed.delete(segment)).length > 0 || this.#isResumed)
       this.#note('[output above was discarded, because the code that emitted it failed or runs again]');
   }
 
-  endLine(): void {
+  #endLine(): void {
     if (this.#isInLine) this.#write('\n');
   }
 
   #chunk({ data, task, segment }: ChunkEntry): void {
     const ui = isUiChunk(data) ? data : undefined;
-    if (ui?.type === 'text-end') this.endLine();
+    if (ui?.type === 'text-end') this.#endLine();
     const text = ui?.type === 'text-delta' ? ui.delta : data;
     const isToolCall = ui?.type === 'tool-input-available';
     // The other chunks of a model call are shown only with --json.
@@ -48,13 +64,13 @@ export class StreamPrinter {
     // A line break may be split between two chunks.
     else if (typeof text === 'string') this.#write(printable(text.replace(/\r$/, '')));
     else {
-      this.endLine();
+      this.#endLine();
       this.#write(`${printableJson(data)}\n`);
     }
   }
 
   #note(text: string): void {
-    this.endLine();
+    this.#endLine();
     this.#output.note(paintErr.dim(printable(text)));
   }
 

@@ -10,6 +10,8 @@ local MAX_RECORDS, MAX_BYTES = tonumber(ARGV[2]), tonumber(ARGV[3])
 local STEP = 16
 -- Once a call has visited this many records, each remaining reader gets one step.
 local budget = 2000
+-- As in rules.ts. A reader holds an object for each item, so tiny items must not make a page long.
+local ITEM_OVERHEAD = 32
 
 local function is_under(top, id)
   local task = HMGET(task_key(id), TASK.ancestors, TASK.parent)
@@ -72,7 +74,8 @@ local function read(channel, id, root, after, floor)
       if wanted[task] == nil then wanted[task] = not is_tree or id == root or is_under(id, task) end
       if wanted[task] then add(task, record) end
       next = string.match(member, '^%d+')
-      from, visited, bytes, budget = next, visited + 1, bytes + #record, budget - 1
+      local size = #record + ITEM_OVERHEAD * string.match(record, '^%d+ (%d+)')
+      from, visited, bytes, budget = next, visited + 1, bytes + size, budget - 1
     end
   until not more or visited >= MAX_RECORDS or bytes >= MAX_BYTES or budget <= 0
   lines[1] = next .. (more and ' 1' or ' 0')

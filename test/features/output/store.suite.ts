@@ -148,6 +148,12 @@ export function testOutputStore(open: () => Promise<OutputWorld>): void {
     expect(await values('t')).toHaveLength(6);
   });
 
+  it('ends a page early if its records have many tiny items', async () => {
+    const t = await start('t');
+    for (let n = 0; n < 6; n++) await write(t, [items('s', ...Array(1500).fill(1))]);
+    expect(await page('t')).toMatchObject({ records: { length: 3 }, more: true });
+  });
+
   it('recognizes a position that is not in the stream', async () => {
     const [t, other] = [await start('t'), await start('other')];
     for (const author of [t, other, t]) await write(author, [items('s', 1, 2)]);

@@ -32,8 +32,8 @@ async function partsOf(chunks: readonly UiChunk[]): Promise<UIMessage['parts']> 
 }
 
 const translate = (...data: unknown[]): UiChunk[] => {
-  const message = new UiMessage();
-  return [...data.flatMap((one) => message.add({ data: one, segment: 's' })), ...message.close()];
+  const message = new UiMessage('t');
+  return [...data.flatMap((one) => message.add({ data: one, task: 't', segment: 's' })), ...message.close()];
 };
 
 const modelCall = (name: string): unknown[] => [
@@ -70,19 +70,27 @@ it('starts and ends a part whose deltas come alone', async () => {
 });
 
 it('keeps the order of text around a step', async () => {
-  const message = new UiMessage();
+  const message = new UiMessage('t');
   const chunks = [
-    { data: 'a', segment: 'outside' },
-    { data: 'b', segment: 'one', step: 'one' },
-    { data: 'c', segment: 'outside' },
+    { data: 'a', task: 't', segment: 'outside' },
+    { data: 'b', task: 't', segment: 'one', step: 'one' },
+    { data: 'c', task: 't', segment: 'outside' },
   ].flatMap((chunk) => message.add(chunk));
   expect(await partsOf(chunks)).toMatchObject([{ text: 'a' }, { text: 'b' }, { text: 'c' }]);
 });
 
+it('keeps the text of parallel tasks apart, between that of their parent', async () => {
+  const message = new UiMessage('t');
+  const chunks = ['t1', 'a1', 'b1', 'a2', 'b2', 't2'].flatMap((data) =>
+    message.add({ data, task: data[0]!, segment: data[0]! }),
+  );
+  expect(await partsOf(chunks)).toMatchObject([{ text: 't1' }, { text: 'a1a2' }, { text: 'b1b2' }, { text: 't2' }]);
+});
+
 it('replaces a failed model call in place, with one step boundary', async () => {
-  const message = new UiMessage();
+  const message = new UiMessage('t');
   const add = (segment: string, data: unknown[]) =>
-    data.flatMap((one) => message.add({ data: one, segment, step: 's' }));
+    data.flatMap((one) => message.add({ data: one, task: 't', segment, step: 's' }));
   const chunks = [
     ...add('1', modelCall('first')),
     ...add('2', modelCall('failed').slice(0, 3)),
@@ -94,14 +102,14 @@ it('replaces a failed model call in place, with one step boundary', async () => 
 });
 
 it('cannot retract the result of a tool call in an earlier step, or resend more than it keeps', () => {
-  const message = new UiMessage();
-  for (const data of [...modelCall('call'), { type: 'start-step' }]) message.add({ data, segment: 'model' });
-  message.add({ data: { type: 'tool-output-available', toolCallId: 'call', output: 1 }, segment: 'tool' });
+  const message = new UiMessage('t');
+  for (const data of [...modelCall('call'), { type: 'start-step' }]) message.add({ data, task: 't', segment: 'model' });
+  message.add({ data: { type: 'tool-output-available', toolCallId: 'call', output: 1 }, task: 't', segment: 'tool' });
   expect(message.discard(['tool'])).toBeUndefined();
 
-  const long = new UiMessage();
-  for (let i = 0; i < 20; i++) long.add({ data: 'x'.repeat(65_000), segment: 'long' });
-  long.add({ data: 'y', segment: 'short' });
+  const long = new UiMessage('t');
+  for (let i = 0; i < 20; i++) long.add({ data: 'x'.repeat(65_000), task: 't', segment: 'long' });
+  long.add({ data: 'y', task: 't', segment: 'short' });
   expect(long.discard(['short'])).toBeUndefined();
   expect(long.discard(['short', 'long'])).toEqual([{ type: 'reset-step' }]);
 });
@@ -116,11 +124,11 @@ it('shows exactly the runs that counted, however steps interleave and fail', asy
     const segmentOf = ({ index, run }: (typeof steps)[number]): string => `${index}.${run}`;
     const script = (step: (typeof steps)[number]): unknown[] =>
       step.index < 2 ? modelCall(segmentOf(step)) : [`${segmentOf(step)} said`, { of: segmentOf(step) }];
-    let message = new UiMessage();
+    let message = new UiMessage('t');
     let counted: Emitted[] = [];
     let sent: UiChunk[] = [];
     const advance = (step: (typeof steps)[number]): void => {
-      const chunk = { data: script(step)[step.at++], segment: segmentOf(step), step: String(step.index) };
+      const chunk = { data: script(step)[step.at++], task: 't', segment: segmentOf(step), step: String(step.index) };
       counted.push(chunk);
       sent.push(...message.add(chunk));
     };
@@ -137,7 +145,7 @@ it('shows exactly the runs that counted, however steps interleave and fail', asy
       if (retraction !== undefined) sent.push(...retraction);
       else {
         // The client resumes from the start.
-        message = new UiMessage();
+        message = new UiMessage('t');
         sent = counted.flatMap((chunk) => message.add(chunk));
       }
     }

@@ -50,7 +50,7 @@ export async function submit(
     }
     if (!deduplicated) output.note(`submitted ${id}`);
     const stores = storeReader(client.instance);
-    const printer = options.stream === true ? new StreamPrinter(output, id) : undefined;
+    const printer = options.stream === true ? new StreamPrinter(output, client.instance.ports.clock, id) : undefined;
     const stop = repeatEvery(client, PROGRESS_MS, async () => {
       // A progress line would overwrite a line of streamed text.
       if (printer?.hasPrinted) return;
@@ -65,7 +65,7 @@ export async function submit(
     const outcome = await withTimeout(client, timeoutMs, ended()).finally(() => {
       stop();
       timedOut.abort();
-      printer?.endLine();
+      printer?.finish();
     });
     if (outcome === 'timeout') {
       const status = (await client.task(id))?.status ?? 'unknown';

@@ -13,8 +13,8 @@ export async function taskStream(
 ): Promise<number> {
   const id = readTaskId(word ?? '');
   const after = text(options, 'after');
-  const printer = new StreamPrinter(output, id, after !== undefined);
   return withClient(async (client) => {
+    const printer = new StreamPrinter(output, client.instance.ports.clock, id, after !== undefined);
     try {
       for await (const entry of client.stream(id, { after, tree: options.tree === true })) {
         printer.print(entry);
@@ -24,7 +24,7 @@ export async function taskStream(
       }
       return EXITS.ok.code;
     } finally {
-      printer.endLine();
+      printer.finish();
     }
   });
 }

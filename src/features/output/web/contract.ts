@@ -20,6 +20,11 @@ export interface StreamResponseOptions {
   readonly format?: StreamFormat | undefined;
   /** For 'entries': a cursor, or the Last-Event-ID header of the request. Default: from the start. */
   readonly after?: string | null | undefined;
+  /**
+   * For 'ai-sdk': the id of the assistant message that the task continues, as after a tool that the page has run.
+   * Default: a new message with the task's id.
+   */
+  readonly continues?: string | undefined;
   /** Also sends the chunks of the task's descendants. */
   readonly tree?: boolean | undefined;
   /** Ends the response. The task continues. */

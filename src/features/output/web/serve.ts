@@ -20,6 +20,9 @@ import {
 import { END_ID, entryEvents } from './events.js';
 import { UI_HEADERS, uiEvents } from './ui-events.js';
 
+/** The events of small chunks are many times as large as their page, and a stalled client's write stays in memory. */
+const ENTRIES_PER_WRITE = 256;
+
 /** How much of each entry a reader is shown. */
 export const VIEWS = {
   all: (entry: StreamEntry): StreamEntry => entry,
@@ -35,6 +38,7 @@ export const VIEWS = {
 export interface StreamRequest {
   readonly format: StreamFormat;
   readonly after: string | undefined;
+  readonly continues?: string | undefined;
   readonly tree: boolean;
   readonly view: keyof typeof VIEWS;
 }
@@ -51,23 +55,28 @@ export interface OpenedStream {
 export async function openStream(
   instance: Instance,
   id: string,
-  { format, after, tree, view }: StreamRequest,
+  { format, after, continues, tree, view }: StreamRequest,
 ): Promise<OpenedStream | undefined> {
   if (format === 'ai-sdk' && after !== undefined)
     throw InvalidInput('The cursor', "the format 'ai-sdk' always sends the whole message, so omit it");
+  if (format !== 'ai-sdk' && continues !== undefined)
+    throw InvalidInput("The option 'continues'", "it needs the format 'ai-sdk'");
   if (after === END_ID) return undefined;
   for await (const _ of readStreamPages(instance, id, { after, tree, follow: false })) break;
   async function* pages(signal: AbortSignal): AsyncGenerator<readonly StreamEntry[]> {
-    for await (const page of readStreamPages(instance, id, { after, tree, signal })) yield page.map(VIEWS[view]);
+    for await (const page of readStreamPages(instance, id, { after, tree, signal }))
+      for (let at = 0; at < page.length; at += ENTRIES_PER_WRITE)
+        yield page.slice(at, at + ENTRIES_PER_WRITE).map(VIEWS[view]);
   }
   return format === 'ai-sdk'
-    ? { headers: UI_HEADERS, events: (signal) => uiEvents(id, pages(signal), signal) }
+    ? { headers: UI_HEADERS, events: (signal) => uiEvents({ task: id, continues }, pages(signal), signal) }
     : { headers: {}, events: (signal) => entryEvents(pages(signal), signal) };
 }
 
 const responseOptions = z.strictObject({
   format: streamFormat,
   after: z.string().nullish(),
+  continues: z.string().min(1).optional(),
   tree: z.boolean().default(false),
   signal: z.custom<AbortSignal>().optional(),
 });
@@ -77,12 +86,10 @@ export async function streamResponse(
   id: string,
   options: StreamResponseOptions,
 ): Promise<Response> {
-  const { format, after, tree, signal } = validate(responseOptions, options, 'The options of streamResponse');
-  const opened = await openStream(instance, id, { format, after: after || undefined, tree, view: 'public' });
+  const { after, signal, ...request } = validate(responseOptions, options, 'The options of streamResponse');
+  const opened = await openStream(instance, id, { ...request, after: after || undefined, view: 'public' });
   if (opened === undefined) return new Response(null, { status: 204 });
-  const body = sseBody(instance.ports.clock, (closed) =>
-    opened.events(signal ? AbortSignal.any([signal, closed]) : closed),
-  );
+  const body = sseBody(instance.ports.clock, opened.events, { signal });
   // no-transform: compression middleware would buffer the events.
   const headers = {
     'content-type': SSE_TYPE,

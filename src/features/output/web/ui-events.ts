@@ -19,14 +19,16 @@ const events = (chunks: readonly UiChunk[]): string =>
 
 const failure = (errorText: string): UiChunk => ({ type: 'error', errorText });
 
-/** `pages` must stop when `signal` aborts. */
+/** `continues`: the id of a message that the client extends. `pages` must stop when `signal` aborts. */
 export async function* uiEvents(
-  messageId: string,
+  { task, continues }: { readonly task: string; readonly continues: string | undefined },
   pages: AsyncIterable<readonly StreamEntry[]>,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
-  const message = new UiMessage();
-  yield events([{ type: 'start', messageId }]);
+  const message = new UiMessage(task);
+  // The boundary keeps a reset from removing the parts that the message already has.
+  const boundary = continues === undefined ? [] : message.add({ data: { type: 'start-step' }, task, segment: '' });
+  yield events([{ type: 'start', messageId: continues ?? task }, ...boundary]);
   let thrown: unknown;
   try {
     for await (const page of pages) {

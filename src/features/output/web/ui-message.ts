@@ -3,17 +3,15 @@
 // Invariant: a client that applies the output holds the content of exactly the chunks that were not discarded. The
 // protocol can only retract what follows the last step boundary (`reset-step`), so no part stays open across a boundary,
 // and discard() reports the resets that reach further back.
+import { type Origin, Passages } from './passages.js';
 
 export interface UiChunk {
   readonly type: string;
   readonly [field: string]: unknown;
 }
 
-export interface Emitted {
+export interface Emitted extends Origin {
   readonly data: unknown;
-  /** Unique in the stream. */
-  readonly segment: string;
-  readonly step?: string | undefined;
 }
 
 /** The chunk types that versions 6 and 7 both accept, each with its required string fields. */
@@ -69,22 +67,27 @@ export class UiMessage {
   readonly #inputs = new Set<unknown>();
   /** The id of the open text part that holds the strings of each segment. */
   readonly #strings = new Map<string, string>();
-  /** The segment outside steps, if it has such a part. */
-  #outside: string | undefined;
+  /** The tool calls for which the client was asked for an approval. */
+  readonly #asked = new Set<unknown>();
+  readonly #passages: Passages;
   #lastId = 0;
 
+  /** `subject`: the task that is read. */
+  constructor(subject: string) {
+    this.#passages = new Passages(subject);
+  }
+
   add(chunk: Emitted): UiChunk[] {
-    const { data, segment, step } = chunk;
+    const { data, segment } = chunk;
     const out: UiChunk[] = [];
-    // Steps may run in parallel, so each keeps its own part. Code outside steps runs between them.
-    if (this.#outside !== undefined && this.#outside !== segment) this.#endString(this.#outside, out);
+    for (const ended of this.#passages.next(chunk)) this.#endString(ended, out);
     if (typeof data !== 'string') this.#endString(segment, out);
     if (isUiChunk(data) && (data.type === 'start-step' || data.type === 'finish-step')) {
       this.#boundary(data, out);
       return out;
     }
     this.#keep(chunk);
-    if (typeof data === 'string') this.#string(data, segment, step, out);
+    if (typeof data === 'string') this.#string(data, segment, out);
     else if (!isUiChunk(data) || !this.#pass(data, segment, out)) out.push({ type: 'data-chunk', data });
     return out;
   }
@@ -98,7 +101,6 @@ export class UiMessage {
     if (kept === undefined) return undefined;
     for (const [part, step] of this.#parts) if (step === this.#steps) this.#parts.delete(part);
     for (const state of [this.#open, this.#inputs, this.#strings]) state.clear();
-    this.#outside = undefined;
     this.#emptyStep();
     return [{ type: 'reset-step' }, ...kept.flatMap((chunk) => this.add(chunk))];
   }
@@ -111,12 +113,12 @@ export class UiMessage {
     return out;
   }
 
-  #keep({ data, segment, step }: Emitted): void {
+  #keep({ data, task, segment, step }: Emitted): void {
     this.#current.add(segment);
     if (this.#kept === undefined) return;
     this.#keptSize += CHUNK_OVERHEAD + (typeof data === 'string' ? data : JSON.stringify(data)).length;
     if (this.#keptSize > MAX_KEPT) this.#kept = undefined;
-    else this.#kept.push({ data, segment, step });
+    else this.#kept.push({ data, task, segment, step });
   }
 
   #emptyStep(): void {
@@ -139,12 +141,11 @@ export class UiMessage {
     out.push(chunk);
   }
 
-  #string(delta: string, segment: string, step: string | undefined, out: UiChunk[]): void {
+  #string(delta: string, segment: string, out: UiChunk[]): void {
     let id = this.#strings.get(segment);
     if (id === undefined) {
       id = String(++this.#lastId);
       this.#strings.set(segment, id);
-      if (step === undefined) this.#outside = segment;
       out.push({ type: 'text-start', id });
     }
     out.push({ type: 'text-delta', id, delta });
@@ -154,7 +155,6 @@ export class UiMessage {
     const id = this.#strings.get(segment);
     if (id === undefined) return;
     this.#strings.delete(segment);
-    if (this.#outside === segment) this.#outside = undefined;
     out.push({ type: 'text-end', id });
   }
 
@@ -180,6 +180,12 @@ export class UiMessage {
     } else if (kind === 'tool') {
       if (!this.#parts.has(`tool ${toolCallId}`)) return false;
       this.#change(`tool ${toolCallId}`, segment);
+      if (type === 'tool-approval-request') this.#asked.add(toolCallId);
+      // A denied part without the client's own refusal would make validateUIMessages() reject the next request.
+      if (type === 'tool-output-denied' && !this.#asked.has(toolCallId)) {
+        out.push({ type: 'tool-output-error', toolCallId, errorText: 'The call was not approved.' });
+        return true;
+      }
     } else if (kind === 'data' && id !== undefined) this.#change(`${type} ${id}`, segment);
     out.push(chunk);
     return true;
