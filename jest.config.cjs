@@ -19,6 +19,7 @@ const SLOW = [
   'features/locks/failover.live.test.ts',
   'features/partitions/partitions.live.test.ts',
   'langgraph/killed.live.test.ts',
+  'planner/killed.live.test.ts',
   'langgraph/store-away.live.test.ts',
   'mcp/mcp.live.test.ts',
   // Long runs with random input.

@@ -32,6 +32,8 @@ export interface ModelCall {
   readonly models: Models;
   readonly options: CallOptions;
   readonly request: ModelRequest;
+  /** The caller reports the `cost` of the result itself, so nothing is reserved or settled. */
+  readonly isSelfReported?: true;
   /**
    * Sends a request to one model, streamed if the caller streams, and resolves to the complete answer. Rejects with the
    * provider's error, or with a BrokenStream (answer.ts) that holds what had arrived. It may be called again, such as
@@ -96,7 +98,7 @@ class Call {
     const { context, models, options, request } = call;
     this.#call = call;
     this.#instance = context.client.instance;
-    this.#account = Account.of(context);
+    this.#account = call.isSelfReported ? undefined : Account.of(context);
     this.#candidates = candidatesOf(models, options);
     this.#quote = quoter(request);
     this.#cache = this.#account?.cache(request, options.cache);

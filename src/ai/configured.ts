@@ -1,6 +1,7 @@
 // The model of MUSTER_LLM_URL, MUSTER_LLM_KEY and MUSTER_LLM_MODEL, as a model of the AI SDK.
 import type { Config } from '../base/process/config.js';
 import { loadError } from '../base/process/packages.js';
+import type { Price } from './prices.js';
 
 type Anthropic = typeof import('@ai-sdk/anthropic');
 type Compatible = typeof import('@ai-sdk/openai-compatible');
@@ -41,6 +42,13 @@ export function configuredModel(config: Config, timeoutMs: number): ConfiguredMo
   } catch (error) {
     throw loadError(error);
   }
+}
+
+/** MUSTER_LLM_PRICE, as the option `prices` of a call. */
+export function configuredPrices({ MUSTER_LLM_MODEL: name, MUSTER_LLM_PRICE: price }: Config): Record<string, Price> {
+  if (name === undefined || price === undefined) return {};
+  const [input, output] = price.split('/').map(Number) as [number, number];
+  return { [name]: { input, output } };
 }
 
 const rejectsMaxTokens = async (response: Response): Promise<boolean> =>

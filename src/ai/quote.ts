@@ -45,7 +45,7 @@ export function pricingUnder(
   }
   if (isNeeded) throw PriceUnknown(model.modelId);
   warnOnce(
-    `the price of model '${model.modelId}' is unknown, so only its tokens are recorded. Pass \`prices\` to ai.model()`,
+    `the price of model '${model.modelId}' is unknown, so only its tokens are recorded. Pass \`prices\` to ai.model(), or set MUSTER_LLM_PRICE for the model of MUSTER_LLM_URL`,
   );
   return undefined;
 }

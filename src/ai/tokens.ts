@@ -50,17 +50,21 @@ export function tokensOf(request: ModelRequest, { content, usage }: Partial<Answ
   // A provider package may report a missing count as 0, but no prompt is empty.
   const reported = count(usage?.inputTokens.total) || undefined;
   const written = count(usage?.outputTokens.total) || (reported && count(usage?.outputTokens.total));
-  const input = reported ?? estimate(inputOf(request), USUAL_BYTES_PER_TOKEN);
   const texts = content?.map((part) => part.text ?? part.input ?? '').join('') ?? '';
   const visible = written ?? Math.ceil(Buffer.byteLength(texts) / USUAL_BYTES_PER_TOKEN);
+  const reasoning = count(usage?.outputTokens.reasoning) ?? 0;
+  // Some servers do not include reasoning in their output.
+  const output = reasoning > visible ? visible + reasoning : visible;
+  // Some report only the total, and some include reasoning in nothing else.
+  const total = count(propertyOf(usage?.raw, 'total_tokens')) || undefined;
+  const input =
+    reported ?? (total === undefined ? estimate(inputOf(request), USUAL_BYTES_PER_TOKEN) : Math.max(0, total - output));
   const cacheRead = Math.min(input, count(usage?.inputTokens.cacheRead) ?? 0);
   const cacheWrite = Math.min(input - cacheRead, count(usage?.inputTokens.cacheWrite) ?? 0);
   const hour = count(propertyOf(propertyOf(usage?.raw, 'cache_creation'), 'ephemeral_1h_input_tokens')) ?? 0;
-  const reasoning = count(usage?.outputTokens.reasoning) ?? 0;
   return {
     input,
-    // Some servers do not include reasoning in their total.
-    output: reasoning > visible ? visible + reasoning : visible,
+    output: total === undefined ? output : Math.max(written === undefined ? 0 : output, total - input),
     cacheRead,
     cacheWrite,
     ...(hour > 0 && { cacheWriteHour: Math.min(hour, cacheWrite) }),

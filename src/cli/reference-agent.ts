@@ -1,6 +1,6 @@
 /** Entry point of a sample agent process: `node dist/cli/reference-agent.js code-review [agent id]`. */
-import { loadConfig } from '../base/process/config.js';
 import { deployableAgents } from '../reference/agents.js';
+import { startReferenceAgent } from '../reference/start.js';
 import { runProcess, writeLine } from './runtime/run-process.js';
 
 const id = process.argv[2] ?? '';
@@ -13,7 +13,7 @@ if (agent === undefined) {
   process.exitCode = 2;
 } else {
   void runProcess(async () => {
-    const running = await agent.as(copy, loadConfig()).start({ signals: false });
+    const running = await startReferenceAgent(agent, copy, { signals: false }, writeLine);
     return {
       async stop() {
         await running.stop();

@@ -110,6 +110,8 @@ function* readProblems({ when, each, input }: PlanStep, scope: JsonSchema): Gene
   if (each !== undefined) yield* partProblems(each, { type: 'array' }, 'each', scope);
   if (each?.includes('${') === false) yield 'each must be a template that reads a list';
   const conditions = [...expressionsIn(when)];
+  // In a pattern, one of them suffices. A model or an approver may expect that all must hold.
+  if (conditions.length > 1) yield 'when must be a single template';
   for (const text of [...conditions, ...expressionsIn([each, input])]) {
     const { paths = [], compared } = parseExpression(text) ?? {};
     for (const path of paths) {

@@ -51,7 +51,7 @@ export type Proposal = z.output<typeof proposal>;
 /** The state of the workflow, which `muster workflow show` and the dashboard display. */
 export const plannerState = z.object({
   plan: proposal.optional(),
-  awaits: z.string().optional().meta({ description: 'The key of the approval that the plan needs.' }),
+  question: z.string().optional().meta({ description: 'The question of the approval that the plan waits for.' }),
 });
 
 export const stepReport = z.strictObject({

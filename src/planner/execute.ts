@@ -1,7 +1,7 @@
 // Runs the steps of a plan with the semantics of patterns. Unlike a pattern, a plan that fails waits for its running
 // tasks and reports every step, so that the next plan can build on the finished work.
 import { MAX_SUBTASKS } from '../agent/durable/waits.js';
-import type { Flow } from '../agent/workflow/flow.js';
+import type { Flow, Settled } from '../agent/workflow/flow.js';
 import { digestOf } from '../base/json/digest.js';
 import { ancestors, dependenciesOf } from '../features/patterns/order.js';
 import { expressionsIn, fill, holds, parseExpression, type Scope } from '../features/patterns/template.js';
@@ -53,13 +53,18 @@ export async function execute(flow: Flow, plan: number, steps: PlanSteps, earlie
       input,
     }));
     const open = tasks.filter(({ key }) => !earlier.has(key));
-    const ended = await flow.allSettled(
-      Object.fromEntries(open.map((one) => [one.name, [step.task, one.input] as const])),
-    );
+    const ended = new Map<string, Settled<unknown>>();
+    const submit = async ({ name, input }: (typeof open)[number]): Promise<void> => {
+      const end = (await flow.allSettled({ [name]: [step.task, input] as const }))[name]!;
+      // Other steps must not start while the remaining tasks of this one finish.
+      hasFailed ||= 'error' in end;
+      ended.set(name, end);
+    };
+    await Promise.all(open.map(submit));
     const errors: Error[] = [];
     const results = tasks.map(({ name, key }) => {
       if (earlier.has(key)) return earlier.get(key);
-      const end = ended[name]!;
+      const end = ended.get(name)!;
       if ('error' in end) return void errors.push(end.error);
       finished.set(key, end.value);
       return end.value;

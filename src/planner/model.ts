@@ -1,7 +1,7 @@
 // Sends the planner's prompts to its model. Each call is a step of `muster/ai`, which counts towards the budget.
 import type { Flow } from '../agent/workflow/flow.js';
 import type { Models } from '../ai/call.js';
-import { configuredModel } from '../ai/configured.js';
+import { configuredModel, configuredPrices } from '../ai/configured.js';
 import { durable } from '../ai/durable.js';
 import type { ModelOptions } from '../ai/model.js';
 import type { Answer, ModelRequest } from '../ai/protocol.js';
@@ -29,7 +29,9 @@ const MAX_OUTPUT_TOKENS = 4096;
 
 /** Throws NOT_SUPPORTED if there is no model. */
 export function askerOf(flow: Flow, { model, modelOptions }: ModelChoice): Ask {
-  const chosen = model ?? configuredModel(flow.context.client.instance.config, TIMEOUT_MS);
+  const { config } = flow.context.client.instance;
+  const chosen = model ?? configuredModel(config, TIMEOUT_MS);
+  const prices = { ...(model === undefined && configuredPrices(config)), ...modelOptions?.prices };
   if (chosen === undefined)
     throw NotSupported(
       'The planner has no language model',
@@ -44,7 +46,7 @@ export function askerOf(flow: Flow, { model, modelOptions }: ModelChoice): Ask {
       maxOutputTokens: MAX_OUTPUT_TOKENS,
     };
     // The name identifies the call, so a running workflow survives an upgrade that rewords a prompt.
-    const recorded = durable(flow).model(chosen, { ...modelOptions, name, changedPrompt: 'reuse' });
+    const recorded = durable(flow).model(chosen, { ...modelOptions, prices, name, changedPrompt: 'reuse' });
     const { content, finishReason } = (await recorded.doGenerate(request as never)) as Answer;
     const { unified } = finishReason;
     return {

@@ -117,9 +117,10 @@ class Request {
   /** Resolves to undefined if the plan is approved. It declares no risk, so no autonomy rule can approve it. */
   async #approve(plan: Proposal): Promise<string | undefined> {
     const flow = this.#flow;
-    const key = approvalKey(plan.number);
-    await flow.update(`show plan #${plan.number}`, () => ({ plan, awaits: key }));
-    const { approved, by, comment } = await flow.decision(key, { question: questionOf(plan, flow.id) });
+    const shown = await flow.update(`show plan #${plan.number}`, () => ({ plan, question: questionOf(plan, flow.id) }));
+    // The recorded question, so that a waiting workflow survives an upgrade that rewords it.
+    const question = shown.question as string;
+    const { approved, by, comment } = await flow.decision(approvalKey(plan.number), { question });
     await flow.update(`close plan #${plan.number}`, () => ({ plan }));
     if (approved) return undefined;
     return `Plan ${plan.number} did not run, because ${by ?? 'the approver'} refused it${comment ? `: ${comment}` : '.'}`;

@@ -1,16 +1,19 @@
 // Asks the configured language model for an opinion. Agents display the response but never act on it, and continue
 // without it if the model fails.
 import type { Context } from '../agent/attempt/context.js';
-import { type ConfiguredModel, configuredModel } from '../ai/configured.js';
+import { generate } from '../ai/answer.js';
+import { type CallResult, callModel } from '../ai/call.js';
+import { configuredModel, configuredPrices } from '../ai/configured.js';
 import { errorRecord } from '../base/errors/record.js';
 import { adviceOf } from '../base/errors/retry-advice.js';
 import { type Clock, sleep } from '../base/time/clock.js';
+import { MAX_MODEL_NAME } from '../features/costs/contract.js';
 import { ReferenceFailure } from './errors.js';
 
 export interface LanguageModel {
   readonly name: string;
   /**
-   * Resolves to the response. Rejects with `MODEL_FAILED`, or with `BUDGET_SPENT` if the task's token budget is
+   * Resolves to the response. Rejects with `MODEL_FAILED`, or with `BUDGET_SPENT` if the task's budget is
    * exhausted.
    */
   ask(question: Question): Promise<string>;
@@ -30,19 +33,22 @@ const MAX_CHARACTERS = 60_000;
 const MAX_TRIES = 3;
 const MAX_RETRY_AFTER_MS = 10_000;
 
-/** The configured model, or undefined if there is none. Its tokens count towards the task's budget. */
-export function languageModel({ client, signal, spend }: Context): LanguageModel | undefined {
+/**
+ * The configured model, or undefined if there is none. The cost counts towards the task's budget after the call: a
+ * reservation of the largest possible cost would stop tasks whose budget covers the actual one.
+ */
+export function languageModel(context: Context): LanguageModel | undefined {
+  const { client, signal, spend } = context;
   const { config, ports } = client.instance;
-  if (config.MUSTER_LLM_MODEL === undefined) return undefined;
+  const name = config.MUSTER_LLM_MODEL;
+  if (name === undefined) return undefined;
   return {
-    name: config.MUSTER_LLM_MODEL,
+    name,
     async ask(question) {
-      const call = async () => generate(configuredModel(config, TIMEOUT_MS)!, question, signal);
-      const { content, usage, finishReason } = await withRetries(call, ports.clock, signal);
-      // Some servers report only the total. A refusal costs tokens too.
-      const parts = (usage.inputTokens.total ?? 0) + (usage.outputTokens.total ?? 0);
-      const tokens = Math.max(parts, Number(usage.raw?.total_tokens) || 0);
-      if (tokens > 0) await spend({ tokens });
+      const { answer, cost } = await withRetries(() => call(context, question), ports.clock, signal);
+      const { content, finishReason } = answer;
+      // A refusal costs tokens too.
+      await spend(cost, { model: name.slice(0, MAX_MODEL_NAME) });
       const reply = content.map((part) => (part.type === 'text' ? part.text : '')).join('');
       if (finishReason.unified === 'content-filter') throw failed('the model refused');
       if (reply.trim() !== '') return reply.trim();
@@ -53,15 +59,24 @@ export function languageModel({ client, signal, spend }: Context): LanguageModel
   };
 }
 
-const generate = (model: ConfiguredModel, { task, text, maxTokens }: Question, abortSignal: AbortSignal) =>
-  model.doGenerate({
-    prompt: [
-      { role: 'system', content: task },
-      { role: 'user', content: [{ type: 'text', text: text.slice(0, MAX_CHARACTERS) }] },
-    ],
-    maxOutputTokens: maxTokens,
-    abortSignal,
+function call(context: Context, { task, text, maxTokens }: Question): Promise<CallResult> {
+  const { config } = context.client.instance;
+  return callModel({
+    context,
+    models: configuredModel(config, TIMEOUT_MS)!,
+    options: { prices: configuredPrices(config), breaker: false },
+    request: {
+      prompt: [
+        { role: 'system', content: task },
+        { role: 'user', content: [{ type: 'text', text: text.slice(0, MAX_CHARACTERS) }] },
+      ],
+      maxOutputTokens: maxTokens,
+      abortSignal: context.signal,
+    },
+    isSelfReported: true,
+    send: generate,
   });
+}
 
 /** Retries an overloaded provider in place: retrying the task would repeat its real work for an optional opinion. */
 async function withRetries<T>(call: () => Promise<T>, clock: Clock, signal: AbortSignal): Promise<T> {

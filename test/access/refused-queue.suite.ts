@@ -1,7 +1,10 @@
 // An agent offers a capability that its roster entry lacks, so RabbitMQ denies access to that capability's queues.
 import { capability } from '../../src/agent/capability.js';
+import { referenceAgents } from '../../src/reference/agents.js';
+import { startReferenceAgent } from '../../src/reference/start.js';
 import { probesOf } from '../../src/telemetry/health.js';
 import { eventually } from '../support/eventually.js';
+import { modelServer } from '../support/model-server.js';
 import { LockedWorld } from './locked-world.js';
 
 describe('a capability that is not in the roster', () => {
@@ -47,5 +50,28 @@ describe('a capability that is not in the roster', () => {
     }
     // A refusal closes a channel. On a shared channel it would have returned the messages of running tasks to their queues.
     expect(w.seen('task.duplicate')).toEqual([]);
+  });
+
+  it.each([
+    ['without', []],
+    ['with', ['plan-and-run']],
+  ])('starts an orchestrator that has a model %s the planner, as its roster says', async (id, more) => {
+    const orchestrator = referenceAgents.get('orchestrator')!;
+    const capabilities = [...orchestrator.definition.offers.map(({ name }) => name), ...more];
+    locked.writeRoster({ agents: [{ id, capabilities }] });
+    await locked.apply();
+    const server = await modelServer();
+    const model = { MUSTER_LLM_URL: `${server.url}/messages`, MUSTER_LLM_KEY: 'k', MUSTER_LLM_MODEL: 'm' };
+    const options = { settings: { ...locked.settings(`agent.${id}`), ...model }, signals: false };
+    const warnings: string[] = [];
+    const running = await startReferenceAgent(orchestrator, id, options, (line) => warnings.push(line));
+    try {
+      const card = await locked.w.client.instance.ports.agents.find(id);
+      expect(card!.capabilities.map(({ name }) => name).sort()).toEqual(capabilities.sort());
+      expect(warnings).toEqual(more.length > 0 ? [] : [expect.stringContaining("add 'plan-and-run'")]);
+      await eventually(probesOf(running.instance).ready, ({ ok }) => ok);
+    } finally {
+      await Promise.all([running.stop(), server.stop()]);
+    }
   });
 });

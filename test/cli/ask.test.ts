@@ -1,10 +1,11 @@
 // `muster ask` with the orchestrator, and a scripted model on loopback.
+import { join } from 'node:path';
 import { capability } from '../../src/agent/capability.js';
 import { referenceAgents } from '../../src/reference/agents.js';
 import { eventually } from '../support/eventually.js';
 import { type ModelServer, modelServer } from '../support/model-server.js';
 import { type World, world } from '../support/world.js';
-import { environmentOf, json, muster, start } from './terminal.js';
+import { environmentOf, json, muster, type Started, start } from './terminal.js';
 
 jest.setTimeout(120_000);
 
@@ -38,7 +39,14 @@ describe('with a model', () => {
   beforeEach(() => server.reset());
 
   it('rejects invalid options before it calls the model', async () => {
-    for (const words of [[' '], ['hi', '--max-replans', '9'], ['hi', '--max-replans', 'x'], ['hi', '-c', 'nothing']])
+    for (const words of [
+      [' '],
+      ['hi', '--max-replans', '9'],
+      ['hi', '--max-replans', 'x'],
+      ['hi', '-c', 'nothing'],
+      [],
+      ['--resume', 'none'],
+    ])
       expect((await muster(['ask', ...words], environmentOf(w))).code).toBe(2);
     expect(server.calls).toEqual([]);
   });
@@ -72,6 +80,48 @@ describe('with a model', () => {
     );
     expect(await w.client.approve(hint.exec(err)![1]!)).toBe(true);
     expect(await command.ended).toMatchObject({ code: 0, out: 'completed: Ann was greeted.\nCost: 30 tokens\n' });
+  });
+
+  describe('on a terminal', () => {
+    const NODE_OPTIONS = `--require ${JSON.stringify(join(__dirname, 'typed.cjs'))}`;
+    const type = (...words: string[]) => start(['ask', ...words], { ...environmentOf(w), NODE_OPTIONS }, null);
+    const prompted = (command: Started, count = 1) =>
+      eventually(
+        async () => command.err(),
+        (text) => text.split('Run this plan? [y/N]').length > count,
+        { withinMs: 60_000 },
+      );
+
+    it('ignores what was typed before the plan was shown, and declines by default', async () => {
+      server.next(plan('greet'));
+      const command = type('greet Ann');
+      command.child.stdin!.write('y\ny');
+      await prompted(command);
+      command.child.stdin!.write('\n');
+      expect(await command.ended).toMatchObject({ code: 1, out: expect.stringContaining('Declined at the prompt') });
+    });
+
+    it('resumes a request, and asks again if a restore replaces the plan that it has shown', async () => {
+      server.next(plan('greet').replace('Ann', 'Bob'), plan('greet'));
+      const { id } = await w.client.submit('plan-and-run', { request: 'greet Ann' });
+      expect((await muster(['ask', '--resume', id, '--yes', '--dry-run'], environmentOf(w))).code).toBe(2);
+      const command = type('--resume', id);
+      expect(await prompted(command)).toContain('{"name":"Bob"}');
+      // The command must not see the interval between the two plans.
+      command.child.kill('SIGSTOP');
+      try {
+        expect((await muster(['workflow', 'restore', id, '0'], environmentOf(w))).code).toBe(0);
+        await eventually(
+          async () => JSON.stringify(await w.client.approvals()),
+          (text) => text.includes('Ann'),
+        );
+      } finally {
+        command.child.kill('SIGCONT');
+      }
+      expect(await prompted(command, 2)).toContain('{"name":"Ann"}');
+      command.child.stdin!.write('y\n');
+      expect(await command.ended).toMatchObject({ code: 0, out: expect.stringContaining('Ann was greeted.') });
+    });
   });
 
   it('waits for an ordinary approval without a terminal, and exits with 1 if it is refused', async () => {

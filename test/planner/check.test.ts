@@ -45,6 +45,7 @@ it.each([
   ['an unknown capability', { task: 'deplyo' }, /unknown 'deplyo' \(did you mean 'deploy'/],
   ['a computed capability', { task: '${steps.test.commit}' }, /steps.second.task/],
   ['another kind of step', { ...deploy, agent: 'ann' }, /agent/],
+  ['two conditions', { ...deploy, when: '${steps.test.commit}${steps.test.files}' }, /single template/],
   ['a missing field', { task: 'deploy' }, /required property 'commit'/],
   ['a wrong literal next to a template', { ...deploy, input: { ...deploy.input, to: 'prod' } }, /to must be equal/],
   ['a field that the agent would ignore', { ...deploy, input: { ...deploy.input, too: 'live' } }, /unknown 'too'/],

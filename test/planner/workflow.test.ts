@@ -1,6 +1,7 @@
 // The planner's workflow, in memory, with a scripted model on loopback.
 import { createOpenAI } from '@ai-sdk/openai';
 import { z } from 'zod';
+import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
 import {
   agent,
   type Client,
@@ -83,6 +84,15 @@ async function approve(task: TaskHandle, number: number): Promise<string | undef
   expect(await client.approve(task)).toBe(true);
   return question;
 }
+
+const replay = (task: TaskHandle) =>
+  eventually(
+    async () => {
+ await (await DeadLetters.of(client.instance)).replay({ filter: { task: task.id } });
+ return client.task(task);
+},
+    (found) => found?.status !== 'dead',
+  );
 
 it('runs nothing before the approval, then passes results on as data and summarizes', async () => {
   const release = { task: 'deploy', input: { to: 'live', note: '${steps.tests.log}' }, when: '${steps.tests.passed}' };
@@ -225,6 +235,75 @@ it('reports finished work although the budget has no room for a summary', async 
   const summary = 'The model wrote no summary.\na: completed';
   expect(await client.result(task)).toMatchObject({ status: 'completed', summary });
   expect(server.calls).toHaveLength(1);
+});
+
+it('does not repeat the failed task of an earlier plan when the workflow is replayed', async () => {
+  server.next(plan({ a: deploy('broken'), b: deploy('docs') }), { status: 400 }, plan({ a: deploy('eu') }));
+  const task = await submit();
+  await approve(task, 1);
+  expect(await client.outcome(task)).toMatchObject({ status: 'dead', error: { code: 'MODEL_CALL_FAILED' } });
+  await replay(task);
+  await approve(task, 2);
+  expect(await client.result(task)).toMatchObject({ status: 'completed' });
+  expect(ran).toEqual(['deploy broken', 'deploy eu']);
+});
+
+it('starts no step after one task of a list has failed, while the others still run', async () => {
+  const wait = { task: 'guarded', after: [] };
+  const all = { task: 'slow', each: '${steps.regions}', input: { to: '${item}' } };
+  const slow = capability('slow', { input: z.object({ to: z.string() }) }).handle(async ({ to }, context) => {
+    if (to === 'broken') throw new NonRetryableError('It is down');
+    return to === 'eu' || context.approval('slow');
+  });
+  agents.push(await agent('slow', slow).start(client));
+  server.next(plan({ regions: { task: 'regions' }, all, wait, next: deploy('live') }));
+  const task = await submit({ max_replans: 0 });
+  await approve(task, 1);
+  const hasEnded = (step: string) =>
+    eventually(
+      () => client.workflows.steps(task),
+      (steps) => steps.some(({ name }) => name === step),
+    );
+  await hasEnded('all 2');
+  await client.approve((await waiting('really')).task);
+  await hasEnded('wait');
+  await client.approve((await waiting('slow')).task);
+  expect((await client.result(task)).steps.at(-1)).toMatchObject({ step: 'next', status: 'not_started' });
+  expect(ran).toEqual([]);
+});
+
+it('shows invisible characters, and never a part of a plan', async () => {
+  const questionFor = async (to: string) => {
+    server.next(plan({ first: deploy(to), second: deploy('live') }));
+    const task = await submit();
+    const { question } = await waiting('approve plan #1');
+    await client.refuse(task, { reason: 'no' });
+    await client.result(task);
+    return question!.replace(task.id, 'ID');
+  };
+  expect(await questionFor('é \u200b\u00a0\u{e0041}')).toContain('{"to":"é \\u200b\\u00a0\\udb40\\udc41"}');
+  const questions = new Set<string>();
+  // Redaction would hide everything after the first two.
+  for (const to of ['-----BEGIN PRIVATE KEY-----', 'password: [', 'x'.repeat(1000), 'y'.repeat(1000)])
+    questions.add(await questionFor(to));
+  expect([...questions]).toEqual(Array(4).fill(expect.stringMatching(/^Run plan 1 [^\n]*muster ask --resume ID$/)));
+});
+
+it('charges the model of the settings at MUSTER_LLM_PRICE, and names that setting if a budget needs it', async () => {
+  const model = { MUSTER_LLM_URL: `${server.url}/messages`, MUSTER_LLM_KEY: 'k', MUSTER_LLM_MODEL: 'own-1' };
+  const outcomeWith = async (price?: string) => {
+    const settings = { MUSTER_PREFIX: 'priced', MUSTER_LOG_LEVEL: 'silent', ...model, MUSTER_LLM_PRICE: price };
+    const other = await connect({ memory: true, settings });
+    const running = await agent('both', [offers[0]!, planner()]).start(other);
+    const task = await other.submit(planner(), { request: 'test', dry_run: true }, { budget: { usd: 1 } });
+    const found = { ...(await other.outcome(task)), cost: (await other.costs({ root: task })).total };
+    await running.stop();
+    await other.close();
+    return found;
+  };
+  server.next(plan({ a: tests(1) }));
+  expect((await outcomeWith()).error?.message).toContain('MUSTER_LLM_PRICE');
+  expect(await outcomeWith('1/4')).toMatchObject({ status: 'completed', cost: { tokens: 15, usd: 0.00003 } });
 });
 
 it('fails immediately without a model', async () => {

@@ -24,7 +24,9 @@ let asked: Asked[];
 /** The fake server's response: status and body. */
 let answer: [status: number, body: unknown];
 let address: string;
+let price: string | undefined;
 beforeEach(async () => {
+  price = undefined;
   asked = [];
   server = createServer(async (request, response) => {
     let text = '';
@@ -48,12 +50,13 @@ const worldWith = async (path: string): Promise<World> =>
       MUSTER_LLM_URL: `${address}${path}`,
       MUSTER_LLM_KEY: 'key-1',
       MUSTER_LLM_MODEL: 'small-1',
+      MUSTER_LLM_PRICE: price,
       WORKSPACE_DIR: await aDirectory(),
     },
   });
 
 /** Reviews a small change with the model at this path. */
-async function review(path: string, budget?: { readonly tokens: number }) {
+async function review(path: string, budget?: Readonly<Record<string, number>>) {
   w = await worldWith(path);
   await w.join('code-review', referenceAgents.get('code-review')!.definition.offers);
   const repo = await aRepository({ 'a.js': 'one();\n' }, { 'a.js': 'two();\n' });
@@ -129,6 +132,19 @@ it.each([
   answer = [200, body];
   const check = expect.objectContaining({ name: 'language model', note: expect.stringMatching(note) });
   expect((await review(path)).output).toMatchObject({ model: null, checks: expect.arrayContaining([check]) });
+});
+
+it.each([
+  [{ prompt_tokens: 50, completion_tokens: 20 }, '1000/2000', { tokens: 70, usd: 0.09 }],
+  [{ prompt_tokens: 50, completion_tokens: 5, total_tokens: 70 }, '1000/2000', { tokens: 70, usd: 0.09 }],
+  [{ total_tokens: 7 }, undefined, { tokens: 7 }],
+])('records the model and its cost for the usage %j at the price %s', async (usage, given, cost) => {
+  [answer, price] = [[200, { choices: [{ message: { content: said } }], usage }], given];
+  const { id, status } = await review('/v1/chat/completions', { tokens: 100, usd: 0.1 });
+  expect(status).toBe('completed');
+  const costs = await w!.client.costs({ root: id, by: 'model' });
+  expect(costs.total).toEqual(cost);
+  expect(JSON.stringify(costs)).toContain('small-1');
 });
 
 it('stops when the model used more tokens than the budget allows', async () => {

@@ -265,6 +265,7 @@ const connection: ConnectOptions = {
     MUSTER_LLM_URL: '',
     MUSTER_LLM_KEY: '',
     MUSTER_LLM_MODEL: '',
+    MUSTER_LLM_PRICE: '',
     MUSTER_QUEUE_IDLE_MS: '',
     AGENT_ID: '',
     SWARM_BACKEND: '',

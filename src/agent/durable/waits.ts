@@ -119,7 +119,7 @@ export const approvalStep = (name: string, key: string, options?: ApprovalStepOp
 });
 
 /** Redacts and truncates a question without splitting a surrogate pair. */
-const shownQuestion = (text: string): string =>
+export const shownQuestion = (text: string): string =>
   redactText(text)
     .slice(0, MAX_QUESTION)
     .replace(/[\ud800-\udbff]$/, '');

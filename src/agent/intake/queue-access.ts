@@ -8,7 +8,7 @@ import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Batch, TaskQueues } from '../../features/tasks/dispatch/packs/unpacker.js';
 import type { Source } from './round-robin.js';
 
-const ACCESS_REFUSED = 403;
+export const ACCESS_REFUSED = 403;
 /** RabbitMQ logs an error and closes a channel for each refusal. */
 const REFUSED_QUEUE_PROBE_MS = 10_000;
 /** A refusal that persists is reported again at this interval, which keeps the alert on failing loops active. */

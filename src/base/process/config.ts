@@ -233,6 +233,14 @@ export const settings = z.object({
     }),
   MUSTER_LLM_KEY: z.string().min(1).optional().meta({ description: 'API key for MUSTER_LLM_URL.' }),
   MUSTER_LLM_MODEL: z.string().min(1).max(200).optional().meta({ description: 'Model name for MUSTER_LLM_URL.' }),
+  MUSTER_LLM_PRICE: z
+    .string()
+    .regex(/^\d{1,6}(\.\d+)?\/\d{1,6}(\.\d+)?$/, 'must be the prices of input and output, such as 0.25/2')
+    .optional()
+    .meta({
+      description:
+        'Price of MUSTER_LLM_MODEL in USD per million input and output tokens, such as 0.25/2, or 0/0 for a local model. Default: the bundled price.',
+    }),
   MUSTER_ENV: z
     .string()
     .regex(/^[a-z0-9][a-z0-9-]{0,31}$/, 'must be lower-case letters, digits and hyphens')

@@ -20,5 +20,5 @@ export const PriceUnknown = defineError(
   'PRICE_UNKNOWN',
   { status: 409, retryable: false },
   (model: string) =>
-    `The price of the model '${model}' is unknown, so its calls cannot be charged to a budget in usd. State it in USD per million tokens: ai.model(model, { prices: { '${model}': { input: 1, output: 4 } } }).`,
+    `The price of the model '${model}' is unknown, so its calls cannot be charged to a budget in usd. State it in USD per million tokens: ai.model(model, { prices: { '${model}': { input: 1, output: 4 } } }). For the model of MUSTER_LLM_URL, set MUSTER_LLM_PRICE=1/4 for its agent.`,
 );

@@ -1,4 +1,5 @@
 // `muster ask`: submits a request to the planner, has its plans approved, and prints the summary.
+import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Client } from '../../../client/client.js';
@@ -10,13 +11,35 @@ import { amountsText, planText } from '../../../planner/text.js';
 import { readDuration } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { type Output, painted } from '../../output/output.js';
-import { type Action, text } from '../../program/command.js';
+import { type Action, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
 import { withTimeout } from '../../runtime/wait-for-result.js';
 import { type Approver, Follower } from './follower.js';
 
 export const ask: Action = async (output, [request], options) => {
+  const resumed = text(options, 'resume');
+  const start = resumed === undefined ? submitting(request, options) : resuming(resumed, request, options);
+  const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
+  const isInteractive = process.stdin.isTTY === true && process.stderr.isTTY === true;
+  const approver: Approver = options.yes === true ? 'flag' : isInteractive ? 'prompt' : 'others';
+  return withClient(async (client) => {
+    const id = await start(client);
+    output.note(`workflow ${id} (continues if you interrupt this command; 'muster workflow cancel ${id}' stops it)`);
+    const outcome = await withTimeout(client, timeoutMs, new Follower(output, client, id, approver).follow());
+    if (outcome !== 'timeout') return show(output, client, outcome);
+    output.result({ workflow_id: id, timed_out: true }, () => id);
+    output.note(
+      `The request did not finish within --wait-timeout, and continues. Follow it with 'muster ask --resume ${id}'.`,
+    );
+    return EXITS.timeout.code;
+  });
+};
+
+/** Resolves to the id of the workflow. */
+type Start = (client: Client) => Promise<string>;
+
+function submitting(request: string | undefined, options: Options): Start {
   const replans = text(options, 'maxReplans');
   const given = {
     request,
@@ -26,20 +49,22 @@ export const ask: Action = async (output, [request], options) => {
   };
   const input = validate(planRequest, given, 'The request');
   const root = rootOptions(readRootOptions(options));
-  const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
-  const isInteractive = process.stdin.isTTY === true && process.stderr.isTTY === true;
-  const approver: Approver = options.yes === true ? 'flag' : isInteractive ? 'prompt' : 'others';
-  return withClient(async (client) => {
+  return async (client) => {
     await checkFleet(client, input.capabilities);
-    const { id } = await client.submit(PLAN_AND_RUN, input, root);
-    output.note(`workflow ${id} (continues if you interrupt this command; 'muster workflow cancel ${id}' stops it)`);
-    const outcome = await withTimeout(client, timeoutMs, new Follower(output, client, id, approver).follow());
-    if (outcome !== 'timeout') return show(output, client, outcome);
-    output.result({ workflow_id: id, timed_out: true }, () => id);
-    output.note(`The request did not finish within --wait-timeout, and continues. See 'muster task why ${id}'.`);
-    return EXITS.timeout.code;
-  });
-};
+    return (await client.submit(PLAN_AND_RUN, input, root)).id;
+  };
+}
+
+function resuming(id: string, request: string | undefined, options: Options): Start {
+  const { capability, maxReplans, dryRun } = options;
+  const fixed = [request, capability, maxReplans, dryRun, ...Object.values(readRootOptions(options))];
+  if (fixed.some((value) => value !== undefined))
+    throw InvalidInput('--resume', 'the request cannot be changed. Only --yes and --wait-timeout apply');
+  return async (client) => {
+    if ((await client.task(id))?.capability === PLAN_AND_RUN) return id;
+    throw InvalidInput('--resume', `'${id}' is not a request of muster ask. 'muster workflow list' shows their ids`);
+  };
+}
 
 /** Without these checks, the request would wait for an agent indefinitely, or become a dead letter. */
 async function checkFleet(client: Client, requested: readonly string[] | undefined): Promise<void> {

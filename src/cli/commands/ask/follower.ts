@@ -7,7 +7,7 @@ import type { Client } from '../../../client/client.js';
 import { storeReader } from '../../../features/stores.js';
 import { isFinal, type TaskOutcome } from '../../../features/tasks/contract.js';
 import { explain } from '../../../features/tasks/views/why.js';
-import { isApprovalKey, plannerState } from '../../../planner/contract.js';
+import { approvalKey, isApprovalKey, plannerState } from '../../../planner/contract.js';
 import { planText } from '../../../planner/text.js';
 import type { Output } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
@@ -17,6 +17,17 @@ export type Approver = 'flag' | 'prompt' | 'others';
 
 const POLL_MS = 250;
 const MAX_POLL_MS = 5000;
+/** How long the prompt discards the keys that were pressed before the plan was shown. */
+const DISCARD_MS = 200;
+
+/** The approval of the plan that was shown last. */
+interface Pending {
+  /** After a restore, another plan may have the same key, but never the same question. */
+  readonly approval: { readonly key: string; readonly question: string };
+  /** Set until the answer has been delivered. */
+  isApproved?: boolean | undefined;
+  closePrompt?: (() => void) | undefined;
+}
 
 export class Follower {
   readonly #output: Output;
@@ -24,10 +35,7 @@ export class Follower {
   readonly #id: string;
   readonly #approver: Approver;
   readonly #reported = new Set<string>();
-  /** The approval of the plan that was shown last. `isApproved` is set until the answer has been delivered. */
-  #pending:
-    | { readonly key: string; isApproved?: boolean | undefined; closePrompt?: (() => void) | undefined }
-    | undefined;
+  #pending: Pending | undefined;
 
   constructor(output: Output, client: Client, id: string, approver: Approver) {
     this.#output = output;
@@ -64,40 +72,47 @@ export class Follower {
 
   /** Answers only the planner's own approval of the plan that was shown, never that of a task or a budget. */
   async #answerApproval(): Promise<void> {
-    const { plan, awaits: key } = plannerState.parse((await this.#client.workflows.getState(this.#id))?.state ?? {});
-    if (key !== this.#pending?.key) {
+    const { plan, question } = plannerState.parse((await this.#client.workflows.getState(this.#id))?.state ?? {});
+    if (question !== this.#pending?.approval.question) {
       this.#pending?.closePrompt?.();
       // The failure that led to this plan comes first.
       await this.#reportTasks();
-      this.#pending = key === undefined ? undefined : { key };
-      if (key === undefined || plan === undefined) return;
+      this.#pending = undefined;
+      if (question === undefined || plan === undefined) return;
+      const key = approvalKey(plan.number);
+      this.#pending = { approval: { key, question } };
       this.#output.note(`\n${planText(plan)}\n`);
-      if (this.#approver === 'flag') this.#pending!.isApproved = true;
+      if (this.#approver === 'flag') this.#pending.isApproved = true;
       else if (this.#approver === 'prompt') this.#prompt();
-      else this.#output.note(`Waiting for approval: muster task approve ${this.#id} (or: task refuse)`);
+      else this.#output.note(`Waiting for approval: muster task approve ${this.#id} --key '${key}' (or: task refuse)`);
     }
     const pending = this.#pending;
     if (pending?.isApproved === undefined) return;
     // The plan is in the state shortly before its approval is requested. Until then, these calls return false.
     const isDelivered = pending.isApproved
-      ? await this.#client.approve(this.#id, { key: pending.key })
-      : await this.#client.refuse(this.#id, { key: pending.key, reason: 'Declined at the prompt of muster ask' });
+      ? await this.#client.approve(this.#id, pending.approval)
+      : await this.#client.refuse(this.#id, { ...pending.approval, reason: 'Declined at the prompt of muster ask' });
     if (isDelivered) pending.isApproved = undefined;
   }
 
   /** Does not block, because someone else may decide first. The end of the input declines. */
   #prompt(): void {
     const pending = this.#pending!;
-    const lines = createInterface({ input: process.stdin, output: process.stderr });
+    const lines = createInterface({ input: process.stdin, output: process.stderr, prompt: '' });
+    const cancelQuestion = this.#client.instance.ports.clock.after(DISCARD_MS, () => {
+      // Deletes a line that was begun.
+      if (lines.line !== '') lines.write(null, { ctrl: true, name: 'u' });
+      lines.question('Run this plan? [y/N] ', (answer) => {
+        pending.isApproved = /^y(es)?$/i.test(answer.trim());
+        lines.close();
+      });
+    });
     pending.closePrompt = () => lines.close();
     lines.on('SIGINT', () => process.exit(EXITS.interrupted.code));
     lines.on('close', () => {
+      cancelQuestion();
       pending.closePrompt = undefined;
       pending.isApproved ??= false;
-    });
-    lines.question('Run this plan? [y/N] ', (answer) => {
-      pending.isApproved = /^y(es)?$/i.test(answer.trim());
-      lines.close();
     });
   }
 
