@@ -88,9 +88,9 @@ async function approve(task: TaskHandle, number: number): Promise<string | undef
 const replay = (task: TaskHandle) =>
   eventually(
     async () => {
- await (await DeadLetters.of(client.instance)).replay({ filter: { task: task.id } });
- return client.task(task);
-},
+      await (await DeadLetters.of(client.instance)).replay({ filter: { task: task.id } });
+      return client.task(task);
+    },
     (found) => found?.status !== 'dead',
   );
 
