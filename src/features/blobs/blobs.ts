@@ -1,6 +1,7 @@
 // The blobs of an installation, as one process uses them: finds the store, verifies that it is the installation's, and
 // checks everything that it reads against its reference.
 import { createHash } from 'node:crypto';
+import type { Bytes } from '../../base/bytes.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { RUN_PATTERN, show } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
@@ -75,7 +76,7 @@ export class Blobs {
   }
 
   /** The whole content. Rejects with BLOB_MISSING, BLOB_CORRUPT, or an error of the store as put() does. */
-  async read(ref: BlobRef): Promise<Buffer> {
+  async read(ref: BlobRef): Promise<Bytes> {
     const chunks: Uint8Array[] = [];
     for await (const chunk of await this.stream(ref)) chunks.push(chunk);
     return Buffer.concat(chunks);
