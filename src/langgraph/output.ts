@@ -23,13 +23,14 @@ interface NodeRun extends Emitting {
   /** LangChain's id of the run of the node itself. */
   readonly id: string;
   readonly namespace: string;
-  modelCalls: number;
 }
 
 interface ModelRun extends Emitting {
   readonly node: NodeRun;
   hasStreamed: boolean;
 }
+
+const modelScope = (owner: StepRun): string => `graph model ${JSON.stringify(owner.scope)} `;
 
 export class GraphOutput extends BaseCallbackHandler {
   override name = 'MusterGraphOutput';
@@ -43,6 +44,8 @@ export class GraphOutput extends BaseCallbackHandler {
   /** By the id of each run within a node. Entries outlast the node, whose code may continue after an abort. */
   readonly #nodes = new Map<string, NodeRun>();
   readonly #models = new Map<string, ModelRun>();
+  /** The number of model calls of each run of a node or of once(). */
+  readonly #modelCalls = new WeakMap<StepRun, number>();
 
   constructor(context: Attempt, streamsTokens: boolean, isCheckpointed: (namespace: string) => boolean) {
     super();
@@ -71,8 +74,8 @@ export class GraphOutput extends BaseCallbackHandler {
       return;
     }
     const run = { scope: `graph ${namespace}`, step: String(metadata?.langgraph_node) };
-    this.#discardModelCalls(run);
-    this.#nodes.set(id, { ...this.#begin(run), id, namespace, modelCalls: 0 });
+    this.#adopt(run);
+    this.#nodes.set(id, { ...this.#begin(run), id, namespace });
   }
 
   override handleToolStart(_tool: unknown, _input: unknown, id: string, parent?: string): void {
@@ -94,7 +97,6 @@ export class GraphOutput extends BaseCallbackHandler {
     // An interrupt or a command for the parent graph is no failure. If the node runs again, that replaces its chunks.
     if (isGraphBubbleUp(error as Error)) return node.finish();
     node.discard();
-    if (!this.#context.signal.aborted) this.#discardModelCalls(node.run);
   }
 
   /** Each call is a run of its own, since a node may retry a failed call or fall back to another model. */
@@ -109,7 +111,13 @@ export class GraphOutput extends BaseCallbackHandler {
     const node = this.#nodes.get(parent ?? '');
     if (!this.lc_prefer_streaming || node === undefined || node.run.hasEnded === true) return;
     if (tags.some((tag) => SILENT_TAGS.has(tag))) return;
-    const run = { scope: `${node.run.scope}#${++node.modelCalls}`, step: node.run.step };
+    // A call within once() is not repeated with its node, so its chunks must outlast the node's.
+    const current = this.#context.calls.run;
+    const owner = current !== undefined && current.hasEnded !== true ? current : node.run;
+    if (!this.#modelCalls.has(owner)) this.#adopt(owner);
+    const number = this.#modelCalls.get(owner)! + 1;
+    this.#modelCalls.set(owner, number);
+    const run = { scope: `${modelScope(owner)}${number}`, step: node.run.step };
     this.#models.set(id, { ...this.#begin(run), node, hasStreamed: false });
   }
 
@@ -163,8 +171,12 @@ export class GraphOutput extends BaseCallbackHandler {
     if (node !== undefined) this.#nodes.set(id, node);
   }
 
-  #discardModelCalls(node: StepRun): void {
-    this.#context.retainChunks((scope) => !scope.startsWith(`${node.scope}#`));
+  /** Discards the model calls of earlier runs of the same code, and those of this run if it fails. */
+  #adopt(owner: StepRun): void {
+    const prefix = modelScope(owner);
+    owner.onDiscarded = () => this.#context.retainChunks((scope) => !scope.startsWith(prefix));
+    owner.onDiscarded();
+    this.#modelCalls.set(owner, 0);
   }
 
   #begin(run: StepRun): Emitting {

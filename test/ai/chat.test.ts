@@ -72,7 +72,10 @@ it.each([
     (parts) => parts?.[0] === 'tool-refund input-available',
   );
   const { client } = fleet;
-  await eventually(() => (decision === 'approved' ? client.approve(tasks[0]!) : client.refuse(tasks[0]!, { reason: 'no' })), Boolean);
+  await eventually(
+    () => (decision === 'approved' ? client.approve(tasks[0]!) : client.refuse(tasks[0]!, { reason: 'no' })),
+    Boolean,
+  );
   await answered;
   await chat.sendMessage({ text: 'second' });
   expect(shown()).toEqual([['first'], [`tool-refund ${state}`, 'done'], ['second'], ['done'], 'ready']);

@@ -291,7 +291,7 @@ it('emits how each tool call ended, and replaces what exceeds the size of a chun
     { type: 'step-start' },
     { text: 'Trying' },
     { type: 'tool-fail', state: 'output-error', errorText: 'broken' },
-    { type: 'tool-refund', state: 'output-error', errorText: 'The call was not approved.' },
+    { type: 'tool-refund', state: 'output-denied' },
     { type: 'tool-dump', output: '[too large for the stream]' },
     { type: 'step-start' },
     { text: long },

@@ -307,7 +307,9 @@ export class Attempt implements Context, EndedAttempt, Host {
     } catch (error) {
       run.hasEnded = true;
       // A cancelled task keeps what it has emitted. After any other interruption, the next attempt discards it.
-      if (this.#aborted === undefined) this.#chunks?.discardStep(run);
+      if (this.#aborted !== undefined) throw error;
+      this.#chunks?.discardStep(run);
+      run.onDiscarded?.();
       throw error;
     }
   }

@@ -51,8 +51,7 @@ export class Untangler {
   }
 
   discard(segments: readonly string[]): void {
-    for (const passage of this.#waiting)
-      if (segments.includes(passage.held[0]!.segment)) this.#waiting.delete(passage);
+    for (const passage of this.#waiting) if (segments.includes(passage.held[0]!.segment)) this.#waiting.delete(passage);
     for (const segment of segments) this.#open.delete(segment);
   }
 

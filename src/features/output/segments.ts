@@ -15,6 +15,8 @@ export interface StepRun {
   readonly step?: string | undefined;
   /** Set once its code has returned or thrown. */
   hasEnded?: boolean;
+  /** Called when its code has thrown and its chunks are discarded. */
+  onDiscarded?: () => void;
 }
 
 interface Live {
