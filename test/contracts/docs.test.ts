@@ -56,7 +56,7 @@ it('docs/errors.md lists every error with its traits and messages', () => {
   const words = (code: string): string => {
     const at = source.indexOf(`'${code}'`);
     // The usual message comes first, if there are several.
-    const template = /=>[^`]*`([^`]*)`/.exec(source.slice(at))![1]!;
+    const [, plain, template = plain!] = /=>(?:\s*'([^']*)',|[^`]*`([^`]*)`)/.exec(source.slice(at))!;
     return escaped(template.replace(/\$\{([^}]*)\}/g, (_, inner: string) => `{${inner.replace(/\.join\(.*/, '')}}`));
   };
   const rows = [...errorTable].map(([code, { status, retryable }]) => [

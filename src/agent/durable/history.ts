@@ -197,7 +197,7 @@ export class History {
     const { values } = this.#host.client.instance;
     const { id } = this.workflow;
     const what = 'name' in entry ? `The result of step '${entry.name}' of task '${id}'` : `A step of task '${id}'`;
-    const stored = await values.throughOutages(() => values.offloadFields(this.#host.root, entry, what));
+    const stored = await values.throughOutages(() => values.offloadFields(this.#host.id, entry, what));
     this.#blobBytes += blobBytes(stored);
     return JSON.stringify(stored);
   }

@@ -20,7 +20,6 @@ export interface WorkGuard {
 
 export interface Host {
   readonly id: string;
-  readonly root: string;
   readonly token: number;
   readonly attempt: number;
   readonly agent: string;

@@ -2,14 +2,21 @@
 // checks everything that it reads against its reference.
 import { createHash } from 'node:crypto';
 import { InvalidInput } from '../../base/errors/errors.js';
-import { RUN_PATTERN, show } from '../../base/names.js';
+import { show, splitTaskId, TASK_ID_PATTERN } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
 import { isDenied } from '../../base/redis/store-errors.js';
 import { randomName } from '../../base/time/clock.js';
 import type { Stores } from '../stores.js';
 import { chunksOf, gathered } from './content.js';
 import { type BlobContent, type BlobRef, blobRef, rootOfBlob } from './contract.js';
-import { BlobCorrupt, BlobMissing, BlobStoreMismatch, BlobStoreNotChosen, NoBlobStore } from './errors.js';
+import {
+  BlobCorrupt,
+  BlobMissing,
+  BlobStoreMismatch,
+  BlobStoreNotChosen,
+  BlobStoreUnknown,
+  NoBlobStore,
+} from './errors.js';
 import { openBlobStore } from './open.js';
 import type { BlobIndex, BlobLocation, BlobStore } from './store.js';
 
@@ -53,13 +60,14 @@ export class Blobs {
   }
 
   /**
-   * Stores a blob, which is deleted with the tree `root`. The tree need not exist yet. Every call stores a new blob.
+   * Stores a blob that is deleted with `root`: the root of a tree, or the id of a workflow history. Neither need exist
+   * yet. Every call stores a new blob.
    * Rejects with NO_BLOB_STORE, BLOB_STORE_MISMATCH or STORE_UNAVAILABLE, or with the error of a stream.
    */
   async put(root: string, content: BlobContent): Promise<BlobRef> {
-    if (!RUN_PATTERN.test(root)) throw InvalidInput('The root of a blob', `${show(root)} is not the id of a run`);
+    if (!TASK_ID_PATTERN.test(root)) throw InvalidInput('The root of a blob', `${show(root)} is not a run or task id`);
     const { store, location } = await this.verify();
-    const blob = `${location.id}/${root}/${randomName(20)}`;
+    const blob = `${location.id}/${splitTaskId(root).run}/${randomName(20)}`;
     await this.#index.add(root, blob);
     const hash = createHash('sha256');
     let size = 0;
@@ -93,12 +101,7 @@ export class Blobs {
     throw BlobMissing(ref.blob, store.url);
   }
 
-  /** A reference to the same content that lives as long as the tree `root`. */
-  async copy(ref: BlobRef, root: string): Promise<BlobRef> {
-    return rootOfBlob(ref) === root ? ref : this.put(root, { [Symbol.asyncIterator]: () => this.#chunks(ref) });
-  }
-
-  /** Deletes a blob whose reference was never passed on. */
+  /** Deletes a blob of a tree whose reference was never passed on. */
   async discard(ref: BlobRef): Promise<void> {
     await (await this.verify()).store.delete(ref.blob);
     await this.#index.remove(rootOfBlob(ref), [ref.blob]);
@@ -137,10 +140,6 @@ export class Blobs {
     return { store, location };
   }
 
-  async *#chunks(ref: BlobRef): AsyncGenerator<Uint8Array> {
-    yield* await this.stream(ref);
-  }
-
   async #register(store: BlobStore | undefined): Promise<BlobLocation> {
     if (store === undefined) throw NoBlobStore();
     const id = randomName(10);
@@ -162,7 +161,8 @@ export class Blobs {
 
   /** A bucket is never discovered: the process's own AWS credentials and endpoint may be meant for something else. */
   #discover(location: BlobLocation | undefined): BlobStore {
-    if (location === undefined) throw NoBlobStore();
+    // Only reads get here without one. After Redis has lost its data, tasks are restored before a manager records it.
+    if (location === undefined) throw BlobStoreUnknown();
     if (!location.url.startsWith('file:')) throw BlobStoreMismatch(location.url, 'this process has no MUSTER_BLOBS');
     return openBlobStore(location.url, this.#config);
   }

@@ -28,3 +28,11 @@ local function write_tree(root, used_at, gone_at)
   redis.call('ZADD', CHECKS, due_at, root)
   return due_at
 end
+
+-- -> whether the tree has no blobs
+local function forget_if_empty(root)
+  if redis.call('EXISTS', blobs_key(root)) == 1 then return false end
+  redis.call('HDEL', TREES, root)
+  redis.call('ZREM', CHECKS, root)
+  return true
+end

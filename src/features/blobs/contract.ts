@@ -17,5 +17,5 @@ export type BlobRef = z.infer<typeof blobRef>;
 /** A string is stored as UTF-8. Node streams and web streams are async iterables. */
 export type BlobContent = string | Uint8Array | AsyncIterable<string | Uint8Array>;
 
-/** The tree that a blob is deleted with. */
+/** The run in the key of a blob. */
 export const rootOfBlob = ({ blob }: Pick<BlobRef, 'blob'>): string => blob.split('/')[1]!;

@@ -5,6 +5,6 @@
 -- Reply: {{root, when it was last in use}, ...}
 local trees = {}
 for i, root in ipairs(redis.call('ZRANGEBYSCORE', CHECKS, '-inf', now, 'LIMIT', 0, ARGV[4])) do
-  trees[i] = { root, (read_tree(root)) }
+  trees[i] = { root, read_tree(root) or now }
 end
 return trees

@@ -19,6 +19,12 @@ export const BlobStoreNotChosen = defineError(
   () =>
     'This installation has no blob store yet, and the Redis user of this process may not choose one. Nothing was written. Next: start a manager with MUSTER_BLOBS.',
 );
+export const BlobStoreUnknown = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  () =>
+    'A blob cannot be read, because Redis does not record a blob store and this process has no MUSTER_BLOBS. Next: start a manager with MUSTER_BLOBS.',
+);
 export const BlobMissing = defineError(
   'BLOB_MISSING',
   { status: 410, retryable: false, exit: 'notFound' },

@@ -44,6 +44,8 @@ export interface DueTree {
 export type TreeUse = 'used' | 'gone' | 'unknown';
 
 /**
+ * A `root` is the root of a tree, or the id of a workflow history, which counts as a tree of its own.
+ *
  * A blob is added to the index before it is written, and only indexed blobs are ever deleted. So a crashed writer leaves
  * no orphan, and neither the loss of the index nor another installation in the same bucket causes a deletion.
  */

@@ -3,14 +3,17 @@
 
 import { Memoized } from '../../base/async/memoized.js';
 import { repeat, reportFailure, type Service } from '../../base/async/service.js';
+import { waitForAll } from '../../base/async/wait-for-all.js';
 import { splitTaskId } from '../../base/names.js';
 import { isKnown } from '../../base/partitions.js';
-import type { Cancel } from '../../base/time/clock.js';
+import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Instance } from '../instance.js';
+import { BLOB_KEY, rootOfBlob } from './contract.js';
 import type { BlobStore, DueTree, TreeUse } from './store.js';
 
 const INTERVAL_MS = 300_000;
-const BATCH = 100;
+/** The number of trees that are checked concurrently. */
+const BATCH = 20;
 /** A task that Redis lost is restored when its message is claimed, which may be much later. */
 export const LOST_TREE_MS = 30 * 86_400_000;
 
@@ -49,28 +52,44 @@ export function blobSweeper(instance: Instance): Service {
 
 /** Checks all trees that are due. If any store fails to respond, it rejects without counting that tree as gone. */
 export async function sweepBlobs(deps: Deps, signal?: AbortSignal): Promise<void> {
-  const { blobIndex } = deps.ports;
-  const verified = new Memoized(() => deps.blobs.verify());
-  const withLetters = new Memoized(() => rootsWithDeadLetters(deps));
-  for (let due = await blobIndex.due(BATCH); due.length > 0; due = await blobIndex.due(BATCH)) {
+  const { blobIndex, clock } = deps.ports;
+  const withLetters = recent(clock, () => rootsWithDeadLetters(deps));
+  for (let due = await blobIndex.due(BATCH); due.length > 0 && !signal?.aborted; due = await blobIndex.due(BATCH)) {
     // In the wrong store, deleting would succeed without effect, and the blobs would leave the index.
-    const { store } = await verified.get();
-    for (const tree of due) {
-      if (signal?.aborted) return;
-      const keys = await blobIndex.record(tree.root, await useOf(deps, tree, withLetters));
-      if (keys.length > 0) await deleteBlobs(deps, store, tree.root, keys);
-    }
+    const { store } = await deps.blobs.verify();
+    await waitForAll(
+      due.map(async (tree) => {
+        const keys = await blobIndex.record(tree.root, await useOf(deps, tree, withLetters));
+        if (keys.length > 0) await deleteBlobs(deps, store, tree.root, keys);
+      }),
+    );
   }
 }
 
-async function useOf({ ports }: Deps, tree: DueTree, withLetters: Memoized<ReadonlySet<string>>): Promise<TreeUse> {
+/** Shares the result of `read` for INTERVAL_MS. A sweep may last so long that both checks of a tree belong to it. */
+function recent<T>(clock: Clock, read: () => Promise<T>): () => Promise<T> {
+  let last: { readonly at: number; readonly result: Promise<T> } | undefined;
+  return () => {
+    const at = clock.monotonic();
+    if (last === undefined || at - last.at >= INTERVAL_MS) last = { at, result: read() };
+    return last.result;
+  };
+}
+
+async function useOf(
+  { ports }: Deps,
+  tree: DueTree,
+  withLetters: () => Promise<ReadonlySet<string>>,
+): Promise<TreeUse> {
   const { root, usedAt } = tree;
   if (!isKnown(root, ports.partitions)) return 'unknown';
   // A run whose results a waiting handler reads is retained, and so is found here.
   if ((await ports.tasks.treeTasks(root, { limit: 1 })).tasks.length > 0) return 'used';
+  // A message without `root` may belong to a tree, but an edit of its dead letter stores the input under its own run.
+  if ((await ports.tasks.find(root)) !== undefined || (await ports.tasks.findRun(root)) !== undefined) return 'used';
   // A history may have no task, or outlive it in PostgreSQL.
   if ((await ports.workflows.find(root)) !== undefined) return 'used';
-  if ((await withLetters.get()).has(root)) return 'used';
+  if ((await withLetters()).has(root)) return 'used';
   const mayBeLost = (await ports.tasks.lastDataLoss()) >= usedAt && ports.clock.now() < usedAt + LOST_TREE_MS;
   return mayBeLost ? 'unknown' : 'gone';
 }
@@ -85,13 +104,15 @@ async function rootsWithDeadLetters({ ports }: Deps): Promise<ReadonlySet<string
 
 async function deleteBlobs(deps: Deps, store: BlobStore, root: string, keys: readonly string[]): Promise<void> {
   const { ports, emitter } = deps;
+  // Agents can write to the index, so an entry may name any file.
+  const own = keys.filter((blob) => BLOB_KEY.test(blob) && rootOfBlob({ blob }) === splitTaskId(root).run);
   try {
-    for (const key of keys) await store.delete(key);
+    for (const key of own) await store.delete(key);
   } catch (error) {
     reportFailure(emitter, 'delete blobs', error);
     // Defers this tree, so that one blob that cannot be deleted does not block all others.
     return void (await ports.blobIndex.record(root, 'unknown'));
   }
   await ports.blobIndex.remove(root, keys);
-  emitter.emit('blobs.deleted', { root, blobs: keys.length });
+  emitter.emit('blobs.deleted', { root, blobs: own.length });
 }

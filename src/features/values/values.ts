@@ -85,7 +85,7 @@ export class Values {
     if (exceeds(json, max)) throw ValueTooLarge(what, Buffer.byteLength(json), max);
   }
 
-  /** Stores a value for as long as the tree `root` exists. */
+  /** Stores a value for as long as the tree or the workflow history `root` exists. */
   put(root: string, json: string): Promise<ValueRef> {
     return this.#deps.blobs().put(root, json);
   }

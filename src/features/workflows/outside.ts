@@ -9,7 +9,6 @@ import type { HistoryRecorder } from '../tasks/commands.js';
 import type { Task, TaskReason } from '../tasks/contract.js';
 import { EVENT, INBOX } from '../tasks/rules/reserved-keys.js';
 import { isFinalState } from '../tasks/rules/states.js';
-import { findRoot } from '../tasks/views/list.js';
 import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
 import { adopt, writeOwn } from './ownership.js';
@@ -63,7 +62,7 @@ export async function sendMessage(instance: Instance, id: string, { key, ...mess
   if (isFinalState(task.state)) throw WorkflowEnded(id, task.state);
   if (task.values[0] !== undefined) return false;
   let entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
-  if (isLarge) entry = await values.offloadFields(await findRoot(ports.tasks, id), entry, what);
+  if (isLarge) entry = await values.offloadFields(id, entry, what);
   const once = to === 'event' ? eventKey(topic) : key && inboxKey(topic, key);
   const { outcome } = await writeOwn(instance, id, task, {
     creates: { type: task.capability, hasTask: true, ifExists: 'write', isHidden: true },

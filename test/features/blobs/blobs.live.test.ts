@@ -14,6 +14,7 @@ import { CHECK_INTERVAL_MS } from '../../../src/features/blobs/store.js';
 import { LOST_TREE_MS, sweepBlobs } from '../../../src/features/blobs/sweeper.js';
 import { keysFor } from '../../../src/features/catalog.js';
 import { keyOf } from '../../../src/features/dead-letters/store.js';
+import { redisStores } from '../../../src/features/stores.js';
 import { EPOCH } from '../../../src/features/tasks/keys.js';
 import { capability, NonRetryableError } from '../../../src/index.js';
 import { eventually } from '../../support/eventually.js';
@@ -70,9 +71,11 @@ describe('the store of an installation', () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  it("is used, but not chosen, by a client's Redis user, and is absent for a user that predates blobs", async () => {
-    const roster = { agents: [], users: [{ name: 'shop', role: 'publisher' }] } as unknown as Roster;
-    const [user] = redisUsers(fleet.prefix, roster) as [RedisUser];
+  it.each([
+    ['a client', { agents: [], users: [{ name: 'shop', role: 'publisher' }] }],
+    ['an agent', { agents: [{ id: 'ann', kind: 'full' }], users: [] }],
+  ])('is used, but not chosen, by the Redis user of %s, and is absent if that predates blobs', async (_, roster) => {
+    const [user] = redisUsers(fleet.prefix, roster as unknown as Roster) as [RedisUser];
     const grant = (rules: readonly string[]) =>
       fleet.redis.call('ACL', 'SETUSER', user.name, ...aclRules({ ...user, rules }, 'password'));
     await grant(user.rules);
@@ -120,7 +123,6 @@ describe('the store of an installation', () => {
     }
     rmSync(fileOf(ref));
     await expect(blobs.read(ref)).rejects.toMatchObject({ code: 'BLOB_MISSING' });
-    await expect(blobs.copy(ref, 'other')).rejects.toMatchObject({ code: 'BLOB_MISSING' });
     for (const blob of ['../../a', '/a/b/c', 'a/../c', 'a/b/c/d'])
       await expect(blobs.read({ ...ref, blob })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
     await expect(blobs.put('..', 'a')).rejects.toMatchObject({ code: 'INVALID_INPUT' });
@@ -182,16 +184,16 @@ describe('deletion', () => {
     expect(await fleet.redis.keys(`${fleet.keyPrefix}:blob*`)).toEqual([`${fleet.keyPrefix}:blob-store`]);
   });
 
-  it('deletes an orphan, but neither its copy in a living tree nor the blobs of a workflow without a task', async () => {
+  it('deletes an orphan, but not the blobs of a workflow without a task', async () => {
     const blobs = blobsWith('shared');
     await fleet.client.instance.ports.workflows.write('manual', {
       creates: { type: 'manual', hasTask: false, ifExists: 'refuse' },
     });
     const orphan = await blobs.put('never-submitted', 'a');
-    const copy = await blobs.copy(orphan, 'manual');
+    const kept = await blobs.put('manual', 'a');
     await hours(2);
     await expect(blobs.read(orphan)).rejects.toMatchObject({ code: 'BLOB_MISSING' });
-    expect(String(await blobs.read(copy))).toBe('a');
+    expect(String(await blobs.read(kept))).toBe('a');
   });
 
   it('leaves the blobs of another installation with the same prefix, directory and root', async () => {
@@ -209,9 +211,43 @@ describe('deletion', () => {
     const blobs = blobsWith('shared');
     const ref = await blobs.put('root', 'a');
     await fleet.redis.del(await fleet.redis.keys(`${fleet.keyPrefix}:blob*`));
+    await expect(blobsWith(undefined).read(ref)).rejects.toMatchObject({ retryable: true });
     await blobs.put('root', 'b');
     await hours(3);
     expect(String(await blobs.read(ref))).toBe('a');
+  });
+
+  it('finishes if a part of the index was evicted', async () => {
+    const blobs = blobsWith('shared');
+    await Promise.all(['a', 'b'].map((root) => blobs.put(root, 'a')));
+    const keys = keysFor(fleet.keyPrefix);
+    await fleet.redis.del(keys.blobs('a'));
+    await fleet.redis.hdel(keys.blobTrees, 'b');
+    await hours(2);
+    expect(await fleet.redis.keys(`${fleet.keyPrefix}:blob*`)).toEqual([keys.blobLocation]);
+  });
+
+  it("needs no more than a manager's Redis user", async () => {
+    const roster = { agents: [], users: [{ name: 'boss', role: 'manager' }] } as unknown as Roster;
+    const [user] = redisUsers(fleet.prefix, roster) as [RedisUser];
+    await fleet.redis.call('ACL', 'SETUSER', user.name, ...aclRules(user, 'password'));
+    const redis = fleet.redis.duplicate({ username: user.name, password: 'password' });
+    try {
+      const { config, ports, emitter } = fleet.client.instance;
+      const keys = keysFor(fleet.keyPrefix);
+      const blobIndex = new RedisBlobIndex(redis, keys, () => Date.now() + aheadMs);
+      const own = { ...ports, ...redisStores({ redis, subscriber: redis, keys }), blobIndex };
+      const blobs = new Blobs(own, { ...config, MUSTER_BLOBS: urlOf('shared') });
+      const ref = await blobs.put('root.step', 'a');
+      for (const hour of [1, 2]) {
+        aheadMs = hour * CHECK_INTERVAL_MS;
+        await sweepBlobs({ ports: own, emitter, blobs });
+      }
+      expect(existsSync(fileOf(ref))).toBe(false);
+    } finally {
+      redis.disconnect();
+      await fleet.redis.call('ACL', 'DELUSER', user.name);
+    }
   });
 
   it('waits 30 days for a tree that Redis may have lost', async () => {

@@ -1,10 +1,19 @@
 // An installation with three partitions, on one node of a real cluster. test/faults/redis-cluster.test.ts has them on several nodes.
 // `MUSTER_TEST_PARTITIONS=3 npx jest test/agent` gives partitions to other tests.
 
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { capability } from '../../../src/agent/capability.js';
 import { isSpread, partitionOf } from '../../../src/base/partitions.js';
 import { connect } from '../../../src/client/connect.js';
 import { audit } from '../../../src/features/audit/run.js';
+import { Blobs } from '../../../src/features/blobs/blobs.js';
+import { RedisBlobIndex } from '../../../src/features/blobs/redis-store.js';
+import { CHECK_INTERVAL_MS } from '../../../src/features/blobs/store.js';
+import { sweepBlobs } from '../../../src/features/blobs/sweeper.js';
+import { keysFor } from '../../../src/features/catalog.js';
 import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
 import { EPOCH } from '../../../src/features/tasks/keys.js';
 import { environmentOf, json, muster } from '../../cli/terminal.js';
@@ -261,4 +270,31 @@ it('are rejected if Redis is not a cluster', async () => {
   });
   const environment = { ...environmentOf(w), REDIS_URL: settings.REDIS_URL };
   expect((await muster(['doctor'], environment)).out).toMatch(/unset MUSTER_PARTITIONS/);
+});
+
+it('keeps the blobs of a tree whose only task is in another partition', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'muster-blobs-'));
+  try {
+    const { ports, config, emitter } = w.client.instance;
+    let now = Date.now();
+    const blobIndex = new RedisBlobIndex(w.redis, keysFor(w.keyPrefix), () => now);
+    const blobs = new Blobs({ blobIndex }, { ...config, MUSTER_BLOBS: pathToFileURL(folder).href });
+    const parent = `${'a'.repeat(20)}-_2`;
+    const below = w.client.onBehalfOf({
+      traceparent: `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`,
+      root: parent,
+      parent,
+      hops: 1,
+    });
+    expect(partitionOf((await below.submit('nobody', {}, { idempotencyKey: 'a' })).id)).toBe(0);
+    const [kept, orphan] = [await blobs.put(parent, 'a'), await blobs.put(`${'b'.repeat(20)}-_1.step`, 'a')];
+    for (let checks = 0; checks < 2; checks++) {
+      now += CHECK_INTERVAL_MS;
+      await sweepBlobs({ ports: { ...ports, blobIndex }, emitter, blobs });
+    }
+    expect(String(await blobs.read(kept))).toBe('a');
+    await expect(blobs.read(orphan)).rejects.toMatchObject({ code: 'BLOB_MISSING' });
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 });
