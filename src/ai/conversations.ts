@@ -11,8 +11,9 @@ import { propertyOf } from '../base/errors/record.js';
 import { canonical } from '../base/json/digest.js';
 import { PromptChanged } from '../features/models/errors.js';
 import type { StepEntry } from '../features/workflows/history.js';
+import type { Round } from './aborts.js';
 import { exactDigest } from './exact.js';
-import { type Answer, type Message, type ToolCallPart, toolCallsIn } from './protocol.js';
+import { type Answer, type Message, type ModelRequest, type ToolCallPart, toolCallsIn } from './protocol.js';
 import type { Steps } from './steps.js';
 
 /** How long a call waits for another branch of the code to claim the step that has its number. */
@@ -21,10 +22,12 @@ const CLAIM_MS = 5000;
 /** Digests of a prompt. A step records them instead of the prompt, which grows with every round. */
 export interface PromptDigests {
   readonly all: string;
-  /** Without the instructions, which a deployment may change in the middle of a conversation. */
-  readonly messages: string;
+  /** Without the instructions, which a deployment may change in the middle of a conversation. First calls only. */
+  readonly messages?: string;
   /** How many conversations began with the same prompt before this one. */
   readonly repeats?: number;
+  /** A concurrent conversation began with the same messages and other instructions. */
+  hasRival?: true;
 }
 
 export interface Turn {
@@ -47,6 +50,19 @@ export interface Requested {
   readonly position: string;
   /** Its id in the task's stream. Undefined if the model's answer was not emitted. */
   readonly streamId: string | undefined;
+  /** Unset if no durable model has asked for the call. */
+  readonly round?: Round;
+}
+
+/** How far the SDK has taken a tool call. It does not ask for 'cleared' if its setting `toolApproval` decides. */
+type Stage = 'parsed' | 'cleared';
+
+/** A tool call that has not been executed. */
+interface Pending extends Requested {
+  readonly call: ToolCallPart;
+  /** The digest of the user's messages. */
+  readonly asked: string;
+  readonly stages: Set<Stage>;
 }
 
 /** What the SDK tells a tool about its call. */
@@ -60,6 +76,7 @@ interface Open {
   readonly turn: Turn;
   readonly calls: readonly ToolCallPart[];
   readonly promptLength: number;
+  readonly scope: string | undefined;
 }
 
 /** The first calls that are numbered together. */
@@ -78,7 +95,9 @@ export class Conversations {
   readonly #steps: Steps;
   readonly #series = new Map<string, Series>();
   readonly #open = new Set<Open>();
-  readonly #requested = new Set<Requested & { readonly call: ToolCallPart; readonly asked: string }>();
+  readonly #requested = new Set<Pending>();
+  /** The first calls that have no answer yet. */
+  readonly #unanswered = new Set<PromptDigests>();
   readonly #unrequested = new Map<string, number>();
 
   constructor(steps: Steps) {
@@ -87,40 +106,53 @@ export class Conversations {
 
   /** Rejects with PROMPT_CHANGED. */
   async turnOf(prompt: readonly Message[], identity: Identity): Promise<Turn> {
-    const digests = { all: exactDigest(prompt), messages: exactDigest(prompt.filter(({ role }) => role !== 'system')) };
+    const all = exactDigest(prompt);
     const recorded = await this.#steps.recorded();
     const previous = this.#continued(prompt);
-    if (previous !== undefined) return { ...previous, round: previous.round + 1, prompt: digests };
+    if (previous !== undefined) return { ...previous, round: previous.round + 1, prompt: { all } };
     const prefix = [identity.name, this.#steps.scope()].map((part) => (part === undefined ? '' : `${part} `)).join('');
     const series = this.#series.get(prefix) ?? seriesOf(recorded, prefix);
     this.#series.set(prefix, series);
-    const repeats = series.prompts.get(digests.all) ?? 0;
-    series.prompts.set(digests.all, repeats + 1);
-    const first = { ...digests, repeats };
+    const repeats = series.prompts.get(all) ?? 0;
+    series.prompts.set(all, repeats + 1);
+    const messages = exactDigest(prompt.filter(({ role }) => role !== 'system'));
+    const first: PromptDigests = { all, messages, repeats };
+    for (const other of this.#unanswered)
+      if (other.messages === first.messages && other.all !== first.all) other.hasRival = first.hasRival = true;
+    this.#unanswered.add(first);
     return { conversation: await this.#first(series, first, identity), round: 1, prompt: first };
   }
 
   /** `streamId`: converts the id of a tool call, if the answer was emitted. */
-  answered(turn: Turn, prompt: readonly Message[], answer: Answer, streamId?: (id: string) => string): void {
+  answered(turn: Turn, request: ModelRequest, answer: Answer, streamId?: (id: string) => string): void {
+    const { prompt, abortSignal } = request;
+    this.#unanswered.delete(turn.prompt);
     const calls = toolCallsIn(answer.content);
     if (calls.length === 0) return;
-    this.#open.add({ turn, calls, promptLength: prompt.length });
+    this.#open.add({ turn, calls, promptLength: prompt.length, scope: this.#steps.scope() });
     const asked = userTextDigest(prompt);
+    const round = { signal: abortSignal, running: 0 };
     for (const [i, call] of calls.entries()) {
       const position = `${positionOf(turn)}/${i + 1}`;
-      this.#requested.add({ call, asked, position, streamId: streamId?.(call.toolCallId) });
+      this.#requested.add({ call, asked, position, streamId: streamId?.(call.toolCallId), round, stages: new Set() });
     }
   }
 
-  /** Some providers use the same ids in every answer, so the id alone does not identify the conversation. */
-  async toolCall(name: string, input: unknown, { toolCallId, messages = [] }: Caller): Promise<Requested> {
+  reached(stage: Stage, name: string, input: unknown, caller: Caller): void {
+    const candidates = [...this.#requested].filter(({ stages }) => !stages.has(stage));
+    callAmong(candidates, name, input, caller)?.stages.add(stage);
+  }
+
+  /** The tool of a call that `toolApproval` has kept from running, and of which the model was not told. */
+  withheldTool(): string | undefined {
+    return [...this.#requested].find(
+      ({ stages, round }) => stages.has('parsed') && !stages.has('cleared') && !round?.signal?.aborted,
+    )?.call.toolName;
+  }
+
+  async toolCall(name: string, input: unknown, caller: Caller): Promise<Requested> {
     await this.#steps.recorded();
-    const requested = best(
-      [...this.#requested].filter(({ call }) => call.toolCallId === toolCallId),
-      ({ call }) => call.toolName === name,
-      ({ call }) => hasInput(call, input),
-      ({ asked }) => asked === userTextDigest(messages),
-    );
+    const requested = callAmong([...this.#requested], name, input, caller);
     if (requested !== undefined) {
       this.#requested.delete(requested);
       return requested;
@@ -137,8 +169,10 @@ export class Conversations {
     if (prompt.at(-1)?.role !== 'tool') return undefined;
     const sent = toolCallsIn(prompt.findLast(({ role }) => role === 'assistant')?.content ?? []);
     const ids = (calls: readonly ToolCallPart[]): string => canonical(calls.map(({ toolCallId }) => toolCallId));
+    // A replay may skip the calls of another scope.
+    const scope = this.#steps.scope();
     const open = best(
-      [...this.#open].filter(({ calls }) => ids(calls) === ids(sent)),
+      [...this.#open].filter((each) => each.scope === scope && ids(each.calls) === ids(sent)),
       ({ promptLength, turn }) => exactDigest(prompt.slice(0, promptLength)) === turn.prompt.all,
       ({ calls }) => calls.every((call, i) => hasInput(call, sent[i]!.input)),
     );
@@ -162,10 +196,12 @@ export class Conversations {
       if (prompt?.all === digests.all && prompt.repeats === digests.repeats) return claim(position);
     const other = unclaimed.get(own);
     if (other !== undefined && other.prompt?.all !== digests.all) {
-      const isSame = other.prompt === undefined || other.prompt.messages === digests.messages;
-      if (isSame || identity.changedPrompt === 'reuse') return claim(own);
+      if (other.prompt === undefined) return claim(own);
+      const mayReuse = other.prompt.messages === digests.messages || identity.changedPrompt === 'reuse';
+      // With a rival, other instructions may mean that the order has changed, and the step belongs to the rival.
+      if (mayReuse && !(other.prompt.hasRival && (await this.#isClaimedSoon(series, own)))) return claim(own);
       // A plain handler need not be deterministic. Its new question is a new call, unless tools could run twice.
-      const mustMatch = this.#steps.isWorkflow || other.usesTools;
+      const mustMatch = !mayReuse && (this.#steps.isWorkflow || other.usesTools);
       if (mustMatch && !(await this.#isClaimedSoon(series, own))) throw PromptChanged(modelStep(own));
     }
     while (taken.has(`${prefix}${number}`)) number += 1;
@@ -200,6 +236,15 @@ function seriesOf(recorded: ReadonlyMap<string, StepEntry>, prefix: string): Ser
   }
   return { prefix, count: 0, prompts: new Map(), taken: new Set(unclaimed.keys()), unclaimed, onClaimed: new Map() };
 }
+
+/** Some providers use the same ids in every answer, so the id alone does not identify the conversation. */
+const callAmong = (calls: readonly Pending[], name: string, input: unknown, { toolCallId, messages = [] }: Caller) =>
+  best(
+    calls.filter(({ call }) => call.toolCallId === toolCallId),
+    ({ call }) => call.toolName === name,
+    ({ call }) => hasInput(call, input),
+    ({ asked }) => asked === userTextDigest(messages),
+  );
 
 /** The first of the candidates that remain when each preference is applied that some of them meet. */
 function best<T>(candidates: readonly T[], ...preferences: ((candidate: T) => boolean)[]): T | undefined {

@@ -6,6 +6,7 @@ import type { Models } from './call.js';
 import { Conversations } from './conversations.js';
 import { type DurableModel, durableModel, type ModelOptions } from './model.js';
 import type { Model } from './protocol.js';
+import { rulesOf } from './rules.js';
 import { isFlow, stepsOf } from './steps.js';
 import { durableTools, type ToolsOptions } from './tools.js';
 
@@ -30,6 +31,7 @@ export function durable(target: Flow | Context): Durable {
   const context = isFlow(target) ? target.context : target;
   const conversations = byContext.get(context) ?? new Conversations(steps);
   byContext.set(context, conversations);
+  steps.enforce(rulesOf(conversations));
   return {
     model: (models, options = {}) => durableModel(steps, conversations, models, options) as never,
     tools: (tools, options = {}) => durableTools(steps, conversations, tools, options) as never,

@@ -3,11 +3,11 @@ import { type RetryPolicy, retryPolicy } from '../base/async/retry.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { causesOf } from '../base/errors/retry-advice.js';
-import { NonRetryableError } from '../base/errors/retry-errors.js';
 import { show } from '../base/names.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
 import { ModelCallFailed } from '../features/models/errors.js';
+import { abortedBy, isAbort, throwIfAborted } from './aborts.js';
 import { collect, generate, partsOf } from './answer.js';
 import { CALL_OPTIONS, type CallOptions, type CallResult, callModel, type Models, modelsOf } from './call.js';
 import { AnswerChunks, streamIdOf } from './chunks.js';
@@ -17,8 +17,6 @@ import { fromExact, toExact } from './exact.js';
 import type { Answer, Message, Model, ModelRequest, Part } from './protocol.js';
 import type { Steps } from './steps.js';
 
-/** The code with which a step fails if the caller's signal or timeout has aborted it. */
-const ABORTED = 'ABORTED';
 const MAX_NAME = 24;
 /** How much of each new message a step records. */
 const SHOWN_CHARACTERS = 4000;
@@ -75,6 +73,7 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
 
   async function call(request: ModelRequest, isStreamed: boolean): Promise<Answer> {
     const { prompt, abortSignal } = request;
+    throwIfAborted(abortSignal);
     const turn = await conversations.turnOf(prompt, options);
     const position = positionOf(turn);
     const emits = context.kind === 'task' && (options.emit ?? isStreamed);
@@ -88,24 +87,27 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
           ...(emits && { emitted: true }),
         });
       } catch (error) {
-        if (!abortSignal?.aborted) throw withDigests(error, turn.prompt);
-        // Every retry would be aborted too.
-        throw withDigests(
-          new NonRetryableError('The caller aborted the call', { code: ABORTED, cause: abortSignal.reason }),
-          turn.prompt,
-        );
+        throw withDigests(abortSignal?.aborted ? abortedBy(abortSignal) : error, turn.prompt);
       }
     };
     const { answer, emitted } = fromExact(await steps.code(modelStep(position), act, retry).catch(rethrow));
-    conversations.answered(turn, prompt, answer, emitted && ((id) => streamIdOf(position, id)));
+    conversations.answered(turn, request, answer, emitted && ((id) => streamIdOf(position, id)));
     return answer;
   }
 
   function rethrow(error: unknown): never {
     if (context.signal.aborted || isMusterError(error) || isControlError(error)) throw error;
-    if (propertyOf(error, 'code') === ABORTED) throw propertyOf(error, 'cause');
+    if (isAbort(error)) throw propertyOf(error, 'cause');
     // The SDK would retry the provider's own error, and so multiply the retries of the step.
     throw ModelCallFailed(modelId, errorMessage(error), { cause: error });
+  }
+
+  /** streamText() would turn a rejection into a part of its stream, and return the text so far as its result. */
+  async function failedStream(error: unknown): Promise<{ stream: ReadableStream<Part> }> {
+    // consumeStream() ignores even the error of a stream. The code may do without an answer, but not ignore Muster.
+    if (isControlError(error) && propertyOf(error, 'code') !== 'MODEL_CALL_FAILED')
+      await steps.abort(error).catch(() => undefined);
+    return { stream: new ReadableStream<Part>({ pull: (controller) => controller.error(error) }) };
   }
 
   return {
@@ -119,11 +121,7 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
     doGenerate: (request: ModelRequest) => call(request, false),
     // The SDK gets the answer only once it is recorded: it could not take back the text of a try that breaks off.
     doStream: (request: ModelRequest) =>
-      call(request, true).then(
-        (answer) => ({ stream: ReadableStream.from(partsOf(answer)) }),
-        // streamText() would turn a rejection into a part of its stream, and return the text so far as its result.
-        (error) => ({ stream: new ReadableStream<Part>({ pull: (controller) => controller.error(error) }) }),
-      ),
+      call(request, true).then((answer) => ({ stream: ReadableStream.from(partsOf(answer)) }), failedStream),
   };
 }
 

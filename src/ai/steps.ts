@@ -1,7 +1,7 @@
 // The steps that `muster/ai` needs, in the three places where it can run: a workflow, a plain handler and a request.
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
-import type { Execution } from '../agent/durable/execution.js';
+import type { Execution, Rules } from '../agent/durable/execution.js';
 import { runWithRetries } from '../agent/durable/run-code.js';
 import { beginExposed } from '../agent/durable/step.js';
 import { decodeValue } from '../agent/durable/values.js';
@@ -34,6 +34,8 @@ export interface Steps {
   retract(): void;
   /** Keeps the task from being suspended until the promise is settled. */
   holding<T>(promise: Promise<T>): Promise<T>;
+  /** A request has no rules. */
+  enforce(rules: Rules): void;
   /** Fails the attempt, even if the caller catches the error. */
   abort(error: unknown): Promise<never>;
 }
@@ -46,6 +48,7 @@ export function stepsOf(target: Flow | Context): Steps {
   const attempt = context as Attempt;
   // Undefined until the history of a plain handler is open, and in the replay that finds the `undo` functions.
   let execution = attempt.steps.workflow?.execution;
+  let rules: Rules | undefined;
   const common = {
     context,
     isWorkflow: isFlow(target) || execution !== undefined,
@@ -63,6 +66,10 @@ export function stepsOf(target: Flow | Context): Steps {
     },
     retract: () => attempt.retractChunks(),
     holding: <T>(promise: Promise<T>) => promise.finally(execution?.hold()),
+    enforce(given: Rules) {
+      rules = given;
+      if (execution !== undefined) execution.rules = rules;
+    },
     abort: (error: unknown) => execution?.abort(error) ?? Promise.reject(error),
   };
   if (isFlow(target))
@@ -75,6 +82,7 @@ export function stepsOf(target: Flow | Context): Steps {
     };
   const open = async (): Promise<Execution> => {
     execution = await attempt.steps.with(async (open) => open.execution);
+    execution.rules = rules;
     return execution;
   };
   return {
@@ -107,6 +115,7 @@ function unrecorded(context: Context): Steps {
     task: (name, capability, input, options) => context.subtask(name, capability as never, input, options),
     retract: () => undefined,
     holding: (promise) => promise,
+    enforce: () => undefined,
     abort(error) {
       failure ??= { error };
       return Promise.reject(error);

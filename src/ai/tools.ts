@@ -2,6 +2,7 @@
 import { type ApprovalStepOptions, type Decision, type Named, namedBy } from '../agent/durable/waits.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { checkOptions } from '../base/validation/options.js';
+import { inRound } from './aborts.js';
 import { capabilityTool } from './capability-tool.js';
 import { Chunks, toolError, toolOutput } from './chunks.js';
 import { isControlError } from './control.js';
@@ -33,6 +34,7 @@ export interface ToolRecord {
 interface Tool {
   readonly execute?: (input: unknown, options: CallOptions) => unknown;
   readonly needsApproval?: boolean | ((input: unknown, options: CallOptions) => unknown);
+  readonly onInputAvailable?: (options: CallOptions & { readonly input: unknown }) => unknown;
 }
 interface CallOptions extends Caller {
   readonly abortSignal?: AbortSignal | undefined;
@@ -74,9 +76,12 @@ export function durableTools(
     const approval = approvals.get(name);
     approvals.delete(name);
     const execute = async (input: unknown, options: CallOptions): Promise<unknown> => {
-      const { position, streamId } = await conversations.toolCall(name, input, options ?? {});
+      const { position, streamId, round } = await conversations.toolCall(name, input, options ?? {});
       const step = (kind: string): string => `${kind} ${name.slice(0, NAME_IN_STEP)} ${position}`;
-      const call = { input, options, step, streamId };
+      return inRound(steps, round, step('abort'), () => perform({ input, options, step, streamId }));
+    };
+    const perform = async (call: ToolCall): Promise<unknown> => {
+      const { input, step } = call;
       try {
         if (await needsApproval(steps, call, approval === undefined ? tool.needsApproval : true)) {
           const question = `Call ${name} with ${JSON.stringify(input)}?`;
@@ -94,8 +99,19 @@ export function durableTools(
         throw error;
       }
     };
-    // With `needsApproval`, the SDK would end its loop instead of calling execute().
-    wrapped.set(name, { ...tool, needsApproval: undefined, execute });
+    wrapped.set(name, {
+      ...tool,
+      execute,
+      onInputAvailable(options: CallOptions & { readonly input: unknown }) {
+        conversations.reached('parsed', name, options.input, options);
+        return tool.onInputAvailable?.(options);
+      },
+      // With true, the SDK would end its loop instead of calling execute().
+      needsApproval(input: unknown, options: CallOptions) {
+        conversations.reached('cleared', name, input, options);
+        return false;
+      },
+    });
   }
 
   for (const [name, tool] of Object.entries<Tool>(tools)) {

@@ -34,7 +34,7 @@ function install(): boolean {
   if (status !== 0 && /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ETIMEDOUT|ENETUNREACH/.test(stderr)) return false;
   if (status !== 0) throw new Error(stderr);
   symlinkSync(root, join(project, 'node_modules/muster'));
-  for (const file of ['test/ai/loop-agent.mjs', 'test/types/ai.ts', 'examples'])
+  for (const file of ['test/ai/loop-agent.mjs', 'test/ai/tool-approval.mjs', 'test/types/ai.ts', 'examples'])
     cpSync(join(root, file), join(project, file), { recursive: true });
   return true;
 }
@@ -126,6 +126,12 @@ describe('version 6 of the AI SDK', () => testKilled(root, 'streamText'));
     } finally {
       await w.close();
     }
+  });
+
+  it('fails a task whose loop has ended for toolApproval', async () => {
+    const { stdout } = await promisify(execFile)(process.execPath, ['test/ai/tool-approval.mjs'], { cwd: project });
+    const outcomes = ['user-approval NOT_SUPPORTED 0', 'denied completed 0', 'approved completed 1'];
+    expect(stdout.trim().split('\n')).toEqual([...outcomes, ...outcomes]);
   });
 
   it('accepts the types of durable models and tools', () => {

@@ -9,18 +9,13 @@ import { z } from 'zod';
 
 const { settings, baseURL, toolLog, how } = JSON.parse(process.argv[2]);
 
-let isDying = false;
-/** Keeps the next call from starting while the process is about to be killed. */
-const unlessDying = (call) => (isDying ? new Promise(() => undefined) : call());
-
 const logged = (name) => ({
   description: name,
   inputSchema: z.object({}),
-  execute: () =>
-    unlessDying(() => {
-      appendFileSync(toolLog, `${name}\n`);
-      return `${name} done`;
-    }),
+  execute() {
+    appendFileSync(toolLog, `${name}\n`);
+    return `${name} done`;
+  },
 });
 
 const LOOPS = {
@@ -49,14 +44,10 @@ if (agents) agents.setTracingDisabled(true);
 const support = workflow('support', (_, flow) => {
   const { client } = flow.context;
   client.instance.emitter.on(({ event }) => {
-    if (event !== 'workflow.step.completed') return;
-    isDying = true;
-    // The read follows the write that resets the count of lost agents, of which a task survives only five.
-    void client.task(flow.id).finally(() => process.kill(process.pid, 'SIGKILL'));
+    if (event === 'workflow.step.completed') process.kill(process.pid, 'SIGKILL');
   });
   const ai = durable(flow);
-  const send = (...request) => unlessDying(() => fetch(...request));
-  const model = ai.model(createOpenAI({ baseURL, apiKey: 'test', fetch: send }).chat('gpt-4o'));
+  const model = ai.model(createOpenAI({ baseURL, apiKey: 'test' }).chat('gpt-4o'));
   const refund = { ...logged('refund'), needsApproval: true };
   return LOOPS[how](model, ai.tools({ search: logged('search'), refund }));
 });

@@ -51,6 +51,11 @@ export class CodeRunner {
     });
   }
 
+  /** The steps whose code is running. */
+  get names(): Iterable<string> {
+    return this.#abandons.keys();
+  }
+
   /** Resolves when the code has started, or waits for its next retry. */
   async start(step: CodeStep<unknown>): Promise<void> {
     const { host, history, activity, now } = this.#deps;

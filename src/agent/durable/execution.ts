@@ -27,6 +27,7 @@ import { History, lose } from './history.js';
 import type { Host, Suspension } from './host.js';
 import { LogicalTime } from './logical-time.js';
 import { reinstateLostFailure, tagOfFailure } from './lost-failure.js';
+import { creditLostProgress } from './lost-progress.js';
 import { NestedSteps } from './nested-steps.js';
 import { Observer } from './observer.js';
 import { Overtaking } from './overtaking.js';
@@ -54,6 +55,14 @@ export interface WorkflowTraits {
   readonly enclosingStep: () => string | undefined;
 }
 
+/** The rules of a library that is built on steps. Each returns the error that fails the attempt, if there is one. */
+export interface Rules {
+  /** The code of the step `within` begins `step`. */
+  nested(step: Step, within: string): Error | undefined;
+  /** The code has returned. */
+  completion(): Error | undefined;
+}
+
 /** A history that an attempt has taken over. */
 export interface Opened {
   readonly history: History;
@@ -67,6 +76,7 @@ export async function openHistory(host: Host, isWorkflow: boolean): Promise<Open
   const view = new TaskView(host);
   const task: ObservedTask = await view.observe();
   const history = await History.open(host, task, isWorkflow);
+  if (isWorkflow && task.hasLostAgents) await creditLostProgress(host, view, history);
   await reinstateLostFailure(host, view, history);
   await dropCancelledWaits(host, view, history);
   return { history, view, beganAt };
@@ -79,6 +89,7 @@ const NO_CLASSES = new ErrorClasses();
 export class Execution implements Engine {
   /** Rejects when the attempt ends, or the engine cannot continue. The steps of a workflow then never return. */
   readonly interrupted: Promise<never>;
+  rules: Rules | undefined;
   readonly #host: Host;
   readonly #history: History;
   readonly #view: TaskView;
@@ -184,6 +195,7 @@ export class Execution implements Engine {
       outside: this.#outside,
       closings: observer.closings,
       isWorking: (isCrowded) => this.#starting.size + this.#code.running.size > 0 || this.#isHeld(isCrowded),
+      isBlocked: () => this.#isBlocked(),
       isBusy: () => this.#isBusy(),
       suspend: (end) => this.#suspend(end),
     });
@@ -257,7 +269,7 @@ export class Execution implements Engine {
   abort(error: unknown): Promise<never> {
     this.#aborted ??= { error };
     this.#interrupt(error);
-    return this.#workflow === undefined ? this.interrupted : never();
+    return this.#workflow === undefined ? this.interrupted : this.#halt();
   }
 
   /** A step that was undone must take effect again, so the keys that its code passes to `context` must be new too. */
@@ -333,6 +345,8 @@ export class Execution implements Engine {
   /** The code has returned. Steps that it began still start, but nothing waits for them to end. */
   async completed(): Promise<void> {
     if (this.#aborted !== undefined) throw this.#aborted.error;
+    const broken = this.rules?.completion();
+    if (broken !== undefined) throw broken;
     this.end();
     await settled(this.#starting);
     if (this.#host.signal.aborted) return;
@@ -398,9 +412,11 @@ export class Execution implements Engine {
     const before = recorded?.kind ?? wait?.for ?? step.kind;
     if (before !== step.kind) {
       this.#interrupt(WorkflowChanged(this.#history.workflow.type, step.name, KINDS[before], KINDS[step.kind]));
-      return never();
+      return this.#halt();
     }
-    const within = this.#workflow?.enclosingStep();
+    const within = this.#enclosingStep();
+    const broken = within === undefined || recorded !== undefined ? undefined : this.rules?.nested(step, within);
+    if (broken !== undefined) return this.abort(broken);
     if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures(within);
     if (progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#interrupt);
     const delivered = this.#deliveries.ask(step.name);
@@ -418,15 +434,30 @@ export class Execution implements Engine {
   }
 
   #askAfterEnd(given: Step): Promise<StepEntry> {
-    const within = this.#workflow?.enclosingStep();
-    if (within === undefined || this.#interruption !== undefined) return never();
-    const step = this.#workflow!.scoped(given);
+    const within = this.#enclosingStep();
+    if (within === undefined || this.#interruption !== undefined) return this.#halt();
+    const step = this.#workflow?.scoped(given) ?? given;
     const asked = this.#asked.get(step.name);
     const ended = this.#nested.add(step, within, never());
     if (asked !== undefined || step.kind !== 'step') return ended;
     this.#asked.set(step.name, { step, ended });
     if (!this.progress.steps.has(step.name)) this.#start(step);
     return ended;
+  }
+
+  /** Stops the calling code for good. If it is the code of a step, the failing attempt must not wait for it. */
+  #halt(): Promise<never> {
+    const within = this.#enclosingStep();
+    if (within !== undefined) this.#nested.abandon(within);
+    return never();
+  }
+
+  /** The name of the step whose code is calling. */
+  #enclosingStep(): string | undefined {
+    if (this.#workflow !== undefined) return this.#workflow.enclosingStep();
+    // In a plain handler, the key of once() is not the name of a step.
+    const name = this.#host.calls.step;
+    return name !== undefined && this.#asked.get(name)?.step.kind === 'step' ? name : undefined;
   }
 
   #finalizeFailures(within: string | undefined): void {
@@ -624,6 +655,13 @@ export class Execution implements Engine {
       if (this.#outside.size === 0 && [...waits.values()].every(isCovered)) return true;
     }
     return false;
+  }
+
+  #isBlocked(): boolean {
+    const { waits } = this.#sequencer;
+    if (waits.size === 0 || this.#starting.size + this.#holds.size > 0) return false;
+    const waiting = this.#nested.around(waits.keys());
+    return waiting.size > 0 && [...this.#code.names].every((name) => waiting.has(name));
   }
 
   #isBusy(): boolean {

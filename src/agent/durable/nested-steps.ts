@@ -59,8 +59,18 @@ export class NestedSteps {
     });
   }
 
+  /** The steps in whose code these steps have begun, at any depth. */
+  around(steps: Iterable<string>): ReadonlySet<string> {
+    return new Set(this.#within.size === 0 ? [] : [...steps].flatMap((name) => this.#outwards(name).slice(1)));
+  }
+
   onRecorded({ name }: StepEntry): void {
     if (this.#isOver) for (const pending of this.#pending) if (pending.step.name === name) this.#conclude(pending);
+  }
+
+  /** The code of this step will not continue, and neither will that of the steps around it. */
+  abandon(step: string): void {
+    for (const name of this.#outwards(step)) this.#abandon(name);
   }
 
   /** The code of the workflow has ended. */
@@ -75,7 +85,7 @@ export class NestedSteps {
     if (step.kind === 'step' && recorded === undefined) return;
     this.#pending.delete(pending);
     if (step.kind === 'step') resolve(recorded!);
-    else for (const name of this.#outwards(within)) this.#abandon(name);
+    else this.abandon(within);
   }
 
   /** A step, and the steps around it. */

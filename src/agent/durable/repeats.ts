@@ -7,9 +7,11 @@ export const canOutrun = (kind: StepKind): boolean => kind === 'sleep' || kind =
 
 /** `causes`: the failed steps whose errors the code has thrown. */
 export function repeatsOfHandler(progress: Progress, failed: readonly string[], causes: readonly string[]): string[] {
-  // A handler waits for the same task again, so a repeat has no effect of its own.
+  // A handler waits for the same task again, so that repeat has no effect of its own. Code may have failed with an
+  // error that reached the handler in another form.
+  const mayRepeat = ({ kind, task }: StepEntry): boolean => kind === 'step' || task !== undefined;
   return failed.filter(
-    (name) => causes.includes(name) || (!progress.isFinal(name) && progress.steps.get(name)!.task !== undefined),
+    (name) => causes.includes(name) || (!progress.isFinal(name) && mayRepeat(progress.steps.get(name)!)),
   );
 }
 

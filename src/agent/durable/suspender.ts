@@ -35,6 +35,8 @@ export interface SuspenderDeps {
    * `isCrowded`: too many handlers of the agent wait, so the slot cannot be lent.
    */
   readonly isWorking: (isCrowded: boolean) => boolean;
+  /** Whether all code that runs in steps has begun a wait. A suspension would repeat that code, so only the slot is lent. */
+  readonly isBlocked: () => boolean;
   /** Whether anything else is in progress that the attempt has to finish. */
   readonly isBusy: () => boolean;
   readonly suspend: (end: Suspension) => void;
@@ -61,7 +63,7 @@ export class Suspender {
     if (this.#isStopped) return;
     const isIdle = waits.size + outside.size > 0 && !isWorking(this.#isCrowded);
     // The tasks that it waits for may need this slot, even while a step runs.
-    if (isIdle || this.#waitsForWork()) this.#lend();
+    if (isIdle || this.#waitsForWork() || this.#deps.isBlocked()) this.#lend();
     else void this.reclaim();
     if (isIdle) this.#suspendIn(this.#lingerMs());
   }

@@ -368,6 +368,8 @@ export interface ObservedTask {
   readonly submittedAt: number;
   /** wake() was called since the last observation with a token. */
   readonly isWoken: boolean;
+  /** `lost_attempts` is above 0. */
+  readonly hasLostAgents?: true;
   /** The JSON value of each requested key. */
   readonly values: readonly (string | undefined)[];
 }

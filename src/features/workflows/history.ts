@@ -207,6 +207,8 @@ export class Progress {
   lastUndone: readonly string[] = [];
   /** When an operator last restored an earlier step or ended a pause, by the clock of the history's store. */
   continuedAt = 0;
+  /** When a step last succeeded. A wait counts when it is stored, which may be long after it ended. */
+  advancedAt = 0;
   /** Whether the workflow has ever asked for a lock of its own. */
   hasLocks = false;
   /** How many entries were read. */
@@ -310,6 +312,7 @@ export class Progress {
       case 'change':
         return undefined;
       default:
+        if (entry.error === undefined) this.advancedAt = Math.max(entry.at ?? 0, storedAt);
         return this.#end({ number, ...entry });
     }
   }

@@ -35,6 +35,7 @@ export function observe(model: TaskModel, { id, token, keys = [], approvals }: O
     attempt: record.attempt,
     submittedAt: record.submittedAt,
     isWoken,
+    ...(record.lost > 0 && { hasLostAgents: true }),
     values: keys.map((key) => record.effects?.get(key)),
   };
 }

@@ -209,9 +209,9 @@ export function approvalAnswered(reply: Reply): ApprovalAnswered {
 
 /** The reply of observe.lua. */
 export function observed(reply: Reply): Observed {
-  const [outcome, now, state, capability, attempt, submittedAt, woken, values] = reply as [
+  const [outcome, now, state, capability, attempt, submittedAt, woken, values, lost] = reply as [
     ...[outcome: Observed['outcome'], now: string, state: ObservedTask['state'], capability: string],
-    ...[attempt: number, submittedAt: string, woken: number, values: string[]],
+    ...[attempt: number, submittedAt: string, woken: number, values: string[], lost: number],
   ];
   if (outcome !== 'seen') return { outcome };
   return {
@@ -222,6 +222,7 @@ export function observed(reply: Reply): Observed {
     attempt,
     submittedAt: Number(submittedAt),
     isWoken: woken === 1,
+    ...(lost > 0 && { hasLostAgents: true }),
     values: values.map((value) => (value === '' ? undefined : value)),
   };
 }

@@ -9,10 +9,11 @@
 --   the number of keys to read, then these keys
 --   with `requested`: pairs of a key and its JSON ('' deletes it), for the question, risk and schema of each approval
 -- Reply: {"unknown"} | {"stale"}
---   | {"seen", now, state, capability, attempt, submitted_at, 1 if it was woken | 0, {values | ''}}
+--   | {"seen", now, state, capability, attempt, submitted_at, 1 if it was woken | 0, {values | ''}, lost_attempts}
 local id, token, requested, count = unpack(ARGV, 4, 7)
 local key, effects = key_of('task', id), key_of('once', id)
-local task = HMGET(key, TASK.state, TASK.token, TASK.capability, TASK.attempt, TASK.submitted_at, TASK.wake, TASK.approval)
+local task = HMGET(key, TASK.state, TASK.token, TASK.capability, TASK.attempt, TASK.submitted_at, TASK.wake, TASK.approval,
+  TASK.lost_attempts)
 if not task.state or is_open(id) then return { 'unknown' } end
 if token ~= '' then
   if task.state ~= 'running' or task.token ~= token then return { 'stale' } end
@@ -34,4 +35,4 @@ end
 local values = {}
 for i = 8, last_key do values[#values + 1] = redis.call('HGET', effects, ARGV[i]) or '' end
 return { 'seen', NOW, task.state, task.capability, tonumber(task.attempt) or 0, task.submitted_at,
-  task.wake == 'due' and 1 or 0, values }
+  task.wake == 'due' and 1 or 0, values, tonumber(task.lost_attempts) or 0 }

@@ -1,0 +1,151 @@
+// Loops of `muster/ai` that are aborted, nested, concurrent, or whose errors are ignored.
+import { generateText, stepCountIs, streamText, type ToolSet } from 'ai';
+import { agent, type Context, capability, RateLimitedError, workflow } from 'muster';
+import { type Durable, durable } from 'muster/ai';
+import { delay, final, HOUR, offer, outcome, result, start, useManualWorld, world } from '../agent/manual-workflows.js';
+import { interrupt, scripted, toolOf } from './scripted.js';
+
+useManualWorld();
+
+const stopWhen = stepCountIs(10);
+type Code = (ai: Durable, context: Context) => Promise<unknown>;
+const HOSTS = {
+  workflow: (code: Code) => workflow('act', (_, flow) => code(durable(flow), flow.context)),
+  handler: (code: Code) => capability('act').handle((_, context) => code(durable(context), context)),
+};
+
+/** Calls the tools that the question names, and then repeats their results. */
+const obedient = () =>
+  scripted(({ question, results }) =>
+    results.length === 0 ? question.split(' ').map((name) => [name, {}] as const) : results.join(),
+  );
+
+describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
+  describe.each(['generateText', 'streamText'])('with %s', (how) => {
+    /** The caller's timeout expires while the tools run, or the model. */
+    function timedOut(ai: Durable, model: ReturnType<typeof scripted>, timeout = new AbortController()) {
+      const slow = (ms: number) =>
+        toolOf(async () => {
+          await delay(ms);
+          timeout.abort(new DOMException('late', 'TimeoutError'));
+          return ms;
+        });
+      const tools = ai.tools({ a: slow(100), b: slow(200) });
+      const settings = { model: ai.model(model), tools, stopWhen, prompt: 'a b', abortSignal: timeout.signal };
+      return how === 'streamText' ? streamText(settings).text : generateText(settings).then(({ text }) => text);
+    }
+
+    it('does not continue in a replay a loop that was aborted during its tools', async () => {
+      const model = obedient();
+      const code: Code = async (ai, context) => {
+        const text = await timedOut(ai, model).then(undefined, (error) => error.message);
+        await context.sleep('replay', HOUR);
+        return text;
+      };
+      await offer(HOSTS[host](code));
+      expect(await result(await start('act'))).toBe('late');
+      expect(model.calls).toHaveLength(1);
+    });
+
+    it('continues the loop in the retry if the abort is not caught', async () => {
+      const model = obedient();
+      await offer(HOSTS[host](async (ai) => timedOut(ai, model)));
+      expect(await result(await start('act'))).toBe('100,200');
+      expect(model.calls).toHaveLength(2);
+    });
+
+    it('calls the model again in the retry after a timeout of the call', async () => {
+      const code: Code = async (ai, { attempt }) => {
+        const timeout = new AbortController();
+        const model = scripted(() => {
+          if (attempt === 1) timeout.abort(new DOMException('late', 'TimeoutError'));
+          timeout.signal.throwIfAborted();
+          return 'in time';
+        });
+        return timedOut(ai, model, timeout);
+      };
+      await offer(HOSTS[host](code));
+      expect(await result(await start('act'))).toBe('in time');
+    });
+  });
+
+  it('does not complete after consumeStream() has ignored a spent budget', async () => {
+    const code: Code = async (ai) => {
+      await streamText({ model: ai.model(obedient()), prompt: 'a', maxOutputTokens: 1000 }).consumeStream();
+      return 'done';
+    };
+    await offer(HOSTS[host](code));
+    const ended = await outcome(await start('act', {}, { budget: { tokens: 5 } }));
+    expect(ended).toMatchObject({ status: 'dead', error: { code: 'BUDGET_SPENT' } });
+  });
+
+  const ask = async (ai: Durable, prompt: string, tools: ToolSet, approve: string[] = []) =>
+    (await generateText({ model: ai.model(obedient()), tools: ai.tools(tools, { approve }), stopWhen, prompt })).text;
+
+  it('lends its slot while a loop inside a tool waits for an approval, and runs that tool once', async () => {
+    const delegate = jest.fn((ai: Durable) => ask(ai, 'pay', { pay: toolOf(() => 'paid') }, ['pay']));
+    const act = HOSTS[host]((ai) => ask(ai, 'delegate', { delegate: toolOf(() => delegate(ai)) }));
+    const ping = capability('ping').handle(() => 'pong');
+    const only = await agent('only', [act, ping], { concurrency: 1 }).start(world.client);
+    const id = await start('act');
+    expect(await world.until(world.client.task(await start('ping')))).toMatchObject({ status: 'completed' });
+    await world.until(world.client.approve(id));
+    expect(await result(id)).toBe('paid');
+    expect(delegate).toHaveBeenCalledTimes(1);
+    await world.until(only.stop());
+  });
+
+  it('defers the task when a tool of an inner loop is rate-limited, while another inner loop continues', async () => {
+    const code: Code = (ai, { attempt }) => {
+      const limited = toolOf(() => (attempt === 1 ? Promise.reject(new RateLimitedError('slow down')) : 'first'));
+      const slow = toolOf(() => delay(100).then(() => 'second'));
+      return ask(ai, 'a b', {
+        a: toolOf(() => ask(ai, 'limited', { limited })),
+        b: toolOf(() => ask(ai, 'slow', { slow })),
+      });
+    };
+    await offer(HOSTS[host](code));
+    expect(await result(await start('act'))).toBe('first,second');
+  });
+
+  it.each(['waits', 'calls a model'])('fails when its code throws while a tool %s', async (what) => {
+    const code: Code = (ai, context) => {
+      const inner = () => (what === 'waits' ? context.sleep('long', HOUR) : delay(200).then(() => ask(ai, 'a', {})));
+      const failing = delay(100).then(() => Promise.reject(final('gave up')));
+      return Promise.all([ask(ai, 'slow', { slow: toolOf(inner) }), failing]);
+    };
+    await offer(HOSTS[host](code));
+    expect(await world.until(world.client.task(await start('act')))).toMatchObject({ status: 'dead' });
+  });
+
+  it('keeps apart concurrent calls that differ only in their instructions, when their order changes', async () => {
+    const code: Code = (ai, context) =>
+      Promise.all(
+        ['critic', 'fan'].map(async (system, i) => {
+          await delay(context.attempt === 1 ? 10 * i + 1 : 20 - 10 * i);
+          const model = scripted(async () => {
+            await delay(50 * (i + 1));
+            if (system === 'fan' && context.attempt === 1) interrupt(context);
+            context.signal.throwIfAborted();
+            return system;
+          });
+          return (await generateText({ model: ai.model(model), system, prompt: 'Judge it' })).text;
+        }),
+      );
+    await offer(HOSTS[host](code));
+    expect(await result(await start('act'))).toEqual(['critic', 'fan']);
+  });
+});
+
+it('refuses an undo inside a tool before the step takes effect', async () => {
+  const book = jest.fn();
+  await offer(
+    workflow('act', async (_, flow) => {
+      const ai = durable(flow);
+      const tools = ai.tools({ book: toolOf(() => flow.step('book', book, { undo: () => undefined })) });
+      await generateText({ model: ai.model(obedient()), tools, stopWhen, prompt: 'book' });
+    }),
+  );
+  expect(await outcome(await start('act'))).toMatchObject({ error: { code: 'NOT_SUPPORTED' } });
+  expect(book).not.toHaveBeenCalled();
+});
