@@ -17,6 +17,8 @@ export interface StepRun {
   hasEnded?: boolean;
   /** Set if it has returned, and has chunks that count. */
   hasChunks?: boolean;
+  /** Called when its code has thrown and its chunks are discarded. */
+  onDiscarded?: () => void;
 }
 
 interface Live {

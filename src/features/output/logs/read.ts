@@ -39,7 +39,11 @@ export async function* readLogEntries(
   }
 }
 
-export async function* readLogs(instance: OutputSource, id: string, options: LogOptions): AsyncGenerator<LogLine, void> {
+export async function* readLogs(
+  instance: OutputSource,
+  id: string,
+  options: LogOptions,
+): AsyncGenerator<LogLine, void> {
   for await (const entry of readLogEntries(instance, id, options)) if (entry.type === 'line') yield entry;
 }
 
