@@ -14,14 +14,22 @@ import { rootOptions } from '../features/tasks/client.js';
 import { parentTask, rootFields } from '../features/tasks/contract.js';
 import { ownersOfParent } from '../features/tasks/parent.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
-import { conversationKey, stateData, stepName, workflow, workflowStep } from '../features/workflows/contract.js';
-import { WorkflowNotFound } from '../features/workflows/errors.js';
+import {
+  conversationKey,
+  entryNumber,
+  stateData,
+  stepName,
+  workflow,
+  workflowStep,
+} from '../features/workflows/contract.js';
+import { EntryNotFound, WorkflowNotFound } from '../features/workflows/errors.js';
 import { ownersOfWorkflow as owners } from '../features/workflows/owners.js';
-import { findWorkflow, readTimeline, viewWorkflow } from '../features/workflows/view.js';
+import { findWorkflow, readStep, readTimeline, viewWorkflow } from '../features/workflows/view.js';
 import { operation, storeQuery } from './operation.js';
 import { cancelledTree } from './tasks.js';
 
 const stored = gives('Workflow', workflow);
+const storedStep = gives('WorkflowStep', workflowStep);
 const params = z.strictObject({ workflow_id: taskId });
 const ended = ['WORKFLOW_NOT_FOUND', 'WORKFLOW_ENDED'] as const;
 
@@ -132,7 +140,7 @@ export const listWorkflowSteps = storeQuery({
     after: z.coerce.number().int().min(0).default(0).meta({ description: 'Only entries after this number.' }),
     ...pageQuery,
   }),
-  output: page('WorkflowStepPage', gives('WorkflowStep', workflowStep)),
+  output: page('WorkflowStepPage', storedStep),
   answer: 'A page of its timeline, in order.',
   errors: ['WORKFLOW_NOT_FOUND'],
   async run({ workflows }, { workflow_id: id, after, limit, cursor }) {
@@ -141,6 +149,24 @@ export const listWorkflowSteps = storeQuery({
     const from = fromCursor('workflow-steps', z.int().min(0), cursor) ?? after;
     const { items, last } = await readTimeline(workflows, found, from, limit);
     return { items, ...(last < found.entries && { next: toCursor('workflow-steps', last) }) };
+  },
+});
+
+const showWorkflowStep = storeQuery({
+  id: 'showWorkflowStep',
+  path: 'GET /api/v1/workflows/{workflow_id}/steps/{number}',
+  command: 'workflow step',
+  role: 'viewer',
+  summary: 'Show one entry of the timeline, with its result from the blob store',
+  params: params.extend({ number: entryNumber.meta({ description: 'The number of the entry in the timeline.' }) }),
+  output: storedStep,
+  answer: 'The entry.',
+  errors: ['WORKFLOW_NOT_FOUND', 'STEP_NOT_FOUND', ...VALUE_ERRORS],
+  async run(stores, { workflow_id: id, number }) {
+    if ((await findWorkflow(stores.workflows, id)) === undefined) throw WorkflowNotFound(id);
+    const step = await readStep(stores, id, number);
+    if (step === undefined) throw EntryNotFound(id, number);
+    return step;
   },
 });
 
@@ -380,6 +406,7 @@ export const operations = [
   listWorkflows,
   showWorkflow,
   listWorkflowSteps,
+  showWorkflowStep,
   cancelWorkflow,
   pauseWorkflow,
   resumeWorkflow,

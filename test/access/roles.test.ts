@@ -213,6 +213,7 @@ it('hides secrets in payloads from viewers, from commands and in saved runs', as
     task_id: id,
     run_id: id,
     workflow_id: id,
+    number: '1',
     letter_id: letter,
     session_id: 'leaks',
     id: thread.id,

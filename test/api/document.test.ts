@@ -535,6 +535,7 @@ describe('every operation', () => {
       items: [{ kind: 'step', name: 'one', output: 1, agent: 'counter' }],
       next: expect.any(String),
     });
+    expect((await call('showWorkflowStep', { path: { ...path, number: '1' } })).body).toMatchObject({ output: 1 });
     const own = { workflow_id: 'move-it' };
     const body = { type: 'migration', state: { table: 1 } };
     expect((await call('createWorkflow', { path: own, body })).body.state).toEqual({ table: 1 });

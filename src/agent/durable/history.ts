@@ -2,6 +2,7 @@
 // history: an entry is added to it only after it is stored, at the position that the store gave it.
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { ObservedTask } from '../../features/tasks/store-types.js';
+import { ValueTooLarge } from '../../features/values/errors.js';
 import { blobBytes } from '../../features/values/values.js';
 import type { StateData } from '../../features/workflows/contract.js';
 import { WorkflowFull } from '../../features/workflows/errors.js';
@@ -9,6 +10,7 @@ import { type Entry, type Numbered, Progress, type StepEntry } from '../../featu
 import { writeOwn } from '../../features/workflows/ownership.js';
 import { isCancelledByCaller } from '../../features/workflows/rules.js';
 import { type Change, MAX_HISTORY, type StoredWorkflow, type WorkflowStore } from '../../features/workflows/store.js';
+import { failedWith } from './failures.js';
 import { HistoryCache } from './history-cache.js';
 import type { Host } from './host.js';
 import { throughOutages } from './outage.js';
@@ -167,11 +169,19 @@ export class History {
   }
 
   /** false: the state has another version. */
-  async #write(entries: readonly Entry[], set: Fields, version?: number): Promise<boolean> {
+  async #write(given: readonly Entry[], set: Fields, version?: number): Promise<boolean> {
     const { id } = this.workflow;
     const { values } = this.#host.client.instance;
+    const entries = [...given];
     const texts = entries.map((entry) => JSON.stringify(entry));
-    for (const [i, text] of texts.entries()) if (values.isLarge(text)) texts[i] = await this.#offload(entries[i]!);
+    for (const [i, text] of texts.entries()) {
+      if (!values.isLarge(text)) continue;
+      entries[i] = await values.throughOutages(() => this.#withinLimit(entries[i]!));
+      // The result of another tree's task is copied, since that tree may expire first.
+      const stored = await values.throughOutages(() => values.offloadFields(this.#host.root, entries[i]!));
+      this.#blobBytes += blobBytes(stored);
+      texts[i] = JSON.stringify(stored);
+    }
     this.#batch += 1;
     const change: Change = {
       entries: texts,
@@ -192,14 +202,18 @@ export class History {
     return true;
   }
 
-  /** The stored text of a large entry. The result of another tree's task is copied, since that tree may expire first. */
-  async #offload(entry: Entry): Promise<string> {
-    const { values } = this.#host.client.instance;
-    const { id } = this.workflow;
-    const what = 'name' in entry ? `The result of step '${entry.name}' of task '${id}'` : `A step of task '${id}'`;
-    const stored = await values.throughOutages(() => values.offloadFields(this.#host.root, entry, what));
-    this.#blobBytes += blobBytes(stored);
-    return JSON.stringify(stored);
+  /**
+   * A code step fails if its result exceeds MUSTER_MAX_VALUE, unless its `undo` needs that result. The values of other
+   * steps were accepted before. Without a blob store, only the limit of the whole history applies.
+   */
+  async #withinLimit(entry: Entry): Promise<Entry> {
+    if (entry.kind !== 'step' || entry.undo) return entry;
+    const { output = null, types: _, ...rest } = entry;
+    const max = await this.#host.client.instance.values.maxInStore();
+    const bytes = Buffer.byteLength(JSON.stringify(output));
+    if (max === undefined || bytes <= max) return entry;
+    const what = `The result of step '${entry.name}' of task '${this.workflow.id}'`;
+    return { ...rest, ...failedWith(ValueTooLarge(what, bytes, max)) };
   }
 
   async #refresh(): Promise<void> {
@@ -224,6 +238,15 @@ export class History {
 
   async #readNew(): Promise<void> {
     const { id, entries } = this.workflow;
+    const { signal, client } = this.#host;
+    /** By position: why the result of a step could not be loaded. A later entry may drop that step. */
+    const lost = new Map<number, unknown>();
+    const load = (entry: Entry): Promise<Entry> =>
+      client.instance.values.loadThroughOutages(entry, signal).catch((error) => {
+        if (signal.aborted || entry.kind === 'message' || this.listener !== undefined) throw error;
+        lost.set(this.progress.length + 1, error);
+        return entry;
+      });
     while (this.progress.length < entries) {
       const { length } = this.progress;
       const some = await this.#call(() => this.#store.log(id, length, Math.min(READ_BATCH, entries - length)));
@@ -232,10 +255,11 @@ export class History {
         const entry = JSON.parse(text) as Entry;
         const bytes = blobBytes(entry);
         this.#blobBytes += bytes;
-        const { signal, client } = this.#host;
-        this.#add(bytes === 0 ? entry : await client.instance.values.loadThroughOutages(entry, signal), text, at);
+        this.#add(bytes === 0 ? entry : await load(entry), text, at);
       }
     }
+    if (lost.size === 0) return;
+    for (const { number } of this.progress.steps.values()) if (lost.has(number)) throw lost.get(number);
   }
 
   #add(entry: Entry, text: string, storedAt: number): void {

@@ -42,6 +42,8 @@ export class Observer {
   readonly #host: Host;
   readonly #history: History;
   readonly #view: TaskView;
+  /** Ends with a result from the blob store. A wait is found again in every round until its end is recorded. */
+  readonly #loaded = new WeakMap<OpenWait, Completion['end']>();
   /** The positions of the approvals that the task store lists. undefined: those of an earlier attempt. */
   #requested: string | undefined;
 
@@ -129,7 +131,9 @@ export class Observer {
       // 'pending': it was replayed meanwhile.
       if (outcome === 'pending' || 'run' in outcome) return undefined;
       if (outcome.output_blob === undefined) return { at, end: step.end(outcome) };
-      return { at, end: step.end(await values.loadThroughOutages(outcome, this.#host.signal)) };
+      if (!this.#loaded.has(wait))
+        this.#loaded.set(wait, step.end(await values.loadThroughOutages(outcome, this.#host.signal)));
+      return { at, end: this.#loaded.get(wait)! };
     });
   }
 

@@ -9,18 +9,15 @@ import { parseRedisUrl } from '../redis/address.js';
 import { explain, problemsOf } from '../validation/problems.js';
 import { findSettingsFile, readSettingsFile } from './settings-file.js';
 
-const number = (fallback: number, min: number, max: number) =>
-  z
-    .preprocess(
-      toNumber,
-      z
-        .int({
-          error: ({ input }) => `${show(input)} is not a whole number; use digits only, such as ${fallback}`,
-        })
-        .min(min)
-        .max(max),
-    )
-    .default(fallback);
+const wholeNumber = (example: number, min: number, max: number) =>
+  z.preprocess(
+    toNumber,
+    z
+      .int({ error: ({ input }) => `${show(input)} is not a whole number; use digits only, such as ${example}` })
+      .min(min)
+      .max(max),
+  );
+const number = (fallback: number, min: number, max: number) => wholeNumber(fallback, min, max).default(fallback);
 
 /** Accepts 5_000 and 1e3 too. '5,000' is refused, since it means five in some countries and five thousand in others. */
 function toNumber(value: unknown): unknown {
@@ -132,8 +129,9 @@ export const settings = z.object({
     .default('')
     .meta({ description: "Parent of the per-task directories. Default: the system's temporary directory." }),
   MUSTER_MAX_PAYLOAD: number(1_048_576, 1024, 134_217_728).meta({ description: 'Maximum message body, in bytes.' }),
-  MUSTER_BLOB_THRESHOLD: number(262_144, 1024, 134_217_728).meta({
-    description: 'Results, step results and events above this many bytes go to the blob store, if there is one.',
+  MUSTER_BLOB_THRESHOLD: wholeNumber(262_144, 1024, 134_217_728).optional().meta({
+    description:
+      'Results, step results and events above this many bytes go to the blob store, if there is one. Default and maximum: `MUSTER_MAX_PAYLOAD`.',
   }),
   MUSTER_MAX_VALUE: number(134_217_728, 1024, 268_435_456).meta({
     description: 'Maximum size of an input, result or event in the blob store, in bytes of JSON.',

@@ -54,11 +54,12 @@ export class Values {
   readonly #deps: ValuesDeps;
   readonly #maxInline: number;
   readonly #threshold: number;
+  #hasSeenStore = false;
 
   constructor(deps: ValuesDeps) {
     this.#deps = deps;
     this.#maxInline = deps.config.MUSTER_MAX_PAYLOAD;
-    this.#threshold = Math.min(deps.config.MUSTER_BLOB_THRESHOLD, this.#maxInline);
+    this.#threshold = Math.min(deps.config.MUSTER_BLOB_THRESHOLD ?? this.#maxInline, this.#maxInline);
   }
 
   /** Whether this JSON belongs in the blob store, if there is one. */
@@ -69,7 +70,10 @@ export class Values {
   /** The maximum size of a value in the blob store, in bytes. undefined: there is no blob store. */
   async maxInStore(): Promise<number | undefined> {
     const { blobs, config } = this.#deps;
-    return (await blobs().available()) ? Math.max(config.MUSTER_MAX_VALUE, this.#maxInline) : undefined;
+    // A directory that this process has seen and no longer sees is unavailable, and worth waiting for.
+    if (!this.#hasSeenStore && !(await blobs().available())) return undefined;
+    this.#hasSeenStore = true;
+    return Math.max(config.MUSTER_MAX_VALUE, this.#maxInline);
   }
 
   /** The maximum size of a value, in bytes. */
@@ -101,22 +105,21 @@ export class Values {
    */
   async offload(root: string, json: string): Promise<ValueRef | undefined> {
     try {
-      return (await this.#deps.blobs().available()) ? await this.put(root, json) : undefined;
+      return (await this.maxInStore()) === undefined ? undefined : await this.put(root, json);
     } catch (error) {
-      if (exceeds(json, this.#maxInline)) throw error;
+      // NO_BLOB_STORE: Redis has lost the location of the store.
+      if (exceeds(json, this.#maxInline) && propertyOf(error, 'code') !== 'NO_BLOB_STORE') throw error;
       reportFailure(this.#deps.emitter, 'store a large value', error);
       return undefined;
     }
   }
 
-  /** A copy of the record with references in place of its large values; see offload(). Rejects with PAYLOAD_TOO_LARGE. */
-  async offloadFields<T extends object>(root: string, record: T, what: string): Promise<T> {
+  /** A copy of the record with references in place of its large values, whatever their size; see offload(). */
+  async offloadFields<T extends object>(root: string, record: T): Promise<T> {
     const stored = { ...record } as Fields;
     for (const [name, refName] of FIELDS) {
       const json = JSON.stringify(stored[name]) as string | undefined;
       if (json === undefined || !this.isLarge(json)) continue;
-      // Without a blob store, the limits of the record's own store apply.
-      if (exceeds(json, this.#maxInline) && (await this.maxInStore()) !== undefined) await this.checkSize(what, json);
       const ref = await this.offload(root, json);
       if (ref === undefined) continue;
       stored[refName] = ref;

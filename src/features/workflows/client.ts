@@ -12,7 +12,7 @@ import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
 import type { SubmitOptions, TaskHandle } from '../tasks/client.js';
 import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.js';
-import { conversationKey, messageKey, STATUSES, stepName } from './contract.js';
+import { conversationKey, entryNumber, messageKey, STATUSES, stepName } from './contract.js';
 import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
 import type { Entry } from './history.js';
 import { hasAccepted, sendMessage } from './outside.js';
@@ -21,7 +21,7 @@ import { restore } from './restore.js';
 import { isOver, resumeTarget } from './rules.js';
 import { checkedState } from './state.js';
 import { type Change, MAX_HISTORY, type StoredWorkflow, type Written } from './store.js';
-import { findWorkflow, readTimeline, viewWorkflow } from './view.js';
+import { findWorkflow, readStep, readTimeline, viewWorkflow } from './view.js';
 
 export interface NewWorkflow {
   /** Default: a generated id. */
@@ -132,6 +132,14 @@ export class Workflows {
     const limit = listLimit(options.limit);
     const found = await findWorkflow(workflows, idOf(workflow));
     return found === undefined ? [] : (await readTimeline(workflows, found, options.after ?? 0, limit)).items;
+  }
+
+  /** One entry of the timeline by its `number`, with a result that steps() gives only as `output_blob`. */
+  async step(workflow: WorkflowRef, number: number): Promise<WorkflowStep | undefined> {
+    const position = validate(entryNumber, number, 'The number of the entry');
+    const { ports, values } = this.#instance;
+    const found = await findWorkflow(ports.workflows, idOf(workflow));
+    return found && readStep({ workflows: ports.workflows, values }, found.id, position);
   }
 
   /**

@@ -75,6 +75,8 @@ export const workflow = z.strictObject({
 });
 export type WorkflowState = z.infer<typeof workflow>;
 
+export const entryNumber = z.coerce.number().int().min(1).max(1_000_000_000);
+
 export const workflowStep = z.strictObject({
   number: z.int().min(1).meta({ description: 'The position in the timeline.' }),
   kind: z.enum([...STEP_KINDS, ...OTHER_KINDS]).meta({

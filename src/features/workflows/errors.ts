@@ -43,6 +43,12 @@ export const StepNotFound = defineError(
   (id: string, step: string) =>
     `Workflow '${id}' has no finished step '${step}' that is still in effect. Run 'muster workflow show ${id}' to list its steps.`,
 );
+export const EntryNotFound = defineError(
+  'STEP_NOT_FOUND',
+  { status: 404, retryable: false },
+  (id: string, number: number) =>
+    `The timeline of workflow '${id}' has no entry ${number}. Run 'muster workflow steps ${id}' to list its entries.`,
+);
 export const StepFailed = defineError(
   'STEP_FAILED',
   { status: 424, retryable: false },

@@ -63,7 +63,7 @@ export async function sendMessage(instance: Instance, id: string, { key, ...mess
   if (isFinalState(task.state)) throw WorkflowEnded(id, task.state);
   if (task.values[0] !== undefined) return false;
   let entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
-  if (isLarge) entry = await values.offloadFields(await findRoot(ports.tasks, id), entry, what);
+  if (isLarge) entry = await values.offloadFields(await findRoot(ports.tasks, id), entry);
   const once = to === 'event' ? eventKey(topic) : key && inboxKey(topic, key);
   const { outcome } = await writeOwn(instance, id, task, {
     creates: { type: task.capability, hasTask: true, ifExists: 'write', isHidden: true },

@@ -22,7 +22,6 @@ export interface Submission extends SubmittedWith, Pick<NewTask, 'body' | 'depen
  * The task of a failed or cancelled workflow is scheduled for this time, so that it cannot start before it is ended.
  */
 const NEVER = Date.UTC(9999, 0);
-/** The submission was accepted once, perhaps by a process with a higher limit. */
 
 export async function submissionOf({ ports }: Instance, id: string): Promise<Submission | undefined> {
   const text = await ports.workflows.submissions?.find(id);

@@ -6,6 +6,7 @@ import { RUN_PATTERN } from '../patterns/run.js';
 import type { Task } from '../tasks/contract.js';
 import { runIdOfKey } from '../tasks/prepare.js';
 import { APPROVAL, EVENT } from '../tasks/rules/reserved-keys.js';
+import type { Values } from '../values/values.js';
 import type { Phase, Status, WorkflowState, WorkflowStep } from './contract.js';
 import { type Entry, isInternal } from './history.js';
 import { isOver, keyOfStep } from './rules.js';
@@ -137,6 +138,17 @@ export async function readTimeline(
     if (some.length < wanted && items.length > 0) break;
   }
   return { items, last };
+}
+
+/** One entry of the timeline, with its result from the blob store. undefined: no entry has this number. */
+export async function readStep(
+  { workflows, values }: { readonly workflows: WorkflowStore; readonly values: Pick<Values, 'load'> },
+  id: string,
+  number: number,
+): Promise<WorkflowStep | undefined> {
+  const [entry] = await workflows.log(id, number - 1, 1);
+  const step = entry && viewStep(entry);
+  return step && values.load(step);
 }
 
 /** undefined: the entry is only for the engine. */

@@ -6,8 +6,10 @@ import { pathToFileURL } from 'node:url';
 import { capability } from '../../../src/agent/capability.js';
 import { workflow } from '../../../src/agent/workflow/workflow.js';
 import { environmentOf, muster } from '../../cli/terminal.js';
+import { eventually } from '../../support/eventually.js';
 import { serving } from '../../support/http.js';
 import { HttpAgent } from '../../support/http-agent.js';
+import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
 import { type World, world } from '../../support/world.js';
 
 const LARGE = 'x'.repeat(2_000_000);
@@ -88,8 +90,55 @@ it('passes large values over HTTP and to the CLI, and lists only their size', as
   }
 });
 
+it('shows a large step result over HTTP and in the CLI', async () => {
+  await w.join(
+    'ann',
+    workflow('long', async (_, flow) => void (await flow.step('write', () => LARGE))),
+  );
+  const { id } = await w.client.submit('long');
+  await w.client.result(id);
+  const http = await serving(w.client);
+  try {
+    const path = `GET /api/v1/workflows/${id}/steps`;
+    expect((await http.ask(path)).body.items).toMatchObject([{ number: 1, output_blob: { size: LARGE.length + 2 } }]);
+    expect((await http.ask(`${path}/1`)).body).toMatchObject({ name: 'write', output: LARGE });
+    expect((await http.ask(`${path}/2`)).body).toMatchObject({ code: 'STEP_NOT_FOUND' });
+  } finally {
+    await http.stop();
+  }
+  const { out } = await muster(['workflow', 'step', id, '1', '--json'], environmentOf(w));
+  expect(JSON.parse(out)).toMatchObject({ output: LARGE });
+});
+
+describeWithPostgres('with PostgreSQL', () => {
+  it('recovers a workflow with a large input, step result and event after Redis has lost all data', async () => {
+    Object.assign(w.settings, { MUSTER_POSTGRES_URL: await postgresUrl() });
+    let paid = 0;
+    const waits = workflow('waits', async (input, flow) => {
+      const seen = [input, await flow.step('pay', () => `${LARGE}${++paid}`), await flow.event('first')];
+      await flow.event('second');
+      return seen.map((each) => String(each).length - LARGE.length);
+    });
+    const ann = await w.join('ann', waits);
+    const client = await w.connect('caller');
+    const { id } = await client.submit(waits, LARGE);
+    await client.workflows.send(id, 'first', `${LARGE}ab`);
+    await eventually(
+      () => client.workflows.steps(id),
+      ({ length }) => length === 2,
+    );
+    await ann.stop();
+    await w.redis.del(await w.storedKeys());
+    await w.join('bob', waits);
+    const after = await w.connect('caller');
+    await after.workflows.send(id, 'second');
+    expect([await after.result(id), paid]).toEqual([[0, 1, 2], 1]);
+  });
+});
+
 describe('while the blob store is unavailable', () => {
   it('keeps a result that fits into a message in Redis', async () => {
+    w.settings.MUSTER_BLOB_THRESHOLD = 100_000;
     await w.join('ann', echo);
     unmount();
     const medium = 'x'.repeat(500_000);
@@ -112,6 +161,20 @@ describe('while the blob store is unavailable', () => {
     await w.until('loop.failed');
     mount();
     expect([await w.client.result(task), paid]).toEqual([LARGE, 1]);
+  });
+
+  it('holds a paid result of an agent that found the directory through Redis', async () => {
+    delete w.settings.MUSTER_BLOBS;
+    const pay = capability('pay').handle((isAway) => {
+      if (isAway === true) unmount();
+      return LARGE;
+    });
+    await w.join('ann', pay);
+    await w.client.result(await w.client.submit('pay', false));
+    const result = w.client.result(await w.client.submit('pay', true));
+    await Promise.race([w.until('loop.failed'), result]);
+    mount();
+    expect(await result).toBe(LARGE);
   });
 
   it('defers a task whose input cannot be loaded, without using an attempt', async () => {

@@ -12,6 +12,7 @@ import { z } from 'zod';
 import type { Client } from '../../../src/client/client.js';
 import type { MemoryBlobStore } from '../../../src/features/blobs/memory-store.js';
 import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
+import type { WorkflowStep } from '../../../src/features/workflows/contract.js';
 import { readTimeline } from '../../../src/features/workflows/view.js';
 import { eventually } from '../../support/eventually.js';
 
@@ -46,6 +47,15 @@ const timeline = async (id: string) => {
   const { workflows } = client.instance.ports;
   return (await readTimeline(workflows, (await workflows.find(id))!, 0, 100)).items;
 };
+
+/** Calls of the returned function resolve together, with the last of `count`. */
+function gate(count: number): () => Promise<void> {
+  const waiting: (() => void)[] = [];
+  return () =>
+    new Promise((resolve) => {
+      if (waiting.push(resolve) === count) for (const each of waiting) each();
+    });
+}
 
 /** A string whose JSON has about one of the limits in bytes, alone or in data that looks like a reference. */
 const values = fc
@@ -183,6 +193,92 @@ it('gives compensation the large input and step result', async () => {
     (count) => count === 2,
   );
   expect(undone).toEqual([LARGE, `${LARGE}!`]);
+});
+
+it('lists a result that fits into MUSTER_MAX_PAYLOAD, unless a threshold is set', async () => {
+  await client.close();
+  client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', MUSTER_MAX_PAYLOAD: 2_000_000 } });
+  await offer(capability('text').handle((length) => 'x'.repeat(Number(length))));
+  for (const length of [1_999_998, 1_999_999]) await client.result(await client.submit('text', length));
+  const listed = (await client.tasks()).map(({ result, result_blob }) => [typeof result, result_blob?.size]);
+  expect(listed.sort()).toEqual([
+    ['string', undefined],
+    ['undefined', 2_000_001],
+  ]);
+});
+
+it('reads one entry of a timeline with its result', async () => {
+  await offer(workflow('steps', async (_, flow) => void (await flow.step('big', () => LARGE))));
+  const task = await client.submit('steps');
+  await client.result(task);
+  const [{ output_blob, ...listed }] = (await client.workflows.steps(task)) as [WorkflowStep];
+  expect(output_blob?.size).toBe(bytesOf(LARGE));
+  expect(await client.workflows.step(task, listed.number)).toEqual({ ...listed, output: LARGE });
+  expect(await client.workflows.step(task, listed.number + 1)).toBeUndefined();
+  await expect(client.workflows.step(task, 0)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+});
+
+it('fails only the step whose result is too large', async () => {
+  await offer(
+    workflow('both', async (_, flow) => {
+      const steps = [flow.step('huge', () => 'x'.repeat(MAX_VALUE)), flow.step('small', () => 1)];
+      return Promise.all(steps.map((step) => step.catch((error) => error.code)));
+    }),
+  );
+  expect(await client.result(await client.submit('both'))).toEqual(['PAYLOAD_TOO_LARGE', 1]);
+});
+
+it('undoes a step whose result is too large', async () => {
+  const undone: number[] = [];
+  await offer(
+    workflow('order', async (_, flow) => {
+      await flow.step('book', () => 'x'.repeat(MAX_VALUE), { undo: ({ length }) => void undone.push(length) });
+      throw final('no');
+    }),
+  );
+  await client.submit('order');
+  await eventually(
+    async () => undone,
+    ({ length }) => length > 0,
+  );
+  expect(undone).toEqual([MAX_VALUE]);
+});
+
+it('continues after a restore to before a step whose result is lost', async () => {
+  let runs = 0;
+  await offer(
+    workflow('lost', async (_, flow) => {
+      const { length } = await flow.step('big', () => `${LARGE}${++runs}`);
+      if (flow.context.attempt === 1) throw final('no');
+      return length;
+    }),
+  );
+  const task = await client.submit('lost');
+  await client.outcome(task);
+  blobs().delete((await timeline(task.id))[0]!.output_blob!.blob);
+  await (await letters()).replay({ filter: { task: task.id } });
+  expect(await client.outcome(task)).toMatchObject({ error: { code: 'BLOB_MISSING' } });
+  await client.workflows.restoreCheckpoint(task, 0);
+  expect([await client.result(task), runs]).toEqual([LARGE.length + 1, 2]);
+});
+
+it('loads the result of each of many parallel tasks once', async () => {
+  const names = Array.from({ length: 20 }, (_, i) => `part ${i}`);
+  const allDone = gate(names.length);
+  await offer(
+    capability('part').handle(() => allDone().then(() => LARGE)),
+    workflow('wide', async (_, flow) => {
+      const branch = async (name: string) => {
+        await flow.task(name, 'part');
+        await flow.sleep(`after ${name}`, 1);
+      };
+      await Promise.all(names.map(branch));
+    }),
+  );
+  const reads = jest.spyOn(blobs(), 'get');
+  await client.result(await client.submit('wide'));
+  const results = new Set((await client.tasks({ capability: 'part' })).map((task) => task.result_blob!.blob));
+  expect(reads.mock.calls.filter(([key]) => results.has(key))).toHaveLength(names.length);
 });
 
 it('prints the documented output of the example', async () => {

@@ -68,7 +68,7 @@ export async function submit(
       printer?.endLine();
     });
     if (outcome === 'timeout') {
-      const status = (await client.task(id))?.status ?? 'unknown';
+      const status = (await stores.tasks.find(id))?.status ?? 'unknown';
       if (status === 'unknown' || !isFinal(status)) {
         print(output, printer, { id, status, timed_out: true }, `${id} is ${painted(status)}`);
         const { sentence } = await explain(stores, id);
