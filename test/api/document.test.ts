@@ -766,6 +766,7 @@ async function callbacks(answer: (nth: number) => number | undefined = () => 204
 
 describe('every error', () => {
   const PATH: Readonly<Record<string, string>> = {
+    number: '1',
     task_id: 'never',
     run_id: 'never',
     root: 'never',
