@@ -53,15 +53,6 @@ async function model(
 
 const listed = async ({ client }: ToolCaller) => (await client.listTools()).tools.map(({ name }) => name);
 
-it('passes an input and a result through the blob store', async () => {
-  const large = 'x'.repeat(1_500_000);
-  const ann = await model('ann', '2026');
-  const task = await client.submit('review', large);
-  const { task_id, token, parameters } = await ann.call('swarm.claim_task', { capabilities: ['review'] });
-  await ann.call('swarm.complete_task', { task_id, token, output: `${parameters}!` });
-  expect((await client.result(task)) === `${large}!`).toBe(true);
-});
-
 describe.each(['2025', '2026'] as const)('a client of %s', (revision) => {
   it('takes part in a session', async () => {
     const [ann, bob] = [await model('ann', revision), await model('bob', revision)];

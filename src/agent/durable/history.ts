@@ -178,7 +178,7 @@ export class History {
       if (!values.isLarge(text)) continue;
       entries[i] = await values.throughOutages(() => this.#withinLimit(entries[i]!));
       // The result of another tree's task is copied, since that tree may expire first.
-      const stored = await values.throughOutages(() => values.offloadFields(this.#host.id, entries[i]!));
+      const stored = await values.throughOutages(() => values.offloadFields(id, entries[i]!));
       this.#blobBytes += blobBytes(stored);
       texts[i] = JSON.stringify(stored);
     }
