@@ -1,4 +1,4 @@
-// The budget, costs and caches to which a model call has access. A request has none of them.
+// The budget, costs and cache to which a model call has access. A request has none of them.
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import { throughOutages } from '../agent/durable/outage.js';
@@ -8,7 +8,6 @@ import { spend } from '../features/budgets/spend.js';
 import { NO_BUDGET, type StoredBudget } from '../features/budgets/store.js';
 import { Answers, DEFAULT_TTL_MS } from './cache.js';
 import type { CallOptions } from './candidates.js';
-import type { ModelRequest } from './protocol.js';
 
 /** A call waits for nothing while it holds its reservation, so concurrent calls of one attempt cannot deadlock. */
 const RESERVE_TIMEOUT_MS = 15 * 60_000;
@@ -29,6 +28,10 @@ export class Account {
     return this.#attempt.root;
   }
 
+  get tenant(): string | undefined {
+    return this.#attempt.message.tenant;
+  }
+
   async budget(): Promise<StoredBudget> {
     const { client, signal, root } = this.#attempt;
     return (await throughOutages(client.instance, signal, () => client.instance.ports.budgets.find(root))) ?? NO_BUDGET;
@@ -46,17 +49,10 @@ export class Account {
   }
 
   /** The answers that the tasks of this tenant share. */
-  cache(request: ModelRequest, cache: CallOptions['cache']): Answers | undefined {
+  cache(cache: CallOptions['cache']): Answers | undefined {
     if (!cache) return undefined;
-    const { client, message } = this.#attempt;
+    const { client, capability } = this.#attempt;
     const ttlMs = cache === true ? DEFAULT_TTL_MS : cache.ttlMs;
-    return new Answers(client.instance, { tenant: message.tenant }, request, ttlMs);
-  }
-
-  /** The invalid answers of the current step, so that it does not pay for them again after a retry or a crash. */
-  rejects(request: ModelRequest): Answers {
-    const { client, id, calls, message } = this.#attempt;
-    const scope = { tenant: message.tenant, task: id, step: calls.scopeKey };
-    return new Answers(client.instance, scope, request, DEFAULT_TTL_MS);
+    return new Answers(client.instance, { tenant: this.tenant, capability, ttlMs });
   }
 }

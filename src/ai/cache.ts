@@ -3,6 +3,7 @@ import { decodeValue, encodeValue } from '../agent/durable/values.js';
 import { reportFailure } from '../base/async/service.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import type { Instance } from '../features/instance.js';
+import { endpointOf, identityOf } from './endpoint.js';
 import { type Exact, exactDigest, fromExact, toExact } from './exact.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
 import type { Tokens } from './tokens.js';
@@ -16,21 +17,38 @@ export interface Paid {
   readonly cost: Amounts;
 }
 
-/** The answers to one request, by model. Only callers with the same `scope` and `ttlMs` share them. */
+/** A request to one model. */
+export interface Question {
+  readonly model: Model;
+  /** Equal for identical requests to the same model. */
+  readonly digest: string;
+}
+
+/** Returns a function that addresses the request to a model. The request is read only once. */
+export function questioner(request: ModelRequest): (model: Model) => Question {
+  const essence = exactDigest(essenceOf(request));
+  return (model) => ({ model, digest: exactDigest([essence, identityOf(model)]) });
+}
+
+interface Scope {
+  readonly tenant: string | undefined;
+  readonly capability: string;
+  readonly ttlMs: number;
+}
+
+/** The cache as one task sees it. */
 export class Answers {
   readonly #instance: Instance;
-  readonly #digest: string;
-  readonly #ttlMs: number;
+  readonly #scope: Scope;
 
-  constructor(instance: Instance, scope: unknown, request: ModelRequest, ttlMs: number) {
+  constructor(instance: Instance, scope: Scope) {
     this.#instance = instance;
-    this.#digest = exactDigest([scope, ttlMs, essenceOf(request)]);
-    this.#ttlMs = ttlMs;
+    this.#scope = scope;
   }
 
-  async find(model: Model): Promise<Paid | undefined> {
+  async find(question: Question): Promise<Paid | undefined> {
     try {
-      const json = await this.#instance.ports.answers.get(this.#keyOf(model));
+      const json = await this.#instance.ports.answers.get(this.#keyOf(question));
       return json === undefined ? undefined : fromExact(decodeValue(JSON.parse(json)) as Exact<Paid>);
     } catch (error) {
       reportFailure(this.#instance.emitter, 'read the cache of model answers', error);
@@ -38,17 +56,19 @@ export class Answers {
     }
   }
 
-  async keep(model: Model, paid: Paid): Promise<void> {
+  async keep(question: Question, paid: Paid): Promise<void> {
     try {
       const json = JSON.stringify(encodeValue(toExact(paid), 'The answer'));
-      await this.#instance.ports.answers.put(this.#keyOf(model), json, this.#ttlMs);
+      await this.#instance.ports.answers.put(this.#keyOf(question), json, this.#scope.ttlMs);
     } catch (error) {
       reportFailure(this.#instance.emitter, 'write to the cache of model answers', error);
     }
   }
 
-  #keyOf({ specificationVersion, provider, modelId }: Model): string {
-    return exactDigest([this.#digest, specificationVersion, provider, modelId]);
+  #keyOf({ model, digest }: Question): string {
+    const { tenant, capability, ttlMs } = this.#scope;
+    // If the endpoint is unknown, other code may mean another server by the same names.
+    return exactDigest([digest, tenant ?? null, ttlMs, endpointOf(model) === undefined ? capability : null]);
   }
 }
 

@@ -1,10 +1,10 @@
 // What happens inside the step of a model call: choose a model, reserve, send, settle, and try another model if needed.
 // model.ts records the result, so a replay never chooses again, and retries the step if this throws.
 //
-// Invariant: each request that a provider has accepted is settled exactly once, and every other reservation is released.
+// Invariant: each request that a provider has accepted is charged exactly once, every reservation is released, and no
+// run of the step buys an answer that an earlier run has a receipt for.
 import type { Context } from '../agent/attempt/context.js';
 import { propertyOf } from '../base/errors/record.js';
-import { adviceOf } from '../base/errors/retry-advice.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import { spentError } from '../features/budgets/rules.js';
 import { NO_BUDGET } from '../features/budgets/store.js';
@@ -12,15 +12,17 @@ import { MAX_MODEL_NAME } from '../features/costs/contract.js';
 import { addAmounts } from '../features/costs/rules.js';
 import type { Instance } from '../features/instance.js';
 import type { CallOutcome, ChoiceReason } from '../features/models/contract.js';
+import { ModelCallFailed } from '../features/models/errors.js';
 import { Account } from './account.js';
-import { type Answers, isComplete, type Paid } from './cache.js';
+import { type Answers, isComplete, type Paid, type Question, questioner } from './cache.js';
 import { type CallOptions, type Candidate, candidatesOf, type Models } from './candidates.js';
-import { choose, type Miss } from './choice.js';
+import { type Choice, choose, type Miss } from './choice.js';
 import { inModelSpan, tagUsage } from './model-span.js';
 import { type Pricing, tierIn } from './prices.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
-import { guarded, isUnavailable, receivedBefore } from './provider.js';
+import { guarded, isUnavailable, mostHopeful, receivedBefore } from './provider.js';
 import { amountsOf, pricingUnder, type Quote, quoter } from './quote.js';
+import type { Receipt, Receipts } from './receipts.js';
 import { type Tokens, tokensOf } from './tokens.js';
 import { isValid } from './validity.js';
 
@@ -32,6 +34,8 @@ export interface ModelCall {
   readonly models: Models;
   readonly options: CallOptions;
   readonly request: ModelRequest;
+  /** Of the step. A request has none. */
+  readonly receipts: Receipts | undefined;
   /**
    * Sends a request to one model, streamed if the caller streams, and resolves to the complete answer. Rejects with the
    * provider's error, or with a BrokenStream (answer.ts) that holds what had arrived. It may be called again, such as
@@ -55,7 +59,7 @@ export interface CallResult {
   readonly answer: Answer;
   /** Of `answer`. */
   readonly tokens: Tokens;
-  /** Of all tries. `usd` omits models whose price is unknown. */
+  /** Of all tries, also in earlier runs of the step. `usd` omits models whose price is unknown. */
   readonly cost: Amounts;
   /** Set if the answer came from the cache: what it had cost. */
   readonly saved?: Amounts;
@@ -64,11 +68,11 @@ export interface CallResult {
 }
 
 /** A candidate that was chosen, with its terms. */
-interface Chosen extends Candidate, Quote {
-  readonly index: number;
-  readonly reason: ChoiceReason;
+interface Chosen extends Candidate, Question, Choice, Quote {
   readonly pricing: Pricing | undefined;
 }
+
+type Asked = Choice & Question;
 
 interface Answered extends Paid {
   readonly outcome: Extract<CallOutcome, 'answered' | 'cached' | 'invalid'>;
@@ -78,16 +82,18 @@ export const callModel = (call: ModelCall): Promise<CallResult> => new Call(call
 
 const nameOf = ({ modelId }: Model): string => modelId.slice(0, MAX_MODEL_NAME) || 'unnamed';
 
+/** The caller asked for no limit, and would not expect an incomplete answer. */
+const isCutOff = ({ cap }: Quote, { finishReason }: Answer): boolean =>
+  cap !== undefined && finishReason.unified === 'length';
+
 class Call {
   readonly #call: ModelCall;
   readonly #instance: Instance;
   readonly #account: Account | undefined;
-  readonly #candidates: readonly Candidate[];
+  readonly #candidates: readonly (Candidate & Question)[];
   readonly #quote: ReturnType<typeof quoter>;
   readonly #cache: Answers | undefined;
-  /** Set if an invalid answer may be escalated. */
-  readonly #rejects: Answers | undefined;
-  readonly #mayEscalate: boolean;
+  readonly #checksAnswers: boolean;
   readonly #misses: Miss[] = [];
   readonly #tries: Try[] = [];
   #cost: Amounts = {};
@@ -97,17 +103,28 @@ class Call {
     this.#call = call;
     this.#instance = context.client.instance;
     this.#account = Account.of(context);
-    this.#candidates = candidatesOf(models, options);
+    const ask = questioner(request);
+    this.#candidates = candidatesOf(models, options, this.#account?.tenant).map((one) => ({ ...one, ...ask(one.model) }));
     this.#quote = quoter(request);
-    this.#cache = this.#account?.cache(request, options.cache);
+    this.#cache = this.#account?.cache(options.cache);
     const hasSchema = request.responseFormat?.type === 'json' || Boolean(request.tools?.length);
-    this.#mayEscalate = hasSchema && this.#candidates.length > 1;
-    this.#rejects = this.#mayEscalate ? this.#account?.rejects(request) : undefined;
+    this.#checksAnswers = hasSchema && (this.#candidates.length > 1 || this.#cache !== undefined);
   }
 
   async run(): Promise<CallResult> {
     let errors: unknown[] = [];
-    let invalid: [Chosen, Answered] | undefined;
+    let invalid: [Asked, Answered] | undefined;
+    // Before any choice, which could differ now that the budget is lower or another provider has recovered.
+    for (const { answer, tokens, cost, digest, reason } of (await this.#call.receipts?.recover()) ?? []) {
+      this.#cost = addAmounts(this.#cost, cost);
+      const index = this.#candidates.findIndex((candidate) => candidate.digest === digest);
+      if (answer === undefined || index < 0) continue;
+      const asked = { ...this.#candidates[index]!, index, reason };
+      const answered = await this.#judge(asked, { answer, tokens, cost });
+      this.#note(asked, answered.outcome);
+      if (answered.outcome !== 'invalid') return this.#resultOf(asked, answered);
+      invalid = [asked, answered];
+    }
     for (let chosen = await this.#choose(); chosen !== undefined; chosen = await this.#choose()) {
       let answered: Answered | undefined;
       try {
@@ -126,7 +143,7 @@ class Call {
     }
     // The SDK reports an invalid answer that no stronger model could replace.
     if (invalid !== undefined && errors.length === 0) return this.#resultOf(...invalid);
-    throw errors.find((error) => adviceOf(error, 0).retryable) ?? errors[0];
+    throw mostHopeful(errors, this.#instance.ports.clock.now());
   }
 
   async #choose(): Promise<Chosen | undefined> {
@@ -142,36 +159,32 @@ class Call {
 
   /** undefined: other calls have used the budget since the choice was made. */
   async #ask(chosen: Chosen): Promise<Answered | undefined> {
-    const { model, cap } = chosen;
-    const cached = await this.#cache?.find(model);
+    const { model, cap, uncapped } = chosen;
+    const account = this.#account;
+    const cached = await this.#cache?.find(chosen);
     if (cached !== undefined) {
-      await this.#account?.recordSavings(nameOf(model), cached.cost);
+      await account?.recordSavings(nameOf(model), cached.cost);
       return { ...cached, outcome: 'cached' };
     }
-    const rejected = await this.#rejects?.find(model);
-    if (rejected !== undefined) {
-      this.#cost = addAmounts(this.#cost, rejected.cost);
-      return { ...rejected, outcome: 'invalid' };
-    }
-
     const paid = await this.#pay(chosen);
     if (paid === undefined) return undefined;
-    const account = this.#account;
-    // The caller asked for no limit, and would not expect an incomplete answer.
-    if (cap !== undefined && account !== undefined && paid.answer.finishReason.unified === 'length')
-      throw spentError(account.root, await account.budget(), cap.uncapped);
-    const needsCheck = this.#mayEscalate || this.#cache !== undefined;
-    if (needsCheck && !isValid(this.#call.request, paid.answer)) {
-      await this.#rejects?.keep(model, paid);
-      return { ...paid, outcome: 'invalid' };
-    }
-    if (isComplete(paid.answer)) await this.#cache?.keep(model, paid);
+    if (!isCutOff(chosen, paid.answer)) return this.#judge(chosen, paid);
+    if (account !== undefined && uncapped !== undefined) throw spentError(account.root, await account.budget(), uncapped);
+    throw ModelCallFailed(
+      model.modelId,
+      `its answer is longer than ${cap} tokens, the default limit under a budget. Set maxOutputTokens to allow more`,
+    );
+  }
+
+  async #judge(question: Question, paid: Paid): Promise<Answered> {
+    if (this.#checksAnswers && !isValid(this.#call.request, paid.answer)) return { ...paid, outcome: 'invalid' };
+    if (isComplete(paid.answer)) await this.#cache?.keep(question, paid);
     return { ...paid, outcome: 'answered' };
   }
 
   async #pay(chosen: Chosen): Promise<Paid | undefined> {
-    const { model, reason, pricing, fit, amounts, cap } = chosen;
-    const request: ModelRequest = { ...this.#call.request, ...(cap && { maxOutputTokens: cap.tokens }) };
+    const { model, digest, reason, pricing, fit, amounts, cap } = chosen;
+    const request: ModelRequest = { ...this.#call.request, ...(cap !== undefined && { maxOutputTokens: cap }) };
     const { abortSignal: signal } = request;
     const reservation = await this.#account?.reserve(amounts).catch((error) => {
       if (fit === 'none' || propertyOf(error, 'code') !== 'BUDGET_SPENT') throw error;
@@ -179,15 +192,13 @@ class Call {
     });
     if (reservation === null) return undefined;
 
-    let used: Omit<Paid, 'answer'> | undefined;
-    const measure = (received: Partial<Answer>): Omit<Paid, 'answer'> => {
+    let receipt: Receipt | undefined;
+    const measure = (received: Partial<Answer>, answer?: Answer): Omit<Paid, 'answer'> => {
       const tokens = tokensOf(request, received);
-      used = {
-        tokens,
-        cost: amountsOf(tokens, pricing, tierIn(received.providerMetadata) ?? tierIn(request.providerOptions)),
-      };
-      tagUsage(received, tokens, used.cost);
-      return used;
+      const cost = amountsOf(tokens, pricing, tierIn(received.providerMetadata) ?? tierIn(request.providerOptions));
+      receipt = { model: nameOf(model), digest, reason, tokens, cost, answer };
+      tagUsage(received, tokens, cost);
+      return { tokens, cost };
     };
     const send = async (): Promise<Paid> => {
       signal?.throwIfAborted();
@@ -197,25 +208,34 @@ class Call {
         if (received !== undefined) measure(received);
         throw error;
       });
-      return { answer, ...measure(answer) };
+      return { answer, ...measure(answer, isCutOff(chosen, answer) ? undefined : answer) };
     };
     try {
       return await guarded(this.#instance, chosen, signal, () => inModelSpan(model, request, reason, send));
     } finally {
-      this.#cost = addAmounts(this.#cost, used?.cost ?? {});
-      await (used === undefined ? reservation?.release() : reservation?.settle(used.cost, { model: nameOf(model) }));
+      this.#cost = addAmounts(this.#cost, receipt?.cost ?? {});
+      try {
+        if (receipt !== undefined) await this.#call.receipts?.add(receipt);
+      } finally {
+        await reservation?.release();
+      }
     }
   }
 
-  #record({ index, model, reason }: Chosen, outcome: CallOutcome): void {
+  #note({ index, model, reason }: Asked, outcome: CallOutcome): Try {
     if (outcome === 'invalid' || outcome === 'unavailable') this.#misses.push({ index, outcome });
     const done = { model: nameOf(model), reason, outcome };
     this.#tries.push(done);
+    return done;
+  }
+
+  #record(chosen: Chosen, outcome: CallOutcome): void {
+    const done = this.#note(chosen, outcome);
     const { id, kind } = this.#call.context;
     this.#instance.emitter.emit('model.called', { ...(kind === 'task' && { task: id }), ...done });
   }
 
-  #resultOf({ model, reason }: Chosen, { answer, tokens, cost, outcome }: Answered): CallResult {
+  #resultOf({ model, reason }: Asked, { answer, tokens, cost, outcome }: Answered): CallResult {
     return {
       provider: model.provider,
       model: model.modelId,

@@ -1,10 +1,12 @@
 // The models and options that ai.model() accepts, and their validation.
 import { z } from 'zod';
 import { InvalidInput } from '../base/errors/errors.js';
+import { digestOf } from '../base/json/digest.js';
 import { limitKey, name } from '../base/names.js';
 import { checkOptions, type NamesOf } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
 import { COMPLEXITIES, type Complexity } from './choice.js';
+import { endpointOf } from './endpoint.js';
 import type { Price } from './prices.js';
 import type { Model } from './protocol.js';
 
@@ -13,9 +15,12 @@ const MAX_TTL_MS = 30 * 86_400_000;
 
 /** Options for all models of a list. An entry of the list can override them. */
 interface ProviderOptions {
-  /** The key of a limit. A rate-limit response pauses it for the fleet, and no call is made while it is paused. */
-  readonly limit?: string;
-  /** The name of the fleet's circuit breaker for these calls. Default: the name of the provider, such as 'openai'. */
+  /**
+   * The key of a limit. A rate-limit response pauses it for the fleet, and no call is made while it is paused.
+   * Default: a key for the model, its endpoint and the task's tenant.
+   */
+  readonly limit?: string | false;
+  /** The name of the fleet's circuit breaker for these calls. Default: a name for the endpoint, such as 'openai'. */
   readonly breaker?: string | false;
 }
 
@@ -50,14 +55,14 @@ export const CALL_OPTIONS: NamesOf<CallOptions> = {
 export interface Candidate {
   readonly model: Model;
   readonly complexity: Complexity;
-  readonly limit: string | undefined;
+  readonly limit: string | false;
   readonly breaker: string | false;
 }
 
 const rate = z.number().min(0).max(1e6);
 const entryOptions = z.object({
   complexity: z.enum(COMPLEXITIES).optional(),
-  limit: limitKey.optional(),
+  limit: z.union([limitKey, z.literal(false)], { error: "use the key of a limit, such as 'openai', or false" }).optional(),
   breaker: z.union([name, z.literal(false)], { error: "use a name, such as 'openai', or false" }).optional(),
 });
 const callOptions = entryOptions.extend({
@@ -96,21 +101,32 @@ export function modelsOf(models: Models, options: CallOptions): readonly Model[]
   return entries.map(({ model }) => model);
 }
 
-export const candidatesOf = (models: Models, options: CallOptions): Candidate[] =>
+export const candidatesOf = (models: Models, options: CallOptions, tenant: string | undefined): Candidate[] =>
   entriesOf(models).map(({ model, complexity = 'low', limit = options.limit, breaker = options.breaker }) => ({
     model,
     complexity,
-    limit,
+    limit: limit ?? limitKeyOf(model, tenant),
     breaker: breaker ?? breakerNameOf(model),
   }));
 
 /** Such as 'openai' for 'openai.responses'. */
 export const providerOf = ({ provider }: Model): string => provider.split('.')[0]!;
 
-const breakerNameOf = (model: Model): string =>
-  providerOf(model)
-    .toLowerCase()
-    .match(/[a-z0-9_]+/g)
-    ?.join('-')
-    .replace(/^_+/, '')
-    .slice(0, 63) || 'model';
+/** Providers limit each model of an account, and tenants may have their own accounts. */
+function limitKeyOf(model: Model, tenant: string | undefined): string {
+  const digest = digestOf([providerOf(model), model.modelId, hostOf(model), tenant ?? null]);
+  return `model:${model.modelId.replace(/[^\w.-]+/g, '-').slice(0, 40)}:${digest.replace(/\W/g, '').slice(0, 8)}`;
+}
+
+/** A server other than the provider's own fails independently, so it has its own breaker. */
+function breakerNameOf(model: Model): string {
+  const [provider, host] = [providerOf(model).toLowerCase(), hostOf(model)];
+  const isOwn = host.startsWith(`api.${provider}.`);
+  const words = `${provider} ${isOwn ? '' : host}`.match(/[a-z0-9_]+/g);
+  return words?.join('-').replace(/^[_-]+/, '').slice(0, 63) || 'model';
+}
+
+function hostOf(model: Model): string {
+  const endpoint = endpointOf(model);
+  return endpoint === undefined ? '' : new URL(endpoint).host;
+}

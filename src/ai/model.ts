@@ -15,6 +15,7 @@ import { isControlError, isMusterError } from './control.js';
 import { type Conversations, modelStep, type PromptDigests, positionOf } from './conversations.js';
 import { fromExact, toExact } from './exact.js';
 import type { Answer, Message, Model, ModelRequest, Part } from './protocol.js';
+import { Receipts } from './receipts.js';
 import type { Steps } from './steps.js';
 
 /** The code with which a step fails if the caller's signal or timeout has aborted it. */
@@ -57,7 +58,7 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
   const retry = { ...steps.policy, ...options.retry };
 
   /** `position`: set if the answer is emitted. */
-  async function run(request: ModelRequest, isStreamed: boolean, position: string | undefined): Promise<CallResult> {
+  async function run(request: ModelRequest, isStreamed: boolean, position: string | undefined, receipts: Receipts | undefined): Promise<CallResult> {
     const abortSignal = AbortSignal.any([context.signal, request.abortSignal ?? []].flat());
     const chunks = position === undefined ? undefined : new AnswerChunks(steps, position);
     let streamed: Answer | undefined;
@@ -68,7 +69,7 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
       streamed = await collect(model, sent, async (part) => chunks?.add(part));
       return streamed;
     };
-    const result = await callModel({ context, models, options, request: { ...request, abortSignal }, send });
+    const result = await callModel({ context, models, options, request: { ...request, abortSignal }, receipts, send });
     if (result.answer !== streamed) await chunks?.replaceWith(partsOf(result.answer));
     return result;
   }
@@ -78,9 +79,11 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
     const turn = await conversations.turnOf(prompt, options);
     const position = positionOf(turn);
     const emits = context.kind === 'task' && (options.emit ?? isStreamed);
+    let receipts: Receipts | undefined;
     const act = async (): Promise<ModelRecord> => {
+      receipts = Receipts.of(context);
       try {
-        const result = await run(request, isStreamed, emits ? position : undefined);
+        const result = await run(request, isStreamed, emits ? position : undefined, receipts);
         return toExact({
           ...result,
           prompt: turn.prompt,
@@ -97,6 +100,7 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
       }
     };
     const { answer, emitted } = fromExact(await steps.code(modelStep(position), act, retry).catch(rethrow));
+    receipts?.discard();
     conversations.answered(turn, prompt, answer, emitted && ((id) => streamIdOf(position, id)));
     return answer;
   }

@@ -18,13 +18,13 @@ export async function guarded<T>(
   send: () => Promise<T>,
 ): Promise<T> {
   const { ports, emitter } = instance;
-  const pausedMs = limit === undefined ? undefined : (await ports.limits.find(limit))?.pausedMs;
+  const pausedMs = limit === false ? undefined : (await ports.limits.find(limit))?.pausedMs;
   if (pausedMs !== undefined) throw new RateLimitedError(`The limit '${limit}' is paused`, { retryAfterMs: pausedMs });
   const options = { ignores: (error: unknown) => !isProviderFault(error) };
   try {
     return await (breaker === false ? send() : underBreaker(instance, breaker, send, options, () => !!signal?.aborted));
   } catch (error) {
-    const advice = { ...adviceOf(error, ports.clock.now()), pauseLimit: limit };
+    const advice = { ...adviceOf(error, ports.clock.now()), pauseLimit: limit || undefined };
     await pauseLimit({ limitStore: ports.limits, emitter }, advice, undefined);
     throw error;
   }
@@ -33,8 +33,12 @@ export async function guarded<T>(
 /** What had arrived if the provider accepted the request, and may charge for it. undefined: it did not. */
 export function receivedBefore(error: unknown): Partial<Answer> | undefined {
   if (error instanceof BrokenStream) return error.partial();
-  return propertyOf(error, 'statusCode') === 200 ? {} : undefined;
+  return propertyOf(error, 'statusCode') === 200 || causesOf(error).some(isTimeout) ? {} : undefined;
 }
+
+/** The client has stopped waiting for the response. Node's fetch() does so after five minutes. */
+const isTimeout = (error: unknown): boolean =>
+  propertyOf(error, 'name') === 'TimeoutError' || propertyOf(error, 'code') === 'UND_ERR_HEADERS_TIMEOUT';
 
 /** Whether the provider is overloaded, unreachable or broken. A rate limit concerns only one account. */
 function isProviderFault(error: unknown): boolean {
@@ -42,9 +46,14 @@ function isProviderFault(error: unknown): boolean {
   const { status, rateLimited } = adviceOf(error, 0);
   if (rateLimited === true || chain.some(isMusterError)) return false;
   if (status !== undefined) return status >= 500 || status === 408;
-  const isTransient = (each: unknown) =>
-    propertyOf(each, 'isRetryable') === true || propertyOf(each, 'name') === 'TimeoutError';
-  return receivedBefore(error) !== undefined || chain.some(isTransient);
+  return receivedBefore(error) !== undefined || chain.some((each) => propertyOf(each, 'isRetryable') === true);
+}
+
+/** Of the errors of several unavailable models, the one that lets the step continue soonest. */
+export function mostHopeful(errors: readonly unknown[], nowMs: number): unknown {
+  const waitMs = (error: unknown): number => adviceOf(error, nowMs).retryAfterMs ?? Number.MAX_SAFE_INTEGER;
+  const retryable = errors.filter((error) => adviceOf(error, nowMs).retryable);
+  return retryable.sort((a, b) => waitMs(a) - waitMs(b))[0] ?? errors[0];
 }
 
 /** Whether another model may succeed. A rejected request or key is a mistake that a fallback would hide. */

@@ -20,6 +20,8 @@ const USUAL_BYTES_PER_TOKEN = 4;
 const MIN_BYTES_PER_TOKEN = 2;
 /** The size of an image or document says little about its tokens. */
 const FILE_TOKENS = 2000;
+/** Providers add instructions of their own to a request with tools. */
+const TOOL_USE_TOKENS = 800;
 
 function estimate(value: unknown, bytesPerToken: number): number {
   let files = 0;
@@ -34,7 +36,15 @@ function estimate(value: unknown, bytesPerToken: number): number {
 const inputOf = ({ prompt, tools, responseFormat }: ModelRequest): unknown => [prompt, tools, responseFormat];
 
 /** A generous estimate, for a reservation. */
-export const maxInputTokens = (request: ModelRequest): number => estimate(inputOf(request), MIN_BYTES_PER_TOKEN);
+export const maxInputTokens = (request: ModelRequest): number =>
+  estimate(inputOf(request), MIN_BYTES_PER_TOKEN) + (request.tools?.length ? TOOL_USE_TOKENS : 0);
+
+/** Whether the request asks Anthropic to cache a part of it for an hour, which has a higher price. */
+export function writesForAnHour({ prompt, tools = [], providerOptions }: ModelRequest): boolean {
+  const parts = prompt.flatMap(({ content }) => (typeof content === 'string' ? [] : content));
+  const options = [...prompt, ...parts, ...tools].map((each) => propertyOf(each, 'providerOptions'));
+  return JSON.stringify([providerOptions, options]).includes('"ttl":"1h"');
+}
 
 /** Anthropic's provider package adds the budget for thinking to `maxOutputTokens`. */
 export function thinkingTokens({ providerOptions }: ModelRequest): number {

@@ -24,5 +24,12 @@ function matches(json: string, schema: object = {}): boolean {
     return false;
   }
   // The SDK declares draft 7, which the validator does not know by name.
-  return compileSchema(JSON.stringify({ ...schema, $schema: undefined }))(value).length === 0;
+  return compileSchema(JSON.stringify({ ...schema, $schema: undefined }, withPrefixItems))(value).length === 0;
+}
+
+/** Rewrites a tuple of draft 7. The validator would accept every value for a schema that contains one. */
+function withPrefixItems(_name: string, node: { items?: unknown; additionalItems?: unknown } | null): unknown {
+  if (!Array.isArray(node?.items)) return node;
+  const { items, additionalItems, ...rest } = node;
+  return { ...rest, prefixItems: items, items: additionalItems };
 }

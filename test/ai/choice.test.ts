@@ -1,4 +1,5 @@
 // Lists of models: choice, escalation and fallback. And the cache.
+import { createAnthropic } from '@ai-sdk/anthropic';
 import { createOpenAI } from '@ai-sdk/openai';
 import { generateText, Output, streamText, tool } from 'ai';
 import { applyEntries } from 'muster';
@@ -7,12 +8,14 @@ import { z } from 'zod';
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
 import { openBreaker } from '../../src/features/breakers/manage.js';
 import { eventually } from '../support/eventually.js';
-import type { Reply } from '../support/model-server.js';
+import { modelServer, type Reply } from '../support/model-server.js';
 import { PRICES, useFleet } from './fleet.js';
 
 const fleet = useFleet();
 const request = { prompt: 'Hello', maxOutputTokens: 100 };
 const output = Output.object({ schema: z.object({ score: z.number() }) });
+
+const breaker = () => `openai-127-0-0-1-${new URL(fleet.server.url).port}`;
 
 const both = (ai: Durable, options?: ModelOptions) =>
   ai.model(
@@ -127,6 +130,14 @@ describe('escalation', () => {
     expect(records[0]!.cost).toEqual(spent);
   });
 
+  it('checks a schema that contains a tuple', async () => {
+    fleet.server.next('{"at":[1,"two"]}', '{"at":[1,2]}', '{"at":[3,4]}');
+    const output = Output.object({ schema: z.object({ at: z.tuple([z.number(), z.number()]) }) });
+    const place = async (ai: Durable) => (await generateText({ model: both(ai), ...request, output })).output;
+    expect([(await fleet.run(place)).output, (await fleet.run(place)).output]).toEqual([{ at: [1, 2] }, { at: [3, 4] }]);
+    expect(fleet.asked()).toEqual(['small', 'large', 'small']);
+  });
+
   it('leaves the error to the SDK if the budget covers no stronger model', async () => {
     fleet.server.reset('not JSON');
     const { error } = await fleet.run(score(), { budget: { usd: 0.001 } });
@@ -156,11 +167,12 @@ describe('fallback', () => {
       apiKey: 'test',
       fetch: (url, init) => fetch(url, { ...init, signal: AbortSignal.timeout(50) }),
     });
-    const { output } = await fleet.run(async (ai) => {
+    const { output, id } = await fleet.run(async (ai) => {
       const model = ai.model([impatient.chat('small'), fleet.anthropic()('large')], { prices: PRICES });
       return (await generateText({ model, ...request })).text;
     });
     expect(output).toBe('The other');
+    expect((await fleet.client.costs({ by: 'model', root: id })).items.map(({ key }) => key)).toEqual(['large', 'small']);
   });
 
   it("does not follow the caller's abort", async () => {
@@ -186,12 +198,12 @@ describe('fallback', () => {
     expect([error, fleet.asked().filter((model) => model === 'small').length]).toEqual([undefined, 20]);
     await eventually(
       () => fleet.client.instance.ports.breakers.list(),
-      (open) => open.some(({ name }) => name === 'openai'),
+      (open) => open.some(({ name }) => name === breaker()),
     );
   });
 
   it('defers the task, without using an attempt, while its only provider has an open breaker', async () => {
-    await openBreaker(fleet.agent.instance, 'openai', { by: 'operator', reason: 'an outage' });
+    await openBreaker(fleet.agent.instance, breaker(), { by: 'operator', reason: 'an outage' });
     const { id } = await fleet.submit(
       (ai) => generateText({ model: ai.model(fleet.openai().chat('gpt-4o')), ...request }),
       { budget: { usd: 1 } },
@@ -212,6 +224,35 @@ describe('fallback', () => {
     expect((await fleet.client.instance.ports.limits.find('openai'))?.pausedMs).toBeGreaterThan(50_000);
     await fleet.client.limits.resume('openai');
     expect((await fleet.run(ask())).records).toMatchObject([{ model: 'small' }]);
+  });
+
+  it('by default, a 429 pauses only that model, for the tasks of that tenant', async () => {
+    const list = (options?: ModelOptions) => (ai: Durable) => {
+      const models = [fleet.openai().chat('small'), fleet.openai().chat('large')];
+      return generateText({ model: ai.model(models, { prices: PRICES, ...options }), ...request }).then(() => null);
+    };
+    fleet.server.next({ status: 429, headers: { 'retry-after': '60' } });
+    await fleet.run(list());
+    await fleet.run(list());
+    await fleet.run(list(), { tenant: 'acme' });
+    await fleet.run(list({ limit: false }));
+    expect(fleet.asked()).toEqual(['small', 'large', 'large', 'small', 'small']);
+    expect(await fleet.client.limits.list()).toMatchObject([{ key: expect.stringMatching(/^model:small:\w{8}$/) }]);
+  });
+
+  it('waits for the pause that ends first', async () => {
+    await fleet.client.limits.pause('openai', 3_600_000);
+    fleet.server.next({ status: 429, headers: { 'retry-after-ms': '1' } });
+    expect([(await fleet.run(ask())).output, fleet.asked()]).toEqual(['Hello', ['large', 'large']]);
+  });
+
+  it('reaches another server of the same provider package while the breaker of the first is open', async () => {
+    const other = await modelServer('The other');
+    await openBreaker(fleet.agent.instance, breaker(), { by: 'operator', reason: 'an outage' });
+    const models = [fleet.server, other].map(({ url }) => createOpenAI({ baseURL: url, apiKey: 'test' }).chat('gpt-4o'));
+    const { output } = await fleet.run(async (ai) => (await generateText({ model: ai.model(models), ...request })).text);
+    await other.stop();
+    expect(output).toBe('The other');
   });
 
   it('a single model waits for the end of the pause', async () => {
@@ -272,6 +313,21 @@ describe('the cache', () => {
     fleet.server.next(reply);
     await fleet.run(ask({ cache: true, complexity }));
     expect((await fleet.run(ask({ cache: true, complexity }))).output).toBe('answer 1');
+  });
+
+  it.each([
+    ['OpenAI', (baseURL: string) => createOpenAI({ baseURL, apiKey: 'test' })('gpt-4o')],
+    ['Anthropic', (baseURL: string) => createAnthropic({ baseURL, apiKey: 'test' })('claude-sonnet-4-5')],
+  ])('keeps the endpoints of %s apart', async (_, modelAt) => {
+    const answers = [];
+    for (const path of ['/a', '/b', '/a']) {
+      const model = modelAt(fleet.server.origin + path);
+      const { output } = await fleet.run(
+        async (ai) => (await generateText({ model: ai.model(model, { cache: true }), ...request })).text,
+      );
+      answers.push(output);
+    }
+    expect(answers).toEqual(['answer 0', 'answer 1', 'answer 0']);
   });
 
   it('forgets an answer after ttlMs', async () => {

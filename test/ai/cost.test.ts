@@ -1,10 +1,11 @@
 // What model calls reserve, and what they are charged.
 import { NodeSDK } from '@opentelemetry/sdk-node';
 import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
-import { generateText, streamText } from 'ai';
+import { generateText, Output, streamText } from 'ai';
 import fc from 'fast-check';
 import { agent, capability } from 'muster';
 import { type Durable, durable, type ModelOptions } from 'muster/ai';
+import { z } from 'zod';
 import { pricingOf } from '../../src/ai/prices.js';
 import { tokensOf } from '../../src/ai/tokens.js';
 import { eventually } from '../support/eventually.js';
@@ -46,10 +47,11 @@ describe.each([false, true])('stream: %s', (stream) => {
 
     it('charges an estimate for a response that breaks off, and nothing for a rejected request', async () => {
       fleet.server.next({ status: 529 }, { text: ['x'.repeat(400), 'y'], cutAfter: 1 });
-      const { output, spent, reserved } = await fleet.run((ai) =>
+      const { output, spent, reserved, records } = await fleet.run((ai) =>
         textOf(stream, { model: ai.model(MODELS[protocol]()), prompt: 'z'.repeat(4000), maxOutputTokens: 500 }),
       );
       expect({ output, reserved, calls: fleet.asked().length }).toEqual({ output: 'Hello', reserved: [], calls: 3 });
+      expect(records[0]!.cost).toEqual(spent);
       expect(spent.tokens).toBeGreaterThan(1015);
       expect(spent.tokens).toBeLessThan(stream ? 1150 : 1050);
     });
@@ -74,13 +76,13 @@ it('concurrent calls never exceed the budget, whatever happens to them', async (
   const plan = fc.record({
     replies: fc.array(reply, { minLength: 1, maxLength: 8 }),
     calls: fc.array(fc.constantFrom(undefined, 300, 2000), { minLength: 2, maxLength: 8 }),
-    tokens: fc.integer({ min: 100, max: 7000 }),
+    tokens: fc.integer({ min: 100, max: 30_000 }),
   });
   const property = fc.asyncProperty(plan, async ({ replies, calls, tokens }) => {
     let [billed, broken] = [0, 0];
     fleet.server.reset(({ index, body }) => {
       const next = replies[index % replies.length]!;
-      const usage = { input: 10, output: body.max_tokens ?? body.max_completion_tokens };
+      const usage = { input: 10, output: body.max_tokens ?? 50_000 };
       if (next.cutAfter !== undefined) broken += 1;
       else if (next.status === undefined) billed += usage.input + usage.output;
       return { text: 'a b', usage, ...next };
@@ -103,9 +105,17 @@ it('concurrent calls never exceed the budget, whatever happens to them', async (
 describe('without maxOutputTokens', () => {
   const ask = async (ai: Durable) => (await generateText({ model: small(ai), prompt })).text;
 
-  it('sends no limit under an ample budget', async () => {
-    expect(await fleet.run(ask, { budget: { usd: 1 } })).toMatchObject({ output: 'Hello' });
-    expect(fleet.server.calls[0]!.body.max_tokens).toBeUndefined();
+  it('sends no limit unless a budget needs one', async () => {
+    for (const budget of [undefined, { searches: 1 }, { usd: 1 }]) await fleet.run(ask, budget && { budget });
+    expect(fleet.server.calls.map(({ body }) => body.max_tokens)).toEqual([undefined, undefined, 8192]);
+  });
+
+  it('fails, without a retry, if the default limit cuts the answer off', async () => {
+    fleet.server.next({ text: 'Very lo', ending: 'truncated' });
+    expect(await fleet.run(ask, { budget: { usd: 1 } })).toMatchObject({
+      error: { code: 'MODEL_CALL_FAILED', message: expect.stringContaining('Set maxOutputTokens') },
+      spent: { tokens: 15 },
+    });
   });
 
   it('limits the answer to what the budget covers, and fails if that cuts it off', async () => {
@@ -116,6 +126,8 @@ describe('without maxOutputTokens', () => {
     const cut = await fleet.run(ask, { budget: { usd: 0.002 } });
     expect(cut).toMatchObject({ error: { code: 'BUDGET_SPENT' }, spent: { tokens: 15 } });
     expect(fleet.asked()).toHaveLength(2);
+    await fleet.client.budgets.raise(cut.id, { usd: 1 }, { replay: true });
+    expect(await fleet.ended(cut.id)).toMatchObject({ output: 'Hello', records: [{ cost: { tokens: 30 } }] });
   });
 
   it('asks for more instead, if the budget asks', async () => {
@@ -128,6 +140,59 @@ describe('without maxOutputTokens', () => {
     await fleet.client.approve(id);
     expect(await fleet.ended(id)).toMatchObject({ output: 'Hello', spent: { tokens: 15 } });
   });
+});
+
+it("reserves the price of writing the prompt to the provider's cache", async () => {
+  fleet.server.reset({ text: 'Hello', usage: { input: 10_000, cacheWrite: 10_000, output: 1 } });
+  const prices = { small: { input: 1, output: 1, cacheWrite: 2 } };
+  const { error } = await fleet.run(
+    (ai) => generateText({ model: small(ai, { prices }), prompt: 'x'.repeat(20_000), maxOutputTokens: 1 }),
+    { budget: { usd: 0.015 } },
+  );
+  expect([error?.code, fleet.asked()]).toEqual(['BUDGET_SPENT', []]);
+});
+
+it('records what was billed, and buys each answer once, wherever the runs of a step fail', async () => {
+  const { budgets } = fleet.agent.instance.ports;
+  let faults: ('before' | 'after' | 'none')[] = [];
+  for (const name of ['spend', 'release'] as const) {
+    const real = budgets[name].bind(budgets) as (...given: unknown[]) => Promise<never>;
+    budgets[name] = async (...given: unknown[]) => {
+      const fault = faults.shift();
+      const result = fault === 'before' ? undefined : await real(...given);
+      if (fault === 'before' || fault === 'after') throw new Error('The run ends here');
+      return result as never;
+    };
+  }
+  const plan = fc.record({
+    faults: fc.array(fc.constantFrom('before', 'after', 'none'), { maxLength: 6 }),
+    outages: fc.nat(2),
+    // The larger answer is stored as a blob.
+    padding: fc.constantFrom(0, 100_000),
+    usage: fc.record({ input: fc.integer({ min: 1, max: 50 }), output: fc.nat(100) }),
+  });
+  const output = Output.object({ schema: z.object({ score: z.number() }) });
+  const property = fc.asyncProperty(plan, async ({ outages, padding, usage, ...rest }) => {
+    faults = [...rest.faults];
+    const billed: string[] = [];
+    fleet.server.reset(({ model }) => {
+      if (model === 'large' && outages-- > 0) return { status: 529 };
+      billed.push(model);
+      return { text: (model === 'large' ? '{"score":3}' : 'No') + ' '.repeat(padding), usage };
+    });
+    const ended = await fleet.run(
+      async (ai) => {
+        const models = [fleet.openai().chat('small'), fleet.openai().chat('large')];
+        const model = ai.model(models, { prices: PRICES, breaker: false, retry: { max_attempts: 20, max_ms: 1 } });
+        return (await generateText({ model, prompt, output })).output;
+      },
+      { budget: { usd: 10 } },
+    );
+    const cost = { tokens: 2 * (usage.input + usage.output), usd: (11 * usage.input + 22 * usage.output) / 1e6 };
+    expect([ended.output, billed, ended.spent]).toEqual([{ score: 3 }, ['small', 'large'], cost]);
+    expect(ended.records).toMatchObject([{ cost, reason: 'escalation' }]);
+  });
+  await fc.assert(property, { numRuns: 25 });
 });
 
 it('charges the prompt of a call that is cancelled', async () => {

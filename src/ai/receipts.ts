@@ -1,0 +1,105 @@
+// What the step of a model call has paid for so far. It is stored with the task until the step is recorded, so that a
+// retry or another agent neither buys an answer again nor loses its cost.
+//
+// A payment takes three writes: the receipt, the charge under the receipt's id, and a mark that it was charged. The
+// mark is needed because the budget recognizes a repeated charge only for REPEAT_WINDOW_MS.
+import type { Attempt } from '../agent/attempt/attempt.js';
+import type { Context } from '../agent/attempt/context.js';
+import { inBackground, reportFailure } from '../base/async/service.js';
+import { propertyOf } from '../base/errors/record.js';
+import { digestOf } from '../base/json/digest.js';
+import type { Amounts } from '../features/budgets/contract.js';
+import { spend } from '../features/budgets/spend.js';
+import type { ChoiceReason } from '../features/models/contract.js';
+import { CALL } from '../features/tasks/rules/reserved-keys.js';
+import { type Exact, fromExact, toExact } from './exact.js';
+import type { Answer } from './protocol.js';
+import type { Tokens } from './tokens.js';
+
+/** One request that a provider has accepted. */
+export interface Receipt {
+  readonly model: string;
+  /** Identifies the request and the model. */
+  readonly digest: string;
+  readonly reason: ChoiceReason;
+  readonly tokens: Tokens;
+  readonly cost: Amounts;
+  /** Absent if the response is of no use, or too large to be stored. */
+  readonly answer?: Answer | undefined;
+}
+
+type Stored = Exact<Receipt & { readonly charge: string }>;
+
+const markOf = (key: string): string => `${key}:charged`;
+
+export class Receipts {
+  readonly #attempt: Attempt;
+  readonly #step: string;
+  readonly #keys: string[] = [];
+
+  /** Call within the step. undefined for a request, which is not stored. */
+  static of(context: Context): Receipts | undefined {
+    return 'spender' in context ? new Receipts(context as Attempt) : undefined;
+  }
+
+  private constructor(attempt: Attempt) {
+    this.#attempt = attempt;
+    this.#step = digestOf(attempt.calls.scopeKey ?? '');
+  }
+
+  /** The receipts of earlier runs of the step, oldest first. Charges those that a crash has left uncharged. */
+  async recover(): Promise<Receipt[]> {
+    const { effects } = this.#attempt;
+    const found: Receipt[] = [];
+    for (let key = this.#nextKey; (await effects.recall(key)) !== undefined; key = this.#nextKey) {
+      const receipt = (await effects.once(key, () => null)) as unknown as Stored;
+      this.#keys.push(key);
+      await effects.once(markOf(key), () => this.#charge(receipt));
+      found.push(fromExact(receipt));
+    }
+    return found;
+  }
+
+  /** Stores the receipt and charges it. The usage has occurred, so it is charged even if it cannot be stored. */
+  async add(given: Receipt): Promise<void> {
+    const receipt = { ...given, charge: this.#attempt.client.instance.ports.names.name(12) };
+    const key = this.#nextKey;
+    const isStored =
+      (await this.#store(key, toExact(receipt))) || (await this.#store(key, { ...receipt, answer: undefined }));
+    if (isStored) this.#keys.push(key);
+    await this.#charge(receipt);
+    if (isStored) await this.#store(markOf(key), true);
+  }
+
+  /** Call when the step is recorded. */
+  discard(): void {
+    const { id, client } = this.#attempt;
+    const { emitter, ports } = client.instance;
+    const keys = this.#keys.flatMap((key) => [key, markOf(key)]);
+    if (keys.length > 0) inBackground(emitter, 'delete the receipts of a model call', ports.tasks.forget(id, keys));
+  }
+
+  get #nextKey(): string {
+    return `${CALL}model:${this.#step}:${this.#keys.length + 1}`;
+  }
+
+  async #charge({ model, cost, charge: id }: Stored): Promise<true> {
+    const { client, spender } = this.#attempt;
+    await spend(client.instance, { ...spender, model }, cost, { id, isOver: () => client.instance.closed });
+    return true;
+  }
+
+  async #store(key: string, value: unknown): Promise<boolean> {
+    const { effects, signal, client } = this.#attempt;
+    if (signal.aborted) return false;
+    try {
+      await effects.once(key, () => value);
+      return true;
+    } catch (error) {
+      // NOT_SUPPORTED: the value is too large, or the task has no room for more.
+      if (!signal.aborted && propertyOf(error, 'code') !== 'NOT_SUPPORTED')
+        reportFailure(client.instance.emitter, 'store the receipt of a model call', error);
+      return false;
+    }
+  }
+}
