@@ -15,6 +15,7 @@ const SLOW = [
   // Fault and end-to-end tests in other folders: they kill processes, or start servers of their own.
   'access/permissions.test.ts',
   'ai/killed.live.test.ts',
+  'ai/receipts.live.test.ts',
   'features/audit/audit.live.test.ts',
   'features/locks/failover.live.test.ts',
   'features/partitions/partitions.live.test.ts',

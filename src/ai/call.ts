@@ -104,11 +104,14 @@ class Call {
     this.#instance = context.client.instance;
     this.#account = Account.of(context);
     const ask = questioner(request);
-    this.#candidates = candidatesOf(models, options, this.#account?.tenant).map((one) => ({ ...one, ...ask(one.model) }));
+    this.#candidates = candidatesOf(models, options, this.#account?.tenant).map((one) => ({
+      ...one,
+      ...ask(one.model),
+    }));
     this.#quote = quoter(request);
     this.#cache = this.#account?.cache(options.cache);
     const hasSchema = request.responseFormat?.type === 'json' || Boolean(request.tools?.length);
-    this.#checksAnswers = hasSchema && (this.#candidates.length > 1 || this.#cache !== undefined);
+    this.#checksAnswers = (hasSchema && this.#candidates.length > 1) || this.#cache !== undefined;
   }
 
   async run(): Promise<CallResult> {
@@ -169,7 +172,8 @@ class Call {
     const paid = await this.#pay(chosen);
     if (paid === undefined) return undefined;
     if (!isCutOff(chosen, paid.answer)) return this.#judge(chosen, paid);
-    if (account !== undefined && uncapped !== undefined) throw spentError(account.root, await account.budget(), uncapped);
+    if (account !== undefined && uncapped !== undefined)
+      throw spentError(account.root, await account.budget(), uncapped);
     throw ModelCallFailed(
       model.modelId,
       `its answer is longer than ${cap} tokens, the default limit under a budget. Set maxOutputTokens to allow more`,

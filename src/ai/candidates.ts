@@ -62,7 +62,9 @@ export interface Candidate {
 const rate = z.number().min(0).max(1e6);
 const entryOptions = z.object({
   complexity: z.enum(COMPLEXITIES).optional(),
-  limit: z.union([limitKey, z.literal(false)], { error: "use the key of a limit, such as 'openai', or false" }).optional(),
+  limit: z
+    .union([limitKey, z.literal(false)], { error: "use the key of a limit, such as 'openai', or false" })
+    .optional(),
   breaker: z.union([name, z.literal(false)], { error: "use a name, such as 'openai', or false" }).optional(),
 });
 const callOptions = entryOptions.extend({
@@ -123,7 +125,12 @@ function breakerNameOf(model: Model): string {
   const [provider, host] = [providerOf(model).toLowerCase(), hostOf(model)];
   const isOwn = host.startsWith(`api.${provider}.`);
   const words = `${provider} ${isOwn ? '' : host}`.match(/[a-z0-9_]+/g);
-  return words?.join('-').replace(/^[_-]+/, '').slice(0, 63) || 'model';
+  return (
+    words
+      ?.join('-')
+      .replace(/^[_-]+/, '')
+      .slice(0, 63) || 'model'
+  );
 }
 
 function hostOf(model: Model): string {

@@ -58,7 +58,12 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
   const retry = { ...steps.policy, ...options.retry };
 
   /** `position`: set if the answer is emitted. */
-  async function run(request: ModelRequest, isStreamed: boolean, position: string | undefined, receipts: Receipts | undefined): Promise<CallResult> {
+  async function run(
+    request: ModelRequest,
+    isStreamed: boolean,
+    position: string | undefined,
+    receipts: Receipts | undefined,
+  ): Promise<CallResult> {
     const abortSignal = AbortSignal.any([context.signal, request.abortSignal ?? []].flat());
     const chunks = position === undefined ? undefined : new AnswerChunks(steps, position);
     let streamed: Answer | undefined;

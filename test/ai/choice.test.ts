@@ -134,7 +134,10 @@ describe('escalation', () => {
     fleet.server.next('{"at":[1,"two"]}', '{"at":[1,2]}', '{"at":[3,4]}');
     const output = Output.object({ schema: z.object({ at: z.tuple([z.number(), z.number()]) }) });
     const place = async (ai: Durable) => (await generateText({ model: both(ai), ...request, output })).output;
-    expect([(await fleet.run(place)).output, (await fleet.run(place)).output]).toEqual([{ at: [1, 2] }, { at: [3, 4] }]);
+    expect([(await fleet.run(place)).output, (await fleet.run(place)).output]).toEqual([
+      { at: [1, 2] },
+      { at: [3, 4] },
+    ]);
     expect(fleet.asked()).toEqual(['small', 'large', 'small']);
   });
 
@@ -172,7 +175,10 @@ describe('fallback', () => {
       return (await generateText({ model, ...request })).text;
     });
     expect(output).toBe('The other');
-    expect((await fleet.client.costs({ by: 'model', root: id })).items.map(({ key }) => key)).toEqual(['large', 'small']);
+    expect((await fleet.client.costs({ by: 'model', root: id })).items.map(({ key }) => key)).toEqual([
+      'large',
+      'small',
+    ]);
   });
 
   it("does not follow the caller's abort", async () => {
@@ -249,8 +255,12 @@ describe('fallback', () => {
   it('reaches another server of the same provider package while the breaker of the first is open', async () => {
     const other = await modelServer('The other');
     await openBreaker(fleet.agent.instance, breaker(), { by: 'operator', reason: 'an outage' });
-    const models = [fleet.server, other].map(({ url }) => createOpenAI({ baseURL: url, apiKey: 'test' }).chat('gpt-4o'));
-    const { output } = await fleet.run(async (ai) => (await generateText({ model: ai.model(models), ...request })).text);
+    const models = [fleet.server, other].map(({ url }) =>
+      createOpenAI({ baseURL: url, apiKey: 'test' }).chat('gpt-4o'),
+    );
+    const { output } = await fleet.run(
+      async (ai) => (await generateText({ model: ai.model(models), ...request })).text,
+    );
     await other.stop();
     expect(output).toBe('The other');
   });

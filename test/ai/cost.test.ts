@@ -106,7 +106,8 @@ describe('without maxOutputTokens', () => {
   const ask = async (ai: Durable) => (await generateText({ model: small(ai), prompt })).text;
 
   it('sends no limit unless a budget needs one', async () => {
-    for (const budget of [undefined, { searches: 1 }, { usd: 1 }]) await fleet.run(ask, budget && { budget });
+    await fleet.run(ask);
+    for (const unit of ['searches', 'usd']) await fleet.run(ask, { budget: { [unit]: 1 } });
     expect(fleet.server.calls.map(({ body }) => body.max_tokens)).toEqual([undefined, undefined, 8192]);
   });
 
@@ -183,7 +184,7 @@ it('records what was billed, and buys each answer once, wherever the runs of a s
     const ended = await fleet.run(
       async (ai) => {
         const models = [fleet.openai().chat('small'), fleet.openai().chat('large')];
-        const model = ai.model(models, { prices: PRICES, breaker: false, retry: { max_attempts: 20, max_ms: 1 } });
+        const model = ai.model(models, { prices: PRICES, breaker: false, retry: { max_attempts: 20, cap_ms: 1 } });
         return (await generateText({ model, prompt, output })).output;
       },
       { budget: { usd: 10 } },

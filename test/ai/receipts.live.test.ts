@@ -37,9 +37,10 @@ it('buys and charges each answer of an escalation once, and then deletes its rec
     const cost = { tokens: 30, usd: 0.00022 };
     expect((await w.client.budgets.get(task)).spent).toEqual(cost);
     expect(await w.client.workflows.steps(task)).toMatchObject([{ output: { cost } }]);
+    const [effects] = await w.redis.keys(`${w.keyPrefix}:once:*`);
     await eventually(
-      () => w.redis.hkeys(w.keys.once(task.id)),
-      (keys) => !keys.some((key) => key.startsWith('#call:model:')),
+      () => w.redis.hkeys(effects!),
+      (keys) => keys.includes('#call:') && !keys.some((key) => key.startsWith('#call:model:')),
     );
   } finally {
     if (child?.kill('SIGKILL')) await once(child, 'exit');
