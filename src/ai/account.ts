@@ -1,6 +1,5 @@
 // The budget, costs and cache to which a model call has access. A request has none of them.
 import type { Attempt } from '../agent/attempt/attempt.js';
-import type { Context } from '../agent/attempt/context.js';
 import { throughOutages } from '../agent/durable/outage.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import type { Reservation } from '../features/budgets/reservations.js';
@@ -15,12 +14,7 @@ const RESERVE_TIMEOUT_MS = 15 * 60_000;
 export class Account {
   readonly #attempt: Attempt;
 
-  /** undefined for a request, which belongs to no tree and no tenant. */
-  static of(context: Context): Account | undefined {
-    return 'spender' in context ? new Account(context as Attempt) : undefined;
-  }
-
-  private constructor(attempt: Attempt) {
+  constructor(attempt: Attempt) {
     this.#attempt = attempt;
   }
 

@@ -3,6 +3,7 @@
 //
 // Invariant: each request that a provider has accepted is charged exactly once, every reservation is released, and no
 // run of the step buys an answer that an earlier run has a receipt for.
+import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import { propertyOf } from '../base/errors/record.js';
 import type { Amounts } from '../features/budgets/contract.js';
@@ -34,8 +35,11 @@ export interface ModelCall {
   readonly models: Models;
   readonly options: CallOptions;
   readonly request: ModelRequest;
-  /** Of the step. A request has none. */
-  readonly receipts: Receipts | undefined;
+  /**
+   * Those of the step. Without them the call has no account: nothing is reserved, charged or cached, and the caller
+   * may report the `cost` of the result itself.
+   */
+  readonly receipts?: Receipts | undefined;
   /**
    * Sends a request to one model, streamed if the caller streams, and resolves to the complete answer. Rejects with the
    * provider's error, or with a BrokenStream (answer.ts) that holds what had arrived. It may be called again, such as
@@ -102,7 +106,7 @@ class Call {
     const { context, models, options, request } = call;
     this.#call = call;
     this.#instance = context.client.instance;
-    this.#account = Account.of(context);
+    this.#account = call.receipts && new Account(context as Attempt);
     const ask = questioner(request);
     this.#candidates = candidatesOf(models, options, this.#account?.tenant).map((one) => ({
       ...one,
