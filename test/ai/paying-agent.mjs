@@ -6,22 +6,21 @@ import { durable } from 'muster/ai';
 
 const { settings, baseURL, prices, before, after } = JSON.parse(process.argv[2]);
 const openai = createOpenAI({ baseURL, apiKey: 'test' });
+
+function dieAt(store, name) {
+  const real = store[name].bind(store);
+  store[name] = async (...given) => {
+    if (after !== undefined) await real(...given);
+    process.kill(process.pid, 'SIGKILL');
+  };
+}
+
 const rate = workflow('rate', async (_, flow) => {
+  if (before ?? after) dieAt(flow.context.client.instance.ports.budgets, before ?? after);
   const model = durable(flow).model([openai.chat('small'), openai.chat('large')], { prices });
   return (await generateText({ model, prompt: 'Rate', output: Output.json() })).output;
 });
 
 const client = await connect({ settings });
 process.on('disconnect', () => process.exit());
-const { budgets } = client.instance.ports;
-const name = before ?? after;
-if (name !== undefined) {
-  // The agent has its own instance of the store.
-  const store = Object.getPrototypeOf(budgets);
-  const real = store[name];
-  store[name] = async function (...given) {
-    if (after !== undefined) await real.apply(this, given);
-    process.kill(process.pid, 'SIGKILL');
-  };
-}
 await agent('critic', rate).start(client);
