@@ -36,7 +36,7 @@ export const taskKeys = {
   ),
   once: key(
     ofTask('once'),
-    'hash; key -> JSON result (or @ and its blob reference) of an effect that runs once across attempts, plus the approval requests of the handler and their answers; with the task',
+    'hash; key -> JSON result (or @ and its blob reference) of an effect that runs once across attempts, plus the approval requests of the handler and their answers, and the receipts of model calls whose steps have not ended; with the task',
   ),
   waiters: key(
     (target: string) => `waiters:${target}`,
