@@ -64,7 +64,7 @@ function call(context: Context, { task, text, maxTokens }: Question): Promise<Ca
   return callModel({
     context,
     models: configuredModel(config, TIMEOUT_MS)!,
-    options: { prices: configuredPrices(config), breaker: false },
+    options: { prices: configuredPrices(config), breaker: false, limit: false },
     request: {
       prompt: [
         { role: 'system', content: task },
@@ -73,7 +73,6 @@ function call(context: Context, { task, text, maxTokens }: Question): Promise<Ca
       maxOutputTokens: maxTokens,
       abortSignal: context.signal,
     },
-    isSelfReported: true,
     send: generate,
   });
 }
