@@ -1,9 +1,9 @@
 // A task's outcome does not depend on the kind of agent: the same scenarios run for SDK, HTTP and bus-only agents.
 
-import { entriesOf, outline } from '../features/output/reading.js';
 import { reportsOf } from '../../src/features/tasks/bus-only/reports.js';
 import { runIdOfKey } from '../../src/features/tasks/prepare.js';
 import { rescueAll } from '../../src/features/tasks/recovery/rescuer.js';
+import { entriesOf, outline } from '../features/output/reading.js';
 import { CAPABILITY, Fleet, KINDS, type Kind, type TestAgent, type Work } from '../support/three-agents.js';
 
 const ERROR = { code: 'WET', message: 'The oats are wet.' };
