@@ -31,7 +31,8 @@ export function sendResponse(
   reply.code(status).headers(headers);
   if (body === undefined) return reply.send();
   if (content !== undefined) return reply.type(headers['content-type'] ?? content).send(body);
-  return reply.type(JSON_TYPE).send(JSON.stringify(body));
+  // Bytes are JSON that is already serialized.
+  return reply.type(JSON_TYPE).send(ArrayBuffer.isView(body) ? body : JSON.stringify(body));
 }
 
 export function sendProblem(

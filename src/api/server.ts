@@ -206,7 +206,7 @@ class Server {
         );
         const response = await route.handle(call);
         watchDelivery(request, reply, response);
-        return sendResponse(reply, route, redactFor(call.principal, route, response));
+        return sendResponse(reply, route, await redactFor(call.principal, route, response));
       } catch (error) {
         const status = this.sendError(error, request, reply).statusCode;
         if (status >= 500) failSpan(error);

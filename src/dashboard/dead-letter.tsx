@@ -1,5 +1,7 @@
 // One dead letter: its input, which can be edited before a replay, and the errors of its attempts.
 import { useRef, useState } from 'preact/hooks';
+import type { ValueRef } from '../features/values/contract.js';
+import { blobText, MAX_SHOWN_BYTES } from '../features/values/rules.js';
 import type { replayDeadLetters } from '../operations/dead-letter-changes.js';
 import type { showDeadLetter } from '../operations/dead-letters.js';
 import { call, Problem } from './api.js';
@@ -15,7 +17,7 @@ type Report = ResponseOf<typeof replayDeadLetters>;
 
 export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly reload: () => void }) {
   const path = `/api/v1/dead-letters/${encodeURIComponent(id)}`;
-  const letter = useLoad<OpenLetter>(path);
+  const letter = useLoad<OpenLetter>(`${path}?max_bytes=${MAX_SHOWN_BYTES}`);
   const [text, setText] = useState<string | undefined>(undefined);
   return (
     <WithData of={letter}>
@@ -67,6 +69,13 @@ function Input({ letter, path, reload, text, setText }: InputProps) {
   if (text === undefined) read.current = edits.length;
   const payload = payloadOf('body' in letter ? letter.body : undefined);
   if (payload === undefined) return <p class="soft">The message is not text, so it is not shown.</p>;
+  if (typeof payload !== 'string')
+    return (
+      <>
+        <Code label="Input">{blobText(payload)}</Code>
+        <Command>{`muster dlq edit ${letter.id}`}</Command>
+      </>
+    );
   if (text === undefined)
     return (
       <>
@@ -113,11 +122,12 @@ function Input({ letter, path, reload, text, setText }: InputProps) {
   );
 }
 
-/** The task's parameters, or the whole message if it is not a task. */
-function payloadOf(body: string | undefined): string | undefined {
+/** The task's parameters or their reference, or the whole message if it is not a task. */
+function payloadOf(body: string | undefined): string | ValueRef | undefined {
   if (body === undefined) return undefined;
   try {
-    const { parameters } = JSON.parse(body) as { parameters?: unknown };
+    const { parameters, parameters_blob } = JSON.parse(body) as { parameters?: unknown; parameters_blob?: ValueRef };
+    if (parameters === null && typeof parameters_blob?.size === 'number') return parameters_blob;
     return parameters === undefined ? pretty(body) : JSON.stringify(parameters, null, 2);
   } catch {
     return body;

@@ -16,7 +16,7 @@ export function Failures() {
   const groups = useLoad<Page<DeadLetterGroup>>('/api/v1/dead-letters/groups?limit=1000');
   // A link from a task identifies only its dead letter, not the group.
   const linked = useLoad<DeadLetter>(
-    letter === undefined ? undefined : `/api/v1/dead-letters/${encodeURIComponent(letter)}`,
+    letter === undefined ? undefined : `/api/v1/dead-letters/${encodeURIComponent(letter)}?max_bytes=0`,
   );
   const isGone = linked.problem?.status === 404;
   // Keep the selection when another group grows larger, because the user may be typing.

@@ -100,11 +100,16 @@ export const showDeadLetter = operation({
   role: 'viewer',
   summary: 'Show a dead letter and its body',
   params: letterParams,
+  input: z.strictObject({
+    max_bytes: z.coerce.number().int().min(0).optional().meta({
+      description: 'Do not load a larger input from the blob store. `parameters_blob` in the body has its size.',
+    }),
+  }),
   output: openLetter,
   answer: 'The dead letter.',
   errors: ['LETTER_NOT_FOUND', 'LETTER_BUSY', 'BROKER_UNAVAILABLE'],
-  async run(caller, { letter_id: id }) {
-    const { letter: found, body, edits } = await (await deadLettersOf(caller)).show(id);
+  async run(caller, { letter_id: id, max_bytes }) {
+    const { letter: found, body, edits } = await (await deadLettersOf(caller)).show(id, max_bytes);
     const text = body.toString();
     const isText = Buffer.from(text).equals(body);
     const [named = found] = await withPaths(caller.client.instance.ports.tasks, [found], ({ task }) => task);

@@ -190,3 +190,7 @@ it('shows the question of an approval whose key only looks like a secret', () =>
   expect(redactPayload(waiting('Replace token=hunter2 now?'))).toEqual(waiting('Replace token=[redacted] now?'));
   expect(redactPayload({ questions: { secret: 'hunter2' } })).toEqual({ questions: { secret: '[redacted]' } });
 });
+
+it.each(['token: "', 'token: {', 'pass: "'])('hides a value of 20 MB after %s', (name) => {
+  expect(redactText(name + 'word '.repeat(4_000_000))).toBe(`${name.slice(0, -1)}[redacted]`);
+});

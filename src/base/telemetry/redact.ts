@@ -27,7 +27,7 @@ const COUNT_NAME = /tokens|token[-_]?(?:count|usage)/i;
 export const isSecretName = (name: string): boolean => SECRET_NAME.test(name);
 /** The fields for a login in HTTP and mail clients. They are also ordinary words, so only their strings are hidden. */
 const LOGIN_NAME = /^(?:pass|auth)$/i;
-const LOGIN_FIELD = /(?<![\w-])((?:pass|auth)\\?["']?\s*:\s*)(?:\\".*?(?:\\"|$)|"(?:[^"\\]|\\.)*"?|'[^']*'?)/gis;
+const LOGIN_FIELD = /(?<![\w-])((?:pass|auth)\\?["']?\s*:\s*)(?:\\".*?(?:\\"|$)|"[^"\\]*(?:\\.[^"\\]*)*"?|'[^']*'?)/gis;
 // Matches user:password@ up to the last '@' (passwords may contain '/' and '@'), and user@. It ends at the next URL, or
 // a list of URLs would take quadratic time.
 const URL_CREDENTIALS = /([a-z][a-z0-9+.-]{0,30}:\/\/)(?:[^\s/?#@:"']*:(?:(?!:\/\/)[^\s"'])*@|[^\s/?#"']*@)/gi;
@@ -40,10 +40,10 @@ const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----.*?(?:-----END [A-Z 
 const VALUE = [
   /\[redacted\]/,
   /\\".*?(?:\\"|$)/,
-  /"(?:[^"\\]|\\.)*"?/,
+  /"[^"\\]*(?:\\.[^"\\]*)*"?/,
   /'[^']*'?/,
   /\[[^\]]*\]?/,
-  /\{(?:[^{}]|\{[^{}]*\})*\}?/,
+  /\{[^{}]*(?:\{[^{}]*\}[^{}]*)*\}?/,
   /[^\s"',;&)}\]]+/,
 ].map(({ source }) => source);
 /** Does not match the class of an error, as in 'TokenExpiredError: jwt expired'. */

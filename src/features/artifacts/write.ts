@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { validate } from '../../base/validation/validate.js';
 import { chunksOf, isWhole } from '../blobs/content.js';
-import type { BlobContent, BlobRef } from '../blobs/contract.js';
+import { ARTIFACT_PREFIX, type BlobContent, type BlobRef } from '../blobs/contract.js';
 import type { Instance } from '../instance.js';
 import { type Artifact, type ArtifactOptions, artifactName, DEFAULT_TYPE, mediaType } from './contract.js';
 import { ArtifactTooLarge } from './errors.js';
@@ -73,10 +73,10 @@ async function write(
   }
   const upload = async (): Promise<BlobRef> => {
     if (versions.length === 0) await retry(() => checkRoom(ports.tasks, id, token, records.length));
-    if (isWhole(content)) return retry(() => blobs.put(root, limited()));
+    if (isWhole(content)) return retry(() => blobs.put(root, limited(), ARTIFACT_PREFIX));
     // A stream can be read only once, so wait for the store beforehand instead of repeating the upload.
     await retry(() => blobs.verify());
-    const ref = await blobs.put(root, limited());
+    const ref = await blobs.put(root, limited(), ARTIFACT_PREFIX);
     const earlier = withDigest(ref.sha256);
     if (earlier !== undefined) await retry(() => blobs.discard(ref));
     return earlier ?? ref;

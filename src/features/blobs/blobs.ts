@@ -62,13 +62,13 @@ export class Blobs {
 
   /**
    * Stores a blob that is deleted with `root`: the root of a tree, or the id of a workflow history. Neither need exist
-   * yet. Every call stores a new blob.
+   * yet. Every call stores a new blob, whose name begins with `prefix`.
    * Rejects with NO_BLOB_STORE, BLOB_STORE_MISMATCH or STORE_UNAVAILABLE, or with the error of a stream.
    */
-  async put(root: string, content: BlobContent): Promise<BlobRef> {
+  async put(root: string, content: BlobContent, prefix = ''): Promise<BlobRef> {
     if (!TASK_ID_PATTERN.test(root)) throw InvalidInput('The root of a blob', `${show(root)} is not a run or task id`);
     const { store, location } = await this.verify();
-    const blob = `${location.id}/${splitTaskId(root).run}/${randomName(20)}`;
+    const blob = `${location.id}/${splitTaskId(root).run}/${prefix}${randomName(20)}`;
     await this.#index.add(root, blob);
     const hash = createHash('sha256');
     let size = 0;

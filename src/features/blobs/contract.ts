@@ -17,5 +17,8 @@ export type BlobRef = z.infer<typeof blobRef>;
 /** A string is stored as UTF-8. Node streams and web streams are async iterables. */
 export type BlobContent = string | Uint8Array | AsyncIterable<string | Uint8Array>;
 
+/** Begins the name of an artifact's blob, so that no reference can pass it off as a value. No random name has an 'i'. */
+export const ARTIFACT_PREFIX = 'artifact';
+
 /** The run in the key of a blob. */
 export const rootOfBlob = ({ blob }: Pick<BlobRef, 'blob'>): string => blob.split('/')[1]!;

@@ -84,10 +84,13 @@ export class DeadLetters {
     return statsOf(await this.select(filter), this.#deps.clock.now());
   }
 
-  /** Reads a dead letter and its body by its id or its task's id. Rejects with LETTER_NOT_FOUND or LETTER_BUSY. */
-  async show(id: string): Promise<Editable> {
+  /**
+   * Reads a dead letter and its body by its id or its task's id. An input above `maxBytes` is not loaded from the blob
+   * store. Rejects with LETTER_NOT_FOUND or LETTER_BUSY.
+   */
+  async show(id: string, maxBytes?: number): Promise<Editable> {
     this.#coming = await waitForLetters(this.#deps, { ids: [id], unreadable: false });
-    return openForEdit(this.#deps, id);
+    return openForEdit(this.#deps, id, maxBytes);
   }
 
   async plan(options: ReplayOptions): Promise<PlannedLetter[]> {

@@ -33,12 +33,12 @@ export interface Editable {
  * Opens a dead letter by id. A task id selects that task's latest dead letter. Rejects with LETTER_NOT_FOUND or
  * LETTER_BUSY.
  */
-export async function openForEdit(deps: LetterDeps, id: string): Promise<Editable> {
+export async function openForEdit(deps: LetterDeps, id: string, maxBytes?: number): Promise<Editable> {
   const letter = (await deps.letters.find(id)) ?? (await latestLetterOf(deps, id));
   if (letter === undefined) throw LetterNotFound(id);
   let found: Editable | undefined;
   const take = async ({ body: stored, edited }: LetterWithBody): Promise<void> => {
-    const body = stored && (await withInput(deps, letter, stored));
+    const body = stored && (await withInput(deps, letter, stored, maxBytes));
     if (body !== undefined) found = { letter, body, payload: payloadOf(letter, body), edits: edited?.edits ?? [] };
   };
   await readBodies(deps, [letter], take, { maxWaitMs: INTERACTIVE_WAIT_MS });

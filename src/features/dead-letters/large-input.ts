@@ -24,20 +24,25 @@ export function parametersOf(body: Buffer | undefined): Partial<TaskMessage> | u
 }
 
 /** Keeps the reference if the blob is lost, so that the dead letter can still be shown and given a new input. */
-export async function loadUnlessLost({ values }: Deps, message: Partial<TaskMessage>): Promise<Partial<TaskMessage>> {
+export async function loadUnlessLost(
+  { values }: Deps,
+  message: Partial<TaskMessage>,
+  maxBytes?: number,
+): Promise<Partial<TaskMessage>> {
   if (message.parameters_blob === undefined) return message;
   try {
-    return await values.load(message);
+    return await values.load(message, maxBytes);
   } catch (error) {
     if (propertyOf(error, 'retryable') === false) return message;
     throw error;
   }
 }
 
-export async function withInput(deps: Deps, { task }: DeadLetter, body: Buffer): Promise<Buffer> {
+/** An input above `maxBytes` stays a reference. */
+export async function withInput(deps: Deps, { task }: DeadLetter, body: Buffer, maxBytes?: number): Promise<Buffer> {
   const message = task !== undefined && body.includes('"parameters_blob":') ? parametersOf(body) : undefined;
   if (message?.parameters_blob === undefined) return body;
-  return Buffer.from(JSON.stringify(await loadUnlessLost(deps, message)));
+  return Buffer.from(JSON.stringify(await loadUnlessLost(deps, message, maxBytes)));
 }
 
 /** The reverse of withInput(). Without a blob store the body is unchanged, and the caller's own limit applies. */

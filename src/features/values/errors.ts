@@ -22,5 +22,12 @@ export const InputNotMovable = defineError(
     `${what} is ${bytes} bytes, above the limit of ${limit}. The input of a schedule, trigger or debounced task cannot use the blob store; pass a URL or path, or raise MUSTER_MAX_PAYLOAD.`,
 );
 
+export const NotAValue = defineError(
+  'BLOB_CORRUPT',
+  { status: 500, retryable: false },
+  () =>
+    "A reference to a large value is invalid, or names a blob that is not a value, such as an artifact. Next: submit the value itself, or give the task a new input with 'muster dlq edit --input'.",
+);
+
 /** The codes with which loading a value may fail, besides STORE_UNAVAILABLE. */
 export const VALUE_ERRORS = ['BLOB_MISSING', 'BLOB_CORRUPT', 'BLOB_STORE_MISMATCH'] as const;

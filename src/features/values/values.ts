@@ -8,9 +8,10 @@ import { exceeds } from '../../base/json/encode.js';
 import type { Config } from '../../base/process/config.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Blobs } from '../blobs/blobs.js';
+import { ARTIFACT_PREFIX } from '../blobs/contract.js';
 import type { Emitter } from '../emitter.js';
-import type { ValueRef } from './contract.js';
-import { ValueTooLarge } from './errors.js';
+import { type ValueRef, valueRef } from './contract.js';
+import { NotAValue, ValueTooLarge } from './errors.js';
 
 /** The fields of messages, outcomes, tasks and history entries that a reference may replace. */
 const FIELDS = ['parameters', 'result', 'output', 'types', 'data'].map((name) => [name, `${name}_blob`] as const);
@@ -24,6 +25,12 @@ export function blobBytes(record: object): number {
   return bytes;
 }
 
+/** Any program may have written the reference, and viewers may read values but not artifacts. */
+async function readValue(blobs: Blobs, ref: ValueRef): Promise<string> {
+  if (!valueRef.safeParse(ref).success || ref.blob.split('/')[2]!.startsWith(ARTIFACT_PREFIX)) throw NotAValue();
+  return (await blobs.read(ref)).toString();
+}
+
 /** A copy of the record with values in place of its references, except those above `maxBytes`. */
 export async function loadValues<T extends object>(
   blobs: () => Blobs,
@@ -33,8 +40,14 @@ export async function loadValues<T extends object>(
   const loaded = { ...record } as Fields;
   for (const [name, refName] of FIELDS) {
     const ref = loaded[refName] as ValueRef | undefined;
-    if (ref === undefined || ref.size > maxBytes) continue;
-    loaded[name] = JSON.parse((await blobs().read(ref)).toString());
+    if (ref === undefined || ref?.size > maxBytes) continue;
+    const json = await readValue(blobs(), ref);
+    try {
+      loaded[name] = JSON.parse(json);
+    } catch {
+      // The parser's message would quote the content.
+      throw NotAValue();
+    }
     delete loaded[refName];
   }
   return loaded as T;
@@ -96,7 +109,7 @@ export class Values {
 
   /** Rejects with BLOB_MISSING, BLOB_CORRUPT, or a retryable error of the store. */
   async read(ref: ValueRef): Promise<string> {
-    return (await this.#deps.blobs().read(ref)).toString();
+    return readValue(this.#deps.blobs(), ref);
   }
 
   /**

@@ -5,8 +5,9 @@ import { retryPolicy } from '../../../base/async/retry.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput, Malformed, PayloadTooLarge } from '../../../base/errors/errors.js';
 import { readJson } from '../../../base/json/parse.js';
-import { TASK_ID_PATTERN } from '../../../base/names.js';
+import { splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
+import { rootOfBlob } from '../../blobs/contract.js';
 import { constraints, type TaskMessage, taskMessage, uniqueness } from '../contract.js';
 import { MAX_LINEAGE_BYTES } from '../lineage.js';
 import type { Limits } from '../prepare.js';
@@ -83,6 +84,11 @@ export function decodeTask(message: IncomingMessage, limits: Limits): DecodedTas
     );
   }
   validate(taskMessage.shape.id, id, 'The task id');
+  if (task.parameters_blob !== undefined && rootOfBlob(task.parameters_blob) !== splitTaskId(id).run)
+    throw InvalidInput(
+      'The task message',
+      "its 'parameters_blob' belongs to another tree, and is deleted with that tree; submit the input with POST /api/v1/tasks",
+    );
   return { id, task, foreign: true, unknown: [] };
 }
 
