@@ -187,3 +187,11 @@ describe('while the blob store is unavailable', () => {
     expect(await w.client.result(task)).toBe(LARGE);
   });
 });
+
+it('shows a workflow as text without loading its result', async () => {
+  await w.join('ann', workflow('large', async () => LARGE));
+  const { id } = await w.client.submit('large');
+  await w.client.outcome(id);
+  unmount();
+  expect((await muster(['workflow', 'show', id], environmentOf(w))).out).toMatch(/status +completed/);
+});

@@ -125,7 +125,9 @@ export async function workflowList(output: Output, _: Args, options: Options): P
 export async function workflowShow(output: Output, [word]: Args): Promise<number> {
   const { workflow_id: id } = checked(showWorkflow, { workflow_id: word }, 'The workflow');
   return withStores(async (stores) => {
-    const state = await showWorkflow.run(stores, { workflow_id: id });
+    // The text omits the result, which may be large or lost. Lists do not load it.
+    const [listed] = output.json ? [] : (await listWorkflows.run(stores, { id, limit: 1 })).items;
+    const state = listed ?? (await showWorkflow.run(stores, { workflow_id: id }));
     // A step takes up to three history entries.
     const query = { workflow_id: id, after: Math.max(0, state.steps - 3 * MAX_SHOWN), limit: 3 * MAX_SHOWN };
     const { items } = await listWorkflowSteps.run(stores, query);
