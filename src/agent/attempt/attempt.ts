@@ -303,6 +303,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     try {
       const value = await this.calls.withRun(run, code);
       run.hasEnded = true;
+      run.returned = { value };
       if (this.#chunks !== undefined) await this.#chunks.finishStep(run);
       return value;
     } catch (error) {

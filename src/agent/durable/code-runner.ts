@@ -3,6 +3,7 @@
 
 import type { Cancel } from '../../base/time/clock.js';
 import type { StepRun } from '../../features/output/segments.js';
+import { isFinalState } from '../../features/tasks/rules/states.js';
 import { isInternal } from '../../features/workflows/history.js';
 import { keyOfStep } from '../../features/workflows/rules.js';
 import type { Activity } from './activity.js';
@@ -116,7 +117,7 @@ export class CodeRunner {
     const tries = history.progress.retries.get(name) ?? { attempts: 0 };
     const attempts = tries.attempts + 1;
     const about = { agent: host.agent, ...(retry !== undefined && { attempts }) };
-    let value: unknown;
+    let end: StepEnd;
     let run: StepRun | undefined;
     try {
       if (host.workGuard !== undefined) await host.workGuard.beforeWork();
@@ -127,18 +128,27 @@ export class CodeRunner {
             run = { scope: STEP + name, step: name };
             return host.calls.within(key, () => host.emitting(run!, () => step.act(key)), name);
           };
-      value = await traceCode(host, name, attempts, () => throughOutages(instance, host.signal, act));
+      const value = await traceCode(host, name, attempts, () => throughOutages(instance, host.signal, act));
+      end = this.#endWith(step, value);
     } catch (error) {
-      // After the attempt has ended, an error is most likely caused by its signal.
-      if (host.signal.aborted) return this.#withdraw(step);
-      const next = await planRetry(instance, error, retry, tries);
-      if (next === undefined) return this.#deps.finish(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
-      await this.#deps.beforeRetry(name);
-      const until = Math.ceil(now() + next.delayMs);
-      await history.append([{ kind: 'retry', step: name, ...next.tries, at: beganAt, until }]);
-      return this.#deps.at(until, () => this.start(step));
+      if (step.undo !== undefined && run?.returned !== undefined) {
+        // Only its chunks have failed, so it has taken effect.
+        if (!host.signal.aborted) end = this.#failedWithEffect(step, error, run.returned.value);
+        else if (await this.#hasTaskEnded()) end = this.#endWith(step, run.returned.value);
+        // As after a crash, the step stays in progress, and the next attempt emits its chunks again.
+        else return;
+      } else {
+        // After the attempt has ended, an error is most likely caused by its signal.
+        if (host.signal.aborted) return this.#withdraw(step);
+        const next = await planRetry(instance, error, retry, tries);
+        if (next === undefined)
+          return this.#deps.finish(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
+        await this.#deps.beforeRetry(name);
+        const until = Math.ceil(now() + next.delayMs);
+        await history.append([{ kind: 'retry', step: name, ...next.tries, at: beganAt, until }]);
+        return this.#deps.at(until, () => this.start(step));
+      }
     }
-    const end = this.#endWith(step, value);
     const emitted = run?.hasChunks && end.error === undefined ? ({ emitted: true } as const) : undefined;
     // The step took effect. Only a final failure stays in the history, where compensation finds it.
     if (end.error !== undefined && end.undo) await history.append([{ kind: 'final', steps: [name] }]);
@@ -146,15 +156,27 @@ export class CodeRunner {
   }
 
   /** The step fails if its result cannot be stored. */
-  #endWith({ name, undo }: CodeStep<unknown>, value: unknown): StepEnd {
+  #endWith(step: CodeStep<unknown>, value: unknown): StepEnd {
+    const { name, undo } = step;
     try {
       return { ...encodeValue(value, `The result of step '${name}'`), ...(undo !== undefined && { undo: true }) };
     } catch (error) {
-      return {
-        ...this.#deps.failure(name, error),
-        ...(undo !== undefined && { ...encodePartially(value), undo: true }),
-      };
+      return this.#failedWithEffect(step, error, value);
     }
+  }
+
+  #failedWithEffect({ name, undo }: CodeStep<unknown>, error: unknown, value: unknown): StepEnd {
+    return {
+      ...this.#deps.failure(name, error),
+      ...(undo !== undefined && { ...encodePartially(value), undo: true }),
+    };
+  }
+
+  async #hasTaskEnded(): Promise<boolean> {
+    const { id, client } = this.#deps.host;
+    const { instance } = client;
+    const task = await throughOutages(instance, instance.ending, () => instance.ports.tasks.find(id));
+    return task === undefined || isFinalState(task.status);
   }
 
   /** Records that a step with `undo` has not taken effect. */

@@ -15,6 +15,8 @@ export interface StepRun {
   readonly step?: string | undefined;
   /** Set once its code has returned or thrown. */
   hasEnded?: boolean;
+  /** Set once its code has returned. The step may still fail, if its chunks cannot be stored. */
+  returned?: { readonly value: unknown };
   /** Set if it has returned, and has chunks that count. */
   hasChunks?: boolean;
   /** Called when its code has thrown and its chunks are discarded. */

@@ -221,6 +221,28 @@ describe('a workflow', () => {
     expect(outline(await w.until(entriesOf(w.client, task, { tree: true })))).toEqual(['a', 'booked', 'undone', 'END']);
   });
 
+  it.each([
+    ['returns after a cancellation', 'chunk', true],
+    ['returns without noticing that its chunk was refused', 'x'.repeat(MAX_CHUNK_BYTES), false],
+  ])('undoes a step that emits and %s', async (_, chunk, cancels) => {
+    const undone: unknown[] = [];
+    const task = await submit(
+      workflow('flow', async (_, { step, context: { id, emit } }) => {
+        const book = async () => {
+          void emit(chunk);
+          await pause();
+          if (cancels) await w.client.cancel(id);
+          await pause();
+          return 'booking';
+        };
+        await step('book', book, { undo: (result) => void undone.push(result) });
+      }),
+    );
+    await w.until(entriesOf(w.client, task, { tree: true }));
+    await w.until(pause(60_000));
+    expect(undone).toEqual(['booking']);
+  });
+
   it('refuses a chunk from code that has outlived its step', async () => {
     const task = await submit(
       workflow('flow', async (_, { step, context: { emit } }) => {
