@@ -1,6 +1,7 @@
 // Emits answers and tool results to the task's stream, as chunks of the AI SDK's UI message stream.
 import type { Context } from '../agent/attempt/context.js';
 import { errorMessage } from '../base/errors/record.js';
+import { digestOf } from '../base/json/digest.js';
 import { redactText } from '../base/telemetry/redact.js';
 import { MAX_CHUNK_BYTES } from '../features/output/contract.js';
 import { parsedInput, type Turn } from './conversations.js';
@@ -11,8 +12,15 @@ import type { Steps } from './steps.js';
 const MAX_DELTA = Math.floor(MAX_CHUNK_BYTES / 8);
 const TOO_LARGE = '[too large for the stream]';
 
-/** Some providers use the same id in every answer. A client may send the id back, so it has only safe characters. */
-export const streamIdOf = (position: string, id: unknown): string => `${id}_${position.replace(/\W/g, '-')}`;
+/** Such as 'call_Qm3vXk81LpZr', but not 'call_0' or 'functions.getWeather:0'. */
+const isRandom = (id: string): boolean => /^[\w-]+$/.test(id) && /[a-z\d]{9}/i.test(id);
+
+/**
+ * A chat sends the id of a tool call back to the provider, which may look it up, so a random id stays. Some providers
+ * use the same ids in every answer. Those are replaced by ids that OpenAI and Anthropic accept too.
+ */
+export const streamIdOf = (task: string, position: string, id: string): string =>
+  isRandom(id) ? id : `call_${digestOf([task, position, id])}`;
 
 /** The chunks of one run of a step. */
 export class Chunks {
@@ -51,7 +59,7 @@ export class AnswerChunks {
   /** `part`: of the model's stream. */
   async add(part: Part): Promise<void> {
     if (part.type === 'finish') return this.#chunks?.emit({ type: 'finish-step' });
-    const chunk = chunkOf(part, this.#position);
+    const chunk = chunkOf(part, (id) => streamIdOf(this.#steps.context.id, this.#position, String(id)));
     if (chunk === undefined) return;
     if (this.#chunks === undefined) {
       this.#chunks = new Chunks(this.#steps.context);
@@ -103,10 +111,10 @@ export async function reportSkipped(
 }
 
 /** Converts a part of a model's stream. Undefined if readers do not get it. */
-function chunkOf(part: Part, position: string): Part | undefined {
+function chunkOf(part: Part, streamId: (id: unknown) => string): Part | undefined {
   const { type, id, delta, toolName, providerExecuted, providerMetadata, dynamic, title, mediaType } = part;
-  const toolCallId = streamIdOf(position, part.toolCallId ?? id);
   if (/^(text|reasoning)-(start|delta|end)$/.test(type)) return { type, id, delta, providerMetadata };
+  const toolCallId = streamId(part.toolCallId ?? id);
   switch (type) {
     case 'tool-input-start':
       return { type, toolCallId, toolName, providerExecuted, dynamic };

@@ -101,7 +101,7 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
     };
     const { answer, emitted } = fromExact(await steps.code(modelStep(position), act, retry).catch(rethrow));
     receipts?.discard();
-    conversations.answered(turn, request, answer, emitted && ((id) => streamIdOf(position, id)));
+    conversations.answered(turn, request, answer, emitted && ((id) => streamIdOf(context.id, position, id)));
     return answer;
   }
 

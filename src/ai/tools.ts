@@ -45,7 +45,7 @@ interface ToolCall {
   readonly input: unknown;
   readonly options: CallOptions;
   /** The name of one of its steps. */
-  step(kind: 'check' | 'approve' | 'tool' | 'report'): string;
+  step(kind: 'check' | 'ask' | 'approve' | 'answer' | 'tool' | 'report'): string;
   /** Set if the answer that asked for the call was emitted. */
   readonly streamId: string | undefined;
 }
@@ -85,7 +85,10 @@ export function durableTools(
       try {
         if (await needsApproval(steps, call, approval === undefined ? tool.needsApproval : true)) {
           const question = `Call ${name} with ${JSON.stringify(input)}?`;
-          const decision = await steps.decision(step('approve'), { ...approval, question });
+          const key = step('approve');
+          await report(steps, call, approvalPart(steps.context.id, key, 'waiting'), 'ask');
+          const decision = await steps.decision(key, { ...approval, question });
+          await report(steps, call, approvalPart(steps.context.id, key, decision.outcome), 'answer');
           if (!decision.approved) throw new NotApproved(decision);
         }
         return await run(call);
@@ -167,9 +170,19 @@ async function runTool(steps: Steps, name: string, tool: Tool, call: ToolCall): 
   return fromExact(record).output;
 }
 
-/** Emits the end of a call that has no successful step of code to do so. */
-async function report(steps: Steps, call: ToolCall, chunk: (streamId: string) => Part): Promise<void> {
+/** The SDK's own request for an approval would make a chat send the answer as a new message, and so as a new task. */
+const approvalPart =
+  (task: string, key: string, state: 'waiting' | Decision['outcome']) =>
+  (toolCallId: string): Part => ({ type: 'data-approval', id: toolCallId, data: { toolCallId, task, key, state } });
+
+/** Emits a chunk about a call in a step of its own: by default its end, if it has no successful step of code. */
+async function report(
+  steps: Steps,
+  call: ToolCall,
+  chunk: (streamId: string) => Part,
+  kind: 'ask' | 'answer' | 'report' = 'report',
+): Promise<void> {
   const { streamId } = call;
   if (streamId === undefined) return;
-  await steps.code(call.step('report'), () => new Chunks(steps.context).emit(chunk(streamId))).catch(steps.abort);
+  await steps.code(call.step(kind), () => new Chunks(steps.context).emit(chunk(streamId))).catch(steps.abort);
 }

@@ -24,7 +24,6 @@ const tools = {
 };
 
 function chatWith(script: (asked: Asked) => Reply) {
-  const tasks: string[] = [];
   const route = async (body: string): Promise<Response> => {
     const messages = await validateUIMessages({ messages: JSON.parse(body).messages });
     const task = await fleet.submit(async (ai) => {
@@ -32,7 +31,6 @@ function chatWith(script: (asked: Asked) => Reply) {
       const loop = { model, tools: ai.tools(tools), stopWhen: stepCountIs(5), onError: () => undefined };
       return streamText({ ...loop, messages: await convertToModelMessages(messages) }).text;
     });
-    tasks.push(task.id);
     const last = messages.at(-1)!;
     return fleet.client.streamResponse(task, {
       format: 'ai-sdk',
@@ -54,31 +52,35 @@ function chatWith(script: (asked: Asked) => Reply) {
     ...chat.messages.map(({ parts }) =>
       parts
         .filter(({ type }) => type !== 'step-start')
-        .map((part) => (part.type === 'text' ? part.text : `${part.type} ${Object(part).state}`)),
+        .map((part) => (part.type === 'text' ? part.text : `${part.type} ${(Object(part).data ?? part).state}`)),
     ),
     chat.error?.message ?? chat.status,
   ];
-  return { chat, tasks, shown };
+  return { chat, shown };
 }
 
 it.each([
   ['approved', 'output-available'],
   ['refused', 'output-error'],
 ])('continues after a tool call that was %s', async (decision, state) => {
-  const { chat, tasks, shown } = chatWith(({ results }) => (results.length > 0 ? 'done' : [['refund', { usd: 5 }]]));
+  const { chat, shown } = chatWith(({ results }) => (results.length > 0 ? 'done' : [['refund', { usd: 5 }]]));
   const answered = chat.sendMessage({ text: 'first' });
   await eventually(
     async () => shown()[1],
-    (parts) => parts?.[0] === 'tool-refund input-available',
+    (parts) => String(parts) === 'tool-refund input-available,data-approval waiting',
   );
   const { client } = fleet;
+  const [call, { data }] = Object(chat.lastMessage!.parts.slice(-2));
+  const { toolCallId, task, key } = data;
+  expect(toolCallId).toBe(call.toolCallId);
   await eventually(
-    () => (decision === 'approved' ? client.approve(tasks[0]!) : client.refuse(tasks[0]!, { reason: 'no' })),
+    () => (decision === 'approved' ? client.approve(task, { key }) : client.refuse(task, { key, reason: 'no' })),
     Boolean,
   );
   await answered;
   await chat.sendMessage({ text: 'second' });
-  expect(shown()).toEqual([['first'], [`tool-refund ${state}`, 'done'], ['second'], ['done'], 'ready']);
+  const answer = [`tool-refund ${state}`, `data-approval ${decision}`, 'done'];
+  expect(shown()).toEqual([['first'], answer, ['second'], ['done'], 'ready']);
 });
 
 it.each([
@@ -98,4 +100,32 @@ it('continues the same message after a tool that the page runs', async () => {
   await chat.addToolOutput({ tool: 'locate', toolCallId, output: 'Oslo' });
   await chat.sendMessage();
   expect(shown()).toEqual([['where'], ['tool-locate output-available', 'in Oslo'], 'ready']);
+});
+
+describe('the ids of tool calls, which a chat sends back to the provider', () => {
+  /** The ids in a chat of two messages, each of which is answered with one call. */
+  async function idsFor(id: string): Promise<string[]> {
+    const { chat } = chatWith(() => [['locate', {}, id]]);
+    const ids: string[] = [];
+    for (const text of ['first', 'second']) {
+      await chat.sendMessage({ text });
+      const { toolCallId } = chat.lastMessage!.parts.at(-1) as { toolCallId: string };
+      await chat.addToolOutput({ tool: 'locate', toolCallId, output: 'Oslo' });
+      ids.push(toolCallId);
+    }
+    return ids;
+  }
+
+  it.each([
+    'call_Qm3vXk81LpZr7TnB2cYd9HsA',
+    'srvtoolu_01Bq7Wd2KxLm9RfT4vNc8ZpE',
+    `ws_${'5e0c'.repeat(12)}`,
+    'h7Kd2Lq9X',
+  ])('stay if they are random, as %s', async (id) => expect(await idsFor(id)).toEqual([id, id]));
+
+  it.each(['call_0', 'functions.locateTheCustomerOfThisOrder:0'])('become unique and valid for %s', async (id) => {
+    const ids = await idsFor(id);
+    expect(ids.join(' ')).toMatch(/^[\w-]{1,40} [\w-]{1,40}$/);
+    expect(ids[0]).not.toBe(ids[1]);
+  });
 });

@@ -74,7 +74,7 @@ function testKilled(folder: string, how: string): void {
         'model 1',
         'tool search 1/1',
         'model 1.2',
-        'approve refund 1.2/1',
+        ...(how === 'streamText' ? ['ask', 'approve', 'answer'] : ['approve']).map((kind) => `${kind} refund 1.2/1`),
         'tool refund 1.2/1',
         'model 1.3',
       ];

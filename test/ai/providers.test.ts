@@ -293,6 +293,7 @@ it('emits how each tool call ended, and replaces what exceeds the size of a chun
     { type: 'tool-fail', state: 'output-error', errorText: 'broken' },
     { type: 'tool-refund', state: 'output-denied' },
     { type: 'tool-dump', output: '[too large for the stream]' },
+    { type: 'data-approval', data: { key: 'approve refund 1/2', state: 'refused' } },
     { type: 'step-start' },
     { text: long },
   ]);

@@ -12,8 +12,8 @@ export interface Asked {
   readonly results: readonly string[];
 }
 
-/** A text, or tool calls as [name, input]. Every answer numbers its tool calls from 0, as some providers do. */
-export type Reply = string | readonly (readonly [name: string, input: object])[];
+/** A text, or tool calls. Every answer numbers the calls without an id from 0, as some providers do. */
+export type Reply = string | readonly (readonly [name: string, input: object, id?: string])[];
 
 function askedBy(prompt: LanguageModelV3Prompt): Asked {
   const [first] = prompt.find((message) => message.role === 'user')!.content;
@@ -32,9 +32,9 @@ export function scripted(script: (asked: Asked) => Reply | Promise<Reply>): Lang
     const content: LanguageModelV3Content[] =
       typeof reply === 'string'
         ? [{ type: 'text', text: reply }]
-        : reply.map(([toolName, input], i) => ({
+        : reply.map(([toolName, input, id], i) => ({
             type: 'tool-call',
-            toolCallId: `call_${i}`,
+            toolCallId: id ?? `call_${i}`,
             toolName,
             input: JSON.stringify(input),
           }));
