@@ -189,7 +189,10 @@ describe('while the blob store is unavailable', () => {
 });
 
 it('shows a workflow as text without loading its result', async () => {
-  await w.join('ann', workflow('large', async () => LARGE));
+  await w.join(
+    'ann',
+    workflow('large', async () => LARGE),
+  );
   const { id } = await w.client.submit('large');
   await w.client.outcome(id);
   unmount();
