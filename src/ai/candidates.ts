@@ -1,4 +1,5 @@
 // The models and options that ai.model() accepts, and their validation.
+import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { InvalidInput } from '../base/errors/errors.js';
 import { digestOf } from '../base/json/digest.js';
@@ -20,7 +21,7 @@ interface ProviderOptions {
    * Default: a key for the model, its endpoint and the task's tenant.
    */
   readonly limit?: string | false;
-  /** The name of the fleet's circuit breaker for these calls. Default: a name for the endpoint, such as 'openai'. */
+  /** The name of the fleet's circuit breaker. Default: a name for the model and its endpoint, such as 'openai-gpt-5'. */
   readonly breaker?: string | false;
 }
 
@@ -120,17 +121,13 @@ function limitKeyOf(model: Model, tenant: string | undefined): string {
   return `model:${model.modelId.replace(/[^\w.-]+/g, '-').slice(0, 40)}:${digest.replace(/\W/g, '').slice(0, 8)}`;
 }
 
-/** A server other than the provider's own fails independently, so it has its own breaker. */
+/** Models fail independently, and one may be the fallback of another. So do servers other than the provider's own. */
 function breakerNameOf(model: Model): string {
   const [provider, host] = [providerOf(model).toLowerCase(), hostOf(model)];
   const isOwn = host.startsWith(`api.${provider}.`);
-  const words = `${provider} ${isOwn ? '' : host}`.match(/[a-z0-9_]+/g);
-  return (
-    words
-      ?.join('-')
-      .replace(/^[_-]+/, '')
-      .slice(0, 63) || 'model'
-  );
+  const words = `${provider} ${isOwn ? '' : host} ${model.modelId.toLowerCase()}`.match(/[a-z0-9]+/g);
+  const whole = words?.join('-') ?? 'model';
+  return whole.length <= 63 ? whole : `${whole.slice(0, 54)}-${hash('sha256', whole).slice(0, 8)}`;
 }
 
 function hostOf(model: Model): string {

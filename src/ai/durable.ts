@@ -7,7 +7,7 @@ import { Conversations } from './conversations.js';
 import { type DurableModel, durableModel, type ModelOptions } from './model.js';
 import type { Model } from './protocol.js';
 import { rulesOf } from './rules.js';
-import { isFlow, stepsOf } from './steps.js';
+import { isFlow, type Steps, stepsOf } from './steps.js';
 import { durableTools, type ToolsOptions } from './tools.js';
 
 export interface Durable {
@@ -19,6 +19,7 @@ export interface Durable {
 
 /** Calls are numbered per attempt, however often the code calls durable(). */
 const byContext = new WeakMap<Context, Conversations>();
+const byTarget = new WeakMap<Flow | Context, Steps>();
 
 /** `target`: the `flow` of a workflow, or the `context` of a handler. In a request, calls are not recorded. */
 export function durable(target: Flow | Context): Durable {
@@ -27,7 +28,8 @@ export function durable(target: Flow | Context): Durable {
       'The argument of durable()',
       'it is neither the flow of a workflow nor the context of a handler',
     );
-  const steps = stepsOf(target);
+  const steps = byTarget.get(target) ?? stepsOf(target);
+  byTarget.set(target, steps);
   const context = isFlow(target) ? target.context : target;
   const conversations = byContext.get(context) ?? new Conversations(steps);
   byContext.set(context, conversations);

@@ -114,10 +114,18 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
 
   /** streamText() would turn a rejection into a part of its stream, and return the text so far as its result. */
   async function failedStream(error: unknown): Promise<{ stream: ReadableStream<Part> }> {
+    const hasFailed = propertyOf(error, 'code') === 'MODEL_CALL_FAILED';
     // consumeStream() ignores even the error of a stream. The code may do without an answer, but not ignore Muster.
-    if (isControlError(error) && propertyOf(error, 'code') !== 'MODEL_CALL_FAILED')
-      await steps.abort(error).catch(() => undefined);
-    return { stream: new ReadableStream<Part>({ pull: (controller) => controller.error(error) }) };
+    if (isControlError(error) && !hasFailed) await steps.abort(error).catch(() => undefined);
+    async function* parts(): AsyncGenerator<Part> {
+      if (hasFailed) {
+        // Only a part reaches onError. The error of a stream would discard it while the SDK is still processing it.
+        yield { type: 'error', error };
+        await new Promise(setImmediate);
+      }
+      throw error;
+    }
+    return { stream: ReadableStream.from(parts()) };
   }
 
   return {

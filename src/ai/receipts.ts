@@ -1,8 +1,8 @@
 // What the step of a model call has paid for so far. It is stored with the task until the step is recorded, so that a
 // retry or another agent neither buys an answer again nor loses its cost.
 //
-// A payment takes three writes: the receipt, the charge under the receipt's id, and a mark that it was charged. The
-// mark is needed because the budget recognizes a repeated charge only for REPEAT_WINDOW_MS.
+// A payment takes two writes: the receipt, and then the charge under the receipt's id. Each later run of the step repeats
+// the charge, which stays open, and therefore counts once, for as long as the receipt exists.
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import { inBackground, reportFailure } from '../base/async/service.js';
@@ -30,12 +30,11 @@ export interface Receipt {
 
 type Stored = Exact<Receipt & { readonly charge: string }>;
 
-const markOf = (key: string): string => `${key}:charged`;
-
 export class Receipts {
   readonly #attempt: Attempt;
   readonly #step: string;
-  readonly #keys: string[] = [];
+  /** The ids of the charges, by the key of their stored receipt. */
+  readonly #charges = new Map<string, string>();
 
   /** Call within the step. undefined for a request, which is not stored. */
   static of(context: Context): Receipts | undefined {
@@ -53,8 +52,8 @@ export class Receipts {
     const found: Receipt[] = [];
     for (let key = this.#nextKey; (await effects.recall(key)) !== undefined; key = this.#nextKey) {
       const receipt = (await effects.once(key, () => null)) as unknown as Stored;
-      this.#keys.push(key);
-      await effects.once(markOf(key), () => this.#charge(receipt));
+      this.#charges.set(key, receipt.charge);
+      await this.#charge(receipt, true);
       found.push(fromExact(receipt));
     }
     return found;
@@ -66,27 +65,27 @@ export class Receipts {
     const key = this.#nextKey;
     const isStored =
       (await this.#store(key, toExact(receipt))) || (await this.#store(key, { ...receipt, answer: undefined }));
-    if (isStored) this.#keys.push(key);
-    await this.#charge(receipt);
-    if (isStored) await this.#store(markOf(key), true);
+    if (isStored) this.#charges.set(key, receipt.charge);
+    await this.#charge(receipt, isStored);
   }
 
   /** Call when the step is recorded. */
   discard(): void {
-    const { id, client } = this.#attempt;
+    if (this.#charges.size === 0) return;
+    const { id, root, client } = this.#attempt;
     const { emitter, ports } = client.instance;
-    const keys = this.#keys.flatMap((key) => [key, markOf(key)]);
-    if (keys.length > 0) inBackground(emitter, 'delete the receipts of a model call', ports.tasks.forget(id, keys));
+    const deleted = ports.tasks.forget(id, [...this.#charges.keys()]);
+    const closed = deleted.then(() => ports.budgets.closeCharges(root, id, [...this.#charges.values()]));
+    inBackground(emitter, 'delete the receipts of a model call', closed);
   }
 
   get #nextKey(): string {
-    return `${CALL}model:${this.#step}:${this.#keys.length + 1}`;
+    return `${CALL}model:${this.#step}:${this.#charges.size + 1}`;
   }
 
-  async #charge({ model, cost, charge: id }: Stored): Promise<true> {
+  async #charge({ model, cost, charge: id }: Stored, isOpen: boolean): Promise<void> {
     const { client, spender } = this.#attempt;
-    await spend(client.instance, { ...spender, model }, cost, { id, isOver: () => client.instance.closed });
-    return true;
+    await spend(client.instance, { ...spender, model }, cost, { id, isOpen, isOver: () => client.instance.closed });
   }
 
   async #store(key: string, value: unknown): Promise<boolean> {

@@ -55,8 +55,10 @@ export function stepsOf(target: Flow | Context): Steps {
     policy: { max_attempts: attempt.maxAttempts, ...policyOf(attempt) },
     scope() {
       const received = execution?.isHandedOver === true ? attempt.capability : undefined;
-      // The key of a step begins with the id of its task, which a replayed dead letter may not keep.
-      const within = attempt.calls.scopeKey?.replace(`${context.id}/`, '') || undefined;
+      // The key of a step begins with the id of its task, which a replayed dead letter may not keep, and with a number
+      // that a restore changes. The calls before the point of a restore remain valid, unlike those of an undone step.
+      const key = attempt.calls.scopeKey?.replace(`${context.id}/`, '').replace(/^#\d+ /, '');
+      const within = key ? (execution?.scopedKey(key) ?? key) : undefined;
       return (received ?? within) && digestOf([received, within]).slice(0, 8);
     },
     hasBegun(name: string) {

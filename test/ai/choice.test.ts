@@ -15,7 +15,7 @@ const fleet = useFleet();
 const request = { prompt: 'Hello', maxOutputTokens: 100 };
 const output = Output.object({ schema: z.object({ score: z.number() }) });
 
-const breaker = () => `openai-127-0-0-1-${new URL(fleet.server.url).port}`;
+const breaker = (model: string) => `openai-127-0-0-1-${new URL(fleet.server.url).port}-${model}`;
 
 const both = (ai: Durable, options?: ModelOptions) =>
   ai.model(
@@ -204,12 +204,25 @@ describe('fallback', () => {
     expect([error, fleet.asked().filter((model) => model === 'small').length]).toEqual([undefined, 20]);
     await eventually(
       () => fleet.client.instance.ports.breakers.list(),
-      (open) => open.some(({ name }) => name === breaker()),
+      (open) => open.some(({ name }) => name === breaker('small')),
     );
   });
 
+  it('keeps calling the other models of a provider while one is overloaded', async () => {
+    fleet.server.reset(({ model }) => (model === 'large' ? { status: 529 } : 'Hello'));
+    const { id } = await fleet.submit(async (ai) => {
+      const model = ai.model([fleet.openai().chat('large'), fleet.openai().chat('small')], { prices: PRICES });
+      for (let call = 0; call < 25; call++) await generateText({ model, ...request });
+    });
+    const task = await eventually(
+      () => fleet.client.task(id),
+      (task) => task?.status === 'completed' || task?.error !== undefined,
+    );
+    expect([task?.error?.code, task?.attempt]).toEqual([undefined, 1]);
+  });
+
   it('defers the task, without using an attempt, while its only provider has an open breaker', async () => {
-    await openBreaker(fleet.agent.instance, breaker(), { by: 'operator', reason: 'an outage' });
+    await openBreaker(fleet.agent.instance, breaker('gpt-4o'), { by: 'operator', reason: 'an outage' });
     const { id } = await fleet.submit(
       (ai) => generateText({ model: ai.model(fleet.openai().chat('gpt-4o')), ...request }),
       { budget: { usd: 1 } },
@@ -254,7 +267,7 @@ describe('fallback', () => {
 
   it('reaches another server of the same provider package while the breaker of the first is open', async () => {
     const other = await modelServer('The other');
-    await openBreaker(fleet.agent.instance, breaker(), { by: 'operator', reason: 'an outage' });
+    await openBreaker(fleet.agent.instance, breaker('gpt-4o'), { by: 'operator', reason: 'an outage' });
     const models = [fleet.server, other].map(({ url }) =>
       createOpenAI({ baseURL: url, apiKey: 'test' }).chat('gpt-4o'),
     );

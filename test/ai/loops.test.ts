@@ -2,7 +2,18 @@
 import { generateText, stepCountIs, streamText, type ToolSet } from 'ai';
 import { agent, type Context, capability, RateLimitedError, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
-import { delay, final, HOUR, offer, outcome, result, start, useManualWorld, world } from '../agent/manual-workflows.js';
+import {
+  delay,
+  final,
+  HOUR,
+  offer,
+  outcome,
+  replay,
+  result,
+  start,
+  useManualWorld,
+  world,
+} from '../agent/manual-workflows.js';
 import { interrupt, scripted, toolOf } from './scripted.js';
 
 useManualWorld();
@@ -79,6 +90,72 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
     expect(ended).toMatchObject({ status: 'dead', error: { code: 'BUDGET_SPENT' } });
   });
 
+  it('tells onError of a failed call that consumeStream() ignores', async () => {
+    const onError = jest.fn();
+    const code: Code = async (ai) => {
+      const model = ai.model(
+        scripted(({ results }) => (results.length === 0 ? [['a', {}]] : Promise.reject(final('no')))),
+      );
+      await streamText({
+        model,
+        tools: ai.tools({ a: toolOf(() => 1) }),
+        stopWhen,
+        prompt: 'a',
+        onError,
+      }).consumeStream();
+    };
+    await offer(HOSTS[host](code));
+    await result(await start('act'));
+    expect(onError.mock.calls).toMatchObject([[{ error: { code: 'MODEL_CALL_FAILED' } }]]);
+  });
+
+  it('makes only the failed call again when its dead letter is replayed', async () => {
+    const model = scripted(({ results }) => {
+      if (results.length === 0) return [['a', {}]];
+      return model.calls.length === 2 ? Promise.reject(final('no')) : 'fine';
+    });
+    const code: Code = async (ai) =>
+      streamText({
+        model: ai.model(model),
+        tools: ai.tools({ a: toolOf(() => 1) }),
+        stopWhen,
+        prompt: 'a',
+        onError() {},
+      }).text;
+    await offer(HOSTS[host](code));
+    const id = await start('act');
+    expect(await outcome(id)).toMatchObject({ error: { code: 'MODEL_CALL_FAILED' } });
+    await replay(id);
+    expect([await result(id), model.calls.length]).toEqual(['fine', 3]);
+  });
+
+  it('takes its model and its tools from different calls of durable()', async () => {
+    const code: Code = async (_, context) => {
+      const [model, tools] = [durable(context).model(obedient()), durable(context).tools({ a: toolOf(() => 'ran') })];
+      return (await generateText({ model, tools, stopWhen, prompt: 'a' })).text;
+    };
+    await offer(HOSTS[host](code));
+    expect(await result(await start('act'))).toBe('ran');
+  });
+
+  it('charges a call once if its step continues long after the charge', async () => {
+    const code: Code = async (ai, { attempt, client }) => {
+      const { budgets } = client.instance.ports;
+      const spend = budgets.spend.bind(budgets);
+      if (attempt === 1)
+        budgets.spend = (charge) => {
+          budgets.spend = spend;
+          return spend(charge).then(() => Promise.reject(new Error('The run ends here')));
+        };
+      const retry = { base_ms: 10 * HOUR, cap_ms: 10 * HOUR };
+      await generateText({ model: ai.model(obedient(), { retry }), prompt: 'a' });
+    };
+    await offer(HOSTS[host](code));
+    const id = await start('act');
+    await result(id);
+    expect((await world.until(world.client.budgets.get(id))).spent.tokens).toBe(15);
+  });
+
   const ask = async (ai: Durable, prompt: string, tools: ToolSet, approve: string[] = []) =>
     (await generateText({ model: ai.model(obedient()), tools: ai.tools(tools, { approve }), stopWhen, prompt })).text;
 
@@ -148,4 +225,55 @@ it('refuses an undo inside a tool before the step takes effect', async () => {
   );
   expect(await outcome(await start('act'))).toMatchObject({ error: { code: 'NOT_SUPPORTED' } });
   expect(book).not.toHaveBeenCalled();
+});
+
+describe('a loop inside a step', () => {
+  const paying = (ai: Durable, pay: () => unknown) =>
+    generateText({ model: ai.model(obedient()), tools: ai.tools({ pay: toolOf(pay) }), stopWhen, prompt: 'pay' }).then(
+      ({ text }) => text,
+    );
+  /** Fails after the loop the first time. */
+  async function failed(undo?: () => void) {
+    const [pay, ship] = [jest.fn(() => 'paid'), jest.fn().mockRejectedValueOnce(final('no'))];
+    await offer(
+      workflow('act', async (_, flow) => {
+        await flow.step('loop', async () => delay(1).then(() => paying(durable(flow), pay)), { undo });
+        await flow.step('ship', ship);
+      }),
+    );
+    const id = await start('act');
+    await outcome(id);
+    await world.until(delay(HOUR));
+    return { id, pay };
+  }
+
+  it('keeps the calls up to the point of a restore', async () => {
+    const { id, pay } = await failed();
+    const steps = await world.until(world.client.workflows.steps(id));
+    await world.until(
+      world.client.workflows.restoreCheckpoint(id, steps.find(({ name }) => name?.startsWith('tool'))!.name!),
+    );
+    await result(id);
+    expect(pay).toHaveBeenCalledTimes(1);
+  });
+
+  it('makes its calls again after the step was undone', async () => {
+    const { id, pay } = await failed(() => undefined);
+    await replay(id);
+    await result(id);
+    expect(pay).toHaveBeenCalledTimes(2);
+  });
+});
+
+it('leaves the limit on the keys of once() as it is', async () => {
+  const code: Code = async (ai, context) => {
+    await generateText({ model: ai.model(obedient()), prompt: 'a' });
+    await delay(1);
+    for (let n = 0; n < 1000; n++) await context.once(`${n}`, () => n);
+    await generateText({ model: ai.model(obedient()), prompt: 'b' });
+    await delay(1);
+    return context.once('more', () => 'ran').catch(({ code }) => code);
+  };
+  await offer(HOSTS.handler(code));
+  expect(await result(await start('act'))).toBe('NOT_SUPPORTED');
 });

@@ -2,6 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { REPEAT_WINDOW_MS } from '../../src/features/costs/rules.js';
 import { eventually, WITHIN_MS } from '../support/eventually.js';
 import { modelServer } from '../support/model-server.js';
 import { world } from '../support/world.js';
@@ -37,11 +38,14 @@ it('buys and charges each answer of an escalation once, and then deletes its rec
     const cost = { tokens: 30, usd: 0.00022 };
     expect((await w.client.budgets.get(task)).spent).toEqual(cost);
     expect(await w.client.workflows.steps(task)).toMatchObject([{ output: { cost } }]);
-    const [effects] = await w.redis.keys(`${w.keyPrefix}:once:*`);
+    const marks = await w.redis.keys(`${w.keyPrefix}:budget:charge:*`);
     await eventually(
-      () => w.redis.hkeys(effects!),
-      (keys) => keys.includes('#call:') && !keys.some((key) => key.startsWith('#call:model:')),
+      () => Promise.all(marks.map((mark) => w.redis.pttl(mark))),
+      (left) => left.length === 2 && left.every((ms) => ms <= REPEAT_WINDOW_MS),
     );
+    const effects = await w.redis.keys(`${w.keyPrefix}:once:*`);
+    const fields = await Promise.all(effects.map((key) => w.redis.hkeys(key)));
+    expect(fields.flat().filter((field) => field.startsWith('#call:'))).toEqual([]);
   } finally {
     if (child?.kill('SIGKILL')) await once(child, 'exit');
     await w.close();

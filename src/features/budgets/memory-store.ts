@@ -84,6 +84,10 @@ export class MemoryBudgetStore implements BudgetStore {
     return { ...this.read(root), isRepeated };
   }
 
+  async closeCharges(_root: string, task: string, ids: readonly string[]): Promise<void> {
+    for (const id of ids) this.costs.close(task, id);
+  }
+
   async reserve(root: string, reservation: StoredReservation, isForced = false): Promise<Fit> {
     const open = this.#reservations.get(root) ?? new Map<string, StoredReservation>();
     if (open.has(reservation.id)) return 'granted';

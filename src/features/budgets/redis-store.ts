@@ -4,7 +4,7 @@ import { type Argument, loadScript, runScript, type Script } from '../../base/re
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
 import { chargeForLua } from '../costs/redis-store.js';
-import type { Charge } from '../costs/rules.js';
+import { type Charge, REPEAT_WINDOW_MS } from '../costs/rules.js';
 import type { Amounts, OnBudgetSpent } from './contract.js';
 import type {
   Asking,
@@ -64,6 +64,11 @@ export class RedisBudgetStore implements BudgetStore {
     const args = [JSON.stringify(charge.used), chargeForLua(charge), settles];
     const [outcome, budget] = await this.#run(usage, charge.root, 'spend', ...args);
     return { ...budget, isRepeated: outcome === 'repeated' };
+  }
+
+  async closeCharges(_root: string, task: string, ids: readonly string[]): Promise<void> {
+    const close = (id: string) => this.#redis.pexpire(this.#keys.charge(`${task}:${id}`), REPEAT_WINDOW_MS);
+    await withStoreErrors(() => Promise.all(ids.map(close)));
   }
 
   async reserve(root: string, reservation: StoredReservation, isForced = false): Promise<Fit> {

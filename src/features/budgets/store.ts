@@ -103,6 +103,8 @@ export interface BudgetStore {
   descend(root: string, tasks: number, limit: number): Promise<boolean>;
   /** Adds to the usage, even beyond the limit, and to the costs. Ends the reservation `settles` in the same step. */
   spend(charge: Charge, settles?: string): Promise<ChargedBudget>;
+  /** These open charges of a task will not be repeated. */
+  closeCharges(root: string, task: string, ids: readonly string[]): Promise<void>;
   /** Stores the reservation if it fits or `isForced` is set. */
   reserve(root: string, reservation: StoredReservation, isForced?: boolean): Promise<Fit>;
   /** Ends at most 250 reservations. */

@@ -30,6 +30,8 @@ export class MemoryCostStore implements CostStore {
   readonly #days = new Map<string, Day>();
   /** The times of recent charges, oldest first. */
   readonly #recent = new Map<string, number>();
+  /** The times of open charges. */
+  readonly #open = new Map<string, number>();
 
   /** For the budget store. false: the charge was recorded before, and must not be added to the budget either. */
   record(charge: Charge): boolean {
@@ -39,8 +41,8 @@ export class MemoryCostStore implements CostStore {
       this.#recent.delete(mark);
     }
     const mark = `${charge.task}:${charge.id}`;
-    if (this.#recent.has(mark)) return false;
-    this.#recent.set(mark, charge.at);
+    if (this.#recent.has(mark) || this.#open.has(mark)) return false;
+    (charge.isOpen ? this.#open : this.#recent).set(mark, charge.at);
 
     const row = rowOf(charge);
     const tasks = entry(this.#roots, charge.root, () => new Map());
@@ -52,6 +54,13 @@ export class MemoryCostStore implements CostStore {
       if (value !== false) entry(day.values, name, () => new Set()).add(value);
     add(day.rows, fitted);
     return true;
+  }
+
+  /** For the budget store. */
+  close(task: string, id: string): void {
+    const mark = `${task}:${id}`;
+    const at = this.#open.get(mark);
+    if (this.#open.delete(mark)) this.#recent.set(mark, at!);
   }
 
   async ofTasks(root: string, tasks: readonly string[]): Promise<ReadonlyMap<string, Amounts>> {

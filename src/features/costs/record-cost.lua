@@ -9,7 +9,7 @@ local function record_cost(prefix, root, charge_json)
   local charge = cjson.decode(charge_json)
   if next(charge.used) == nil then return true end
   local mark = prefix .. ':budget:charge:' .. charge.task .. ':' .. charge.id
-  if not redis.call('SET', mark, 1, 'NX', 'PX', REPEAT_WINDOW_MS) then return false end
+  if not redis.call('SET', mark, 1, 'NX', 'PX', charge.is_open and ROOT_MS or REPEAT_WINDOW_MS) then return false end
 
   -- Sums are stored as strings, because cjson keeps only 14 digits of a number.
   local function add_usage(sums)

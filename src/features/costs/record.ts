@@ -18,6 +18,8 @@ export interface ChargeDeps {
 export interface ChargeOptions {
   /** Set if the caller may repeat the report. Unique within the task. */
   readonly id?: string | undefined;
+  /** Set if the caller may repeat the report much later. See Charge. */
+  readonly isOpen?: boolean;
   /** Until this returns true, the charge is retried while the store is unavailable. Default: no retries. */
   readonly isOver?: () => boolean;
   /** The usage that a cache has avoided. It is recorded only if `used` has a unit. */
@@ -36,10 +38,10 @@ export async function recordCharge<Result extends Charged>(
   { ports: { clock, names }, emitter }: ChargeDeps,
   spender: Spender,
   used: Amounts,
-  { id = names.name(12), isOver = () => true, saved }: ChargeOptions,
+  { id = names.name(12), isOpen, isOver = () => true, saved }: ChargeOptions,
   store: (charge: Charge) => Promise<Result>,
 ): Promise<Result> {
-  const charge = { ...spender, id, at: clock.now(), used, ...(saved && { saved }) };
+  const charge = { ...spender, id, at: clock.now(), used, ...(isOpen && { isOpen }), ...(saved && { saved }) };
   const retryUntil = clock.monotonic() + RETRY_MS;
   let calls = 0;
   const result = await untilStored(

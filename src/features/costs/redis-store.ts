@@ -21,7 +21,8 @@ export function chargeForLua(charge: Charge): string {
   const { saved = {}, ...row } = rowOf(charge);
   const savings = Object.entries(saved).map(([unit, amount]) => [SAVED + unit, amount]);
   const used = { ...row.used, ...Object.fromEntries(savings) };
-  return jsonForLua({ ...row, used, task: charge.task, id: charge.id, step_group: forDay(charge).step });
+  const { task, id, isOpen } = charge;
+  return jsonForLua({ ...row, used, task, id, is_open: isOpen, step_group: forDay(charge).step });
 }
 
 export class RedisCostStore implements CostStore {

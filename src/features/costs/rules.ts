@@ -33,6 +33,8 @@ export function spenderOf(
 export interface Charge extends Spender {
   /** Unique within the task. A repeated call has the same id. */
   readonly id: string;
+  /** A repeat counts once until closeCharges() is called, for up to 30 days, instead of REPEAT_WINDOW_MS. */
+  readonly isOpen?: boolean | undefined;
   /** Unix ms. Determines the day. */
   readonly at: number;
   readonly used: Amounts;

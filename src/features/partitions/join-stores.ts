@@ -107,6 +107,7 @@ function joinBudgetStores(stores: readonly BudgetStore[]): BudgetStore {
     reservations: async (root, ...args) => router.of(root).reservations(root, ...args),
     descend: async (root, ...args) => router.of(root).descend(root, ...args),
     spend: async (charge, settles) => router.of(charge.root).spend(charge, settles),
+    closeCharges: async (root, ...args) => router.of(root).closeCharges(root, ...args),
     find: async (root) => router.of(root).find(root),
   };
 }

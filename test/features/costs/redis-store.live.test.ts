@@ -25,3 +25,15 @@ it('every key expires after its stated time', async () => {
     [keys.charge('r:first')]: minutes(REPEAT_WINDOW_MS),
   });
 });
+
+it('keeps the mark of an open charge for 30 days, until it is closed', async () => {
+  const { keys, redis, close } = await liveTasks();
+  const budgets = new RedisBudgetStore(redis, keys);
+  const minutes = async () => Math.round((await redis.pttl(keys.charge('r:first'))) / 60_000);
+  await budgets.spend(aCharge({ isOpen: true }));
+  const open = await minutes();
+  await budgets.closeCharges('r', 'r', ['first']);
+  const closed = await minutes();
+  await close();
+  expect([open, closed]).toEqual([30 * 24 * 60, 15]);
+});

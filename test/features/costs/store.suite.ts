@@ -83,6 +83,15 @@ export function testCostStore(make: () => Promise<CostWorld>): void {
     }
   };
 
+  it('counts an open charge once, also hours later and just after it was closed', async () => {
+    const charge = aCharge({ isOpen: true });
+    const repeat = async () => (await world.budgets.spend({ ...charge, at: START + DAY_MS })).isRepeated;
+    await world.budgets.spend(charge);
+    expect(await repeat()).toBe(true);
+    await world.budgets.closeCharges('r', 'r', ['first']);
+    expect((await world.budgets.spend(charge)).spent).toEqual({ usd: 1 });
+  });
+
   it('every grouping, by tree and by day, equals the sum of the charges, each counted once', async () => {
     let round = 0;
     const property = fc.asyncProperty(fc.array(anyCharge, { minLength: 1, maxLength: 25 }), async (drawn) => {

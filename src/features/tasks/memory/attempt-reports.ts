@@ -53,3 +53,13 @@ export function once(model: TaskModel, id: string, token: number, key: string, r
   record.effects = effects.set(key, result);
   return { outcome: 'recorded' };
 }
+
+export function forgetEffects(model: TaskModel, id: string, keys: readonly string[]): void {
+  const effects = model.tasks.get(id)?.effects;
+  for (const key of keys) {
+    if (!effects?.delete(key) || !key.startsWith(CALL)) continue;
+    const calls = Number(effects.get(CALL)) - 1;
+    if (calls > 0) effects.set(CALL, String(calls));
+    else effects.delete(CALL);
+  }
+}

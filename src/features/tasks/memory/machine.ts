@@ -24,7 +24,7 @@ import type {
 } from '../store-types.js';
 import { approve } from './approvals.js';
 import { setOpenings } from './assign.js';
-import { extend, once, progress, resetFailureCount } from './attempt-reports.js';
+import { extend, forgetEffects, once, progress, resetFailureCount } from './attempt-reports.js';
 import { claim, overdue, rescue, settle } from './attempts.js';
 import { copyMarks, covered, dueSweeps, finishSweep, markCancelled, postponeSweep } from './cancel-marks.js';
 import { release, releaseDependents } from './dependents.js';
@@ -62,9 +62,7 @@ const commands = {
   wake,
   observe,
   taskTimes,
-  forget: (model: TaskModel, c: { id: string; keys: readonly string[] }) => {
-    for (const key of c.keys) model.tasks.get(c.id)?.effects?.delete(key);
-  },
+  forget: (model: TaskModel, c: { id: string; keys: readonly string[] }) => forgetEffects(model, c.id, c.keys),
   handOff: (model: TaskModel, c: HandoffRequest) => handOff(model, c),
   answerHandoff: (model: TaskModel, c: HandoffAnswer) => answerHandoff(model, c),
   cancel: (model: TaskModel, c: { id: string; how: CancelHow }) => cancel(model, c.id, c.how),

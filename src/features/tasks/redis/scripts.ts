@@ -46,6 +46,7 @@ export const scripts = {
   resetFailureCount: taskScript('reset-failure-count'),
   extend: taskScript('extend'),
   once: taskScript('once'),
+  forget: taskScript('forget'),
   resumeFor: taskScript('resume', SUSPENDED),
   wake: taskScript('wake', SUSPENDED),
   observe: taskScript('observe'),

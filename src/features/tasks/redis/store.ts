@@ -196,7 +196,7 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
   }
 
   async forget(id: string, keys: readonly string[]): Promise<void> {
-    await withStoreErrors(() => this.redis.hdel(this.keys.once(id), ...keys), 'forget');
+    await this.#run('forget', [id, ...keys]);
   }
 
   async resumeFor(target: string): ReturnType<TaskStore['resumeFor']> {
