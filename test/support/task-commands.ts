@@ -147,7 +147,11 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.81) return commands(() => randomCancel(chance, model));
   if (draw < 0.82) {
     if (chance.hit(0.15))
-      return commands(() => ({ do: 'forget', id: anyTask(chance, model), keys: ['#event:paid', '#approval:ship', '#call:a'] }));
+      return commands(() => ({
+        do: 'forget',
+        id: anyTask(chance, model),
+        keys: ['#event:paid', '#approval:ship', '#call:a'],
+      }));
     return commands(() => randomWaiting(chance, model), 2);
   }
   if (draw < 0.84)
