@@ -243,6 +243,20 @@ describe('a workflow', () => {
     expect(undone).toEqual(['booking']);
   });
 
+  it('repeats a step with undo that returns between two attempts, and reports no gap', async () => {
+    const flow = workflow(
+      capability('flow', { timeoutMs: 1000, retry: { base_ms: 60_000 } }),
+      async (_, { step, context: { emit, attempt } }) => {
+        const book = async () => {
+          await emit(`booking ${attempt}`);
+          if (attempt === 1) await pause(1100);
+        };
+        await step('book', book, { undo: () => undefined });
+      },
+    );
+    expect(chunksOf(await follow(flow))).toEqual(['booking 2']);
+  });
+
   it('refuses a chunk from code that has outlived its step', async () => {
     const task = await submit(
       workflow('flow', async (_, { step, context: { emit } }) => {
