@@ -1,9 +1,10 @@
-// Uses of tools that `muster/ai` cannot make durable. They fail the task, since they would otherwise go unnoticed.
+// What the engine must know about tools. Uses that cannot be made durable fail the task, instead of going unnoticed.
 import type { Rules } from '../agent/durable/execution.js';
 import { NotSupported } from '../base/errors/errors.js';
 import type { Conversations } from './conversations.js';
 
 const TOOL_STEP = /^tool .*\/\d+$/;
+const APPROVAL_STEP = /\bapprove .*\/\d+$/;
 
 export const rulesOf = (conversations: Conversations): Rules => ({
   // Compensation replays the workflow to find each `undo`, and a replay does not run a finished tool.
@@ -14,6 +15,7 @@ export const rulesOf = (conversations: Conversations): Rules => ({
           'Register the undo in a step outside the tool',
         )
       : undefined,
+  blocks: (wait, around) => APPROVAL_STEP.test(wait) || around.some((step) => TOOL_STEP.test(step)),
   completion() {
     const tool = conversations.withheldTool();
     if (tool === undefined) return undefined;

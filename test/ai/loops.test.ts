@@ -277,3 +277,20 @@ it('leaves the limit on the keys of once() as it is', async () => {
   await offer(HOSTS.handler(code));
   expect(await result(await start('act'))).toBe('NOT_SUPPORTED');
 });
+
+it('keeps the slot of an ordinary step that works while its timer runs', async () => {
+  let [working, most] = [0, 0];
+  const work = async () => {
+    most = Math.max(most, ++working);
+    await delay(10_000);
+    working -= 1;
+  };
+  const act = workflow('act', (_, flow) =>
+    flow.step('work', () => delay(1).then(() => Promise.race([work(), flow.context.sleep('timeout', HOUR)]))),
+  );
+  const only = await agent('only', act, { concurrency: 1 }).start(world.client);
+  const ids = await Promise.all([1, 2, 3].map(() => world.client.submit('act', {})));
+  for (const { id } of ids) await result(id);
+  await world.until(only.stop());
+  expect(most).toBe(1);
+});

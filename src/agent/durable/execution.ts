@@ -55,12 +55,14 @@ export interface WorkflowTraits {
   readonly enclosingStep: () => string | undefined;
 }
 
-/** The rules of a library that is built on steps. Each returns the error that fails the attempt, if there is one. */
+/** The rules of a library that is built on steps. An error that one of them returns fails the attempt. */
 export interface Rules {
   /** The code of the step `within` begins `step`. */
   nested(step: Step, within: string): Error | undefined;
   /** The code has returned. */
   completion(): Error | undefined;
+  /** Whether the steps around a wait lend the slot. Other steps keep it, since their code may be working meanwhile. */
+  blocks(wait: string, around: readonly string[]): boolean;
 }
 
 /** A history that an attempt has taken over. */
@@ -660,8 +662,13 @@ export class Execution implements Engine {
 
   #isBlocked(): boolean {
     const { waits } = this.#sequencer;
-    if (waits.size === 0 || this.#starting.size + this.#holds.size > 0) return false;
-    const waiting = this.#nested.around(waits.keys());
+    const { rules } = this;
+    if (rules === undefined || this.#starting.size + this.#holds.size > 0) return false;
+    const waiting = new Set<string>();
+    for (const wait of waits.keys()) {
+      const around = this.#nested.around(wait);
+      if (rules.blocks(wait, around)) for (const name of around) waiting.add(name);
+    }
     return waiting.size > 0 && [...this.#code.names].every((name) => waiting.has(name));
   }
 

@@ -59,9 +59,9 @@ export class NestedSteps {
     });
   }
 
-  /** The steps in whose code these steps have begun, at any depth. */
-  around(steps: Iterable<string>): ReadonlySet<string> {
-    return new Set(this.#within.size === 0 ? [] : [...steps].flatMap((name) => this.#outwards(name).slice(1)));
+  /** The steps in whose code a step has begun, at any depth. */
+  around(step: string): string[] {
+    return this.#outwards(step).slice(1);
   }
 
   onRecorded({ name }: StepEntry): void {

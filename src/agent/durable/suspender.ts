@@ -35,7 +35,7 @@ export interface SuspenderDeps {
    * `isCrowded`: too many handlers of the agent wait, so the slot cannot be lent.
    */
   readonly isWorking: (isCrowded: boolean) => boolean;
-  /** Whether all code that runs in steps has begun a wait. A suspension would repeat that code, so only the slot is lent. */
+  /** Whether all code that runs in steps is blocked by a wait. A suspension would repeat that code, so only the slot is lent. */
   readonly isBlocked: () => boolean;
   /** Whether anything else is in progress that the attempt has to finish. */
   readonly isBusy: () => boolean;
