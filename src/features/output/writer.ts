@@ -12,7 +12,7 @@ const ROUND_MS = 20;
  * turns, with more items in each record, and Redis and the readers get a steady load instead of bursts.
  */
 const ROUND_APPENDERS = 100;
-const ROUND_SHARE = 1 / 4;
+const ROUND_SHARE = 1 / 7;
 /** A record takes no further items above this size, so that a page of records stays small. */
 export const RECORD_BYTES = 16_384;
 /** A batch ends with the change that reaches either of these. */
