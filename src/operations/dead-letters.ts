@@ -100,7 +100,8 @@ export const showDeadLetter = operation({
   role: 'viewer',
   summary: 'Show a dead letter and its body',
   params: letterParams,
-  input: z.strictObject({
+  // Not strict: existing clients may send other parameters, such as a timestamp that bypasses caches.
+  input: z.object({
     max_bytes: z.coerce.number().int().min(0).optional().meta({
       description: 'Do not load a larger input from the blob store. `parameters_blob` in the body has its size.',
     }),

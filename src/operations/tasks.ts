@@ -224,7 +224,8 @@ const showTask = storeQuery({
   role: 'viewer',
   summary: 'Get a task and its earlier attempts',
   params,
-  input: z.strictObject({
+  // Not strict: existing clients may send other parameters, such as a timestamp that bypasses caches.
+  input: z.object({
     max_bytes: z.coerce.number().int().min(0).optional().meta({
       description:
         'Do not load a larger input or result from the blob store. `parameters_blob` or `result_blob` has its size.',

@@ -100,3 +100,10 @@ it('shows a dead letter without an input above max_bytes', async () => {
   expect(await shown('')).toMatchObject({ parameters: LARGE });
   expect(await shown('?max_bytes=9000')).toMatchObject({ parameters_blob: { size: LARGE.length + 2 } });
 });
+
+it.each(['tasks', 'dead-letters'])('ignores query parameters other than max_bytes in GET /%s/{id}', async (path) => {
+  const { id } = await client.submit('fail', {});
+  await client.outcome(id);
+  expect((await http.ask(`GET /api/v1/${path}/${id}?_=1700000000`)).status).toBe(200);
+  expect((await http.ask(`GET /api/v1/${path}/${id}?max_bytes=-1`)).status).toBe(422);
+});
