@@ -1,4 +1,5 @@
 // durable(): makes the models and tools of the AI SDK record their calls as steps.
+import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import { InvalidInput } from '../base/errors/errors.js';
@@ -28,8 +29,10 @@ export function durable(target: Flow | Context): Durable {
       'The argument of durable()',
       'it is neither the flow of a workflow nor the context of a handler',
     );
-  const steps = byTarget.get(target) ?? stepsOf(target);
-  byTarget.set(target, steps);
+  // Only the steps of a flow follow its compensation and restores, so the context of a workflow stands for its flow.
+  const owner = isFlow(target) ? target : ((target as Attempt).flow ?? target);
+  const steps = byTarget.get(owner) ?? stepsOf(owner);
+  byTarget.set(owner, steps);
   const context = isFlow(target) ? target.context : target;
   const conversations = byContext.get(context) ?? new Conversations(steps);
   byContext.set(context, conversations);

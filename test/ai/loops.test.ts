@@ -265,6 +265,42 @@ describe('a loop inside a step', () => {
   });
 });
 
+describe('with the context of a workflow', () => {
+  /** Fails after the loop the first time. */
+  async function failed(approve: string[]) {
+    const [model, pay, undo] = [obedient(), jest.fn(() => 'paid'), jest.fn()];
+    const ship = jest.fn().mockRejectedValueOnce(final('no'));
+    await offer(
+      workflow('act', async (_, flow) => {
+        const ai = durable(flow.context);
+        const tools = ai.tools({ pay: toolOf(pay) }, { approve });
+        const loop = () => generateText({ model: ai.model(model), tools, stopWhen, prompt: 'pay' });
+        if (approve.length === 0) await loop();
+        await flow.step('book', async () => approve.length > 0 && (await loop()).text, { undo });
+        await flow.step('ship', ship);
+      }),
+    );
+    return { id: await start('act'), model, pay, undo };
+  }
+
+  it('repeats no call while compensation looks for an undo', async () => {
+    const { model, pay, undo } = await failed([]);
+    await world.advance(HOUR);
+    expect([model.calls.length, pay.mock.calls.length, undo.mock.calls.length]).toEqual([2, 1, 1]);
+  });
+
+  it('asks under the key that a chat is told, also after the step was undone', async () => {
+    const { id } = await failed(['pay']);
+    await world.until(world.client.approve(id));
+    await world.advance(5000);
+    await replay(id);
+    await world.advance(5000);
+    const steps = await world.until(world.client.workflows.steps(id));
+    const key = steps.findLast(({ name }) => name?.startsWith('model'))!.name!.replace('model', 'approve pay');
+    expect(await world.until(world.client.approve(id, { key: `${key}/1` }))).toBe(true);
+  });
+});
+
 it('leaves the limit on the keys of once() as it is', async () => {
   const code: Code = async (ai, context) => {
     await generateText({ model: ai.model(obedient()), prompt: 'a' });

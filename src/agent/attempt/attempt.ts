@@ -42,6 +42,7 @@ import { snapshotOf } from '../durable/snapshot.js';
 import type { OpenSteps, TaskSteps } from '../durable/task-steps.js';
 import type { Stored } from '../durable/values.js';
 import type { Slot } from '../intake/slots.js';
+import type { Flow } from '../workflow/flow.js';
 import type { AttemptBudget } from './budget.js';
 import type { AttemptChunks } from './chunks.js';
 import { type Context, type Log, Workspace } from './context.js';
@@ -106,6 +107,8 @@ export class Attempt implements Context, EndedAttempt, Host {
   #workspace: Workspace | undefined;
   #client: Client | undefined;
   readonly lockHolder: AttemptHolder;
+  /** Set if this is the context of a workflow. */
+  flow: Flow | undefined;
   #effects: Effects | undefined;
   #budget: AttemptBudget | undefined;
   #chunks: AttemptChunks | undefined;

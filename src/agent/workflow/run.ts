@@ -61,9 +61,11 @@ async function runCode(
   tickets.hold = () => execution.hold();
   attempt.lockHolder.workflow = sections;
   attempt.steps.useWorkflow(execution);
+  const flow = new RunningFlow(attempt.id, attempt, execution);
+  attempt.flow = flow;
   try {
     attempt.signal.throwIfAborted();
-    return await Promise.race([execution.interrupted, run(input, new RunningFlow(attempt.id, attempt, execution))]);
+    return await Promise.race([execution.interrupted, run(input, flow)]);
   } finally {
     execution.end();
   }

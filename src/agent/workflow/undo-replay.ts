@@ -7,7 +7,6 @@ import type { Clock } from '../../base/time/clock.js';
 import type { Progress, StepEntry } from '../../features/workflows/history.js';
 import { mutedWhile } from '../../telemetry/handler-log.js';
 import type { Attempt } from '../attempt/attempt.js';
-import type { Context } from '../attempt/context.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
 import { ContextSteps } from '../durable/context-steps.js';
 import { Deliveries } from '../durable/deliveries.js';
@@ -105,11 +104,11 @@ class Replayer implements Engine {
   }
 
   async run(standIn: unknown, isComplete: () => boolean): Promise<void> {
-    const { id, input, code, context } = this.#replay;
+    const { input, code, context } = this.#replay;
     context.lockHolder.workflow = new LockSections(this);
     let hasEnded = false;
     // The outcome of the code is already known: the workflow has failed or was cancelled.
-    void Promise.allSettled([code.run(structuredClone(input), new RunningFlow(id, this.#context(), this))]).then(() => {
+    void Promise.allSettled([code.run(structuredClone(input), this.#flow())]).then(() => {
       hasEnded = true;
       this.#onActivity();
     });
@@ -145,8 +144,8 @@ class Replayer implements Engine {
     return Promise.reject(NotSupported("'undo' cannot begin a step of the workflow, which has ended", next));
   }
 
-  /** The context of the compensation task, with the steps of the workflow and without side effects. */
-  #context(): Context {
+  /** Its context is that of the compensation task, with the steps of the workflow and without side effects. */
+  #flow(): RunningFlow {
     const { id, context } = this.#replay;
     const { ports, values } = context.client.instance;
     const steps = new ContextSteps({ id, engine: this, client: context.client });
@@ -163,7 +162,10 @@ class Replayer implements Engine {
       dependencies: () => dependenciesOf({ tasks: ports.tasks, values }, id, context.signal),
       handoffs: () => context.client.handoffs.list(id),
     };
-    return new Proxy(context, { get: (target, name) => replaced[name] ?? Reflect.get(target, name, target) });
+    const proxy = new Proxy(context, { get: (target, name) => replaced[name] ?? Reflect.get(target, name, target) });
+    const flow = new RunningFlow(id, proxy, this);
+    replaced.flow = flow;
+    return flow;
   }
 }
 
