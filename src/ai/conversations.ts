@@ -26,6 +26,8 @@ export interface PromptDigests {
   readonly messages?: string;
   /** How many conversations began with the same prompt before this one. */
   readonly repeats?: number;
+  /** The capability whose code began the conversation. */
+  readonly by?: string | undefined;
   /** A concurrent conversation began with the same messages and other instructions. */
   hasRival?: true;
 }
@@ -88,6 +90,8 @@ interface Series {
   /** By digest: how many calls have sent the prompt. */
   readonly prompts: Map<string, number>;
   readonly taken: Set<string>;
+  /** The calls of capabilities that had the task before it was handed off. */
+  readonly foreign: ReadonlySet<string>;
   /** The recorded calls that the code has not made again. A step that the budget refused has no digests. */
   readonly unclaimed: Map<string, { readonly prompt: PromptDigests | undefined; readonly usesTools: boolean }>;
   readonly onClaimed: Map<string, () => void>;
@@ -113,12 +117,13 @@ export class Conversations {
     const previous = this.#continued(prompt);
     if (previous !== undefined) return { ...previous, round: previous.round + 1, prompt: { all } };
     const prefix = [identity.name, this.#steps.scope()].map((part) => (part === undefined ? '' : `${part} `)).join('');
-    const series = this.#series.get(prefix) ?? seriesOf(recorded, prefix);
+    const by = this.#steps.capability;
+    const series = this.#series.get(prefix) ?? seriesOf(recorded, prefix, by);
     this.#series.set(prefix, series);
     const repeats = series.prompts.get(all) ?? 0;
     series.prompts.set(all, repeats + 1);
     const messages = exactDigest(prompt.filter(({ role }) => role !== 'system'));
-    const first: PromptDigests = { all, messages, repeats };
+    const first: PromptDigests = { all, messages, repeats, by };
     for (const other of this.#unanswered)
       if (other.messages === first.messages && other.all !== first.all) other.hasRival = first.hasRival = true;
     this.#unanswered.add(first);
@@ -186,8 +191,9 @@ export class Conversations {
   }
 
   async #first(series: Series, digests: PromptDigests, identity: Identity): Promise<string> {
-    const { prefix, unclaimed, taken } = series;
+    const { prefix, unclaimed, taken, foreign } = series;
     let number = ++series.count;
+    while (foreign.has(`${prefix}${number}`)) number = ++series.count;
     const own = `${prefix}${number}`;
     const claim = (position: string): string => {
       unclaimed.delete(position);
@@ -225,7 +231,7 @@ export class Conversations {
   }
 }
 
-function seriesOf(recorded: ReadonlyMap<string, StepEntry>, prefix: string): Series {
+function seriesOf(recorded: ReadonlyMap<string, StepEntry>, prefix: string, capability: string | undefined): Series {
   const unclaimed: Series['unclaimed'] = new Map();
   const start = modelStep(prefix);
   for (const [name, { output, thrown }] of recorded) {
@@ -236,7 +242,10 @@ function seriesOf(recorded: ReadonlyMap<string, StepEntry>, prefix: string): Ser
       usesTools: toolCallsIn(content ?? []).length > 0,
     });
   }
-  return { prefix, count: 0, prompts: new Map(), taken: new Set(unclaimed.keys()), unclaimed, onClaimed: new Map() };
+  const taken = new Set(unclaimed.keys());
+  const foreign = new Set([...taken].filter((each) => (unclaimed.get(each)!.prompt?.by ?? capability) !== capability));
+  for (const position of foreign) unclaimed.delete(position);
+  return { prefix, count: 0, prompts: new Map(), taken, foreign, unclaimed, onClaimed: new Map() };
 }
 
 /** Some providers use the same ids in every answer, so the id alone does not identify the conversation. */

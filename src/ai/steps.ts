@@ -15,6 +15,8 @@ import type { StepEntry } from '../features/workflows/history.js';
 
 export interface Steps {
   readonly context: Context;
+  /** Unset in a request. */
+  readonly capability?: string;
   readonly isWorkflow: boolean;
   /** The retry policy of the task. */
   readonly policy: RetryPolicy;
@@ -51,10 +53,12 @@ export function stepsOf(target: Flow | Context): Steps {
   let rules: Rules | undefined;
   const common = {
     context,
+    capability: attempt.capability,
     isWorkflow: isFlow(target) || execution !== undefined,
     policy: { max_attempts: attempt.maxAttempts, ...policyOf(attempt) },
     scope() {
-      const received = execution?.isHandedOver === true ? attempt.capability : undefined;
+      // The replay that finds the `undo` functions of a workflow knows nothing of handoffs, and needs the same names.
+      const received = !isFlow(target) && execution?.isHandedOver === true ? attempt.capability : undefined;
       // The key of a step begins with the id of its task, which a replayed dead letter may not keep, and with a number
       // that a restore changes. The calls before the point of a restore remain valid, unlike those of an undone step.
       const key = attempt.calls.scopeKey?.replace(`${context.id}/`, '').replace(/^#\d+ /, '');

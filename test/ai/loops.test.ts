@@ -301,6 +301,28 @@ describe('with the context of a workflow', () => {
   });
 });
 
+it.each(['workflow', 'handler'] as const)('keeps the calls of a workflow that a %s hands off to', async (host) => {
+  const [model, pay, undo] = [obedient(), jest.fn(() => 'paid'), jest.fn()];
+  let system = 'old';
+  const triage = HOSTS[host](async (ai, context) => {
+    await generateText({ model: ai.model(model), prompt: 'who' });
+    return context.handOff('expert', { reason: 'money' });
+  });
+  const expert = workflow('expert', async (_, flow) => {
+    const ai = durable(flow);
+    const loop = { model: ai.model(model), tools: ai.tools({ pay: toolOf(pay) }), stopWhen, system };
+    const { text } = await generateText({ ...loop, prompt: 'pay' });
+    await flow.step(`book ${text}`, () => null, { undo });
+    system = 'new';
+    await flow.sleep('later', 600_000);
+    throw final('no');
+  });
+  await offer(triage, expert);
+  expect(await outcome(await start('act'))).toMatchObject({ error: { message: 'no' } });
+  await world.advance(60_000);
+  expect([model.calls.length, pay.mock.calls.length, undo.mock.calls.length]).toEqual([3, 1, 1]);
+});
+
 it('leaves the limit on the keys of once() as it is', async () => {
   const code: Code = async (ai, context) => {
     await generateText({ model: ai.model(obedient()), prompt: 'a' });
