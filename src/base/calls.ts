@@ -24,6 +24,8 @@ export interface Call {
 export interface Calls {
   /** The name of the step or effect whose code is calling. */
   readonly step?: string | undefined;
+  /** Resolves once the chunks that the handler has emitted so far are stored. Never rejects. undefined: it has none. */
+  chunksStored?(): Promise<unknown> | undefined;
   /** Performs a write, or returns its result if an earlier attempt made the same call. The result must be JSON. */
   once<T>(spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T>;
 }

@@ -192,6 +192,7 @@ export class Attempt implements Context, EndedAttempt, Host {
       emitter,
       isOver: () => this.#aborted !== undefined,
       suspension: () => (this.#suspended === undefined ? undefined : this.#aborted),
+      chunksStored: () => this.#chunks?.stored(),
     });
     return this.#calls;
   }

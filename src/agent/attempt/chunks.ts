@@ -98,6 +98,11 @@ export class AttemptChunks {
     return this.#flush();
   }
 
+  /** Resolves in the order of the calls. Never rejects: the next chunk or the end of the handler reports a refusal. */
+  stored(): Promise<unknown> {
+    return this.#appender.flush();
+  }
+
   /** The handler has returned. Rejects if its stream is incomplete. */
   async completed(): Promise<void> {
     this.#checkSeen(this);

@@ -34,6 +34,7 @@ export interface RecordedCallsDeps {
   readonly isOver: () => boolean;
   /** The SUSPENDED error, once the task is being suspended. */
   readonly suspension: () => unknown;
+  readonly chunksStored: () => Promise<unknown> | undefined;
 }
 
 interface Scope {
@@ -86,6 +87,10 @@ export class RecordedCalls implements Calls {
   /** The run of a step to which the calling code belongs. */
   get run(): StepRun | undefined {
     return this.#scope.run ?? this.findRun?.();
+  }
+
+  chunksStored(): Promise<unknown> | undefined {
+    return this.#deps.chunksStored();
   }
 
   get isReplaying(): boolean {

@@ -366,3 +366,30 @@ describe('a refused chunk', () => {
     expect(entries.at(-1)).toMatchObject({ error: { message: expect.stringContaining('MUSTER_STREAM_MAX_BYTES') } });
   });
 });
+
+describe('the chunks that a task emits before it submits another', () => {
+  const child = handler(({ emit }) => emit('below'), 'child');
+  const around = (submitChild: (context: Context) => Promise<unknown>) =>
+    handler(async (context) => {
+      void context.emit('top');
+      await submitChild(context);
+      await pause();
+    });
+  const parents = {
+    'flow.task()': workflow('write', async (_, flow) => {
+      await flow.context.emit('top');
+      await flow.task('one', 'child');
+    }),
+    'subtask()': around(({ subtask }) => subtask('one', 'child')),
+    'subtasks()': around(({ subtasks }) => subtasks('all', 'child', [{}])),
+    'client.submit()': around(({ client }) => client.submit('child')),
+    'client.run()': around(({ client }) => client.run({ tasks: [{ capability: 'child' }] })),
+  };
+
+  it.each(Object.entries(parents))('precede those of the other task, with %s', async (_, parent) => {
+    const running = await w.until(agent('ann', [parent, child], { concurrency: 2 }).start(w.client));
+    stop = () => running.stop();
+    const task = await w.until(w.client.submit('write'));
+    expect(outline(await w.until(entriesOf(w.client, task, { tree: true })))).toEqual(['top', 'below', 'END']);
+  });
+});
