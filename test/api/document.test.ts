@@ -803,8 +803,9 @@ describe('every error', () => {
       const inPath = operation.parameters.find((parameter) => parameter.in === 'path');
       if (inPath !== undefined)
         await meets(main.api.url, id, 'INVALID_INPUT', { path: { ...PATH, [inPath.name]: '..' + '/x' } });
-      // The readiness probe ignores unknown parameters, which load balancers may add.
-      const query = { [id === 'isReady' ? 'needs' : 'no_such_parameter']: 1 };
+      // These routes ignore unknown parameters, which load balancers and existing clients may add.
+      const lenient: Record<string, string> = { isReady: 'needs', showTask: 'max_bytes', showDeadLetter: 'max_bytes' };
+      const query = { [lenient[id] ?? 'no_such_parameter']: -1 };
       if (operation.parameters.some((parameter) => parameter.in === 'query'))
         await meets(main.api.url, id, 'INVALID_INPUT', { query });
       if (operation.requestBody !== undefined && id !== 'uploadArtifact')
