@@ -3,11 +3,13 @@ const { spawnSync } = require('node:child_process');
 const { existsSync, mkdtempSync, readFileSync, rmSync } = require('node:fs');
 const { tmpdir } = require('node:os');
 const { join, relative } = require('node:path');
+const { stripVTControlCharacters } = require('node:util');
 const { root, run, say } = require('./prepare.cjs');
 
 const JEST = join(root, 'node_modules/jest/bin/jest.js');
 /** If more files fail, the cause is not a lack of CPU time. */
 const MAX_RERUN_FILES = 5;
+const MAX_REASON_CHARS = 300;
 
 /**
  * Returns the numbers of passed, failed and skipped tests, and prints the names of the failed ones. `args` go to Jest.
@@ -57,10 +59,18 @@ function runJest(args) {
   }
 }
 
-function resultOf({ name: path, status, assertionResults }) {
-  const failed = assertionResults.filter((test) => test.status === 'failed').map((test) => test.fullName);
+/** The name of a failure with the start of its message, on one line, because CI may keep only the end of its log. */
+function withReason(name, message = '') {
+  const [reason] = stripVTControlCharacters(message).split(/\n\s+at /, 1);
+  return `${name} - ${reason.replace(/\s+/g, ' ').trim().slice(0, MAX_REASON_CHARS)}`;
+}
+
+function resultOf({ name: path, status, message, assertionResults }) {
+  const failed = assertionResults
+    .filter((test) => test.status === 'failed')
+    .map((test) => withReason(test.fullName, test.failureMessages[0]));
   // A file that could not be loaded has no tests to count, but must count as a failure.
-  if (status === 'failed' && failed.length === 0) failed.push('(the file itself)');
+  if (status === 'failed' && failed.length === 0) failed.push(withReason('(the file itself)', message));
   const passed = assertionResults.filter((test) => test.status === 'passed').length;
   const skipped = assertionResults.filter((test) => !['passed', 'failed'].includes(test.status)).length;
   return { name: relative(root, path), passed, failed, skipped };
