@@ -8,8 +8,8 @@ import { call, Problem } from './api.js';
 import { Action, ask, Code, Command, WithData } from './components.js';
 import { pretty } from './format.js';
 import { useLoad } from './load.js';
+import { Attempts, Failure } from './panel/panel.js';
 import { at } from './router.js';
-import { Attempts, Failure } from './task.js';
 import type { ResponseOf } from './types.js';
 
 type OpenLetter = ResponseOf<typeof showDeadLetter>;

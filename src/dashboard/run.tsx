@@ -7,9 +7,9 @@ import { Action, Ago, Elapsed, Mark, post, Table, WithData } from './components.
 import { criticalPath } from './critical-path.js';
 import { count, isUndo, markOf } from './format.js';
 import { useLoad } from './load.js';
+import { Panel } from './panel/panel.js';
 import { address, at, setQuery } from './router.js';
 import { saved } from './saved.js';
-import { TaskPanel } from './task.js';
 import { Rows } from './waterfall.js';
 import { nameOf, Steps, useWorkflow } from './workflow.js';
 
@@ -75,9 +75,7 @@ export function Run() {
                 <WithData of={rows}>{(waterfall) => <Rows waterfall={waterfall} run={run} chosen={chosen} />}</WithData>
               )}
             </div>
-            {chosen !== undefined && (
-              <TaskPanel key={chosen} id={chosen} isBeside={workflow !== undefined && chosen === run} />
-            )}
+            {chosen !== undefined && <Panel key={chosen} task={chosen} />}
           </div>
         </>
       )}

@@ -1,13 +1,13 @@
 // The streamed output and the log of a task. Both are polled from a cursor, since writing them emits no event.
 import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { ChunkEntry, StreamEntry } from '../features/output/contract.js';
-import type { LogLine } from '../features/output/logs/contract.js';
-import { droppedText, fieldsText } from '../features/output/logs/text.js';
-import { get, Problem } from './api.js';
+import type { ChunkEntry, StreamEntry } from '../../features/output/contract.js';
+import type { LogLine } from '../../features/output/logs/contract.js';
+import { droppedText, fieldsText } from '../../features/output/logs/text.js';
+import { get, Problem } from '../api.js';
 import './output.css';
-import { saved } from './saved.js';
-import type { Page } from './types.js';
+import { saved } from '../saved.js';
+import type { Page } from '../types.js';
 
 const POLL_MS = 1000;
 /** Only the end of a longer output is shown. */

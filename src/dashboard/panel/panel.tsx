@@ -1,11 +1,11 @@
 // The task panel: the reason for the task's state, the available actions and all details.
-import type { PastAttempt } from '../features/tasks/contract.js';
-import { countedAttempt } from '../features/tasks/rules/attempt-count.js';
-import type { ShownTask, WhyAction, WhyAnswer } from '../features/tasks/views/contract.js';
-import type { ThreadRecord } from '../features/threads/contract.js';
-import { blobText, MAX_SHOWN_BYTES } from '../features/values/rules.js';
-import type { WorkflowState } from '../features/workflows/contract.js';
-import type { listMessages } from '../operations/threads.js';
+import type { PastAttempt } from '../../features/tasks/contract.js';
+import { countedAttempt } from '../../features/tasks/rules/attempt-count.js';
+import type { ShownTask, WhyAction, WhyAnswer } from '../../features/tasks/views/contract.js';
+import type { ThreadRecord } from '../../features/threads/contract.js';
+import { blobText, MAX_SHOWN_BYTES } from '../../features/values/rules.js';
+import type { WorkflowState } from '../../features/workflows/contract.js';
+import type { listMessages } from '../../operations/threads.js';
 import {
   Action,
   Ago,
@@ -18,23 +18,23 @@ import {
   Mark,
   post,
   WithData,
-} from './components.js';
-import { duration, markOf, patternOf, titleOf } from './format.js';
-import { useLoad } from './load.js';
+} from '../components.js';
+import { duration, markOf, patternOf, titleOf } from '../format.js';
+import { useLoad } from '../load.js';
+import { at } from '../router.js';
+import type { Page, ResponseOf } from '../types.js';
+import { pathOf, useWorkflow } from '../workflow.js';
 import { Logs, Output } from './output.js';
-import { at } from './router.js';
-import type { Page, ResponseOf } from './types.js';
-import { pathOf, Steps, useWorkflow } from './workflow.js';
 
 const ENDED = ['completed', 'dead', 'cancelled'];
 
-interface TaskPanelProps {
-  readonly id: string;
-  /** Whether the workflow's steps are already shown beside the panel. */
-  readonly isBeside?: boolean;
+interface PanelProps {
+  readonly task: string;
+  /** The number of a step in the task's timeline. */
+  readonly step?: number | undefined;
 }
 
-export function TaskPanel({ id, isBeside = false }: TaskPanelProps) {
+export function Panel({ task: id }: PanelProps) {
   const path = `/api/v1/tasks/${encodeURIComponent(id)}`;
   const task = useLoad<ShownTask>(`${path}?max_bytes=${MAX_SHOWN_BYTES}`);
   const why = useLoad<WhyAnswer>(`${path}/why`);
@@ -81,7 +81,6 @@ export function TaskPanel({ id, isBeside = false }: TaskPanelProps) {
                   </>
                 )}
               </WithData>
-              {workflow !== undefined && !isBeside && <Steps workflow={workflow} reload={reload} />}
               <Facts task={found} isWorkflow={workflow !== undefined} />
               <Attempts attempts={found.attempts} />
               {found.error !== undefined && (
