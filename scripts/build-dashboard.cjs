@@ -1,31 +1,49 @@
-// Bundles the dashboard into one script, one style sheet and its fonts. `node scripts/build-dashboard.cjs` rebuilds
-// only the dashboard in dist/.
+// Bundles the dashboard: its script, a chunk for each `import()`, one style sheet and its fonts. The folder `export`
+// has the script and style sheet of exported files. `node scripts/build-dashboard.cjs` rebuilds only these in dist/.
 const { mkdirSync, rmSync, writeFileSync } = require('node:fs');
-const { basename, join } = require('node:path');
+const { basename, join, resolve } = require('node:path');
 const { buildSync } = require('esbuild');
 
 const root = join(__dirname, '..');
 const src = join(root, 'src/dashboard');
 
+const OPTIONS = {
+  bundle: true,
+  minify: true,
+  absWorkingDir: root,
+  target: 'es2023',
+  format: 'esm',
+  tsconfig: join(src, 'tsconfig.json'),
+  logLevel: 'warning',
+};
+
 /** File names contain a content hash, so browsers may cache them. */
 function buildDashboard(folder) {
   const { metafile } = buildSync({
+    ...OPTIONS,
     entryPoints: [join(src, 'main.tsx')],
     outdir: folder,
     entryNames: '[name]-[hash]',
+    chunkNames: '[name]-[hash]',
     assetNames: '[name]-[hash]',
-    bundle: true,
-    minify: true,
+    splitting: true,
     metafile: true,
-    absWorkingDir: root,
-    target: 'es2023',
-    format: 'esm',
     loader: { '.woff2': 'file' },
-    tsconfig: join(src, 'tsconfig.json'),
-    logLevel: 'warning',
   });
-  const files = Object.keys(metafile.outputs).map((file) => basename(file));
-  const named = (ending) => `/ui/files/${files.find((file) => file.endsWith(ending))}`;
+  const outputs = Object.entries(metafile.outputs);
+  const [script, { cssBundle, imports }] = outputs.find(([, output]) => output.entryPoint === 'src/dashboard/main.tsx');
+  // The style sheet of the entry point also contains the styles of all chunks.
+  for (const [file] of outputs) if (file.endsWith('.css') && file !== cssBundle) rmSync(resolve(root, file));
+  const url = (file) => `/ui/files/${basename(file)}`;
+  const preloads = imports
+    .filter(({ kind }) => kind === 'import-statement')
+    .map(({ path }) => `<link rel="modulepreload" href="${url(path)}">\n`);
+  buildSync({
+    ...OPTIONS,
+    entryPoints: { page: join(src, 'main.tsx') },
+    outdir: join(folder, 'export'),
+    loader: { '.woff2': 'empty' },
+  });
   writeFileSync(
     join(folder, 'index.html'),
     `<!doctype html>
@@ -34,8 +52,8 @@ function buildDashboard(folder) {
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Muster</title>
 <link rel="icon" href="data:,">
-<link rel="stylesheet" href="${named('.css')}">
-<script type="module" src="${named('.js')}"></script>
+<link rel="stylesheet" href="${url(cssBundle)}">
+${preloads.join('')}<script type="module" src="${url(script)}"></script>
 <noscript>This page needs JavaScript. The command 'muster status' shows the same in a terminal.</noscript>
 </html>
 `,

@@ -5,6 +5,8 @@ import { gzipSync } from 'node:zlib';
 import { RouteNotFound } from '../base/errors/http-errors.js';
 
 const FOLDERS = ['../dashboard', '../../dist/dashboard'].map((path) => join(__dirname, path));
+/** The folder with the parts of exported files. It is not served. */
+const EXPORT = 'export';
 const TYPES: Readonly<Record<string, string>> = {
   html: 'text/html; charset=utf-8',
   js: 'text/javascript; charset=utf-8',
@@ -27,11 +29,14 @@ export function dashboardFiles(): ReadonlyMap<string, DashboardFile> {
   return files;
 }
 
+const builtFolder = (): string | undefined => FOLDERS.find((each) => existsSync(join(each, 'index.html')));
+
 function read(): ReadonlyMap<string, DashboardFile> {
-  const folder = FOLDERS.find((each) => existsSync(join(each, 'index.html')));
+  const folder = builtFolder();
   if (folder === undefined) return new Map();
+  const names = readdirSync(folder).filter((name) => name !== EXPORT);
   return new Map(
-    readdirSync(folder).map((name) => {
+    names.map((name) => {
       const plain = readFileSync(join(folder, name));
       const ending = name.split('.').at(-1)!;
       return [name, { type: TYPES[ending]!, plain, gzip: ending === 'woff2' ? undefined : gzipSync(plain) }];
@@ -39,9 +44,9 @@ function read(): ReadonlyMap<string, DashboardFile> {
   );
 }
 
-/** The content of the script or style sheet. Throws ROUTE_NOT_FOUND if the dashboard was not built. */
-export function dashboardFile(ending: 'js' | 'css'): string {
-  const found = [...dashboardFiles()].find(([name]) => name.endsWith(`.${ending}`));
-  if (found === undefined) throw RouteNotFound('"/ui"');
-  return found[1].plain.toString();
+/** The script or style sheet of exported files. Throws ROUTE_NOT_FOUND if the dashboard was not built. */
+export function exportedPart(ending: 'js' | 'css'): string {
+  const folder = builtFolder();
+  if (folder === undefined) throw RouteNotFound('"/ui"');
+  return readFileSync(join(folder, EXPORT, `page.${ending}`), 'utf8');
 }

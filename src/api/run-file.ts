@@ -13,7 +13,7 @@ import { operations as runOperations } from '../operations/runs.js';
 import { operations as taskOperations } from '../operations/tasks.js';
 import { operations as threadOperations } from '../operations/threads.js';
 import { operations as workflowOperations } from '../operations/workflows.js';
-import { dashboardFile } from './dashboard-files.js';
+import { exportedPart } from './dashboard-files.js';
 
 /** The dashboard's page size. It shows larger runs grouped by capability. */
 const ROWS_PER_PAGE = 300;
@@ -127,14 +127,14 @@ interface Saved {
 function html(saved: Saved): string {
   // A tag in user content must not close the script element.
   const data = JSON.stringify(saved).replaceAll('<', '\\u003c');
-  const script = dashboardFile('js').replaceAll('</script', '<\\/script');
+  const script = exportedPart('js').replaceAll('</script', '<\\/script');
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="content-security-policy" content="default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:">
 <title>${saved.run} · Muster</title>
-<style>${dashboardFile('css').replace(/@font-face ?{[^}]*}/g, '')}</style>
+<style>${exportedPart('css').replace(/@font-face ?{[^}]*}/g, '')}</style>
 <script type="application/json" id="saved">${data}</script>
 <body></body>
 <script type="module">${script}</script>

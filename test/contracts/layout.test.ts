@@ -60,6 +60,7 @@ const FEATURES = [
   'triggers',
   'autonomy',
   'overview',
+  'executions',
   'partitions',
   'composition',
 ];
