@@ -20,6 +20,7 @@ export function Run() {
   const id = address.value.path[1] ?? '';
   const [run = '', key] = id.split(/\.(.*)/s);
   const capability = address.value.query.get('capability') ?? undefined;
+  const step = Number(address.value.query.get('step')) || undefined;
   const path = `/api/v1/runs/${encodeURIComponent(run)}`;
   const record = useLoad<RunRecord>(path);
   const isLarge = (record.data?.total ?? 0) > MAX_ROWS;
@@ -75,7 +76,7 @@ export function Run() {
                 <WithData of={rows}>{(waterfall) => <Rows waterfall={waterfall} run={run} chosen={chosen} />}</WithData>
               )}
             </div>
-            {chosen !== undefined && <Panel key={chosen} task={chosen} />}
+            {chosen !== undefined && <Panel key={`${chosen} ${step}`} task={chosen} step={step} />}
           </div>
         </>
       )}
