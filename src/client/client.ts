@@ -459,7 +459,7 @@ export class Client {
    * false if the task was not waiting for it.
    */
   async approve(task: TaskHandle | string, options: ApproveOptions = {}): Promise<boolean> {
-    checkOptions('approve', options, { key: true, note: true, by: true, data: true, question: true });
+    checkOptions('approve', options, { key: true, note: true, by: true, data: true, question: true, risk: true });
     const { taskCommands: manager, ports } = this.#instance;
     const id = String(task);
     const approve = (): Promise<boolean> => manager.approve(id, { by: this.identity, ...options });

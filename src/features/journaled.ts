@@ -14,6 +14,8 @@ export interface Change extends Omit<JournalAction, 'actor'> {
   readonly state?: (ports: Ports) => Promise<Settings | undefined>;
   /** Additional details for the entry. */
   readonly details?: Details | undefined;
+  /** Tells from the action's result whether it did anything. If not, the entry has the detail `no_effect`. */
+  readonly hadEffect?: (done: unknown) => boolean;
 }
 
 /**
@@ -22,7 +24,7 @@ export interface Change extends Omit<JournalAction, 'actor'> {
  */
 export async function journaled<T>(
   { ports }: Instance,
-  { state, details, ...act }: Change & Pick<JournalAction, 'actor'>,
+  { state, details, hadEffect, ...act }: Change & Pick<JournalAction, 'actor'>,
   work: () => Promise<T>,
   detailsOf?: (done: T) => Details,
 ): Promise<T> {
@@ -33,6 +35,7 @@ export async function journaled<T>(
     return UNKNOWN;
   });
   return recorded(ports.journal, act, work, async (done) => {
+    if (hadEffect?.(done) === false) return { ...details, no_effect: true };
     const changed = detailsOf?.(done) ?? changeOf(before, await read().catch((): Seen => UNKNOWN));
     return details === undefined ? changed : { ...details, ...changed };
   });

@@ -31,6 +31,8 @@ export const FEATURES: readonly Feature[] = [
       require('./streams.js'),
       require('./logs.js'),
       require('./artifacts.js'),
+      require('./details.js'),
+      require('./approvals.js'),
     ],
   },
   {

@@ -264,10 +264,11 @@ const approveAction = operation({
   role: 'operator',
   summary: 'Approve a proposed action',
   params: ofAction,
+  input: z.strictObject({ note: contract.reason.optional().meta({ description: 'A comment for the journal.' }) }),
   output: action,
   answer: 'The action.',
   errors: ['SESSION_NOT_FOUND', 'ACTION_NOT_FOUND', 'ACTION_DECIDED'],
-  changes: (given) => decided('approve', given),
+  changes: (given) => decided('approve', given, given.note),
   run: ({ client }, { session_id: id, action_id: number }) => client.sessions.at(id).approve(number),
 });
 

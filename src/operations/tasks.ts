@@ -7,6 +7,7 @@ import { json } from '../base/json/value.js';
 import { name, runId, taskId } from '../base/names.js';
 import { fromCursor, many, pageQuery, toCursor } from '../base/paging.js';
 import { PRIORITIES } from '../base/priority.js';
+import { redactText } from '../base/telemetry/redact.js';
 import { timestamp } from '../base/time/timestamp.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Client } from '../client/client.js';
@@ -15,7 +16,7 @@ import type { Change } from '../features/journaled.js';
 import { logsOfFailure } from '../features/output/logs/read.js';
 import { countContinuing } from '../features/tasks/cancellation/members.js';
 import { submitTask } from '../features/tasks/client.js';
-import { parentTask, singleTaskSpec, type TaskState, task, taskState } from '../features/tasks/contract.js';
+import { parentTask, risk, singleTaskSpec, type TaskState, task, taskState } from '../features/tasks/contract.js';
 import { TaskNotFound } from '../features/tasks/errors.js';
 import { readLabels } from '../features/tasks/labels.js';
 import { ownersOfParent } from '../features/tasks/parent.js';
@@ -122,16 +123,26 @@ const label = many(z.string().min(1).max(321)).meta({
 /** An entry of the list of approvals. */
 const approvalEntry = z.string().regex(/^\d{13} [\w.-]{1,128}$/);
 
-/** `key` identifies the handler's approval. */
-const changed = (action: string, id: string, reason?: string, key?: string): Change => ({
+const changed = (action: string, id: string): Change => ({
   action,
   object: id,
-  ...(reason === undefined ? {} : { reason }),
-  ...(key === undefined ? {} : { details: { key } }),
   async state({ tasks }) {
     const found = await tasks.find(id);
     return found && { status: found.status };
   },
+});
+
+/** `outcome`: the field of the response that tells whether the task was waiting for this approval. */
+const decided = (
+  action: string,
+  outcome: 'approved' | 'refused',
+  { task_id: id, key, question }: { task_id: string; key?: string | undefined; question?: string | undefined },
+  reason: string | undefined,
+): Change => ({
+  ...changed(action, id),
+  ...(reason !== undefined && { reason }),
+  ...((key ?? question) !== undefined && { details: { key, question: question && redactText(question) } }),
+  hadEffect: (done) => Object(done)[outcome],
 });
 
 const sendTask = operation({
@@ -217,7 +228,7 @@ const getReadyTasks = storeQuery({
   run: async (stores, { limit, label }) => ({ items: await readyForWork({ ports: stores }, limit, readLabels(label)) }),
 });
 
-const showTask = storeQuery({
+export const showTask = storeQuery({
   id: 'showTask',
   path: 'GET /api/v1/tasks/{task_id}',
   command: 'task show',
@@ -243,7 +254,7 @@ const showTask = storeQuery({
   },
 });
 
-const whyTask = storeQuery({
+export const whyTask = storeQuery({
   id: 'whyTask',
   path: 'GET /api/v1/tasks/{task_id}/why',
   command: 'task why',
@@ -333,11 +344,12 @@ export const approveTask = operation({
     }),
     data: json.optional().meta({ description: 'Data for a handler that waits with `decision()` and a schema.' }),
     question: shownQuestion,
+    risk: risk.optional().meta({ description: 'Likewise, the risk that the approver saw.' }),
   }),
   output: approved,
   answer: 'Whether the task was approved, and its state.',
   errors: ['TASK_NOT_FOUND'],
-  changes: ({ task_id: id, note, key }) => changed('task.approve', id, note, key),
+  changes: (given) => decided('task.approve', 'approved', given, given.note),
   async run({ client, actor: by }, { task_id: id, ...how }) {
     return { id, approved: await client.approve(id, { ...how, by }), status: await statusOf(client, id) };
   },
@@ -360,7 +372,7 @@ export const refuseTask = operation({
   output: refused,
   answer: 'Whether the approval was refused, and the state of the task.',
   errors: ['TASK_NOT_FOUND'],
-  changes: ({ task_id: id, reason, key }) => changed('task.refuse', id, reason, key),
+  changes: (given) => decided('task.refuse', 'refused', given, given.reason),
   async run({ client, actor: by }, { task_id: id, ...how }) {
     return { id, refused: await client.refuse(id, { ...how, by }), status: await statusOf(client, id) };
   },

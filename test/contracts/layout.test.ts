@@ -60,7 +60,9 @@ const FEATURES = [
   'triggers',
   'autonomy',
   'overview',
+  'approvals',
   'executions',
+  'details',
   'partitions',
   'composition',
 ];

@@ -209,6 +209,11 @@ export const settings = z.object({
     )
     .default(1)
     .meta({ description: 'Fraction of traces to record.' }),
+  MUSTER_TRACE_URL: z
+    .string()
+    .regex(/^https?:\/\/\S*\{trace_id\}\S*$/, 'it must be an http or https URL that contains {trace_id}')
+    .optional()
+    .meta({ description: "The dashboard's link to a trace, such as `http://localhost:16686/trace/{trace_id}`." }),
   OTEL_EXPORTER_OTLP_ENDPOINT: z.string().optional().meta({ description: 'OpenTelemetry collector.' }),
   OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: z
     .string()

@@ -186,6 +186,8 @@ export interface ApproveOptions {
   readonly data?: unknown;
   /** The question that the approver saw. If the handler's question has changed since, nothing is approved. */
   readonly question?: string;
+  /** Likewise, the risk that the approver saw. */
+  readonly risk?: number;
   /** The approver. Default: the name of this client. */
   readonly by?: string;
 }

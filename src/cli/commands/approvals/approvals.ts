@@ -1,5 +1,9 @@
-// `muster approvals`: lists tasks that are awaiting approval.
+// `muster approvals`: lists the tasks and session actions that are awaiting approval, or past decisions.
 
+import type { PastDecision } from '../../../features/approvals/contract.js';
+import { readDecisions } from '../../../features/approvals/decisions.js';
+import { actionText } from '../../../features/approvals/rules.js';
+import { type PendingAction, pendingActions } from '../../../features/sessions/pending.js';
 import { labelsText } from '../../../features/tasks/labels.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { shorten } from '../../../features/tasks/rules/why-snapshot.js';
@@ -8,6 +12,7 @@ import type { WaitingApproval } from '../../../features/tasks/views/contract.js'
 import { readCount } from '../../input/option-values.js';
 import { namedTable } from '../../output/named-table.js';
 import type { Output } from '../../output/output.js';
+import { table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
@@ -16,29 +21,86 @@ const MAX_LIMIT = 1000;
 
 export async function approvals(output: Output, _words: readonly unknown[], options: Options): Promise<number> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', MAX_LIMIT);
-  return withStores(async ({ tasks, now }) => {
-    const [{ items, next }, nowMs] = await Promise.all([listApprovals(tasks, limit), now()]);
+  if (options.history === true) return history(output, limit);
+  return withStores(async ({ tasks, sessions, now }) => {
+    const [{ items, next }, actions, nowMs] = await Promise.all([
+      listApprovals(tasks, limit),
+      pendingActions(sessions),
+      now(),
+    ]);
     // A full page has `next` even if it is the last one.
-    const hasMore = next !== undefined && (await listApprovals(tasks, 1, next)).items.length > 0;
-    output.redactedResult({ items }, ({ items }) =>
-      items.length === 0
-        ? 'No tasks are awaiting approval.'
-        : namedTable(
-            ['task', 'capability', 'waits', 'approval', 'labels'],
-            items.map((item) => [
-              item.task,
-              item.capability,
-              formatDuration(nowMs - Date.parse(item.since)),
-              (item.approvals.length === 0 ? [''] : item.approvals).map((key) => approvalText(key, item)).join(', '),
-              labelsText(item.labels),
-            ]),
-            items.map(({ path }) => path),
-          ),
-    );
-    if (hasMore && !output.json)
-      output.note(`There are more${limit < MAX_LIMIT ? `: --limit ${Math.min(MAX_LIMIT, limit * 2)}` : ''}`);
+    const hasMore =
+      actions.length > limit || (next !== undefined && (await listApprovals(tasks, 1, next)).items.length > 0);
+    output.redactedResult({ items, ...(actions.length > 0 && { actions: actions.slice(0, limit) }) }, (found) => {
+      const tables = [taskLines(found.items, nowMs), actionLines(found.actions ?? [], nowMs)];
+      const lines = tables.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines]));
+      return lines.length === 0 ? 'No tasks are awaiting approval.' : lines.slice(1);
+    });
+    if (hasMore) noteMore(output, limit);
     return EXITS.ok.code;
   });
+}
+
+function history(output: Output, limit: number): Promise<number> {
+  return withStores(async (stores) => {
+    const items: PastDecision[] = [];
+    let next: string | undefined;
+    do {
+      const page = await readDecisions(stores, limit - items.length, next);
+      items.push(...page.items);
+      next = page.next;
+    } while (next !== undefined && items.length < limit);
+    output.redactedResult({ items }, ({ items }) =>
+      items.length === 0
+        ? 'The journal has no decisions.'
+        : table(
+            ['at', 'decision', 'by', 'of', 'question', 'comment'],
+            items.map(({ at, outcome, by, name, key = '', question = key, comment = '' }) => [
+              at,
+              outcome,
+              by,
+              name,
+              shorten(question),
+              shorten(comment),
+            ]),
+          ),
+    );
+    if (next !== undefined) noteMore(output, limit);
+    return EXITS.ok.code;
+  });
+}
+
+function noteMore(output: Output, limit: number): void {
+  if (!output.json)
+    output.note(`There are more${limit < MAX_LIMIT ? `: --limit ${Math.min(MAX_LIMIT, limit * 2)}` : ''}`);
+}
+
+function taskLines(items: readonly WaitingApproval[], nowMs: number): string[] {
+  if (items.length === 0) return [];
+  return namedTable(
+    ['task', 'capability', 'waits', 'approval', 'labels'],
+    items.map((item) => [
+      item.task,
+      item.capability,
+      formatDuration(nowMs - Date.parse(item.since)),
+      (item.approvals.length === 0 ? [''] : item.approvals).map((key) => approvalText(key, item)).join(', '),
+      labelsText(item.labels),
+    ]),
+    items.map(({ path }) => path),
+  );
+}
+
+function actionLines(actions: readonly PendingAction[], nowMs: number): string[] {
+  if (actions.length === 0) return [];
+  return table(
+    ['session', 'action', 'waits', 'approval'],
+    actions.map(({ session, action }) => [
+      session,
+      action.id,
+      formatDuration(nowMs - Date.parse(action.at)),
+      shorten(actionText(action)),
+    ]),
+  );
 }
 
 /** Such as 'ship (risk 0.4): Ship 3 files?'. An empty `key` is the approval required before the task runs. */

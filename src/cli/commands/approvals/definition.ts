@@ -6,7 +6,8 @@ export function registerApprovals(program: Command): void {
   withAction(
     program
       .command('approvals')
-      .description('list tasks awaiting approval, longest wait first')
+      .description('list tasks and session actions awaiting approval, longest wait first')
+      .option('--history', 'list past decisions instead, newest first')
       .option('-n, --limit <count>', 'maximum number to list (default: 50)'),
     async () => (await import('./approvals.js')).approvals,
   );

@@ -7,6 +7,7 @@ import { readPaths } from '../../../features/tasks/tree-view/paths.js';
 import { blobText } from '../../../features/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../../../features/workflows/contract.js';
 import { decisionText } from '../../../features/workflows/decision-text.js';
+import { aiStepText } from '../../../features/workflows/model-steps.js';
 import { startable } from '../../../features/workflows/rules.js';
 import { checked, perform } from '../../../operations/operation.js';
 import {
@@ -228,12 +229,12 @@ function stepLines(steps: readonly WorkflowStep[]): string[] {
   );
 }
 
-function resultOf({ kind, output, output_blob, error, state, decision }: WorkflowStep): string | undefined {
+function resultOf({ kind, name, output, output_blob, error, state, decision }: WorkflowStep): string | undefined {
   if (error !== undefined) return `failed: ${abbreviateDigests(error.message)}`;
   if (decision !== undefined) return decisionText(decision);
   if (output_blob !== undefined) return blobText(output_blob);
   if (kind === 'repeat') return 'runs again in the next attempt';
-  return kind === 'undo' ? 'undone' : JSON.stringify(output ?? state);
+  return kind === 'undo' ? 'undone' : (aiStepText(name, output) ?? JSON.stringify(output ?? state));
 }
 
 const shorten = (result = ''): string =>

@@ -1,0 +1,66 @@
+// The history of decisions: the journal's entries about approvals, with the names of their tasks and sessions.
+import type { JournalEntry } from '../journal/store.js';
+import type { Stores } from '../stores.js';
+import { APPROVAL } from '../tasks/rules/reserved-keys.js';
+import { ownName } from '../tasks/tree-view/names.js';
+import { readPaths } from '../tasks/tree-view/paths.js';
+import type { PastDecision } from './contract.js';
+import { actionText } from './rules.js';
+
+const OUTCOMES: Readonly<Record<string, PastDecision['outcome']>> = {
+  'task.approve': 'approved',
+  'task.refuse': 'refused',
+  'session.approve': 'approved',
+  'session.reject': 'refused',
+};
+const PAGE = 1000;
+/** One call reads at most this many journal entries. */
+const MAX_READ = 10 * PAGE;
+
+const isDecision = ({ action, outcome, details }: JournalEntry): boolean =>
+  Object.hasOwn(OUTCOMES, action) && outcome === 'done' && details?.no_effect !== true;
+
+/** Newest first. `before` and `next` are ids of journal entries. A page with `next` may be short or empty. */
+export async function readDecisions(
+  stores: Pick<Stores, 'journal' | 'tasks' | 'sessions'>,
+  limit: number,
+  before?: string,
+): Promise<{ readonly items: PastDecision[]; readonly next?: string }> {
+  const found: JournalEntry[] = [];
+  let next = before;
+  for (let read = 0; read < MAX_READ && found.length <= limit; read += PAGE) {
+    const page = await stores.journal.read({ limit: PAGE, before: next });
+    found.push(...page.filter(isDecision).reverse());
+    next = page.length < PAGE ? undefined : page[0]!.id;
+    if (next === undefined) break;
+  }
+  const entries = found.slice(0, limit);
+  if (found.length > limit) next = entries.at(-1)!.id;
+  const ids = [...new Set(entries.flatMap(({ action, object }) => (action.startsWith('task.') ? object : [])))];
+  const [tasks, paths] = await Promise.all([stores.tasks.findTreeTasks(ids), readPaths(stores.tasks, ids)]);
+  const names = new Map(tasks.map((task) => [task.id, paths.get(task.id) ?? ownName(task)]));
+  const items = entries.map(async (entry): Promise<PastDecision> => {
+    const { id, at, actor: by, action, object, reason } = entry;
+    const subject = action.startsWith('task.') ? ofTask(entry, names) : await ofAction(stores, object);
+    return { id, at, outcome: OUTCOMES[action]!, by, ...subject, ...(reason !== undefined && { comment: reason }) };
+  });
+  return { items: await Promise.all(items), ...(next && { next }) };
+}
+
+function ofTask({ object: task, details: { key, question } = {} }: JournalEntry, names: ReadonlyMap<string, string>) {
+  return {
+    name: names.get(task) ?? task,
+    task,
+    ...(typeof key === 'string' && key !== APPROVAL && { key }),
+    ...(typeof question === 'string' && { question }),
+  };
+}
+
+async function ofAction({ sessions }: Pick<Stores, 'sessions'>, object: string) {
+  const [session = '', key = ''] = object.split('/');
+  const [stored, [action] = []] = await Promise.all([
+    sessions.find(session),
+    sessions.actions(session, { after: Number(key) - 1, limit: 1 }),
+  ]);
+  return { name: stored?.topic ?? session, session, key, ...(action && { question: actionText(action) }) };
+}

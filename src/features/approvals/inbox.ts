@@ -1,0 +1,61 @@
+// Lists everything that waits for a person: tasks with open approvals, and proposed actions of sessions.
+//
+// Invariant: the pages together hold each waiting item exactly once, ordered by its position '<since> <id>'.
+import { splitTaskId } from '../../base/names.js';
+import { chronologicalKey } from '../../base/paging.js';
+import { isoTime } from '../../base/time/clock.js';
+import { pendingActions } from '../sessions/pending.js';
+import type { StoreReader } from '../stores.js';
+import type { WaitingForApproval } from '../tasks/store-types.js';
+import { joinPath } from '../tasks/tree-view/names.js';
+import { withPaths } from '../tasks/tree-view/paths.js';
+import type { Inbox, InboxItem } from './contract.js';
+import { handlerQuestions, startQuestion } from './questions.js';
+
+type Stores = Pick<StoreReader, 'tasks' | 'sessions' | 'overviews' | 'now'>;
+
+const positionOf = ({ id, since }: InboxItem): string => chronologicalKey({ id, openedAt: Date.parse(since) });
+
+/** `after` and `next` are positions. */
+export async function readInbox(stores: Stores, limit: number, after?: string): Promise<Inbox> {
+  const [page, actions, counted, now] = await Promise.all([
+    stores.tasks.approvals(limit, after),
+    actionItems(stores),
+    stores.overviews.countApprovals(),
+    stores.now(),
+  ]);
+  const named = await withPaths(stores.tasks, page.tasks, ({ id }) => id);
+  const tasks = await Promise.all(named.map((task) => taskItem(stores, task, now)));
+  // Unread tasks may precede an action that lies beyond the end of the page of tasks.
+  const isInPage = (position: string): boolean => position > (after ?? '') && position <= (page.next ?? position);
+  const all = [...tasks.flat(), ...actions.filter((item) => isInPage(positionOf(item)))];
+  all.sort((a, b) => (positionOf(a) < positionOf(b) ? -1 : 1));
+  const items = all.slice(0, limit);
+  const next = all.length > limit ? positionOf(items.at(-1)!) : page.next;
+  const hasAllTasks = after === undefined && page.next === undefined;
+  return { items, total: (hasAllTasks ? tasks.flat().length : counted) + actions.length, ...(next && { next }) };
+}
+
+/** Empty if the task's questions were answered since it was listed. */
+async function taskItem(
+  { tasks }: Stores,
+  { id, capability, since, labels, approvals, risks, path }: WaitingForApproval & { readonly path?: string },
+  now: number,
+): Promise<InboxItem[]> {
+  const questions =
+    approvals.length === 0 ? [startQuestion(risks?.[''])] : await handlerQuestions(tasks, id, approvals, now);
+  if (questions.length === 0) return [];
+  const name = path ?? joinPath([...new Set([capability, splitTaskId(id).key || capability])]);
+  return [{ type: 'task', id, name, since: isoTime(since), labels: { ...labels }, questions }];
+}
+
+async function actionItems({ sessions }: Stores): Promise<InboxItem[]> {
+  return (await pendingActions(sessions)).map(({ session, topic, action }) => ({
+    type: 'action',
+    id: `${session}/${action.id}`,
+    name: topic,
+    since: action.at,
+    session,
+    action,
+  }));
+}

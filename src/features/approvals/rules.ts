@@ -1,0 +1,11 @@
+// Classifies and words the requests of the inbox. Pure functions, which the dashboard also uses.
+import type { Action } from '../sessions/contract.js';
+import type { ApprovalQuestion } from './contract.js';
+
+/** The kind of an approval that a handler requested under this key. */
+export function kindOfKey(key: string): ApprovalQuestion['kind'] {
+  if (/^#budget-\d+$/.test(key)) return 'budget';
+  return /^approve .*\/\d+$/.test(key) ? 'tool' : 'question';
+}
+
+export const actionText = ({ by, type, target }: Action): string => `${by} proposes to ${type} ${target}`;

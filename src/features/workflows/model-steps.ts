@@ -1,0 +1,79 @@
+// Reads what the steps of `muster/ai` record: their names and their results. Pure functions.
+//
+//   'model 2'   'model 2.3'                   the first and the third call of conversation 2
+//   'tool search 2.3/1'   'approve …'         the first tool call of that answer, and its approval
+import type { Amounts } from '../budgets/contract.js';
+import type { CallOutcome, ChoiceReason } from '../models/contract.js';
+
+export interface Round {
+  readonly conversation: string;
+  readonly round: number;
+}
+
+export interface AiStep extends Round {
+  readonly kind: 'model' | 'tool' | 'approve';
+  /** For a tool call: its place in the answer, from 1. */
+  readonly call?: number;
+}
+
+const MODEL = /^model (.*?\d+)(?:\.(\d+))?$/;
+/** A plain handler records a subtask with the prefix '#task:'. */
+const TOOL = /^(?:#task:)?(tool|approve) \S+ (.*?\d+)(?:\.(\d+))?\/(\d+)$/;
+
+export function parseAiStep(name: string): AiStep | undefined {
+  const model = MODEL.exec(name);
+  if (model !== null) return { kind: 'model', conversation: model[1]!, round: Number(model[2] ?? 1) };
+  const [, kind, conversation, round = 1, call] = TOOL.exec(name) ?? [];
+  if (conversation === undefined) return undefined;
+  return { kind: kind as AiStep['kind'], conversation, round: Number(round), call: Number(call) };
+}
+
+/** The fields of a model step's result that people read. */
+export interface ModelResult {
+  readonly provider: string;
+  readonly model: string;
+  readonly reason: ChoiceReason;
+  readonly messages: readonly { readonly role: string; readonly text: string }[];
+  readonly answer: {
+    readonly content: readonly {
+      type: string;
+      text?: string;
+      toolName?: string;
+      input?: unknown;
+      providerExecuted?: boolean;
+    }[];
+  };
+  readonly tokens: { readonly input: number; readonly output: number; readonly cacheRead?: number };
+  readonly cost: Amounts;
+  readonly saved?: Amounts;
+  readonly tries?: readonly { readonly model: string; readonly outcome: CallOutcome }[];
+}
+
+/** Checks the shape too, because a user's own step may have such a name. */
+export function modelResultOf(name: string | undefined, output: unknown): ModelResult | undefined {
+  const { model, messages, answer, tokens, prompt } = Object(output);
+  const isRecord = Array.isArray(messages) && Array.isArray(answer?.content) && typeof prompt?.all === 'string';
+  return MODEL.test(name ?? '') && isRecord && typeof model === 'string' && tokens
+    ? (output as ModelResult)
+    : undefined;
+}
+
+export function toolResultOf(
+  name: string | undefined,
+  output: unknown,
+): { input: unknown; output: unknown } | undefined {
+  return TOOL.test(name ?? '') && typeof Object(output).tool === 'string' ? Object(output) : undefined;
+}
+
+/** A model or tool step in one line, such as 'gpt-5, 120 tokens: calls search'. undefined for other steps. */
+export function aiStepText(name: string | undefined, output: unknown): string | undefined {
+  const tool = toolResultOf(name, output);
+  if (tool !== undefined) return `${JSON.stringify(tool.input)} -> ${JSON.stringify(tool.output ?? null)}`;
+  const call = modelResultOf(name, output);
+  if (call === undefined) return undefined;
+  const { model, tokens, saved, answer } = call;
+  const tools = answer.content.flatMap(({ type, toolName }) => (type === 'tool-call' ? [toolName] : []));
+  const text = answer.content.flatMap(({ type, text }) => (type === 'text' ? [text] : [])).join(' ');
+  const usage = saved === undefined ? `${tokens.input + tokens.output} tokens` : 'cached';
+  return `${model}, ${usage}: ${tools.length > 0 ? `calls ${tools.join(', ')}` : JSON.stringify(text)}`;
+}
