@@ -3,7 +3,6 @@
 import { RUN_PATTERN } from '../features/patterns/run.js';
 import type { Task, TaskState } from '../features/tasks/contract.js';
 import { RESUMED, undoneBy } from '../features/tasks/rules/of-workflow.js';
-import type { WaterfallRow } from '../features/tasks/views/contract.js';
 
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;
@@ -79,14 +78,6 @@ export function patternOf({
 }: Pick<Task, 'capability' | 'parameters'>): PatternTask | undefined {
   const given = parameters as Partial<PatternTask> | null | undefined;
   return capability === RUN_PATTERN && typeof given?.pattern?.pattern === 'string' ? (given as PatternTask) : undefined;
-}
-
-/** Whether a task compensates the steps of a workflow, which is then its only dependency. */
-export function isUndo({ label, after: [workflow, ...others] }: Pick<WaterfallRow, 'label' | 'after'>): boolean {
-  const [, of] = /^(?:(.+)-)?undo-\d+$/.exec(label) ?? [];
-  return (
-    workflow !== undefined && others.length === 0 && /undo-\d+$/.test(label) && workflow.slice(0, 50) === (of ?? '')
-  );
 }
 
 export type Mark = 'done' | 'dead' | 'run' | 'wait' | 'hold' | 'ask' | 'off' | 'alert';

@@ -3,6 +3,7 @@ import { type ComponentType, render } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { CallerInfo } from '../features/access/contract.js';
 import { caller, get, key, signIn, signInReason, signOut } from './api.js';
+import { ExecutionScreen } from './execution/screen.js';
 import { Failures } from './failures.js';
 import { Fleet } from './fleet.js';
 import { KEYS, listenToKeys } from './keys.js';
@@ -20,7 +21,6 @@ import { Now } from './now.js';
 import './base.css';
 import { formatTime, Question } from './components.js';
 import { address, at, followLinks, go } from './router.js';
-import { Run } from './run.js';
 import { saved } from './saved.js';
 import { Sessions, VoteScreen } from './sessions.js';
 import { Submit } from './submit.js';
@@ -54,7 +54,7 @@ const SCREENS: Readonly<Record<string, Screen>> = {
   fleet: { title: 'Fleet', show: Fleet, subscription: { pattern: FLEET } },
   sessions: { title: 'Sessions', show: Sessions, subscription: { pattern: GROUP } },
   votes: { title: 'Vote', show: VoteScreen, subscription: { pattern: ['vote.*'] }, under: 'sessions', list: Sessions },
-  runs: { title: 'Run', show: Run, subscription: { pattern: WORK }, under: 'work', list: Work },
+  runs: { title: 'Execution', show: ExecutionScreen, subscription: { pattern: WORK }, under: 'work', list: Work },
   submit: { title: 'New task', show: Submit, subscription: { pattern: ['agent.*'] }, under: 'work' },
 };
 const NAV_ITEMS = Object.entries(SCREENS).filter(([, { under }]) => under === undefined);

@@ -1,74 +1,9 @@
-// Dashboard logic: a run's time axis and critical path, forms from schemas, and time formatting.
-import fc from 'fast-check';
-import { criticalPath, inOrder, lastDependencies } from '../../src/dashboard/critical-path.js';
-import { ago, duration, isUndo, markOf, pretty } from '../../src/dashboard/format.js';
+// Dashboard logic: forms from schemas, and time formatting.
+import { ago, duration, markOf, pretty } from '../../src/dashboard/format.js';
 import { rootFieldsOf } from '../../src/dashboard/root-fields.js';
-import { scaleOf } from '../../src/dashboard/scale.js';
 import { fieldsOf, inputOf, programs, runPrograms } from '../../src/dashboard/schema-form.js';
 import { runAgain, stepsInProgress, timelineOf } from '../../src/dashboard/timeline.js';
 import type { WorkflowStep } from '../../src/features/workflows/contract.js';
-
-describe('the time axis', () => {
-  it('is linear while tasks run', () => {
-    const { at, idle } = scaleOf([{ from: 0, to: 100 }], 100);
-    expect([0, 25, 100].map(at)).toEqual([0, 0.25, 1]);
-    expect(idle).toEqual([]);
-  });
-
-  it('compresses an idle night to an eighth of the width', () => {
-    const { at, idle } = scaleOf(
-      [
-        { from: 0, to: 1000 },
-        { from: 60_000_000, to: 60_001_000 },
-      ],
-      60_001_000,
-    );
-    expect(idle).toEqual([{ from: 1000, to: 60_000_000 }]);
-    expect(at(60_000_000) - at(1000)).toBeCloseTo(1 / 8);
-    expect(at(1000)).toBeCloseTo(7 / 16);
-  });
-
-  it('is monotonic, and ends at the right edge', () => {
-    const stretch = fc.tuple(fc.nat(100_000), fc.nat(10_000)).map(([from, ms]) => ({ from, to: from + ms }));
-    fc.assert(
-      fc.property(
-        fc.array(stretch, { maxLength: 30 }),
-        fc.array(fc.nat(120_000), { maxLength: 20 }),
-        (busy, moments) => {
-          const { at } = scaleOf(busy, 110_000);
-          const places = moments.sort((a, b) => a - b).map(at);
-          expect(places.every((x, i) => x >= (places[i - 1] ?? 0) - 1e-9 && x <= 1)).toBe(true);
-          expect(at(110_000)).toBeCloseTo(1);
-        },
-      ),
-      { seed: 7, numRuns: 200 },
-    );
-  });
-});
-
-describe('the critical path', () => {
-  const row = (label: string, fromMs: number, toMs: number, after: string[] = []) => ({
-    label,
-    after,
-    segments: toMs === 0 ? [] : [{ kind: 'running' as const, fromMs, toMs }],
-  });
-  const rows = [
-    row('d', 0, 0, ['c']),
-    row('c', 0, 0, ['b']),
-    row('a', 0, 10),
-    row('slow', 0, 30),
-    row('b', 30, 50, ['a', 'slow']),
-  ];
-
-  it('follows the dependency that ended last', () => {
-    expect(Object.fromEntries(lastDependencies(rows))).toEqual({ b: 'slow', c: 'b' });
-    expect(criticalPath(rows)).toEqual(['slow', 'b']);
-  });
-
-  it('lists tasks that have not run after their dependencies', () => {
-    expect(inOrder(rows).map(({ label }) => label)).toEqual(['a', 'slow', 'b', 'c', 'd']);
-  });
-});
 
 describe('a form from a schema', () => {
   const fields = fieldsOf({
@@ -165,16 +100,6 @@ describe('the timeline of a workflow', () => {
     const all = entries({ name: 'a' }, { name: 'b' }, { kind: 'restore', name: 'a', to: 1 }, { name: 'b' });
     expect(fates(all)).toEqual(['a undefined', 'b restored', 'a undefined', 'b undefined']);
     expect(runAgain(all, 1)).toEqual(['b']);
-  });
-
-  it("recognizes a workflow's compensation task", () => {
-    const rows = [
-      { label: 'undo-1', after: [''] },
-      { label: 'ship-undo-2', after: ['ship'] },
-      { label: 'undo-1', after: ['ship'] },
-      { label: 'undo-1', after: [] },
-    ];
-    expect(rows.map(isUndo)).toEqual([true, true, false, false]);
   });
 });
 

@@ -1,0 +1,77 @@
+// The bars of a row, in positions of the viewport. Pure functions.
+import type { Segment } from '../../features/executions/contract.js';
+import { type Fold, isFold } from './folds.js';
+import { union } from './scale.js';
+import { hasEnded, segmentText, statusOf } from './status.js';
+import type { Item } from './tree.js';
+import type { Viewport } from './viewport.js';
+
+interface Span {
+  readonly from: number;
+  readonly to: number;
+  /** CSS classes. */
+  readonly style: string;
+  readonly segment?: Segment;
+}
+
+export interface Bar {
+  readonly left: number;
+  readonly right: number;
+  readonly style: string;
+  readonly title: string | undefined;
+}
+
+function spansOf({ node }: Item): Span[] {
+  const [mark] = statusOf(node);
+  const last = node.segments.at(-1);
+  return node.segments.flatMap((segment) => {
+    const { kind, from, to, reason, failed } = segment;
+    // The wait for dependencies is the time of other rows.
+    if (reason === 'dependencies') return [];
+    const isCurrent = segment === last && !hasEnded(node);
+    const outcome = failed
+      ? 'dead'
+      : isCurrent
+        ? 'run'
+        : mark === 'off' || (mark === 'dead' && segment === last)
+          ? mark
+          : 'done';
+    const detail = kind === 'running' ? outcome : reason === 'approval' || reason === 'tasks' ? `for-${reason}` : '';
+    return { from, to, style: `${kind} ${detail}`, segment };
+  });
+}
+
+/** Later layers cover earlier ones, so that a failure stays visible among thousands of successes. */
+const layerOf = (style: string): number =>
+  ['running off', 'running done', 'running run', 'running dead'].indexOf(style);
+
+const foldSpans = new WeakMap<Fold, readonly Span[]>();
+
+/** For each style, the time in which any member had it. */
+function spansOfFold(fold: Fold): readonly Span[] {
+  let spans = foldSpans.get(fold);
+  if (spans === undefined) {
+    const all = fold.members.flatMap(spansOf);
+    const styles = [...new Set(all.map(({ style }) => style))].sort((a, b) => layerOf(a) - layerOf(b));
+    spans = styles.flatMap((style) =>
+      union(all.filter((span) => span.style === style)).map((period) => ({ ...period, style })),
+    );
+    foldSpans.set(fold, spans);
+  }
+  return spans;
+}
+
+/** Clips bars to the viewport, and joins those less than a `pixel` apart, which bounds their number. */
+export function barsOf(entry: Item | Fold, { x }: Viewport, pixel: number): readonly Bar[] {
+  const bars: Bar[] = [];
+  const lastOfStyle = new Map<string, number>();
+  for (const { from, to, style, segment } of isFold(entry) ? spansOfFold(entry) : spansOf(entry)) {
+    const [left, right] = [Math.max(0, x(from)), Math.min(1, x(to))];
+    if (left > right) continue;
+    const index = lastOfStyle.get(style) ?? -1;
+    const last = bars[index];
+    if (last !== undefined && left - last.right < pixel) bars[index] = { ...last, right, title: undefined };
+    else lastOfStyle.set(style, bars.push({ left, right, style, title: segment && segmentText(segment) }) - 1);
+  }
+  return bars;
+}

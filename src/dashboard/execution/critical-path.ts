@@ -1,0 +1,32 @@
+// The critical path: the tasks and steps that determined how long an execution took. Pure functions.
+import { hasBegun, type Item, type Tree } from './tree.js';
+
+/** Within each node of the path, this is the child that ended last, and the chain of siblings that it waited for. */
+export function criticalPath({ roots, byId }: Tree): ReadonlySet<Item> {
+  const path = new Set<Item>();
+  const pending = [roots];
+  for (let siblings = pending.pop(); siblings !== undefined; siblings = pending.pop()) {
+    const byEnd = siblings.filter(hasBegun).sort((a, b) => a.to - b.to);
+    let item = byEnd.pop();
+    while (item !== undefined && !path.has(item)) {
+      path.add(item);
+      pending.push(item.children);
+      item = lastDependency(item, byId) ?? popPredecessor(item, byEnd);
+    }
+  }
+  return path;
+}
+
+const lastDependency = ({ node }: Item, byId: Tree['byId']): Item | undefined =>
+  (node.after ?? [])
+    .flatMap((id) => byId.get(id) ?? [])
+    .filter(hasBegun)
+    .sort((a, b) => a.to - b.to)
+    .at(-1);
+
+/** Steps declare no dependencies, so a step is taken to follow the last sibling that ended before it began. */
+function popPredecessor(item: Item, byEnd: Item[]): Item | undefined {
+  let last = byEnd.pop();
+  while (last !== undefined && (last.to > item.from || last.index >= item.index)) last = byEnd.pop();
+  return last;
+}

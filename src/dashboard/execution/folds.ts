@@ -1,0 +1,52 @@
+// Folds a fan-out, which is many similar siblings, into one summary. Pure functions.
+import type { Amounts } from '../../features/budgets/contract.js';
+import { type Item, sum } from './tree.js';
+
+export interface Fold {
+  /** Differs from the id of every node. */
+  readonly id: string;
+  readonly name: string;
+  readonly members: readonly Item[];
+  readonly from: number;
+  readonly to: number;
+  readonly cost: Amounts;
+}
+
+export const isFold = (entry: Item | Fold): entry is Fold => 'members' in entry;
+
+const MIN_MEMBERS = 10;
+
+/** 'resize 12' -> 'resize' */
+const stemOf = ({ node }: Item): string => node.name.replace(/[\s#:._/[(-]*\d+[\])]?$/, '');
+
+/**
+ * Similar siblings are folded if they are adjacent or overlap in time. Alternating steps, such as those of an agent's
+ * loop, keep their order. A fold takes the place of its first member.
+ */
+export function folded(siblings: readonly Item[]): readonly (Item | Fold)[] {
+  if (siblings.length < MIN_MEMBERS) return siblings;
+  const latest = new Map<string, { readonly members: Item[]; to: number }>();
+  const groups = siblings.map((item, i) => {
+    const { kind, capability, task } = item.node;
+    const key = `${kind} ${task === undefined ? capability : stemOf(item)}`;
+    let group = latest.get(key);
+    const start = item.node.segments[0]?.from ?? 0;
+    if (group === undefined || (group.members.at(-1) !== siblings[i - 1] && start >= group.to)) {
+      group = { members: [], to: 0 };
+      latest.set(key, group);
+    }
+    group.members.push(item);
+    group.to = Math.max(group.to, item.to);
+    return group;
+  });
+  return siblings.flatMap((item, i): (Item | Fold)[] => {
+    const { members, to } = groups[i]!;
+    if (members.length < MIN_MEMBERS) return [item];
+    if (members[0] !== item) return [];
+    const stem = stemOf(item);
+    const isShared = stem.length > 2 && members.every((each) => stemOf(each) === stem);
+    const name = isShared ? stem : (item.node.capability ?? (stem || item.node.kind));
+    const from = members.reduce((min, each) => Math.min(min, each.from), to);
+    return [{ id: `*${item.node.id}`, name, members, from, to, cost: sum(members.map(({ cost }) => cost)) }];
+  });
+}

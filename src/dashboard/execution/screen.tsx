@@ -1,0 +1,48 @@
+// The execution screen: a summary, the tree of tasks and steps on a timeline, and the panel of the selected one.
+import { useEffect, useRef } from 'preact/hooks';
+import { WithData } from '../components.js';
+import { Panel } from '../panel/panel.js';
+import { address } from '../router.js';
+import './execution.css';
+import { Explorer } from './explorer.js';
+import { defaultItem, selectedItem } from './selection.js';
+import { Summary } from './summary.js';
+import { type LoadedExecution, useExecution } from './use-execution.js';
+
+export function ExecutionScreen() {
+  const id = address.value.path[1] ?? '';
+  const loaded = useExecution(id);
+  return (
+    <WithData of={loaded} title={id}>
+      {(found) => <Loaded key={found.execution.root} {...found} id={id} reload={loaded.reload} />}
+    </WithData>
+  );
+}
+
+function Loaded({
+  execution,
+  tree,
+  id,
+  reload,
+}: LoadedExecution & { readonly id: string; readonly reload: () => void }) {
+  const { query } = address.value;
+  const selection = { task: id, step: query.get('step') ?? undefined, name: query.get('name') ?? undefined };
+  const selected = selectedItem(tree, selection) ?? (id === execution.root ? defaultItem(tree) : undefined);
+  // The panel also shows what has no node: a task beyond the limit, or a history entry such as a checkpoint.
+  const task = selected?.node.task ?? selected?.node.id ?? id;
+  const step = selected?.node.step ?? (task === id ? Number(selection.step) || undefined : undefined);
+  const details = useRef<HTMLDivElement>(null);
+  useEffect(() => details.current?.scrollTo(0, 0), [selected?.node.id]);
+  useEffect(() => {
+    document.title = `${execution.name} · Muster`;
+  }, [execution.name]);
+  return (
+    <div class="execution">
+      <Summary execution={execution} tree={tree} reload={reload} />
+      <Explorer execution={execution} tree={tree} selected={selected} />
+      <div class="execution-details" ref={details}>
+        <Panel key={`${task} ${step}`} task={task} step={step} />
+      </div>
+    </div>
+  );
+}
