@@ -31,6 +31,9 @@ export const key = signal(storage?.getItem(STORED) ?? undefined);
 /** The user's identity according to the API; undefined until it is known. */
 export const caller = signal<CallerInfo | undefined>(undefined);
 
+/** Whether the user may change anything. An exported file has no user. */
+export const mayOperate = (): boolean => caller.value?.role === 'operator' || caller.value?.role === 'admin';
+
 export function signIn(given: string): void {
   storage?.setItem(STORED, given);
   key.value = given;

@@ -1,19 +1,19 @@
 // One dead letter: its input, which can be edited before a replay, and the errors of its attempts.
 import { useRef, useState } from 'preact/hooks';
+import type { Task } from '../features/tasks/contract.js';
 import type { ValueRef } from '../features/values/contract.js';
 import { blobText, MAX_SHOWN_BYTES } from '../features/values/rules.js';
-import type { replayDeadLetters } from '../operations/dead-letter-changes.js';
 import type { showDeadLetter } from '../operations/dead-letters.js';
 import { call, Problem } from './api.js';
 import { Action, ask, Code, Command, WithData } from './components.js';
 import { pretty } from './format.js';
 import { useLoad } from './load.js';
-import { Attempts, Failure } from './panel/panel.js';
+import { Attempts, ErrorBox } from './panel/failure.js';
+import { requireReplayed } from './replayed.js';
 import { at } from './router.js';
 import type { ResponseOf } from './types.js';
 
 type OpenLetter = ResponseOf<typeof showDeadLetter>;
-type Report = ResponseOf<typeof replayDeadLetters>;
 
 export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly reload: () => void }) {
   const path = `/api/v1/dead-letters/${encodeURIComponent(id)}`;
@@ -24,24 +24,19 @@ export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly 
       {(found) => (
         <div class="letter">
           <Input letter={found} path={path} reload={letter.reload} text={text} setText={setText} />
-          <Attempts attempts={found.history} />
-          <Failure error={found.error} isKnown={found.history.at(-1)?.error.message === found.error.message} />
+          <ErrorBox error={found.error} />
+          {found.history.length > 1 && <Attempts attempts={found.history} />}
           <p class="actions left">
             <Action
               label="Replay only this one"
               run={async () => {
                 if (text !== undefined) throw new Problem(0, 'NOT_SAVED', 'Save the input first, or cancel the edit.');
                 const select = { ids: [found.id] };
-                const report = await call<Report>('POST', '/api/v1/dead-letters/replay', { select });
-                if (report.redriven === 0) throw new Problem(0, 'NOT_REPLAYED', whyNot(report));
+                requireReplayed(await call('POST', '/api/v1/dead-letters/replay', { select }));
                 reload();
               }}
             />
-            {found.task !== undefined && (
-              <a class="button" href={at(['runs', found.task])}>
-                View run
-              </a>
-            )}
+            {found.task !== undefined && <TaskLink id={found.task} />}
           </p>
           <Command>{`muster dlq show ${found.id}`}</Command>
         </div>
@@ -50,8 +45,16 @@ export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly 
   );
 }
 
-const whyNot = ({ refused, why }: Report): string =>
-  refused[0]?.why ?? why ?? 'Nothing was replayed: this dead letter was already replayed or discarded.';
+/** Names the workflow or other tree that the task belongs to. */
+function TaskLink({ id }: { readonly id: string }) {
+  const task = useLoad<Task>(`/api/v1/tasks/${encodeURIComponent(id)}?max_bytes=0`);
+  const [top, ...below] = task.data?.path?.split(' / ') ?? [];
+  return (
+    <a class="button" href={at(['runs', id])}>
+      {below.length === 0 ? 'View run' : `View in ${top}`}
+    </a>
+  );
+}
 
 interface InputProps {
   readonly letter: OpenLetter;

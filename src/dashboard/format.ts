@@ -44,6 +44,15 @@ export function count(number: number, one: string, many = `${one}s`): string {
   return `${number.toLocaleString('en')} ${number === 1 ? one : many}`;
 }
 
+/** { usd: 0.0123, tokens: 1200 } -> '$0.0123, 1,200 tokens'. '' without amounts. */
+export function costText({ usd, ...others }: Readonly<Record<string, number>>): string {
+  const digits = usd !== undefined && usd > 0 && usd < 0.1 ? { maximumSignificantDigits: 3 } : {};
+  return [
+    ...(usd === undefined ? [] : [usd.toLocaleString('en', { style: 'currency', currency: 'USD', ...digits })]),
+    ...Object.entries(others).map(([unit, amount]) => `${amount.toLocaleString('en')} ${unit}`),
+  ].join(', ');
+}
+
 /** A dead letter's body may not be JSON. */
 export function pretty(text: string): string {
   try {

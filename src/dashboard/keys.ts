@@ -4,7 +4,7 @@ export const KEYS: readonly (readonly [string, string])[] = [
   ['1 to 5', 'go to a screen'],
   ['/', 'find a task or run'],
   ['j, k', 'next and previous row; Enter opens it'],
-  ['a', 'focus Approve; Enter approves'],
+  ['a, x', 'focus Approve or Refuse; Enter presses it'],
   ['r', 'focus the replay controls'],
   ['Esc', 'back to the list'],
   ['?', 'show these shortcuts'],

@@ -3,6 +3,8 @@ import { type ComponentType, render } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { CallerInfo } from '../features/access/contract.js';
 import { caller, get, key, signIn, signInReason, signOut } from './api.js';
+import { ApprovalCount } from './approvals/count.js';
+import { Approvals } from './approvals/inbox.js';
 import { Failures } from './failures.js';
 import { Fleet } from './fleet.js';
 import { KEYS, listenToKeys } from './keys.js';
@@ -46,6 +48,7 @@ const GROUP = ['session.*', 'finding.*', 'hypothesis.*', 'agent.action.*', 'agen
 const SCREENS: Readonly<Record<string, Screen>> = {
   '': { title: 'Now', show: Now, subscription: { pattern: [...FLEET, 'letter.*', 'vote.*'] } },
   work: { title: 'Work', show: Work, subscription: { pattern: WORK } },
+  approvals: { title: 'Approvals', show: Approvals, subscription: { pattern: [...WORK, 'agent.action.*'] } },
   failures: {
     title: 'Failures',
     show: Failures,
@@ -128,6 +131,7 @@ function Bar({ place }: { readonly place: string }) {
         {NAV_ITEMS.map(([name, { title }]) => (
           <a key={name} href={at(name === '' ? [] : [name])} aria-current={name === place ? 'page' : undefined}>
             {title}
+            {name === 'approvals' && <ApprovalCount />}
           </a>
         ))}
       </nav>

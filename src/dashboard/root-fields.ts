@@ -18,13 +18,19 @@ function pairsOf(what: string, example: string, typed: string): [string, string]
     });
 }
 
-/** Throws an error that names the field. */
-export function rootFieldsOf(typed: TypedRoot): RootFields {
-  const labels = pairsOf('Labels', 'customer=acme', typed.labels);
-  const budget = pairsOf('Budget', 'usd=5', typed.budget).map(([unit, amount]) => {
+/** Such as 'usd=5, tokens=200000'. Throws an error that names the field. */
+export function budgetOf(typed: string): Record<string, number> {
+  const amounts = pairsOf('Budget', 'usd=5', typed).map(([unit, amount]) => {
     if (!/^\d+(\.\d+)?$/.test(amount)) throw new Error(`Budget: '${amount}' is not an amount, such as 5 or 0.25.`);
     return [unit, Number(amount)];
   });
+  return Object.fromEntries(amounts);
+}
+
+/** Throws an error that names the field. */
+export function rootFieldsOf(typed: TypedRoot): RootFields {
+  const labels = pairsOf('Labels', 'customer=acme', typed.labels);
+  const budget = Object.entries(budgetOf(typed.budget));
   return {
     ...(budget.length > 0 && { budget: Object.fromEntries(budget) }),
     ...(budget.length > 0 && typed.asks && { on_budget_spent: 'ask' as const }),

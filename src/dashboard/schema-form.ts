@@ -130,4 +130,4 @@ export const runPrograms = (origin: string, text: string): Readonly<Record<strin
 });
 
 /** For a POSIX shell. */
-const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
+export const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;

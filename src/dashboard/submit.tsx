@@ -8,6 +8,7 @@ import type { RootFields } from '../features/tasks/contract.js';
 import { WORKFLOW_TAG } from '../features/workflows/rules.js';
 import { call, Problem } from './api.js';
 import { Action, Code, ErrorMessage, WithData } from './components.js';
+import { Fields } from './fields.js';
 import { type Loaded, useLoad } from './load.js';
 import { rootFieldsOf, type TypedRoot } from './root-fields.js';
 import { address, at, go, setQuery } from './router.js';
@@ -208,19 +209,7 @@ function Input({ fields, send, programs: programsOf }: InputProps) {
             <textarea class="mono" rows={10} value={whole} onInput={(event) => setWhole(event.currentTarget.value)} />
           </label>
         ) : (
-          fields.map((field) => (
-            <div key={field.name}>
-              <label for={`field ${field.name}`}>
-                {field.name} <span class="soft">{field.isRequired ? '' : 'optional'}</span>
-              </label>
-              <Control
-                field={field}
-                value={typed[field.name] ?? ''}
-                set={(value) => setTyped({ ...typed, [field.name]: value })}
-              />
-              {field.about !== '' && <span class="soft">{field.about}</span>}
-            </div>
-          ))
+          <Fields form="field" fields={fields} typed={typed} set={setTyped} />
         )}
         <RootControls typed={root} set={setRoot} />
         <p class="actions left">
@@ -263,38 +252,6 @@ function RootControls({ typed, set }: { readonly typed: TypedRoot; readonly set:
         />
       </label>
     </details>
-  );
-}
-
-interface ControlProps {
-  readonly field: Field;
-  readonly value: string;
-  readonly set: (value: string) => void;
-}
-
-function Control({ field: { name, kind, values }, value, set }: ControlProps) {
-  const id = `field ${name}`;
-  const onInput = (event: { readonly currentTarget: { readonly value: string } }): void =>
-    set(event.currentTarget.value);
-  if (kind === 'choice' || kind === 'flag')
-    return (
-      <select id={id} value={value} onInput={onInput}>
-        <option value="">not set</option>
-        {(kind === 'flag' ? ['true', 'false'] : values).map((each) => (
-          <option key={each}>{each}</option>
-        ))}
-      </select>
-    );
-  if (kind === 'number') return <input id={id} type="number" step="any" value={value} onInput={onInput} />;
-  if (kind === 'text') return <input id={id} value={value} onInput={onInput} />;
-  return (
-    <textarea
-      id={id}
-      class={kind === 'json' ? 'mono' : ''}
-      rows={kind === 'json' ? 4 : 2}
-      value={value}
-      onInput={onInput}
-    />
   );
 }
 

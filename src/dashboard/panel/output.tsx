@@ -1,6 +1,7 @@
 // The streamed output and the log of a task. Both are polled from a cursor, since writing them emits no event.
 import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { nextRequest, taskRequests } from '../../features/details/requests.js';
 import type { ChunkEntry, StreamEntry } from '../../features/output/contract.js';
 import type { LogLine } from '../../features/output/logs/contract.js';
 import { droppedText, fieldsText } from '../../features/output/logs/text.js';
@@ -17,11 +18,13 @@ const MAX_LINES = 1000;
 interface Props {
   readonly id: string;
   readonly isEnded: boolean;
+  /** Shows only what the code of this step wrote. */
+  readonly step?: string | undefined;
 }
 
 /** Folds the pages of a channel into a list. */
-function useChannel<Entry, Item>(
-  { id, isEnded }: Props,
+function useChannel<Entry extends { readonly type: string; readonly step?: string }, Item>(
+  { id, isEnded, step }: Props,
   channel: 'chunks' | 'logs',
   fold: (items: readonly Item[], entries: readonly Entry[]) => readonly Item[],
 ): { readonly items: readonly Item[]; readonly problem?: Problem } {
@@ -33,8 +36,8 @@ function useChannel<Entry, Item>(
     // The last lines of a cancelled task are stored shortly after its end.
     let pollsLeft = isEnded ? 1 : Number.POSITIVE_INFINITY;
     const load = async (): Promise<void> => {
-      const after = cursor.current === undefined ? '' : `&after=${cursor.current}`;
-      const path = `/api/v1/tasks/${encodeURIComponent(id)}/${channel}?limit=1000${after}`;
+      const first = taskRequests(id)[channel];
+      const { path } = cursor.current === undefined ? first : nextRequest(first, cursor.current);
       const page = await get<Page<Entry> & { readonly more: boolean }>(path).catch((error: Problem) => error);
       if (isStopped) return;
       if (page instanceof Problem) {
@@ -44,7 +47,8 @@ function useChannel<Entry, Item>(
         return;
       }
       cursor.current = page.next;
-      if (page.items.length > 0) setState(({ items }) => ({ items: fold(items, page.items) }));
+      const own = page.items.filter((entry) => step === undefined || entry.type === 'reset' || entry.step === step);
+      if (own.length > 0) setState(({ items }) => ({ items: fold(items, own) }));
       if (page.more) void load();
       else if (saved === undefined && pollsLeft-- > 0) timer = setTimeout(load, POLL_MS);
     };
@@ -123,7 +127,8 @@ function withLines(before: readonly LogLine[], lines: readonly LogLine[]): LogLi
   return dropped === 0 ? all : [{ ...all[from]!, dropped }, ...all.slice(from + 1)];
 }
 
-export function Logs(props: Props) {
+/** `hasWaited`: the task was resumed after a wait, so the numbers of its attempts do not count failures. */
+export function Logs({ hasWaited, ...props }: Props & { readonly hasWaited: boolean }) {
   const { items } = useChannel(props, 'logs', withLines);
   if (items.length === 0) return null;
   return (
@@ -132,9 +137,9 @@ export function Logs(props: Props) {
         {items.map((line, i) => (
           <li key={line.cursor}>
             {line.dropped !== undefined && <p class="soft">{droppedText(line.dropped)}</p>}
-            {line.attempt !== (items[i - 1]?.attempt ?? 1) && (
+            {line.attempt !== (items[i - 1]?.attempt ?? (hasWaited ? line.attempt : 1)) && (
               <p class="soft">
-                Attempt {line.attempt} on {line.agent}
+                {hasWaited ? 'Continued' : `Attempt ${line.attempt}`} on {line.agent}
               </p>
             )}
             <pre>
@@ -142,7 +147,7 @@ export function Logs(props: Props) {
                 {new Date(line.at).toLocaleTimeString('en', { hourCycle: 'h23' })}
               </time>{' '}
               <span class={`level-${line.level}`}>{line.level}</span>{' '}
-              {line.step !== undefined && <span class="soft">[{line.step}] </span>}
+              {line.step !== props.step && line.step !== undefined && <span class="soft">[{line.step}] </span>}
               {line.message} <span class="soft">{fieldsText(line)}</span>
             </pre>
           </li>

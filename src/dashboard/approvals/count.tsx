@@ -1,0 +1,30 @@
+// The number of waiting approvals in the navigation bar.
+import { signal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import type { Inbox } from '../../features/approvals/contract.js';
+import { caller, get } from '../api.js';
+
+/** Each screen subscribes only to its own events, so the count is polled. */
+const POLL_MS = 10_000;
+
+/** undefined if it is unknown. */
+export const waiting = signal<number | undefined>(undefined);
+
+export function recount(): void {
+  const show = (found?: Inbox): void => {
+    waiting.value = found?.total;
+  };
+  // If this fails, the screen's own request shows the error.
+  get<Inbox>('/api/v1/approvals/inbox?limit=1').then(show, () => show());
+}
+
+export function ApprovalCount() {
+  const isSignedIn = caller.value !== undefined;
+  useEffect(() => {
+    if (!isSignedIn) return;
+    recount();
+    const timer = setInterval(() => document.hidden || recount(), POLL_MS);
+    return () => clearInterval(timer);
+  }, [isSignedIn]);
+  return isSignedIn && waiting.value ? <span class="badge">{waiting.value.toLocaleString('en')}</span> : null;
+}

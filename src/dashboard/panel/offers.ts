@@ -1,0 +1,162 @@
+// The actions that apply to a task or step in its present state, each with its API call and its command. Pure functions.
+import type { TaskDetails } from '../../features/details/contract.js';
+import type { Task } from '../../features/tasks/contract.js';
+import type { WhyAction } from '../../features/tasks/views/contract.js';
+import { count } from '../format.js';
+import { budgetOf } from '../root-fields.js';
+import { quoted } from '../schema-form.js';
+import type { Context } from './context.js';
+
+export interface Offer {
+  readonly label: string;
+  readonly command: string;
+  readonly path: string;
+  /** `answer`: what the user has typed at the prompt. Throws an Error if it is invalid. */
+  readonly body?: (answer: string) => object;
+  readonly prompt?: { readonly text: string; readonly kind: 'line' | 'json' | 'sure'; readonly ok: string };
+  readonly isMain?: boolean;
+  /** The dead letter that it replays. */
+  readonly letter?: string;
+}
+
+const ENDED: readonly string[] = ['completed', 'dead', 'cancelled', 'expired'];
+export const isEnded = ({ status }: Pick<Task, 'status'>): boolean => ENDED.includes(status);
+
+const pathOf = (list: string, id: string, verb: string): string => `/api/v1/${list}/${encodeURIComponent(id)}/${verb}`;
+
+export function taskOffers(details: TaskDetails, context: Context | undefined): Offer[] {
+  const { task, why, workflow } = details;
+  const verb = workflow?.paused ? 'resume' : 'pause';
+  const pause = {
+    label: workflow?.paused ? 'Resume' : 'Pause',
+    command: `muster workflow ${verb} ${task.id}`,
+    path: pathOf('workflows', task.id, verb),
+    isMain: workflow?.paused,
+  };
+  return [
+    ...raise(details),
+    ...(why.action === undefined ? [] : suggested(why.action, task.id)),
+    ...awaitedEvents(task).map((event) => send(task.id, event)),
+    ...(workflow === undefined || isEnded(task) ? [] : [pause]),
+    ...restore(context),
+    ...cancel(details, context),
+  ];
+}
+
+export function stepOffers({ task }: TaskDetails, context: Context, name: string): Offer[] {
+  const isAwaited = context.node.state === 'suspended' && awaitedEvents(task).includes(name);
+  return [...(isAwaited ? [send(task.id, name)] : []), ...restore(context)];
+}
+
+/** Excludes internal events, which start with '#'. */
+const awaitedEvents = ({ waiting_for: targets }: Task): readonly string[] =>
+  targets.flatMap((target) => /^#event:([^#].*)$/s.exec(target)?.[1] ?? []);
+
+const send = (id: string, event: string): Offer => ({
+  label: `Send '${event}'…`,
+  command: `muster workflow send ${id} ${quoted(event)}`,
+  path: pathOf('workflows', id, 'events'),
+  body: (text) => ({ event, ...(text !== '' && { data: JSON.parse(text) }) }),
+  prompt: { text: `Data for the event '${event}', as JSON (optional)`, kind: 'json', ok: 'Send' },
+  isMain: true,
+});
+
+function cancel({ task, workflow }: TaskDetails, context: Context | undefined): Offer[] {
+  const open =
+    context?.descendants.filter((node) => node.task === undefined && !ENDED.includes(node.state)).length ?? 0;
+  if (isEnded(task) && open === 0) return [];
+  const own = workflow === undefined ? 'task' : 'workflow';
+  const below = `${count(open, 'unfinished task')} below it`;
+  const what = isEnded(task) ? `the ${below}` : `this ${own}${open === 0 ? '' : ` and the ${below}`}`;
+  const label = `Cancel ${open > 0 && workflow === undefined ? 'tree' : own}`;
+  return [
+    {
+      label: `${label}…`,
+      command: `muster task cancel ${task.id} --tree`,
+      path: pathOf('tasks', task.id, 'tree/cancel'),
+      prompt: { text: `Cancel ${what}?${open === 0 ? '' : ' Detached tasks continue.'}`, kind: 'sure', ok: label },
+    },
+  ];
+}
+
+const MAX_NAMES = 10;
+
+function restore(context: Context | undefined): Offer[] {
+  if (context?.restore === undefined) return [];
+  const { workflow, step, again } = context.restore;
+  const shown = again.slice(0, MAX_NAMES).map((name) => `'${name}'`);
+  const others = again.length > MAX_NAMES ? ` and ${count(again.length - MAX_NAMES, 'more step')}` : '';
+  const text = `Restore the workflow to its state after '${context.node.name}'? Then ${shown.join(', ')}${others} ${again.length === 1 ? 'runs' : 'run'} again. Earlier effects are not undone.`;
+  return [
+    {
+      label: 'Restore to after this step…',
+      command: `muster workflow restore ${workflow} ${step}`,
+      path: pathOf('workflows', workflow, 'restore'),
+      body: () => ({ step }),
+      prompt: { text, kind: 'sure', ok: 'Restore' },
+    },
+  ];
+}
+
+/** A budget that asks through this task is raised by answering its question. */
+function raise({ task, budget, questions }: TaskDetails): Offer[] {
+  if (budget === undefined || questions.some(({ kind }) => kind === 'budget')) return [];
+  const isSpent = budget.status !== 'available';
+  if (isSpent ? task.status === 'completed' : isEnded(task) || task.id !== budget.root) return [];
+  const doubled = Object.entries(budget.limits).map(([unit, limit]) => `${unit}=${limit * 2}`);
+  const replay = isSpent && task.status === 'dead';
+  return [
+    {
+      label: replay ? 'Raise the budget and replay…' : 'Raise the budget…',
+      command: `muster budget raise ${budget.root} ${doubled.join(' ')}${replay ? ' --replay' : ''}`,
+      path: pathOf('budgets', budget.root, 'raise'),
+      body: (text) => ({ limits: budgetOf(text), replay }),
+      prompt: { text: `New total limits, such as ${doubled.join(', ')}`, kind: 'line', ok: 'Raise' },
+      isMain: isSpent,
+    },
+  ];
+}
+
+function suggested(action: WhyAction, id: string): Offer[] {
+  switch (action.do) {
+    case 'replay':
+      return [
+        {
+          label: action.letter === id ? 'Replay' : 'Replay the cause',
+          command: `muster dlq replay ${action.letter}`,
+          path: '/api/v1/dead-letters/replay',
+          body: () => ({ select: { ids: [action.letter] } }),
+          letter: action.letter,
+        },
+      ];
+    case 'resume':
+      return [
+        {
+          label: `Resume ${action.capability}`,
+          command: `muster queue resume ${action.capability}`,
+          path: pathOf('queues', action.capability, 'resume'),
+          isMain: true,
+        },
+      ];
+    case 'close_breaker':
+      return [
+        {
+          label: 'Close the breaker…',
+          command: `muster breaker close ${quoted(action.breaker)} --reason REASON`,
+          path: pathOf('breakers', action.breaker, 'close'),
+          body: (reason) => ({ reason }),
+          prompt: { text: `Reason for closing ${action.breaker}`, kind: 'line', ok: 'OK' },
+        },
+      ];
+    case 'undrain':
+      return [
+        {
+          label: `Undrain ${action.agent}`,
+          command: `muster agent drain ${action.agent} --undo`,
+          path: pathOf('agents', action.agent, 'undrain'),
+        },
+      ];
+    default:
+      return [];
+  }
+}

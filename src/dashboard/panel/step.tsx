@@ -1,0 +1,108 @@
+// A selected step of a workflow, graph or handler: its outcome, its conversation, and what its code wrote.
+import type { StepDetails, TaskDetails } from '../../features/details/contract.js';
+import { stepRequest } from '../../features/details/requests.js';
+import type { ExecutionNode } from '../../features/executions/contract.js';
+import { decisionText } from '../../features/workflows/decision-text.js';
+import { modelResultOf, parseAiStep, toolResultOf } from '../../features/workflows/model-steps.js';
+import { commandOf } from '../approvals/answer.js';
+import { ApprovalForm } from '../approvals/form.js';
+import { formatTime, WithData } from '../components.js';
+import { type Mark, markOf } from '../format.js';
+import { useLoad } from '../load.js';
+import { Actions, Commands } from './actions.js';
+import type { Context } from './context.js';
+import { Conversation, ModelFacts } from './conversation.js';
+import { Fact, Trace } from './facts.js';
+import { Failure } from './failure.js';
+import { Figures, Heading } from './heading.js';
+import { isEnded, stepOffers } from './offers.js';
+import { Logs, Output } from './output.js';
+import { Value } from './value.js';
+
+interface Props {
+  /** Of the task whose handler ran the step. */
+  readonly details: TaskDetails;
+  readonly context: Context;
+  readonly reload: () => void;
+}
+
+export function StepView({ details, context, reload }: Props) {
+  const { task, workflow, questions, trace } = details;
+  const { node } = context;
+  const loaded = useLoad<StepDetails>(node.step === undefined ? undefined : stepRequest(task.id, node.step).path);
+  const { step, conversation = [] } = loaded.data ?? {};
+  // The name of a node may be shortened.
+  const name = step?.name ?? node.id.slice(task.id.length + 1);
+  const isWaiting = node.state === 'suspended';
+  const requests = questions.flatMap((each) => (isWaiting && each.key === name ? { task: task.id, ...each } : []));
+  const offers = stepOffers(details, context, name);
+  const turn = conversation.find((each) => each.step === node.step);
+  const until = isWaiting ? workflow?.doing.find((each) => each.name === name)?.until : undefined;
+  return (
+    <>
+      <Heading name={node.name} state={stateOf(node, step)} context={context} />
+      <Figures context={context} attempts={node.attempts?.toString()} />
+      <Failure error={step?.error ?? node.error} cause={context.cause} />
+      {node.undone && (
+        <p class="explained">The workflow no longer uses this step: it was undone, repeated or restored.</p>
+      )}
+      {requests.map((request) => (
+        <ApprovalForm key={request.key} request={request} onDecided={reload} />
+      ))}
+      <Actions offers={offers} reload={reload} />
+      <WithData of={loaded}>{(found) => <Outcome {...found} name={name} />}</WithData>
+      {conversation.length > 0 && <Conversation task={task.id} turns={conversation} />}
+      {turn === undefined && <Output id={task.id} isEnded={isEnded(task)} step={name} />}
+      <Logs id={task.id} isEnded={isEnded(task)} step={name} hasWaited />
+      <dl class="facts">
+        {turn !== undefined && <ModelFacts turn={turn} />}
+        <Fact name="Until">{until && formatTime(until)}</Fact>
+        <Fact name="Ended">{step && formatTime(step.at)}</Fact>
+        <Fact name="Agent">{step?.agent}</Fact>
+        <Trace trace={trace} />
+      </dl>
+      <Commands
+        show={[workflow && step ? `muster workflow step ${task.id} ${step.number}` : `muster task why ${task.id}`]}
+        change={[...requests.map(commandOf), ...offers.map(({ command }) => command)]}
+      />
+    </>
+  );
+}
+
+const WAITS: Partial<Record<ExecutionNode['kind'], readonly [Mark, string]>> = {
+  approval: ['ask', 'awaiting approval'],
+  event: ['hold', 'waiting for this event'],
+  sleep: ['hold', 'sleeping'],
+  vote: ['hold', 'waiting for the vote'],
+  lock: ['hold', 'waiting for a lock'],
+};
+
+function stateOf({ kind, state }: ExecutionNode, step: StepDetails['step']): readonly [Mark, string] {
+  if (state === 'dead') return ['dead', 'failed'];
+  if (step?.decision !== undefined)
+    return [step.decision.outcome === 'approved' ? 'done' : 'off', step.decision.outcome];
+  if (step?.kind === 'event' && (step.output ?? step.output_blob) === undefined && step.output !== null)
+    return ['off', 'timed out'];
+  return (state === 'suspended' && WAITS[kind]) || markOf(state);
+}
+
+function Outcome({ name, step, conversation }: StepDetails & { readonly name: string }) {
+  if (step === undefined || modelResultOf(name, step.output) !== undefined) return null;
+  const { kind, question, decision, output, output_blob, state } = step;
+  const tool = toolResultOf(name, output);
+  // A tool that failed has no record of its input, but the model's answer has.
+  const calls = conversation?.at(-1)?.answer.filter((part) => part.type === 'tool');
+  const asked = kind === 'step' ? calls?.[(parseAiStep(name)?.call ?? 0) - 1]?.input : undefined;
+  return (
+    <>
+      <Value label="Question" value={question} />
+      <Value label="Decision" value={decision && decisionText(decision)} />
+      <Value label="Data" value={decision?.data} />
+      <Value label="Input" value={tool?.input ?? asked} />
+      {decision === undefined && (
+        <Value label="Result" value={tool === undefined ? output : tool.output} blob={output_blob} />
+      )}
+      <Value label="Resulting state" value={state} />
+    </>
+  );
+}
