@@ -9,6 +9,7 @@ const SLOW = [
   'local/',
   'dashboard/',
   'protocol/',
+  'python/',
   'reference/',
   'sim/',
   'upgrade/',

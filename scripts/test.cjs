@@ -33,6 +33,7 @@ async function main() {
   await installPackages(needsSlowTools ? ALL_PACKAGES : FAST_PACKAGES);
   if (!(await findServers())) failedSteps.push('Servers');
   if (needsSlowTools) run(process.execPath, ['scripts/deploy-tools.cjs']);
+  if (needsSlowTools) run(process.execPath, ['scripts/python-tools.cjs']);
 
   const tier = isWholeTier ? [`--selectProjects=${isSlow ? 'slow' : 'fast'}`] : [];
   const { passed, failed, skipped } = runTests([...tier, ...args], { mayRerun: isSlow && isWholeTier });

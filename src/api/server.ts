@@ -52,6 +52,12 @@ interface RequestState {
 }
 
 const MINUTE_MS = 60_000;
+/**
+ * These routes have their own, higher rate limit: refusing a heartbeat or a result would waste finished work. With the
+ * default rate, the limit is beyond what one process can serve.
+ */
+const AGENT_WORK = /^\/agents\/\{agent_id\}\/(claim|heartbeat|results|tasks\/.+)$/;
+const AGENT_RATE_FACTOR = 100;
 const NODE_OPTIONS = { IncomingMessage: UpgradeFilter, headersTimeout: RECEIVE_TIMEOUT_MS };
 const REQUEST_ID = /^[A-Za-z0-9._:-]{1,128}$/;
 /** Like the default reason of abort(), but shared, because each new one captures a stack trace. */
@@ -89,7 +95,7 @@ export async function createServer(deps: ServerDeps): Promise<FastifyInstance> {
   await allowOrigins(app, config.MUSTER_API_CORS_ORIGINS);
   app.addHook('onRequest', (request, reply) => server.authenticate(request, reply));
   await app.register(rateLimit, {
-    max: config.MUSTER_API_RATE === 0 ? Number.MAX_SAFE_INTEGER : config.MUSTER_API_RATE,
+    max: (request) => server.rateLimit(request),
     timeWindow: MINUTE_MS,
     enableDraftSpec: true,
     keyGenerator: (request) => server.rateLimitKey(request),
@@ -169,10 +175,21 @@ class Server {
     }
   }
 
+  rateLimit(request: FastifyRequest): number {
+    const rate = this.#deps.client.instance.config.MUSTER_API_RATE;
+    return rate === 0 ? Number.MAX_SAFE_INTEGER : rate * (this.#isAgentWork(request) ? AGENT_RATE_FACTOR : 1);
+  }
+
+  #isAgentWork(request: FastifyRequest): boolean {
+    const { principal, route } = this.#stateOf(request);
+    return principal !== undefined && AGENT_WORK.test(route?.path ?? '');
+  }
+
   /** Requests with the same key share one rate limit. */
   rateLimitKey(request: FastifyRequest): string {
     const { principal } = this.#stateOf(request);
-    return principal === undefined ? `at ${request.ip}` : callerOf(principal);
+    if (principal === undefined) return `at ${request.ip}`;
+    return `${this.#isAgentWork(request) ? 'work of' : 'by'} ${callerOf(principal)}`;
   }
 
   /** Rejects unauthenticated requests and starts the body timeout. Streaming routes apply their own timeout. */

@@ -2,6 +2,7 @@
 // operations/registry.ts, and claiming in api/routes/claim.ts.
 import { z } from 'zod';
 import { type AttemptRef, type HttpAgents, httpAgentsOf } from '../agent/http/agents.js';
+import { MusterError } from '../base/errors/muster-error.js';
 import { adviceFields, reportedAdvice } from '../base/errors/reported-advice.js';
 import { innerErrors } from '../base/errors/schema.js';
 import { json } from '../base/json/value.js';
@@ -170,7 +171,63 @@ const dependencyResults = operation({
   run: ({ client }, given) => httpAgentsOf(client.instance).dependencies(attemptOf(given)),
 });
 
+const ofTask = { task_id: taskId };
+const results = takes(
+  'ResultBatch',
+  z.strictObject({
+    results: z
+      .array(
+        z.discriminatedUnion('end', [
+          completion.extend({ end: z.literal('complete'), ...ofTask }),
+          failure.extend({ end: z.literal('fail'), ...ofTask }),
+          release.extend({ end: z.literal('release'), ...ofTask }),
+          fence.extend({ end: z.literal('timeout'), ...ofTask, error: failure.shape.error }),
+        ]),
+      )
+      .max(100),
+  }),
+);
+const refusals = gives(
+  'RefusedResults',
+  z.strictObject({
+    refused: z.array(z.strictObject({ index: z.int(), code: z.string(), message: z.string(), retryable: z.boolean() })),
+  }),
+);
+
+const endAttempts = operation({
+  id: 'endAttempts',
+  path: 'POST /agents/{agent_id}/results',
+  role: 'agent',
+  summary: 'End several attempts',
+  description:
+    'Each entry acts like the route that its `end` names, independently of the others. `timeout` reports that the agent has enforced a time limit.',
+  params: params.pick({ agent_id: true }),
+  input: results,
+  carriesValues: true,
+  output: refusals,
+  answer: 'The entries that were not stored, by their index, with the error of each.',
+  errors: [],
+  ofAgent: ({ agent_id: id }) => id,
+  async run({ client }, { agent_id, results }) {
+    const agents = httpAgentsOf(client.instance);
+    const end = (result: (typeof results)[number]): Promise<void> => {
+      const attempt = attemptOf({ agent_id, ...result });
+      if (result.end === 'complete') return agents.complete(attempt, result.output);
+      if (result.end === 'fail') return agents.fail(attempt, result.error, reportedAdvice(result));
+      return result.end === 'timeout' ? agents.timeOut(attempt, result.error) : agents.release(attempt);
+    };
+    const refused = (await Promise.allSettled(results.map(end))).flatMap((outcome, index) => {
+      if (outcome.status === 'fulfilled') return [];
+      if (!(outcome.reason instanceof MusterError)) throw outcome.reason;
+      const { code, message, retryable } = outcome.reason;
+      return [{ index, code, message, retryable }];
+    });
+    return { refused };
+  },
+});
+
 export const operations = [
+  endAttempts,
   dependencyResults,
   report(
     'progress',

@@ -15,9 +15,11 @@ import {
   agentStatus,
   healthStatus,
 } from '../features/registry/contract.js';
+import { AgentReplaced } from '../features/registry/errors.js';
 import { findAgent, setDraining } from '../features/registry/manage.js';
 import { matchAgents } from '../features/registry/search.js';
 import { removeFromRegistry } from '../features/tasks/recovery/remove-agent.js';
+import { instance as ownInstance } from './http-agents.js';
 import { operation, storeQuery } from './operation.js';
 
 const card = takes(
@@ -56,6 +58,10 @@ const heartbeat = takes(
         'The `instance` from the registration. If set, the heartbeat is rejected if another process has since registered as this agent.',
     }),
     holding: z.array(taskId).max(1000).default([]).meta({ description: 'The tasks that an http agent is working on.' }),
+    wait_seconds: z.number().min(0).max(60).default(0).meta({
+      description:
+        'For an http agent that has lost no task: how long to wait for one of its tasks to be cancelled, including those that it claims meanwhile. Capped at half the heartbeat interval.',
+    }),
   }),
 );
 const health = gives(
@@ -161,11 +167,15 @@ const removeAgent = operation({
   description:
     'The tasks of an http agent are reassigned immediately, and those of any other agent when its lease expires. An SDK agent that is still running registers again.',
   params,
+  input: takes('AgentRemoval', z.strictObject({ instance: ownInstance })),
   answer: 'The agent was removed.',
-  errors: ['AGENT_NOT_FOUND'],
+  errors: ['AGENT_NOT_FOUND', 'AGENT_REPLACED'],
   ofAgent: ({ agent_id: id }) => id,
   changes: ({ agent_id: id }) => changed('agent.remove', id),
-  run: ({ client }, { agent_id: id }) => removeFromRegistry(client.instance, id),
+  async run({ client: { instance } }, { agent_id: id, instance: own }) {
+    if (own !== undefined && (await findAgent(instance.ports.agents, id)).instance !== own) throw AgentReplaced(id);
+    return removeFromRegistry(instance, id);
+  },
 });
 
 const beatAgent = operation({
@@ -181,8 +191,8 @@ const beatAgent = operation({
   answer: 'When the next heartbeat is due, and which tasks the agent has lost.',
   errors: ['AGENT_NOT_FOUND', 'AGENT_REPLACED'],
   ofAgent: ({ agent_id: id }) => id,
-  async run({ client: { instance } }, { agent_id: id, holding, instance: own }) {
-    const { lost } = await httpAgentsOf(instance).beat(id, holding, own);
+  async run({ client: { instance }, signal }, { agent_id: id, holding, instance: own, wait_seconds: wait }) {
+    const { lost } = await httpAgentsOf(instance).beat(id, holding, own, { waitMs: wait * 1000, signal });
     return { agent_id: id, next_within_ms: instance.config.MUSTER_HEARTBEAT_MS, lost };
   },
 });

@@ -33,6 +33,7 @@ import { HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
 import type { HttpTask } from './claimed-task.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
+import { type HeartbeatWait, lostTasks } from './lost-tasks.js';
 import { type HttpOutput, writeOutput } from './output.js';
 
 /** The length of an agent's lease, in heartbeat intervals. */
@@ -99,13 +100,19 @@ export class HttpAgents {
 
   /**
    * Records a heartbeat, and returns the tasks in `holding` that the agent no longer holds. The agent should register
-   * again after AGENT_NOT_FOUND, and stop after AGENT_REPLACED.
+   * again after AGENT_NOT_FOUND, and stop after AGENT_REPLACED. With `wait`, see lostTasks().
    */
-  async beat(id: string, holding: readonly string[] = [], own?: string): Promise<{ readonly lost: readonly string[] }> {
+  async beat(
+    id: string,
+    holding: readonly string[] = [],
+    own?: string,
+    wait?: HeartbeatWait,
+  ): Promise<{ readonly lost: readonly string[] }> {
     const { instance, kind } = await this.#renewLease(id, own);
-    if (kind === 'bus' || holding.length === 0) return { lost: [] };
-    const held = new Set(await this.#instance.ports.tasks.held(instance));
-    const lost = holding.filter((task) => !held.has(task));
+    if (kind === 'bus') return { lost: [] };
+    // The agent sends its next heartbeat only after this one has returned.
+    const waitMs = Math.min(wait?.waitMs ?? 0, this.#instance.config.MUSTER_HEARTBEAT_MS / 2);
+    const lost = await lostTasks(this.#instance, instance, holding, { ...wait, waitMs });
     for (const task of lost) this.#freeLocks(instance, task);
     return { lost };
   }
@@ -239,6 +246,11 @@ export class HttpAgents {
    */
   async fail(attempt: AttemptRef, error: unknown, advice: RetryAdvice): Promise<void> {
     await this.#settle(attempt, failedWith(error, advice));
+  }
+
+  /** Ends an attempt whose time limit the agent has enforced. Rejects with LEASE_LOST. */
+  async timeOut(attempt: AttemptRef, error: unknown): Promise<void> {
+    await this.#settle(attempt, { kind: 'timed_out', error: failedWith(error, { retryable: true }).error });
   }
 
   /** Returns the task to its queue. The attempt does not count. Rejects with LEASE_LOST. */

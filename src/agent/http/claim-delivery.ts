@@ -14,6 +14,7 @@ import {
 } from '../../features/tasks/attempts/claim.js';
 import type { HttpBudgets } from './budget.js';
 import { deliverable, type HttpTask } from './claimed-task.js';
+import type { InputCheck } from './input-check.js';
 import type { HttpOpenCapabilities, InstanceCapability, ProbePermit } from './open-capabilities.js';
 
 export interface DeliveryClaimerDeps {
@@ -24,6 +25,7 @@ export interface DeliveryClaimerDeps {
   readonly holding: readonly string[];
   readonly openCapabilities: HttpOpenCapabilities;
   readonly budgets: HttpBudgets;
+  readonly checkInput: InputCheck | undefined;
   readonly isPaused: (capability: string) => boolean;
   /** Whether the poll has ended, in which case a claimed task would not reach the agent. */
   readonly isOver: () => boolean;
@@ -111,10 +113,12 @@ export class DeliveryClaimer {
 
   /** If Redis is unavailable, the agent keeps the task without receiving it, and its next claim checks again. */
   async #admit(task: ClaimedTask): Promise<HttpTask | undefined> {
-    const { budgets, holder } = this.#deps;
+    const { budgets, holder, checkInput } = this.#deps;
     try {
       if (task.grant.emitted === true) await discardUnfinished(this.#instance.ports.output, task.grant);
-      return (await budgets.admits(holder, task)) ? await deliverable(this.#instance, holder, task) : undefined;
+      return (await budgets.admits(holder, task))
+        ? await deliverable(this.#instance, holder, task, checkInput)
+        : undefined;
     } catch (error) {
       reportFailure(this.#instance.emitter, 'admit a claimed task', error);
       return undefined;

@@ -6,6 +6,7 @@ import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import { failureOf } from '../../features/tasks/attempts/settle.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { withInputLoaded } from '../../features/tasks/large-input.js';
+import type { InputCheck } from './input-check.js';
 
 export interface HttpTask {
   readonly id: string;
@@ -31,15 +32,22 @@ export interface HttpTask {
 type Claimed = Omit<ClaimedTask, 'root' | 'hops'>;
 
 /**
- * The task with its input. If the input cannot be loaded, ends the attempt as an SDK agent would, and resolves to
- * undefined.
+ * The task with its input. If the input cannot be loaded or is invalid, ends the attempt as an SDK agent would, and
+ * resolves to undefined.
  */
-export async function deliverable(instance: Instance, holder: string, claimed: Claimed): Promise<HttpTask | undefined> {
+export async function deliverable(
+  instance: Instance,
+  holder: string,
+  claimed: Claimed,
+  check?: InputCheck,
+): Promise<HttpTask | undefined> {
   const { grant, message } = claimed;
-  if (message.parameters_blob === undefined) return toHttpTask(claimed);
   const { ports, values } = instance;
   try {
-    return toHttpTask({ ...claimed, message: await withInputLoaded(values, grant.id, message) });
+    const loaded = message.parameters_blob === undefined ? message : await withInputLoaded(values, grant.id, message);
+    const task = toHttpTask({ ...claimed, message: loaded });
+    check?.(task.capability, task.parameters);
+    return task;
   } catch (error) {
     const task = await ports.tasks.find(grant.id);
     if (task === undefined) return undefined;

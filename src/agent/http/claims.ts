@@ -18,6 +18,7 @@ import { restoreAgentQueues } from '../intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../intake/round-robin.js';
 import type { HttpBudgets } from './budget.js';
 import { deliverable, type HttpTask } from './claimed-task.js';
+import { type InputCheck, InputChecks } from './input-check.js';
 import { HttpOpenCapabilities } from './open-capabilities.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
 import { SharedConsumers } from './shared-consumers.js';
@@ -32,7 +33,10 @@ export interface ClaimRequest {
   readonly capabilities?: readonly string[] | undefined;
   /** The capabilities that the caller's credentials allow. Default: all. */
   readonly bound?: readonly string[] | undefined;
+  /** 0: claims nothing, and releases the tasks that the agent holds but does not list in `holding`. */
   readonly max: number;
+  /** Whether this process validates inputs. Default: true. */
+  readonly validatesInput?: boolean;
   readonly waitMs: number;
   /**
    * The ids of all tasks that the agent is working on. Any other task that it holds was claimed by a call whose
@@ -64,6 +68,7 @@ export class HttpClaims {
   readonly #open = new Map<string, OpenClaim>();
   readonly #openCapabilities: HttpOpenCapabilities;
   readonly #budgets: HttpBudgets;
+  readonly #inputChecks = new InputChecks();
 
   constructor(instance: Instance, leaseMs: number, budgets: HttpBudgets) {
     this.#budgets = budgets;
@@ -99,7 +104,12 @@ export class HttpClaims {
     const leave = await this.#enter(agentId, () => replaced.abort());
     try {
       await this.#openCapabilities.start();
-      const unknown = await this.#unknownTasks(holder, request);
+      if (request.max === 0) {
+        await this.giveBack(holder, await this.#unknownTasks(holder, request.holding));
+        return [];
+      }
+      const checkInput = request.validatesInput === false ? undefined : this.#inputChecks.of(record.capabilities);
+      const unknown = await this.#unknownTasks(holder, request.holding, request.max, checkInput);
       const deps: HttpPollDeps = {
         agentId,
         holder,
@@ -112,6 +122,7 @@ export class HttpClaims {
         consumers: this.#consumers,
         openCapabilities: this.#openCapabilities,
         budgets: this.#budgets,
+        checkInput,
         turns: this.#turnsOf(`${holder} ${offered}`, () => new RoundRobin(sources)),
         holding: request.holding,
         max: request.max,
@@ -194,14 +205,21 @@ export class HttpClaims {
   }
 
   /** The tasks that the agent holds but did not list in `holding`. */
-  async #unknownTasks(holder: string, { holding, max }: ClaimRequest): Promise<HttpTask[]> {
+  async #unknownTasks(
+    holder: string,
+    holding: readonly string[],
+    max?: number,
+    check?: InputCheck,
+  ): Promise<HttpTask[]> {
     const { tasks } = this.#instance.ports;
     const known = new Set(holding);
     const unknown = (await tasks.held(holder)).filter((id) => !known.has(id)).slice(0, max);
     const found = await Promise.all(unknown.map((id) => heldTask(tasks, id, holder)));
     for (const task of found) if (task?.grant.emitted) await discardUnfinished(this.#instance.ports.output, task.grant);
     const admitted = await Promise.all(found.map((task) => task && this.#budgets.admits(holder, task)));
-    const delivered = found.map((task, i) => (admitted[i] ? deliverable(this.#instance, holder, task!) : undefined));
+    const delivered = found.map((task, i) =>
+      admitted[i] ? deliverable(this.#instance, holder, task!, check) : undefined,
+    );
     return (await Promise.all(delivered)).filter((task) => task !== undefined);
   }
 

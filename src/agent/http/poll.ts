@@ -10,6 +10,7 @@ import type { RoundRobin, Source } from '../intake/round-robin.js';
 import type { HttpBudgets } from './budget.js';
 import { DeliveryClaimer } from './claim-delivery.js';
 import type { HttpTask } from './claimed-task.js';
+import type { InputCheck } from './input-check.js';
 import { type HttpOpenCapabilities, PROBE_RETRY_MS } from './open-capabilities.js';
 import type { QueueWaiter, SharedConsumers } from './shared-consumers.js';
 
@@ -22,6 +23,7 @@ export interface HttpPollDeps {
   readonly consumers: SharedConsumers;
   readonly openCapabilities: HttpOpenCapabilities;
   readonly budgets: HttpBudgets;
+  readonly checkInput: InputCheck | undefined;
   /** All capabilities that the agent offers. */
   readonly offered: readonly string[];
   /** The offered capabilities that this claim does not request. */
@@ -62,7 +64,7 @@ export class HttpPoll implements QueueWaiter {
   constructor(instance: Instance, deps: HttpPollDeps) {
     this.#instance = instance;
     this.#deps = deps;
-    const { agentId, holder, holding, openCapabilities, budgets } = deps;
+    const { agentId, holder, holding, openCapabilities, budgets, checkInput } = deps;
     const isOver = (): boolean => this.#state !== 'running';
     const isPaused = (capability: string): boolean => this.#paused.has(capability);
     this.#claimer = new DeliveryClaimer(instance, {
@@ -71,6 +73,7 @@ export class HttpPoll implements QueueWaiter {
       holding,
       openCapabilities,
       budgets,
+      checkInput,
       isPaused,
       isOver,
     });

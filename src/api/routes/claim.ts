@@ -26,7 +26,14 @@ const claimRequest = takes(
       .max(256)
       .optional()
       .meta({ description: 'Claim only tasks of these capabilities. Default: all that the agent offers.' }),
-    max: z.int().min(1).max(100).default(1),
+    max: z.int().min(0).max(100).default(1).meta({
+      description:
+        'With 0, nothing is claimed, and tasks missing from `holding` are released. Send it when you stop claiming.',
+    }),
+    validate_input: z.boolean().default(true).meta({
+      description:
+        "A task whose input does not match the capability's `parameters` fails instead of being returned. Set to false if the agent validates inputs itself.",
+    }),
     wait_seconds: z.number().min(0).max(60).default(30).meta({ description: 'How long to wait if no task is ready.' }),
   }),
 );
@@ -78,8 +85,8 @@ export const claimTasks = route({
   ],
   async handle({ client, params: { agent_id }, body, principal, signal }) {
     const agents = httpAgentsOf(client.instance);
-    const { wait_seconds, ...rest } = body;
-    const request = { ...rest, waitMs: wait_seconds * 1000, bound: allowedCapabilities(principal) };
+    const { wait_seconds, validate_input: validatesInput, ...rest } = body;
+    const request = { ...rest, validatesInput, waitMs: wait_seconds * 1000, bound: allowedCapabilities(principal) };
     const { holder, tasks } = await agents.claim(agent_id, request, signal);
     return { ...ok({ tasks }), onUndelivered: () => agents.giveBack(holder, tasks) };
   },

@@ -1,0 +1,225 @@
+"""The agent: its capabilities, and its life from registration to shutdown."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import logging
+import math
+import signal
+import threading
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, TypeVar, overload
+
+from ._attempt import Attempt
+from ._blocking import LoopThread, cancel, wait_on
+from ._context import Context, SyncContext
+from ._heartbeat import keep_alive
+from ._json import present
+from ._logs import TaskLogHandler
+from ._options import Retry
+from ._session import Session
+from ._settings import find_endpoint
+from ._signature import Signature
+from ._time import Duration, seconds
+from ._transport import Transport, log
+from ._worker import MAX_HELD, Offer, Worker
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+Service = Callable[[Session], Coroutine[Any, Any, None]]
+"""Runs beside the agent's tasks, and is cancelled when the agent starts to drain. An exception stops the agent."""
+
+_STARTUP_RETRY = 30
+
+
+class Agent:
+    """A process that offers capabilities. Its `id` must be unique in the fleet.
+
+    It runs up to `concurrency` tasks at a time. On shutdown it waits `drain_timeout` for them, and releases the rest to
+    other agents. `url` and `api_key` have the same defaults as in AsyncClient.
+    """
+
+    def __init__(
+        self,
+        id: str,
+        *,
+        concurrency: int = 10,
+        drain_timeout: Duration = 25,
+        version: str | None = None,
+        tags: Sequence[str] = (),
+        metadata: Mapping[str, Any] | None = None,
+        url: str | None = None,
+        api_key: str | None = None,
+    ) -> None:
+        if not 1 <= concurrency <= MAX_HELD:
+            raise ValueError(f"concurrency must be between 1 and {MAX_HELD}. Next: run more processes.")
+        self.id = id
+        self._concurrency = concurrency
+        self._drain_timeout = seconds(drain_timeout)
+        self._card = present(agent_id=id, agent_name=id, version=version, tags=list(tags), metadata=metadata)
+        self._url = url
+        self._api_key = api_key
+        self._offers: dict[str, Offer] = {}
+        self._services: list[Service] = []
+        self._serving: asyncio.Task[None] | None = None
+
+    @overload
+    def capability(self, name: F, /) -> F: ...
+    @overload
+    def capability(
+        self,
+        name: str | None = None,
+        /,
+        *,
+        description: str | None = None,
+        timeout: Duration | None = None,
+        retry: Retry | None = None,
+        tags: Sequence[str] = (),
+    ) -> Callable[[F], F]: ...
+    def capability(
+        self,
+        name: Any = None,
+        /,
+        *,
+        description: str | None = None,
+        timeout: Duration | None = None,
+        retry: Retry | None = None,
+        tags: Sequence[str] = (),
+    ) -> Any:
+        """Offers a function as a capability. Its name, docstring and type hints describe the capability.
+
+        An `async def` runs on the event loop, and a `def` in a thread. `timeout` and `retry` apply to tasks that have
+        none of their own.
+        """
+        if callable(name):
+            return self.capability()(name)
+
+        def register(function: F) -> F:
+            signature = Signature(function, name or function.__name__, Context, SyncContext)
+
+            async def invoke(attempt: Attempt) -> Any:
+                context = Context(attempt)
+                given = context if signature.is_async else SyncContext(context)
+                return await signature.call(attempt.task["parameters"], given)
+
+            record = present(
+                name=signature.name,
+                description=description or (inspect.getdoc(function) or "")[:1000],
+                parameters=signature.input.json,
+                result=signature.output.json,
+                tags=list(tags),
+                retry=retry and retry.to_json(),
+            )
+            self._offer(Offer(record, invoke, None if timeout is None else seconds(timeout)))
+            return function
+
+        return register
+
+    def _offer(self, offer: Offer) -> None:
+        name = offer.record["name"]
+        if self._serving is not None:
+            raise RuntimeError(f"Agent '{self.id}' is already running. Next: define '{name}' before starting it.")
+        if name in self._offers:
+            raise ValueError(f"Agent '{self.id}' already offers '{name}'.")
+        self._offers[name] = offer
+
+    def run(self) -> None:
+        """Runs the agent until SIGTERM or SIGINT, then drains it. A second signal releases its tasks immediately."""
+        logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+        asyncio.run(self.serve())
+
+    async def serve(self) -> None:
+        """Like run(), on the running event loop."""
+        await self.start()
+        assert self._serving is not None
+        loop = asyncio.get_running_loop()
+        is_main = threading.current_thread() is threading.main_thread()
+        previous = {
+            number: signal.signal(number, lambda *_: loop.call_soon_threadsafe(self._on_signal))
+            for number in ((signal.SIGTERM, signal.SIGINT) if is_main else ())
+        }
+        try:
+            log.info("Agent '%s' is running: %s", self.id, ", ".join(self._offers))
+            await asyncio.wait([self._serving])
+        finally:
+            for number, handler in previous.items():
+                signal.signal(number, handler)
+            await self.stop()
+
+    def _on_signal(self) -> None:
+        (self._hurry if self._stopping.is_set() else self._stopping).set()
+
+    async def start(self) -> None:
+        """Registers the agent, and runs it in the background until stop(). Installs no signal handlers."""
+        if self._serving is not None:
+            raise RuntimeError(f"Agent '{self.id}' is already running.")
+        capabilities = [offer.record for offer in self._offers.values()]
+        transport = Transport(find_endpoint(self._url, self._api_key), _STARTUP_RETRY)
+        session = Session(transport, {**self._card, "capacity": self._concurrency, "capabilities": capabilities})
+        try:
+            await session.register()
+        except BaseException:
+            await transport.close()
+            raise
+        transport.retry_for = math.inf
+        self._stopping, self._hurry = asyncio.Event(), asyncio.Event()
+        self._serving = asyncio.create_task(self._serve(session))
+
+    async def stop(self) -> None:
+        """Drains and deregisters the agent. Raises the error that stopped it earlier, such as AgentReplaced."""
+        if self._serving is not None:
+            self._stopping.set()
+            try:
+                await self._serving
+            finally:
+                self._serving = None
+
+    async def _serve(self, session: Session) -> None:
+        worker = Worker(session, self._offers, self._concurrency)
+        log_handler = TaskLogHandler(session)
+        logging.root.addHandler(log_handler)
+        intake = [asyncio.create_task(call) for call in (worker.claim(), *(run(session) for run in self._services))]
+        upkeep = [asyncio.create_task(call) for call in (keep_alive(session, worker.held), worker.results.run())]
+        stopping = asyncio.create_task(self._stopping.wait())
+        try:
+            ended, _ = await asyncio.wait([stopping, *intake, *upkeep], return_when=asyncio.FIRST_COMPLETED)
+            for error in [task.exception() for task in ended]:
+                if error is not None:
+                    log.error("Agent '%s' has stopped: %s", self.id, error)
+                    raise error
+            log.info("Agent '%s' is draining.", self.id)
+            session.is_leaving = True
+            await cancel(*intake)
+            await worker.drain(self._drain_timeout, self._hurry)
+        finally:
+            await cancel(stopping, *intake, *upkeep)
+            await worker.abandon()
+            await session.leave()
+            logging.root.removeHandler(log_handler)
+
+    async def __aenter__(self) -> Self:
+        await self.start()
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.stop()
+
+    def __enter__(self) -> Self:
+        """Runs the agent in a background thread for the duration of the block."""
+        self._thread = LoopThread(f"muster-{self.id}")
+        try:
+            wait_on(self._thread.loop, self.start())
+        except BaseException:
+            self._thread.close()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        try:
+            wait_on(self._thread.loop, self.stop())
+        finally:
+            self._thread.close()

@@ -1,0 +1,78 @@
+"""One attempt of a claimed task: its calls to the API, its time limit, and its early end."""
+
+import asyncio
+import contextvars
+import threading
+from collections.abc import Mapping
+from typing import Any
+
+from ._output import Output
+from ._session import Session
+from ._transport import segment
+from .errors import LeaseLost, Suspended, TaskTimeout
+
+current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("muster.attempt", default=None)
+
+
+class Attempt:
+    def __init__(self, session: Session, task: Mapping[str, Any]) -> None:
+        self.session = session
+        self.task = task
+        """The task, as the claim returned it."""
+        self.id: str = task["id"]
+        self.token: int = task["token"]
+        self.instance = session.instance
+        self.path = f"{session.path}/tasks/{segment(self.id)}"
+        self.loop = asyncio.get_running_loop()
+        self.output = Output(self._write)
+        self.aborted: asyncio.Future[BaseException] = self.loop.create_future()
+        """Completes with the reason if the attempt ends before its handler does."""
+        self.stopped = threading.Event()
+        """Like `aborted`, for threads. It is set even while the event loop is blocked."""
+        self._timer: asyncio.TimerHandle | None = None
+
+    def abort(self, reason: BaseException) -> None:
+        """Ends the attempt and cancels its handler. The first reason counts."""
+        if not self.aborted.done():
+            self.aborted.set_result(reason)
+            self.stopped.set()
+
+    def lose(self) -> None:
+        """Aborts an attempt that the API has already ended. May be called from any thread."""
+        reason = LeaseLost(f"Task '{self.id}' was cancelled, timed out, or belongs to another attempt.")
+        self.loop.call_soon_threadsafe(self.abort, reason)
+        self.stopped.set()
+
+    def check(self) -> None:
+        """Raises the reason if the attempt was aborted."""
+        if self.aborted.done():
+            raise self.aborted.result()
+
+    def limit(self, seconds: float) -> None:
+        """Aborts the attempt after this time."""
+        self.clear_limit()
+        reason = TaskTimeout(f"Task '{self.id}' exceeded its time limit of {seconds:g} s.")
+        self._timer = self.loop.call_later(seconds, self.abort, reason)
+
+    def extend_limit(self, seconds: float) -> None:
+        if self._timer is not None and self.loop.time() + seconds > self._timer.when():
+            self.limit(seconds)
+
+    def clear_limit(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+
+    async def call(self, verb: str, body: Mapping[str, Any], *, wait: float = 0, even_if_ended: bool = False) -> Any:
+        """Posts to /agents/{id}/tasks/{task}/{verb} with the token. LeaseLost and Suspended abort the attempt."""
+        if not even_if_ended:
+            self.check()
+        fenced = {**body, "token": self.token, "instance": self.instance}
+        try:
+            return await self.session.transport.call("POST", f"{self.path}/{verb}", fenced, wait=wait)
+        except (LeaseLost, Suspended) as reason:
+            self.abort(reason)
+            raise
+
+    async def _write(self, batch: Mapping[str, Any]) -> None:
+        await self.call("output", batch, even_if_ended=True)

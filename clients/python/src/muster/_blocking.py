@@ -1,0 +1,127 @@
+"""Bridges between synchronous code and the one asynchronous implementation."""
+
+import asyncio
+import contextvars
+import functools
+import queue
+import threading
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
+from concurrent.futures import Future
+from contextlib import suppress
+from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+
+P = ParamSpec("P")
+R = TypeVar("R")
+Inner = TypeVar("Inner")
+
+
+class Blocking(Generic[Inner]):
+    """The synchronous face of an object that lives on the event loop of another thread."""
+
+    def __init__(self, inner: Inner, loop: asyncio.AbstractEventLoop) -> None:
+        self._inner = inner
+        self._loop = loop
+
+    def _wait(self, call: Coroutine[Any, Any, R]) -> R:
+        return wait_on(self._loop, call)
+
+    def _iterate(self, items: AsyncGenerator[R, None]) -> Iterator[R]:
+        async def step() -> list[R]:
+            async for item in items:
+                return [item]
+            return []
+
+        try:
+            while found := self._wait(step()):
+                yield found[0]
+        finally:
+            if self._loop.is_running():
+                asyncio.run_coroutine_threadsafe(items.aclose(), self._loop)
+
+
+def blocking(
+    method: Callable[Concatenate[Inner, P], Coroutine[Any, Any, R]],
+) -> Callable[Concatenate[Blocking[Inner], P], R]:
+    """Turns an async method into a method of its Blocking class, with the same signature and docstring."""
+
+    def call(self: Blocking[Inner], /, *args: P.args, **kwargs: P.kwargs) -> R:
+        return self._wait(method(self._inner, *args, **kwargs))
+
+    functools.update_wrapper(call, method)
+    return call
+
+
+def wait_on(loop: asyncio.AbstractEventLoop, call: Coroutine[Any, Any, R]) -> R:
+    """Runs a coroutine on the loop of another thread. An interrupt, such as Ctrl-C, cancels it."""
+    future = asyncio.run_coroutine_threadsafe(call, loop)
+    try:
+        return future.result()
+    finally:
+        future.cancel()
+
+
+class LoopThread:
+    """An event loop in a daemon thread."""
+
+    def __init__(self, name: str) -> None:
+        self.loop = asyncio.new_event_loop()
+        self._thread = threading.Thread(target=self.loop.run_forever, name=name, daemon=True)
+        self._thread.start()
+
+    def close(self) -> None:
+        """Cancels what still runs on the loop, and ends the thread."""
+        wait_on(self.loop, self._cancel_all())
+        self.loop.call_soon_threadsafe(self.loop.stop)
+        self._thread.join()
+        self.loop.close()
+
+    async def _cancel_all(self) -> None:
+        await cancel(*(asyncio.all_tasks() - {asyncio.current_task()}))
+        await self.loop.shutdown_asyncgens()
+
+
+async def cancel(*tasks: "asyncio.Task[Any]", within: float = 1) -> None:
+    """Cancels tasks and waits for them, but not indefinitely: user code may ignore the cancellation."""
+    for task in tasks:
+        task.cancel()
+    if tasks:
+        await asyncio.wait(tasks, timeout=within)
+
+
+_jobs: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
+_idle_threads = threading.Semaphore(0)
+
+
+async def in_thread(function: Callable[[], R]) -> R:
+    """Runs a function in a thread, with the caller's context variables.
+
+    A thread cannot be interrupted, so a cancellation takes effect when the function returns. Unlike those of
+    asyncio.to_thread(), the threads are unlimited and do not prevent the process from exiting.
+    """
+    outcome: Future[R] = Future()
+    context = contextvars.copy_context()
+
+    def job() -> None:
+        try:
+            outcome.set_result(context.run(function))
+        except StopIteration as error:  # An asyncio future rejects it, and would never complete.
+            outcome.set_exception(RuntimeError(f"The function raised {error!r}"))
+        except BaseException as error:
+            outcome.set_exception(error)
+
+    _jobs.put(job)
+    if not _idle_threads.acquire(blocking=False):
+        threading.Thread(target=_work, name="muster-handler", daemon=True).start()
+    finished = asyncio.wrap_future(outcome)
+    try:
+        return await asyncio.shield(finished)
+    except asyncio.CancelledError:
+        with suppress(BaseException):  # The caller no longer wants the outcome.
+            await asyncio.shield(finished)
+        raise
+
+
+def _work() -> None:
+    while True:
+        _jobs.get()()
+        _idle_threads.release()

@@ -1,0 +1,224 @@
+"""The client: submits tasks and reads their results."""
+
+from __future__ import annotations
+
+import math
+import time
+import uuid
+from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, TypeVar, overload
+
+from ._blocking import Blocking, LoopThread, blocking
+from ._json import present
+from ._options import TaskOptions, task_body
+from ._schema import schema_of
+from ._settings import find_endpoint
+from ._stream import Chunk, Discard, read_stream
+from ._time import Duration, seconds
+from ._transport import Transport, segment
+from .errors import TaskCancelled, TaskFailed, WaitTimeout
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+T = TypeVar("T")
+
+_MAX_WAIT = 30
+
+
+class AsyncClient:
+    """A client for asyncio programs.
+
+    `url` and `api_key` default to MUSTER_API_URL and MUSTER_API_KEY, and then to a `muster up` in this or a parent
+    directory. During an outage, each call is retried for `retry_for`.
+    """
+
+    def __init__(self, url: str | None = None, *, api_key: str | None = None, retry_for: Duration = 30) -> None:
+        self._transport = Transport(find_endpoint(url, api_key), seconds(retry_for))
+        self._parent: str | None = None
+
+    @classmethod
+    def _within(cls, transport: Transport, parent: str | None) -> Self:
+        """A client on an agent's connections, whose submissions join the tree of the task `parent`."""
+        client = cls.__new__(cls)
+        client._transport, client._parent = transport, parent
+        return client
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        await self._transport.close()
+
+    async def submit(
+        self,
+        capability: str,
+        input: object = None,
+        *,
+        idempotency_key: str | None = None,
+        **options: Unpack[TaskOptions],
+    ) -> str:
+        """Submits a task and returns its id. Submissions with the same `idempotency_key` create one task."""
+        created = await self._create("/api/v1/tasks", task_body(capability, input, options), idempotency_key)
+        return str(created["id"])
+
+    async def submit_many(
+        self,
+        capability: str,
+        inputs: Sequence[object],
+        *,
+        idempotency_key: str | None = None,
+        **options: Unpack[TaskOptions],
+    ) -> list[str]:
+        """Submits one task per input, as one run, and returns their ids in the same order."""
+        if not inputs:
+            return []
+        shared = task_body(capability, None, options)
+        run = {name: shared.pop(name) for name in ("labels", "budget", "on_budget_spent", "parent") if name in shared}
+        tasks = [{**shared, **present(parameters=input)} for input in inputs]
+        return list((await self._create("/api/v1/runs", {**run, "tasks": tasks}, idempotency_key))["tasks"])
+
+    async def submit_run(
+        self, /, tasks: Sequence[Mapping[str, Any]], *, idempotency_key: str | None = None, **fields: Any
+    ) -> dict[str, str]:
+        """Submits tasks that depend on each other, in the form of `POST /api/v1/runs`. Returns their ids by key."""
+        created = await self._create("/api/v1/runs", {**fields, "tasks": list(tasks)}, idempotency_key)
+        return {task.get("key", str(index)): created["tasks"][index] for index, task in enumerate(tasks)}
+
+    async def start_workflow(
+        self, /, name: str, input: object = None, *, idempotency_key: str | None = None, **fields: Any
+    ) -> str:
+        """Starts a workflow, and returns its id for result(). Accepts `priority`, `labels` and `budget`."""
+        created = await self._create("/api/v1/workflows", present(type=name, input=input, **fields), idempotency_key)
+        return str(created["workflow_id"])
+
+    async def _create(self, path: str, body: dict[str, Any], key: str | None) -> Any:
+        # A key makes the retry after a lost response safe.
+        headers = {"idempotency-key": key or uuid.uuid4().hex}
+        return await self._transport.call("POST", path, {**present(parent=self._parent), **body}, headers=headers)
+
+    @overload
+    async def result(self, task: str, returns: type[T], *, timeout: Duration | None = None) -> T: ...
+    @overload
+    async def result(self, task: str, returns: Any = ..., *, timeout: Duration | None = None) -> Any: ...
+    async def result(self, task: str, returns: Any = Any, *, timeout: Duration | None = None) -> Any:
+        """Waits for a task, and returns its result as the type `returns`.
+
+        Raises TaskFailed, TaskCancelled, or WaitTimeout after `timeout`.
+        """
+        until = math.inf if timeout is None else time.monotonic() + seconds(timeout)
+        while True:
+            wait = round(max(0, min(until - time.monotonic(), _MAX_WAIT)), 3)
+            outcome = await self._transport.call("GET", _task(task, "/result"), query={"wait": wait}, wait=wait)
+            if outcome["status"] in ("completed", "dead", "cancelled"):
+                return schema_of(returns).parse(output_of(outcome), f"The result of task '{task}'")
+            if time.monotonic() >= until:
+                raise WaitTimeout(f"Task '{task}' is still {outcome['status']}. Next: muster task why {task}")
+
+    async def call(self, capability: str, input: object = None, **options: Unpack[TaskOptions]) -> Any:
+        """Submits a task and waits for its result."""
+        return await self.result(await self.submit(capability, input, **options))
+
+    async def stream(self, task: str, *, tree: bool = False) -> AsyncGenerator[Chunk | Discard, None]:
+        """Yields the chunks of a task from the first, with `tree` also its descendants'. Raises like result()."""
+        async for item in read_stream(self._transport, task, tree):
+            yield item
+        await self.result(task)
+
+    async def task(self, task: str) -> dict[str, Any]:
+        """The record of a task: its `status`, `attempt`, `progress` and more."""
+        return dict(await self._transport.call("GET", _task(task)))
+
+    async def cancel(self, task: str, *, tree: bool = False) -> bool:
+        """Cancels a task, and with `tree` its descendants. Returns False if the task had already ended."""
+        answer = await self._transport.call("POST", _task(task, "/tree/cancel" if tree else "/cancel"))
+        return bool(answer["cancelled"])
+
+    async def approve(self, task: str, *, key: str | None = None, note: str | None = None, data: object = None) -> bool:
+        """Approves a task, or its step `key`. Returns False if it was not waiting for approval."""
+        answer = await self._transport.call("POST", _task(task, "/approve"), present(key=key, note=note, data=data))
+        return bool(answer["approved"])
+
+    async def refuse(self, task: str, reason: str, *, key: str | None = None) -> bool:
+        """Refuses the approval of a task, or of its step `key`. Returns False if it was not waiting for approval."""
+        answer = await self._transport.call("POST", _task(task, "/refuse"), present(key=key, reason=reason))
+        return bool(answer["refused"])
+
+    async def send_event(self, workflow: str, event: str, data: object = None) -> bool:
+        """Sends an event to a workflow. Returns whether it was recorded."""
+        path = f"/api/v1/workflows/{segment(workflow)}/events"
+        return bool((await self._transport.call("POST", path, present(event=event, data=data)))["sent"])
+
+    async def artifact(self, task: str, name: str) -> bytes:
+        """Downloads an artifact of a task."""
+        return (await self._transport.send("GET", _task(task, f"/artifacts/{segment(name)}"))).content
+
+
+def _task(task: str, rest: str = "") -> str:
+    return f"/api/v1/tasks/{segment(task)}{rest}"
+
+
+def output_of(outcome: Mapping[str, Any]) -> Any:
+    """The output of a finished task. Raises TaskFailed or TaskCancelled."""
+    if outcome["status"] == "completed":
+        return outcome.get("output")
+    task, reason = outcome["id"], outcome.get("reason")
+    if outcome["status"] == "cancelled":
+        raise TaskCancelled(f"Task '{task}' was cancelled ({reason}).", details=outcome)
+    message = outcome.get("error", {}).get("message", "no error was recorded")
+    raise TaskFailed(f"Task '{task}' failed ({reason}): {message}", details=outcome)
+
+
+class Client(Blocking[AsyncClient]):
+    """A client for synchronous programs, with the methods of AsyncClient. Threads may share it."""
+
+    def __init__(self, url: str | None = None, *, api_key: str | None = None, retry_for: Duration = 30) -> None:
+        inner = AsyncClient(url, api_key=api_key, retry_for=retry_for)
+        self._thread: LoopThread | None = LoopThread("muster-client")
+        super().__init__(inner, self._thread.loop)
+
+    @classmethod
+    def _within(cls, owner: Blocking[Any], inner: AsyncClient) -> Self:
+        """A client on the event loop of an agent."""
+        client = cls.__new__(cls)
+        client._inner, client._loop, client._thread = inner, owner._loop, None
+        return client
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        if self._thread is not None:
+            self._wait(self._inner.close())
+            self._thread.close()
+            self._thread = None
+
+    submit = blocking(AsyncClient.submit)
+    submit_many = blocking(AsyncClient.submit_many)
+    submit_run = blocking(AsyncClient.submit_run)
+    start_workflow = blocking(AsyncClient.start_workflow)
+    call = blocking(AsyncClient.call)
+    task = blocking(AsyncClient.task)
+    cancel = blocking(AsyncClient.cancel)
+    approve = blocking(AsyncClient.approve)
+    refuse = blocking(AsyncClient.refuse)
+    send_event = blocking(AsyncClient.send_event)
+    artifact = blocking(AsyncClient.artifact)
+
+    @overload
+    def result(self, task: str, returns: type[T], *, timeout: Duration | None = None) -> T: ...
+    @overload
+    def result(self, task: str, returns: Any = ..., *, timeout: Duration | None = None) -> Any: ...
+    def result(self, task: str, returns: Any = Any, *, timeout: Duration | None = None) -> Any:
+        """See AsyncClient.result()."""
+        return self._wait(self._inner.result(task, returns, timeout=timeout))
+
+    def stream(self, task: str, *, tree: bool = False) -> Iterator[Chunk | Discard]:
+        """See AsyncClient.stream()."""
+        return self._iterate(self._inner.stream(task, tree=tree))

@@ -1,0 +1,178 @@
+"""What a handler can do for its task."""
+
+import asyncio
+import logging
+import mimetypes
+import os
+import uuid
+from collections.abc import AsyncIterator, Iterator, Mapping
+from contextlib import asynccontextmanager, contextmanager
+from typing import Any
+
+from ._attempt import Attempt
+from ._blocking import Blocking, blocking
+from ._client import AsyncClient, Client
+from ._json import present
+from ._time import Duration, seconds
+from ._tracing import current_traceparent
+from ._transport import Content, segment
+
+_task_log = logging.getLogger("muster.task")
+_task_log.setLevel(logging.INFO)
+
+_WAIT = 30
+
+
+class TaskInfo:
+    """The attributes that Context and SyncContext share."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        task = attempt.task
+        self._attempt = attempt
+        self.id: str = attempt.id
+        """The id of the task. Pass it as an idempotency key to services that accept one."""
+        self.run: str = task["run"]
+        self.key: str = task["key"]
+        """The name of the task within its run."""
+        self.attempt: int = task["attempt"]
+        """The attempt number, from 1."""
+        self.token: int = attempt.token
+        """A fencing token, which increases with every attempt."""
+        self.priority: str = task["priority"]
+        self.labels: Mapping[str, str] = task.get("labels", {})
+        self.agent: str = attempt.session.agent_id
+        self.log: logging.Logger = _task_log
+        """A logger at level INFO. The records of other loggers also go to the task's log."""
+
+    @property
+    def traceparent(self) -> str:
+        """The W3C trace context. Send it as the `traceparent` header to include a service in the trace."""
+        return current_traceparent() or str(self._attempt.task["traceparent"])
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether the task was cancelled, timed out or was reassigned. Long synchronous work should check this."""
+        return self._attempt.stopped.is_set()
+
+
+class Reservation:
+    """A part of the budget that is set aside for one call."""
+
+    def __init__(self, attempt: Attempt, key: str) -> None:
+        self._attempt = attempt
+        self._key = key
+        self._is_settled = False
+
+    async def settle(self, /, *, model: str | None = None, **used: float) -> dict[str, float]:
+        """Replaces the reservation with the actual usage, and returns the remaining budget."""
+        body = present(key=self._key, used=used, model=model)
+        answer = await self._attempt.call("settle", body, even_if_ended=True)
+        self._is_settled = True
+        return dict(answer["left"])
+
+    async def _release(self) -> None:
+        # The API releases the reservations of an attempt that has ended.
+        if not self._is_settled and not self._attempt.aborted.done():
+            await self._attempt.call("unreserve", {"key": self._key})
+
+
+class SyncReservation(Blocking[Reservation]):
+    """A Reservation in a synchronous handler."""
+
+    settle = blocking(Reservation.settle)
+
+
+class Context(TaskInfo):
+    """The context of an `async def` handler. A handler whose attempt has ended gets asyncio.CancelledError."""
+
+    @property
+    def client(self) -> AsyncClient:
+        """A client whose submissions join this task's tree, budget and trace."""
+        return AsyncClient._within(self._attempt.session.transport, self.id)
+
+    async def progress(self, fraction: float, note: str | None = None) -> None:
+        """Reports progress from 0 to 1."""
+        await self._attempt.call("progress", present(fraction=fraction, note=note))
+
+    async def emit(self, chunk: object) -> None:
+        """Appends a value to the task's stream. It is buffered, and stored before the task ends."""
+        self._attempt.check()
+        await self._attempt.output.emit(chunk)
+
+    async def extend(self, by: Duration) -> None:
+        """Moves the time limit to this long from now, if that is later."""
+        await self._attempt.call("extend", {"seconds": seconds(by)})
+        self._attempt.extend_limit(seconds(by))
+
+    async def dependencies(self) -> dict[str, Any]:
+        """The results of the task's completed dependencies, by key."""
+        path = f"{self._attempt.path}/dependencies"
+        return dict(await self._attempt.session.transport.call("GET", path, query={"token": self.token}))
+
+    async def spend(self, /, *, model: str | None = None, **used: float) -> dict[str, float]:
+        """Reports usage, such as `usd=0.03, tokens=1200`, and returns the remaining budget. Raises BudgetSpent."""
+        body = present(key=uuid.uuid4().hex, used=used, model=model)
+        # The money is spent, so it is recorded even if the handler is cancelled.
+        return dict((await asyncio.shield(self._attempt.call("spend", body, even_if_ended=True)))["left"])
+
+    @asynccontextmanager
+    async def reserve(self, **amounts: float) -> AsyncIterator[Reservation]:
+        """Sets aside the most that a call may cost. Released at the end unless it is settled. Raises BudgetSpent."""
+        reservation = await self._reserve(amounts)
+        try:
+            yield reservation
+        finally:
+            await reservation._release()
+
+    async def _reserve(self, amounts: Mapping[str, float]) -> Reservation:
+        key = uuid.uuid4().hex
+        body = {"key": key, "amounts": amounts, "wait_seconds": _WAIT}
+        while not (await self._attempt.call("reserve", body, wait=_WAIT))["granted"]:
+            pass
+        return Reservation(self._attempt, key)
+
+    async def artifact(
+        self, name: str, content: bytes | str | os.PathLike[str], *, media_type: str | None = None
+    ) -> dict[str, Any]:
+        """Stores bytes, text or the file at a Path, and returns a reference that can be part of the result."""
+        attempt = self._attempt
+        attempt.check()
+        body: Content = (lambda: _read(content)) if isinstance(content, os.PathLike) else content
+        query = present(token=self.token, instance=attempt.instance, type=media_type or mimetypes.guess_type(name)[0])
+        path, headers = f"{attempt.path}/artifacts/{segment(name)}", {"content-type": "application/octet-stream"}
+        return dict((await attempt.session.transport.send("PUT", path, body, query=query, headers=headers)).json())
+
+
+async def _read(path: os.PathLike[str]) -> AsyncIterator[bytes]:
+    with open(path, "rb") as file:
+        while block := await asyncio.to_thread(file.read, 256 * 1024):
+            yield block
+
+
+class SyncContext(TaskInfo, Blocking[Context]):
+    """The context of a `def` handler, with the methods of Context. They raise once the attempt has ended."""
+
+    def __init__(self, context: Context) -> None:
+        TaskInfo.__init__(self, context._attempt)
+        Blocking.__init__(self, context, context._attempt.loop)
+
+    @property
+    def client(self) -> Client:
+        """A client whose submissions join this task's tree, budget and trace."""
+        return Client._within(self, self._inner.client)
+
+    progress = blocking(Context.progress)
+    emit = blocking(Context.emit)
+    extend = blocking(Context.extend)
+    dependencies = blocking(Context.dependencies)
+    spend = blocking(Context.spend)
+    artifact = blocking(Context.artifact)
+
+    @contextmanager
+    def reserve(self, **amounts: float) -> Iterator[SyncReservation]:
+        """See Context.reserve()."""
+        reservation = self._wait(self._inner._reserve(amounts))
+        try:
+            yield SyncReservation(reservation, self._loop)
+        finally:
+            self._wait(reservation._release())

@@ -1,0 +1,50 @@
+"""Copies what a handler logs with the standard `logging` module to the log of its task."""
+
+import json
+import logging
+
+from ._attempt import current_attempt
+
+_STANDARD_FIELDS = {*vars(logging.makeLogRecord({})), "message", "asctime"}
+_MAX_CHARACTERS = 8000
+
+
+class TaskLogHandler(logging.Handler):
+    """A handler for the root logger. Each running agent has one, for the tasks of its own session."""
+
+    def __init__(self, session: object) -> None:
+        super().__init__()
+        self._session = session
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self._keep_last_resort(record)
+        attempt = current_attempt.get()
+        if attempt is None or attempt.session is not self._session or record.name == "muster":
+            return
+        try:
+            fields = {name: _field(value) for name, value in vars(record).items() if name not in _STANDARD_FIELDS}
+            message = self.format(record)[:_MAX_CHARACTERS]
+            line = json.dumps({"level": _level(record.levelno), "message": message, "fields": fields})
+            attempt.loop.call_soon_threadsafe(attempt.output.log, line)
+        except Exception:
+            self.handleError(record)
+
+    def _keep_last_resort(self, record: logging.LogRecord) -> None:
+        """Python prints warnings only if no handler exists, so this handler would otherwise silence them."""
+        fallback = logging.lastResort
+        if fallback and record.levelno >= fallback.level and logging.root.handlers == [self]:
+            fallback.handle(record)
+
+
+def _level(number: int) -> str:
+    if number >= logging.WARNING:
+        return "error" if number >= logging.ERROR else "warn"
+    return "info" if number >= logging.INFO else "debug"
+
+
+def _field(value: object) -> object:
+    try:
+        text = json.dumps(value, allow_nan=False, default=str)
+    except (TypeError, ValueError):
+        return repr(value)[:_MAX_CHARACTERS]
+    return value if isinstance(value, int | float) else json.loads(text) if len(text) <= _MAX_CHARACTERS else "[large]"

@@ -1,0 +1,79 @@
+"""Buffers the chunks and log lines of an attempt, and sends them in numbered batches."""
+
+import asyncio
+import json
+from collections import deque
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+
+from ._json import dumps
+from ._transport import log
+from .errors import LeaseLost, MusterError
+
+_DELAY = 0.05
+_BATCH_BYTES = 128 * 1024
+_BATCH_ITEMS = {"chunks": 1000, "logs": 250}
+_MAX_BUFFERED = 2000
+
+
+class Output:
+    def __init__(self, write: Callable[[Mapping[str, Any]], Awaitable[None]]) -> None:
+        self._write = write
+        self._buffers: dict[str, deque[str]] = {"chunks": deque(), "logs": deque()}
+        self._batch = 0
+        self._sending: asyncio.Task[None] | None = None
+        self._is_due = asyncio.Event()
+        self._error: MusterError | None = None
+
+    async def emit(self, chunk: object) -> None:
+        """Waits only while the buffer is full. Raises the error of an earlier batch."""
+        if self._error is not None or len(self._buffers["chunks"]) >= _MAX_BUFFERED:
+            await self.flush()
+        self._add("chunks", dumps(chunk, "The chunk"))
+
+    def log(self, line: str) -> None:
+        """Adds a line in JSON. Logging never waits, so lines are dropped while the buffer is full."""
+        if len(self._buffers["logs"]) < _MAX_BUFFERED:
+            self._add("logs", line)
+
+    async def flush(self) -> None:
+        """Waits until everything is stored. Raises if chunks were refused."""
+        if self._sending is not None:
+            self._is_due.set()
+            await asyncio.shield(self._sending)
+        if self._error is not None:
+            raise self._error
+
+    def _add(self, kind: str, item: str) -> None:
+        self._buffers[kind].append(item)
+        if self._sending is None:
+            self._sending = asyncio.create_task(self._send())
+
+    async def _send(self) -> None:
+        timer = asyncio.get_running_loop().call_later(_DELAY, self._is_due.set)
+        try:
+            await self._is_due.wait()
+            while any(self._buffers.values()):
+                for kind, buffer in self._buffers.items():
+                    if buffer:
+                        await self._send_batch(kind, buffer)
+        finally:
+            timer.cancel()
+            self._is_due.clear()
+            self._sending = None
+
+    async def _send_batch(self, kind: str, buffer: deque[str]) -> None:
+        items: list[Any] = []
+        size = 0
+        while buffer and len(items) < _BATCH_ITEMS[kind] and (size == 0 or size + len(buffer[0]) <= _BATCH_BYTES):
+            size += len(buffer[0])
+            items.append(json.loads(buffer.popleft()))
+        self._batch += 1
+        try:
+            await self._write({"batch": self._batch, kind: items})
+        except MusterError as error:
+            buffer.clear()
+            if kind == "chunks":
+                self._error = error
+            elif not isinstance(error, LeaseLost):
+                log.warning("Log lines of a task were not stored: %s", error)

@@ -1,0 +1,198 @@
+"""Type hints as schemas. Pydantic 2 handles the types that need it; the standard types work without it."""
+
+import dataclasses
+import functools
+import types
+from collections.abc import Callable, Mapping, Sequence
+from datetime import date, datetime
+from enum import Enum
+from typing import Any, Literal, Union, get_args, get_origin, get_type_hints, is_typeddict
+from uuid import UUID
+
+from .errors import InvalidInput
+
+JsonSchema = dict[str, Any]
+_Parse = Callable[[Any, str], Any]
+"""Converts a JSON value. The second argument is its path, for the message of a _Mismatch."""
+
+
+class _Mismatch(Exception):
+    def __init__(self, path: str, problem: str) -> None:
+        super().__init__(f"{path.lstrip('.')}: {problem}" if path else problem)
+
+
+class _NeedsPydantic(Exception):
+    pass
+
+
+@dataclasses.dataclass(frozen=True)
+class Schema:
+    """A JSON Schema, and the conversion of JSON values to the type that it describes."""
+
+    json: JsonSchema
+    _parse: _Parse
+
+    def parse(self, value: Any, what: str) -> Any:
+        """Raises InvalidInput, with a message that starts with `what`."""
+        try:
+            return self._parse(value, "")
+        except _Mismatch as mismatch:
+            raise InvalidInput(f"{what} is invalid: {mismatch}") from None
+
+
+@functools.lru_cache(maxsize=1024)
+def schema_of(hint: Any) -> Schema:
+    """Raises TypeError if the type cannot be read from JSON."""
+    try:
+        return _standard(hint, ())
+    except _NeedsPydantic as unsupported:
+        try:
+            from ._pydantic import adapt
+        except ImportError:
+            raise TypeError(f"The type {unsupported} needs Pydantic 2. Next: install pydantic.") from None
+    described, validate = adapt(hint)
+
+    def parse(value: Any, path: str) -> Any:
+        try:
+            return validate(value)
+        except InvalidInput as error:
+            raise _Mismatch(path, str(error)) from None
+
+    return Schema(described, parse)
+
+
+def is_record(hint: Any) -> bool:
+    """Whether the type describes a whole JSON object."""
+    kind = get_origin(hint) or hint
+    is_typed_dict = hasattr(kind, "__required_keys__")
+    return kind in (dict, Mapping) or is_typed_dict or dataclasses.is_dataclass(kind) or hasattr(kind, "model_fields")
+
+
+_SCALARS = {str: "string", int: "integer", float: "number", bool: "boolean", type(None): "null"}
+_FORMATS: dict[type, tuple[str, Callable[[str], Any]]] = {
+    datetime: ("date-time", lambda text: datetime.fromisoformat(text.replace("Z", "+00:00"))),
+    date: ("date", date.fromisoformat),
+    UUID: ("uuid", UUID),
+}
+
+
+def _standard(hint: Any, parents: tuple[Any, ...]) -> Schema:
+    hint = type(None) if hint is None else hint
+    kind, arguments = get_origin(hint) or hint, get_args(hint)
+    if hint in parents or hasattr(kind, "__pydantic_validator__"):
+        raise _NeedsPydantic(hint)
+
+    def inner(part: Any) -> Schema:
+        return _standard(part, (*parents, hint))
+
+    if hint in (Any, object):
+        return Schema({}, lambda value, _: value)
+    if kind in _SCALARS:
+        return _scalar(kind)
+    if kind in _FORMATS:
+        return _formatted(*_FORMATS[kind])
+    if kind is Literal:
+        return _choice([(choice, choice) for choice in arguments])
+    if isinstance(kind, type) and issubclass(kind, Enum):
+        return _choice([(member.value, member) for member in kind])
+    if kind in (Union, types.UnionType):
+        return _union([inner(argument) for argument in arguments])
+    if kind in (list, Sequence):
+        return _list(inner(arguments[0] if arguments else Any))
+    if kind in (dict, Mapping) and arguments[:1] in ((), (str,)):
+        return _dict(inner(arguments[1] if arguments else Any))
+    if is_typeddict(hint):
+        hints = get_type_hints(hint, include_extras=True)
+        return _record(dict, {name: inner(part) for name, part in hints.items()}, sorted(hint.__required_keys__))
+    if isinstance(hint, type) and dataclasses.is_dataclass(hint):
+        hints = get_type_hints(hint, include_extras=True)
+        fields = [field for field in dataclasses.fields(hint) if field.init]
+        if any(hasattr(field.default, "is_required") for field in fields):  # A default of pydantic.Field().
+            raise _NeedsPydantic(hint)
+        required = [field.name for field in fields if field.default is field.default_factory is dataclasses.MISSING]
+        return _record(hint, {field.name: inner(hints[field.name]) for field in fields}, required)
+    raise _NeedsPydantic(hint)
+
+
+def _expect(value: Any, kind: type, name: str, path: str) -> None:
+    if type(value) is not kind:
+        raise _Mismatch(path, f"expected {name}, got {type(value).__name__}")
+
+
+def _scalar(kind: type) -> Schema:
+    def parse(value: Any, path: str) -> Any:
+        # JSON has one type of number.
+        if (kind, type(value)) in ((float, int), (int, float)) and kind(value) == value:
+            return kind(value)
+        _expect(value, kind, _SCALARS[kind], path)
+        return value
+
+    return Schema({"type": _SCALARS[kind]}, parse)
+
+
+def _formatted(name: str, convert: Callable[[str], Any]) -> Schema:
+    def parse(value: Any, path: str) -> Any:
+        _expect(value, str, name, path)
+        try:
+            return convert(value)
+        except ValueError:
+            raise _Mismatch(path, f"expected {name}") from None
+
+    return Schema({"type": "string", "format": name}, parse)
+
+
+def _choice(choices: list[tuple[Any, Any]]) -> Schema:
+    allowed = [stored for stored, _ in choices]
+
+    def parse(value: Any, path: str) -> Any:
+        for stored, choice in choices:
+            if stored == value and isinstance(stored, bool) == isinstance(value, bool):
+                return choice
+        raise _Mismatch(path, f"expected one of {allowed}")
+
+    return Schema({"enum": allowed}, parse)
+
+
+def _union(options: list[Schema]) -> Schema:
+    def parse(value: Any, path: str) -> Any:
+        problems = []
+        for option in options:
+            try:
+                return option._parse(value, path)
+            except _Mismatch as mismatch:
+                problems.append(str(mismatch))
+        raise _Mismatch("", ", or ".join(problems))
+
+    return Schema({"anyOf": [option.json for option in options]}, parse)
+
+
+def _list(item: Schema) -> Schema:
+    def parse(value: Any, path: str) -> Any:
+        _expect(value, list, "array", path)
+        return [item._parse(part, f"{path}[{index}]") for index, part in enumerate(value)]
+
+    return Schema({"type": "array", "items": item.json}, parse)
+
+
+def _dict(item: Schema) -> Schema:
+    def parse(value: Any, path: str) -> Any:
+        _expect(value, dict, "object", path)
+        return {name: item._parse(part, f"{path}.{name}") for name, part in value.items()}
+
+    return Schema({"type": "object", "additionalProperties": item.json}, parse)
+
+
+def _record(make: Callable[..., Any], fields: dict[str, Schema], required: list[str]) -> Schema:
+    def parse(value: Any, path: str) -> Any:
+        _expect(value, dict, "object", path)
+        for name in required:
+            if name not in value:
+                raise _Mismatch(f"{path}.{name}", "is required")
+        given = {name: field._parse(value[name], f"{path}.{name}") for name, field in fields.items() if name in value}
+        try:
+            return make(**given)
+        except ValueError as error:  # From __post_init__().
+            raise _Mismatch(path, str(error)) from None
+
+    properties = {name: field.json for name, field in fields.items()}
+    return Schema({"type": "object", "properties": properties, "required": required}, parse)

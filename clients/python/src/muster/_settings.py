@@ -1,0 +1,42 @@
+"""Finds the API: from arguments, from the environment, or from a `muster up` in this or a parent directory."""
+
+import json
+import os
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from .errors import InvalidConfig
+
+
+@dataclass(frozen=True)
+class Endpoint:
+    url: str
+    api_key: str | None = field(repr=False)
+
+
+def find_endpoint(url: str | None, api_key: str | None) -> Endpoint:
+    url = url or os.environ.get("MUSTER_API_URL") or _local_url()
+    if url is None:
+        raise InvalidConfig(
+            "No Muster API was found. Next: run `npx muster up` in this directory, or set MUSTER_API_URL."
+        )
+    if not url.startswith(("http://", "https://")):
+        raise InvalidConfig("The URL of the Muster API must start with http:// or https://.")
+    return Endpoint(url.rstrip("/"), api_key or os.environ.get("MUSTER_API_KEY") or None)
+
+
+def _local_url() -> str | None:
+    if os.name != "posix":
+        return None
+    for folder in (Path.cwd(), *Path.cwd().parents):
+        path = folder / ".muster" / "env.json"
+        try:
+            # Another user's file, for example in /tmp, must not redirect tasks and the API key.
+            if path.stat().st_uid != os.getuid():
+                continue
+            settings = json.loads(path.read_text())
+            os.kill(settings["pid"], 0)
+            return str(settings["api"])
+        except (OSError, ValueError, KeyError, TypeError):
+            continue  # No file, or one that a killed `muster up` left behind.
+    return None

@@ -1,0 +1,84 @@
+"""Reads a handler's signature: its input, its result, and where it takes the context."""
+
+import dataclasses
+import functools
+import inspect
+import json
+from collections.abc import Callable
+from typing import Any, get_type_hints
+
+from ._blocking import in_thread
+from ._json import dumps
+from ._schema import Schema, is_record, schema_of
+
+
+class Signature:
+    """A function that is called with a JSON input.
+
+    The parameters are the fields of the input. A sole parameter receives the whole input if it is positional-only, or
+    if its type is a model, a dataclass or a dict. A parameter of type `context` (in an `async def`) or `sync_context`
+    (in a `def`) receives the context. Raises TypeError for a function that cannot be called this way.
+    """
+
+    def __init__(self, function: Callable[..., Any], name: str, context: type, sync_context: type) -> None:
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError(f"The handler of '{name}' is a generator. Next: stream with context.emit().")
+        self.function = function
+        self.name = name
+        self.is_async = inspect.iscoroutinefunction(function)
+        hints = get_type_hints(function, include_extras=True)
+        self._parameters = list(inspect.signature(function).parameters.values())
+        self._context: str | None = None
+        wanted, other = (context, sync_context) if self.is_async else (sync_context, context)
+        inputs = []
+        for parameter in self._parameters:
+            hint = hints.get(parameter.name)
+            if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
+                raise TypeError(f"The handler of '{name}' takes {parameter}. Next: take one dict parameter instead.")
+            if hint is wanted or (hint is None and parameter.name == "context"):
+                self._context = parameter.name
+            elif hint is other:
+                kind = "an async" if self.is_async else "a synchronous"
+                raise TypeError(f"'{name}' has {kind} handler, so '{parameter.name}' must be a {wanted.__name__}.")
+            else:
+                inputs.append(parameter)
+        self._whole: str | None = None
+        if len(inputs) == 1 and (inputs[0].kind is inputs[0].POSITIONAL_ONLY or is_record(hints.get(inputs[0].name))):
+            self._whole = inputs[0].name
+            self.input = schema_of(hints.get(self._whole, Any))
+        else:
+            self.input = _fields(inputs, hints) if inputs else schema_of(Any)
+        self.output = schema_of(hints.get("return", Any))
+
+    async def call(self, value: Any, context: object) -> Any:
+        """Validates the input and calls the function, in a thread unless it is async. Returns the validated result."""
+        parsed = self.input.parse(value, f"The input of '{self.name}'")
+        args, kwargs = [], {}
+        for parameter in self._parameters:
+            name = parameter.name
+            given = context if name == self._context else parsed if name == self._whole else getattr(parsed, name)
+            if parameter.kind is parameter.KEYWORD_ONLY:
+                kwargs[name] = given
+            else:
+                args.append(given)
+        bound = functools.partial(self.function, *args, **kwargs)
+        returned = await (bound() if self.is_async else in_thread(bound))
+        what = f"The result of '{self.name}'"
+        result = json.loads(dumps(returned, what))
+        # A model has validated itself, and its serialized form need not be valid input.
+        if not hasattr(returned, "model_dump"):
+            self.output.parse(result, what)
+        return result
+
+
+def _fields(parameters: list[inspect.Parameter], hints: dict[str, Any]) -> Schema:
+    def field(parameter: inspect.Parameter) -> Any:
+        default = parameter.default
+        if default is parameter.empty:
+            return dataclasses.field()
+        if type(default).__hash__ is None:
+            return dataclasses.field(default_factory=lambda: default)
+        return default
+
+    fields = [(parameter.name, hints.get(parameter.name, Any), field(parameter)) for parameter in parameters]
+    return schema_of(dataclasses.make_dataclass("Input", fields, kw_only=True))

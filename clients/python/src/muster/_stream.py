@@ -1,0 +1,62 @@
+"""Reads the stream of a task, and resumes it after a lost connection."""
+
+import asyncio
+import json
+from collections.abc import AsyncGenerator
+from dataclasses import dataclass
+from typing import Any
+
+import httpx
+
+from ._json import present
+from ._transport import Transport, log, segment
+
+
+@dataclass(frozen=True)
+class Chunk:
+    """A value that a handler emitted."""
+
+    data: Any
+    task: str
+    segment: str
+
+
+@dataclass(frozen=True)
+class Discard:
+    """The chunks of these segments came from an attempt that did not count. Remove them."""
+
+    segments: list[str]
+    task: str
+
+
+async def read_stream(transport: Transport, task: str, tree: bool) -> AsyncGenerator[Chunk | Discard, None]:
+    cursor: str | None = None
+    while True:
+        query = present(after=cursor, tree="true" if tree else None)
+        response = await transport.send("GET", f"/api/v1/tasks/{segment(task)}/stream", query=query, stream=True)
+        try:
+            if response.status_code == 204:
+                return
+            async for item in _events(response):
+                cursor = item.get("cursor", cursor)
+                if item.get("type") == "chunk":
+                    yield Chunk(item["data"], item["task"], item["segment"])
+                elif item.get("type") == "discard":
+                    yield Discard(item["discard"], item["task"])
+                elif item.get("type") == "end" and item["task"] == task:
+                    return
+        except httpx.TransportError as error:
+            log.warning("Resuming the stream of task '%s': %r", task, error)
+        finally:
+            await response.aclose()
+        await asyncio.sleep(0.25)
+
+
+async def _events(response: httpx.Response) -> AsyncGenerator[dict[str, Any], None]:
+    # aiter_lines() also splits at Unicode line separators, which JSON strings may contain.
+    rest = b""
+    async for data in response.aiter_bytes():
+        *lines, rest = (rest + data).split(b"\n")
+        for line in lines:
+            if line.startswith(b"data:"):
+                yield json.loads(line[5:])

@@ -1,0 +1,20 @@
+"""Durations and instants, as users pass them and as the API expects them."""
+
+from datetime import datetime, timedelta, timezone
+
+Duration = float | timedelta
+"""A timedelta, or a number of seconds."""
+
+
+def seconds(duration: Duration) -> float:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
+def milliseconds(duration: Duration) -> int:
+    return round(seconds(duration) * 1000)
+
+
+def instant(when: datetime | Duration) -> str:
+    """Formats a time, or a duration from now, in ISO 8601. A naive datetime is local time."""
+    at = when if isinstance(when, datetime) else datetime.now(timezone.utc) + timedelta(seconds=seconds(when))
+    return at.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")

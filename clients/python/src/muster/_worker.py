@@ -1,0 +1,183 @@
+"""Claims tasks for free slots, runs their handlers, and reports how each attempt ended."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ._attempt import Attempt, current_attempt
+from ._blocking import cancel
+from ._failure import error_record, failure_of
+from ._results import Results
+from ._session import Session
+from ._tracing import span
+from ._transport import log
+from .errors import LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
+
+MAX_HELD = 1000
+_MAX_CLAIM = 100
+_WAIT = 30
+_REPORT_GRACE = 5
+
+_End = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Offer:
+    """A capability with its handler."""
+
+    record: Mapping[str, Any]
+    """The capability in the agent's card."""
+    invoke: Callable[[Attempt], Awaitable[Any]]
+    """Returns the result as JSON. Raises Suspended if the API has already ended the attempt."""
+    timeout: float | None = None
+
+
+class Stopping(MusterError):
+    code = "AGENT_STOPPING"
+
+
+class Worker:
+    def __init__(self, session: Session, offers: Mapping[str, Offer], concurrency: int) -> None:
+        self.results = Results(session)
+        self._session = session
+        self._offers = offers
+        self._concurrency = concurrency
+        self._held: set[Attempt] = set()
+        """The attempts whose end the API has not confirmed."""
+        self._handlers: set[asyncio.Task[_End | None]] = set()
+        """One per occupied slot. A handler that ignores its cancellation keeps its slot."""
+        self._runs: set[asyncio.Task[None]] = set()
+        self._changed = asyncio.Event()
+
+    def held(self) -> list[Attempt]:
+        """May be called from any thread."""
+        return list(self._held.copy())
+
+    async def claim(self) -> None:
+        """Keeps the slots filled until it is cancelled."""
+        while True:
+            # A slot is free while its result is being sent, but unsent results must not accumulate without bound.
+            unreported = min(2 * self._concurrency, MAX_HELD) - len(self._held)
+            free = min(self._concurrency - len(self._handlers), unreported, _MAX_CLAIM)
+            if free <= 0:
+                self._changed.clear()
+                await self._changed.wait()
+                continue
+            for task in await self._claim(free, _WAIT):
+                self._start(Attempt(self._session, task))
+            # Lets short handlers finish, so that the next claim includes their slots.
+            await asyncio.sleep(0)
+            await asyncio.sleep(0)
+
+    async def _claim(self, count: int, wait: float) -> list[Mapping[str, Any]]:
+        holding = list({attempt.id for attempt in self._held})
+        # The handler's own schema may accept more than its JSON Schema describes.
+        body = {"holding": holding, "max": count, "wait_seconds": wait, "validate_input": False}
+        try:
+            return list((await self._session.call("claim", body, wait=wait))["tasks"])
+        except MusterError as error:
+            if error.code != "CLAIM_REPLACED":
+                raise
+            return []  # A proxy has repeated the request.
+
+    async def drain(self, seconds: float, hurry: asyncio.Event) -> None:
+        """Waits for the running tasks, then releases the rest. Call this after cancelling claim()."""
+        # Releases the tasks of a claim whose response was not read.
+        releasing = asyncio.create_task(self._claim(0, 0))
+        finished = asyncio.gather(releasing, *self._runs, return_exceptions=True)
+        hurried = asyncio.create_task(hurry.wait())
+        waits: list[asyncio.Future[Any]] = [finished, hurried]
+        await asyncio.wait(waits, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+        for attempt in self._held:
+            attempt.abort(Stopping(f"Agent '{self._session.agent_id}' is stopping, and has released the task."))
+        await asyncio.wait([finished], timeout=_REPORT_GRACE)
+        await cancel(hurried, releasing)
+
+    async def abandon(self) -> None:
+        """Cancels everything without reporting it."""
+        for attempt in self._held:
+            attempt.lose()
+        await cancel(*self._runs, *self._handlers)
+
+    def _start(self, attempt: Attempt) -> None:
+        # An earlier attempt of the task may still be running here, if the API has ended it unnoticed.
+        if attempt.task["attempt"] > 1:
+            for earlier in self._held:
+                if earlier.id == attempt.id:
+                    earlier.lose()
+        self._held.add(attempt)
+        handler = asyncio.create_task(self._handle(attempt))
+        self._handlers.add(handler)
+        handler.add_done_callback(self._free_slot)
+        run = asyncio.create_task(self._run(attempt, handler))
+        self._runs.add(run)
+        run.add_done_callback(self._runs.discard)
+
+    def _free_slot(self, handler: "asyncio.Task[_End | None]") -> None:
+        self._handlers.discard(handler)
+        self._changed.set()
+
+    async def _handle(self, attempt: Attempt) -> _End | None:
+        task = attempt.task
+        name = task["capability"]
+        current_attempt.set(attempt)
+        try:
+            offer = self._offers.get(name)
+            if offer is None:
+                raise NonRetryable(f"Agent '{self._session.agent_id}' does not offer '{name}'.", code="NOT_SUPPORTED")
+            if (timeout := task.get("timeout_seconds", offer.timeout)) is not None:
+                attempt.limit(timeout)
+            attributes = {"muster.task.id": attempt.id, "muster.task.attempt": task["attempt"]}
+            with span(f"process {name}", task["traceparent"], attributes):
+                return {"end": "complete", "output": await offer.invoke(attempt)}
+        except Suspended:
+            return None
+        except BaseException as error:
+            if isinstance(error, KeyboardInterrupt | GeneratorExit):
+                raise
+            if not attempt.stopped.is_set():
+                log.warning("Attempt %d of task '%s' failed.", task["attempt"], attempt.id, exc_info=error)
+            return {"end": "fail", **failure_of(error)}
+        finally:
+            attempt.clear_limit()
+
+    async def _run(self, attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
+        try:
+            waits: list[asyncio.Future[Any]] = [handler, attempt.aborted]
+            await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+            if attempt.aborted.done():
+                handler.cancel()
+                end = _end_after(attempt.aborted.result())
+            else:
+                end = handler.result()
+            if end is not None:
+                await self._report(attempt, end)
+        finally:
+            self._held.discard(attempt)
+            self._changed.set()
+
+    async def _report(self, attempt: Attempt, end: _End) -> None:
+        try:
+            await attempt.output.flush()
+        except MusterError as error:
+            if end["end"] == "complete":
+                end = {"end": "fail", **failure_of(error)}
+        fence = {"task_id": attempt.id, "token": attempt.token, "instance": attempt.instance}
+        while (refusal := await self.results.send({**fence, **end})) is not None:
+            if isinstance(refusal, LeaseLost) or refusal.code == "TASK_NOT_FOUND":
+                return
+            log.warning("The end of task '%s' was not stored: %s", attempt.id, refusal)
+            if refusal.retryable:
+                await asyncio.sleep(1)
+            elif end["end"] == "complete":
+                end = {"end": "fail", **failure_of(refusal)}
+            else:
+                return
+
+
+def _end_after(reason: BaseException) -> _End | None:
+    """What to report for an aborted attempt. None: the API has already ended it."""
+    if isinstance(reason, TaskTimeout):
+        return {"end": "timeout", "error": error_record(reason)}
+    return {"end": "release"} if isinstance(reason, Stopping) else None

@@ -1,0 +1,150 @@
+"""Exceptions. Every error has a `code`; the codes that programs commonly handle have their own class."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from ._time import Duration, seconds
+
+
+class MusterError(Exception):
+    """An error from Muster. If it escapes a handler, the task is retried only if `retryable` is true."""
+
+    code = "ERROR"
+    retryable = False
+
+    def __init__(
+        self,
+        message: str,
+        *,
+        code: str | None = None,
+        retryable: bool | None = None,
+        details: Mapping[str, Any] | None = None,
+    ) -> None:
+        super().__init__(message)
+        self.details: Mapping[str, Any] = details or {}
+        if code is not None:
+            self.code = code
+        if retryable is not None:
+            self.retryable = retryable
+
+
+class Suspended(BaseException):
+    """The attempt has ended, and the task resumes later. Not an Exception, so `except Exception` lets it propagate."""
+
+
+class NonRetryable(MusterError):
+    """Raise this in a handler to fail the task without a retry."""
+
+    code = "NOT_RETRYABLE"
+
+
+class RetryLater(MusterError):
+    """Raise this in a handler to fail the attempt, and to retry no sooner than `after`."""
+
+    code = "RETRY_LATER"
+    retryable = True
+
+    def __init__(self, message: str, *, after: Duration | None = None, code: str | None = None) -> None:
+        super().__init__(message, code=code)
+        self.after = None if after is None else seconds(after)
+
+
+class RateLimited(RetryLater):
+    """Raise this in a handler if a provider throttles it. The task is deferred without using an attempt."""
+
+    code = "PROVIDER_RATE_LIMITED"
+
+
+class TaskFailed(MusterError):
+    """The awaited task is dead. `details` has its `id`, the `reason` and its last `error`."""
+
+    code = "TASK_DEAD"
+
+
+class TaskCancelled(MusterError):
+    """The task was cancelled."""
+
+    code = "TASK_CANCELLED"
+
+
+class TaskNotFound(MusterError):
+    """No task has this id, or its retention period has passed."""
+
+    code = "TASK_NOT_FOUND"
+
+
+class TaskTimeout(MusterError):
+    """The attempt exceeded its time limit."""
+
+    code = "TIMED_OUT"
+    retryable = True
+
+
+class WaitTimeout(MusterError, TimeoutError):
+    """The caller stopped waiting. The work itself continues."""
+
+    code = "WAIT_TIMEOUT"
+    retryable = True
+
+
+class InvalidInput(MusterError, ValueError):
+    """A value does not match its schema or exceeds a limit."""
+
+    code = "INVALID_INPUT"
+
+
+class InvalidConfig(MusterError):
+    """A setting is missing or invalid."""
+
+    code = "INVALID_CONFIG"
+
+
+class LeaseLost(MusterError):
+    """The task has ended or belongs to another attempt. The handler should stop."""
+
+    code = "LEASE_LOST"
+
+
+class BudgetSpent(MusterError):
+    """The budget of the task's tree is spent."""
+
+    code = "BUDGET_SPENT"
+
+
+class AgentNotFound(MusterError):
+    """The agent is not registered."""
+
+    code = "AGENT_NOT_FOUND"
+
+
+class AgentReplaced(MusterError):
+    """Another process has registered with this agent's id."""
+
+    code = "AGENT_REPLACED"
+
+
+class Unauthenticated(MusterError):
+    """The API key is missing or invalid."""
+
+    code = "UNAUTHENTICATED"
+
+
+class Forbidden(MusterError):
+    """The API key does not allow the call."""
+
+    code = "FORBIDDEN"
+
+
+class ApiUnavailable(MusterError):
+    """The API could not be reached. The call may have been applied."""
+
+    code = "API_UNAVAILABLE"
+    retryable = True
+
+
+_BY_CODE = {kind.code: kind for kind in MusterError.__subclasses__() if kind is not RetryLater}
+
+
+def error_of(code: str, message: str, retryable: bool, details: Mapping[str, Any] | None = None) -> MusterError:
+    """Creates the exception for an error code of the API."""
+    return _BY_CODE.get(code, MusterError)(message, code=code, retryable=retryable, details=details)
