@@ -83,6 +83,13 @@ interface Open {
   readonly scope: string | undefined;
 }
 
+/** A conversation that has called tools inside a step. The retry of that step resumes it. */
+interface Loop {
+  readonly turn: Turn;
+  /** The execution of the step that had it last. */
+  pass: object;
+}
+
 /** The first calls that are numbered together. */
 interface Series {
   readonly prefix: string;
@@ -104,7 +111,11 @@ export class Conversations {
   readonly #requested = new Set<Pending>();
   /** The first calls that have no answer yet. */
   readonly #unanswered = new Set<PromptDigests>();
-  readonly #unrequested = new Map<string, number>();
+  readonly #unrequested = new Map<string, { readonly count: number; readonly pass: object | undefined }>();
+  /** By the prefix of their series, and then by conversation. */
+  readonly #loops = new Map<string, Map<string, Loop>>();
+  /** By step: the errors of streamed calls whose answers the task needs. */
+  readonly failedStreams = new Map<string, { readonly modelId: string; readonly error: unknown }>();
 
   constructor(steps: Steps) {
     this.#steps = steps;
@@ -117,6 +128,8 @@ export class Conversations {
     const previous = this.#continued(prompt);
     if (previous !== undefined) return { ...previous, round: previous.round + 1, prompt: { all } };
     const prefix = [identity.name, this.#steps.scope()].map((part) => (part === undefined ? '' : `${part} `)).join('');
+    const resumed = this.#resumed(prefix, all);
+    if (resumed !== undefined) return resumed;
     const by = this.#steps.capability;
     const series = this.#series.get(prefix) ?? seriesOf(recorded, prefix, by);
     this.#series.set(prefix, series);
@@ -137,6 +150,9 @@ export class Conversations {
     const calls = toolCallsIn(answer.content);
     if (calls.length === 0) return;
     this.#open.add({ turn, calls, promptLength: prompt.length, scope: this.#steps.scope() });
+    const [prefix, pass] = [turn.conversation.replace(/\d+$/, ''), this.#steps.pass()];
+    if (turn.round === 1 && pass !== undefined)
+      this.#loops.set(prefix, (this.#loops.get(prefix) ?? new Map()).set(turn.conversation, { turn, pass }));
     const asked = userTextDigest(prompt);
     const round = { signal: abortSignal, running: 0 };
     for (const [i, call] of calls.entries()) {
@@ -166,9 +182,22 @@ export class Conversations {
     }
     // The code calls the tool itself, or uses a model that is not durable.
     const digest = exactDigest([this.#steps.scope(), name, input]).slice(0, 12);
-    const count = (this.#unrequested.get(digest) ?? 0) + 1;
-    this.#unrequested.set(digest, count);
+    const [before, pass] = [this.#unrequested.get(digest), this.#steps.pass()];
+    const count = before !== undefined && before.pass === pass ? before.count + 1 : 1;
+    this.#unrequested.set(digest, { count, pass });
     return { position: `${digest}/${count}`, streamId: undefined };
+  }
+
+  /** The first turn of a loop that an earlier execution of the calling step began with this prompt. */
+  #resumed(prefix: string, all: string): Turn | undefined {
+    const pass = this.#steps.pass();
+    if (pass === undefined) return undefined;
+    for (const loop of this.#loops.get(prefix)?.values() ?? []) {
+      if (loop.pass === pass || loop.turn.prompt.all !== all) continue;
+      loop.pass = pass;
+      return loop.turn;
+    }
+    return undefined;
   }
 
   /** The turn whose tool calls the prompt answers. */

@@ -36,7 +36,7 @@ export function durable(target: Flow | Context): Durable {
   const context = isFlow(target) ? target.context : target;
   const conversations = byContext.get(context) ?? new Conversations(steps);
   byContext.set(context, conversations);
-  steps.enforce(rulesOf(conversations));
+  steps.enforce(rulesOf(steps, conversations));
   return {
     model: (models, options = {}) => durableModel(steps, conversations, models, options) as never,
     tools: (tools, options = {}) => durableTools(steps, conversations, tools, options) as never,

@@ -34,6 +34,8 @@ export interface ModelOptions extends CallOptions {
   readonly emit?: boolean;
   /** What happens if a replay begins a conversation with other messages than were recorded. Default: 'fail'. */
   readonly changedPrompt?: 'fail' | 'reuse';
+  /** Whether the task may complete directly after a streamed call has failed. Default: false. */
+  readonly optional?: boolean;
 }
 
 /** The result of a model step, as the timeline shows it. */
@@ -99,7 +101,12 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
         throw withDigests(abortSignal?.aborted ? abortedBy(abortSignal) : error, turn.prompt);
       }
     };
-    const { answer, emitted } = fromExact(await steps.code(modelStep(position), act, retry).catch(rethrow));
+    const step = modelStep(position);
+    const failed = (error: unknown): never => {
+      if (isStreamed && !options.optional && !isAbort(error)) conversations.failedStreams.set(step, { modelId, error });
+      return rethrow(error);
+    };
+    const { answer, emitted } = fromExact(await steps.code(step, act, retry).catch(failed));
     receipts?.discard();
     conversations.answered(turn, request, answer, emitted && ((id) => streamIdOf(context.id, position, id)));
     return answer;
@@ -115,7 +122,7 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
   /** streamText() would turn a rejection into a part of its stream, and return the text so far as its result. */
   async function failedStream(error: unknown): Promise<{ stream: ReadableStream<Part> }> {
     const hasFailed = propertyOf(error, 'code') === 'MODEL_CALL_FAILED';
-    // consumeStream() ignores even the error of a stream. The code may do without an answer, but not ignore Muster.
+    // consumeStream() ignores even the error of a stream. The code may handle a failed call, but not ignore Muster.
     if (isControlError(error) && !hasFailed) await steps.abort(error).catch(() => undefined);
     async function* parts(): AsyncGenerator<Part> {
       if (hasFailed) {
@@ -144,7 +151,8 @@ export function durableModel(steps: Steps, conversations: Conversations, models:
 }
 
 function checkModelOptions(options: ModelOptions): void {
-  checkOptions('ai.model', options, { ...CALL_OPTIONS, name: true, retry: true, emit: true, changedPrompt: true });
+  const own = { name: true, retry: true, emit: true, changedPrompt: true, optional: true } as const;
+  checkOptions('ai.model', options, { ...CALL_OPTIONS, ...own });
   const { name, retry, changedPrompt } = options;
   if (name !== undefined && (typeof name !== 'string' || name === '' || name.length > MAX_NAME))
     throw InvalidInput('The name of a model', `${show(name)} is not a string of 1 to ${MAX_NAME} characters`);

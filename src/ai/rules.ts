@@ -1,12 +1,15 @@
-// What the engine must know about tools. Uses that cannot be made durable fail the task, instead of going unnoticed.
+// What the engine must know about tools and streams. Uses that cannot be made durable fail the task, instead of going unnoticed.
 import type { Rules } from '../agent/durable/execution.js';
 import { NotSupported } from '../base/errors/errors.js';
+import { errorMessage } from '../base/errors/record.js';
+import { ModelCallFailed } from '../features/models/errors.js';
 import type { Conversations } from './conversations.js';
+import type { Steps } from './steps.js';
 
 const TOOL_STEP = /^tool .*\/\d+$/;
 const APPROVAL_STEP = /\bapprove .*\/\d+$/;
 
-export const rulesOf = (conversations: Conversations): Rules => ({
+export const rulesOf = (steps: Steps, conversations: Conversations): Rules => ({
   // Compensation replays the workflow to find each `undo`, and a replay does not run a finished tool.
   nested: ({ name, undo }, within) =>
     undo !== undefined && TOOL_STEP.test(within)
@@ -17,6 +20,14 @@ export const rulesOf = (conversations: Conversations): Rules => ({
       : undefined,
   blocks: (wait, around) => APPROVAL_STEP.test(wait) || around.some((step) => TOOL_STEP.test(step)),
   completion() {
+    // consumeStream() never rejects, and a model cannot tell it from code that has caught the error.
+    for (const [step, { modelId, error }] of conversations.failedStreams)
+      if (steps.isUnhandled(step))
+        return ModelCallFailed(
+          modelId,
+          `${errorMessage(error)}. The code returned without its answer; if that is intended, pass { optional: true } to ai.model()`,
+          { cause: error },
+        );
     const tool = conversations.withheldTool();
     if (tool === undefined) return undefined;
     return NotSupported(

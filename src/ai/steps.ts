@@ -11,7 +11,7 @@ import type { RunningFlow } from '../agent/workflow/running-flow.js';
 import type { RetryPolicy } from '../base/async/retry.js';
 import { digestOf } from '../base/json/digest.js';
 import { policyOf } from '../features/tasks/rules/verdict.js';
-import type { StepEntry } from '../features/workflows/history.js';
+import type { Progress, StepEntry } from '../features/workflows/history.js';
 
 export interface Steps {
   readonly context: Context;
@@ -22,6 +22,8 @@ export interface Steps {
   readonly policy: RetryPolicy;
   /** The steps that have ended, by name. */
   recorded(): Promise<ReadonlyMap<string, StepEntry>>;
+  /** Whether a step has failed, and the code has begun no step since. Call it after recorded(). */
+  isUnhandled(name: string): boolean;
   /** Whether a step has ended or waits. Call it after recorded(). */
   hasBegun(name: string): boolean;
   /**
@@ -29,6 +31,8 @@ export interface Steps {
    * has received a handoff. Call it after recorded().
    */
   scope(): string | undefined;
+  /** Differs between the executions of a step's body in one attempt. Undefined outside such a body. */
+  pass(): object | undefined;
   code<T>(name: string, act: (idempotencyKey: string) => Promise<T>, retry?: RetryPolicy): Promise<T>;
   decision(name: string, options: DecisionOptions): Promise<Decision>;
   task(name: string, capability: Named, input: unknown, options: SubtaskOptions): Promise<unknown>;
@@ -51,6 +55,7 @@ export function stepsOf(target: Flow | Context): Steps {
   // Undefined until the history of a plain handler is open, and in the replay that finds the `undo` functions.
   let execution = attempt.steps.workflow?.execution;
   let rules: Rules | undefined;
+  const progress = (): Progress => (isFlow(target) ? (target as RunningFlow).progress : execution!.progress);
   const common = {
     context,
     capability: attempt.capability,
@@ -65,11 +70,13 @@ export function stepsOf(target: Flow | Context): Steps {
       const within = key ? (execution?.scopedKey(key) ?? key) : undefined;
       return (received ?? within) && digestOf([received, within]).slice(0, 8);
     },
+    pass: () => attempt.calls.pass,
     hasBegun(name: string) {
-      const { steps, waits, requested } = isFlow(target) ? (target as RunningFlow).progress : execution!.progress;
+      const { steps, waits, requested } = progress();
       // ContextSteps records a subtask under a name with this prefix.
       return requested.has(name) || [name, `#task:${name}`].some((each) => steps.has(each) || waits.has(each));
     },
+    isUnhandled: (name: string) => progress().steps.get(name)?.error !== undefined && !progress().isFinal(name),
     retract: () => attempt.retractChunks(),
     holding: <T>(promise: Promise<T>) => promise.finally(execution?.hold()),
     enforce(given: Rules) {
@@ -81,7 +88,7 @@ export function stepsOf(target: Flow | Context): Steps {
   if (isFlow(target))
     return {
       ...common,
-      recorded: async () => (target as RunningFlow).progress.steps,
+      recorded: async () => progress().steps,
       code: (name, act, retry) => target.step(name, act, { retry }) as Promise<never>,
       decision: target.decision,
       task: target.task as Steps['task'],
@@ -110,7 +117,9 @@ function unrecorded(context: Context): Steps {
     policy: {},
     recorded: async () => new Map(),
     hasBegun: () => false,
+    isUnhandled: () => false,
     scope: () => undefined,
+    pass: () => undefined,
     async code(name, act, retry) {
       if (failure !== undefined) throw failure.error;
       const ran = await runWithRetries(context, retry, () => act(`${context.id}/${name}`));

@@ -1,6 +1,6 @@
 // Loops of `muster/ai` that are aborted, nested, concurrent, or whose errors are ignored.
 import { generateText, stepCountIs, streamText, type ToolSet } from 'ai';
-import { agent, type Context, capability, RateLimitedError, workflow } from 'muster';
+import { agent, type Context, capability, type Flow, RateLimitedError, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import {
   delay,
@@ -31,7 +31,13 @@ const obedient = () =>
     results.length === 0 ? question.split(' ').map((name) => [name, {}] as const) : results.join(),
   );
 
+async function ask(ai: Durable, prompt: string, tools: ToolSet, approve: string[] = [], model = obedient()) {
+  return (await generateText({ model: ai.model(model), tools: ai.tools(tools, { approve }), stopWhen, prompt })).text;
+}
+
 describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
+  const run = (code: Code, options = {}) => offer(HOSTS[host](code)).then(() => start('act', {}, options));
+
   describe.each(['generateText', 'streamText'])('with %s', (how) => {
     /** The caller's timeout expires while the tools run, or the model. */
     function timedOut(ai: Durable, model: ReturnType<typeof scripted>, timeout = new AbortController()) {
@@ -53,15 +59,13 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
         await context.sleep('replay', HOUR);
         return text;
       };
-      await offer(HOSTS[host](code));
-      expect(await result(await start('act'))).toBe('late');
+      expect(await result(await run(code))).toBe('late');
       expect(model.calls).toHaveLength(1);
     });
 
     it('continues the loop in the retry if the abort is not caught', async () => {
       const model = obedient();
-      await offer(HOSTS[host](async (ai) => timedOut(ai, model)));
-      expect(await result(await start('act'))).toBe('100,200');
+      expect(await result(await run(async (ai) => timedOut(ai, model)))).toBe('100,200');
       expect(model.calls).toHaveLength(2);
     });
 
@@ -75,8 +79,7 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
         });
         return timedOut(ai, model, timeout);
       };
-      await offer(HOSTS[host](code));
-      expect(await result(await start('act'))).toBe('in time');
+      expect(await result(await run(code))).toBe('in time');
     });
   });
 
@@ -85,48 +88,54 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       await streamText({ model: ai.model(obedient()), prompt: 'a', maxOutputTokens: 1000 }).consumeStream();
       return 'done';
     };
-    await offer(HOSTS[host](code));
-    const ended = await outcome(await start('act', {}, { budget: { tokens: 5 } }));
+    const ended = await outcome(await run(code, { budget: { tokens: 5 } }));
     expect(ended).toMatchObject({ status: 'dead', error: { code: 'BUDGET_SPENT' } });
   });
 
-  it('tells onError of a failed call that consumeStream() ignores', async () => {
-    const onError = jest.fn();
-    const code: Code = async (ai) => {
-      const model = ai.model(
-        scripted(({ results }) => (results.length === 0 ? [['a', {}]] : Promise.reject(final('no')))),
-      );
-      await streamText({
-        model,
-        tools: ai.tools({ a: toolOf(() => 1) }),
-        stopWhen,
-        prompt: 'a',
-        onError,
-      }).consumeStream();
-    };
-    await offer(HOSTS[host](code));
-    await result(await start('act'));
-    expect(onError.mock.calls).toMatchObject([[{ error: { code: 'MODEL_CALL_FAILED' } }]]);
-  });
+  describe('after a streamed call has failed', () => {
+    /** The second call of the model fails. */
+    function failing() {
+      const onError = jest.fn();
+      const model = scripted(({ results }) => {
+        if (results.length === 0) return [['a', {}]];
+        return model.calls.length === 2 ? Promise.reject(final('no')) : 'fine';
+      });
+      const stream = (ai: Durable, options = {}) => {
+        const tools = ai.tools({ a: toolOf(() => 1) });
+        return streamText({ model: ai.model(model, options), tools, stopWhen, prompt: 'a', onError });
+      };
+      return { model, onError, stream };
+    }
 
-  it('makes only the failed call again when its dead letter is replayed', async () => {
-    const model = scripted(({ results }) => {
-      if (results.length === 0) return [['a', {}]];
-      return model.calls.length === 2 ? Promise.reject(final('no')) : 'fine';
+    it.each(['text', 'consumeStream()'])(
+      'fails if it awaits %s, and a replay makes only that call again',
+      async (what) => {
+        const { model, onError, stream } = failing();
+        const id = await run(async (ai) => (what === 'text' ? stream(ai).text : stream(ai).consumeStream()));
+        const error = { code: 'MODEL_CALL_FAILED' };
+        expect(await outcome(id)).toMatchObject({ status: 'dead', error });
+        expect(onError.mock.calls).toMatchObject([[{ error }]]);
+        await replay(id);
+        await result(id);
+        expect(model.calls).toHaveLength(3);
+      },
+    );
+
+    it('completes if the code continues with another step', async () => {
+      const code: Code = async (ai) =>
+        failing()
+          .stream(ai)
+          .text.then(undefined, () => ask(ai, 'b', { b: toolOf(() => 2) }));
+      expect(await result(await run(code))).toBe('2');
     });
-    const code: Code = async (ai) =>
-      streamText({
-        model: ai.model(model),
-        tools: ai.tools({ a: toolOf(() => 1) }),
-        stopWhen,
-        prompt: 'a',
-        onError() {},
-      }).text;
-    await offer(HOSTS[host](code));
-    const id = await start('act');
-    expect(await outcome(id)).toMatchObject({ error: { code: 'MODEL_CALL_FAILED' } });
-    await replay(id);
-    expect([await result(id), model.calls.length]).toEqual(['fine', 3]);
+
+    it('completes if the answer is optional', async () => {
+      const code: Code = async (ai) =>
+        failing()
+          .stream(ai, { optional: true })
+          .text.then(undefined, () => 'sorry');
+      expect(await result(await run(code))).toBe('sorry');
+    });
   });
 
   it('takes its model and its tools from different calls of durable()', async () => {
@@ -134,8 +143,7 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       const [model, tools] = [durable(context).model(obedient()), durable(context).tools({ a: toolOf(() => 'ran') })];
       return (await generateText({ model, tools, stopWhen, prompt: 'a' })).text;
     };
-    await offer(HOSTS[host](code));
-    expect(await result(await start('act'))).toBe('ran');
+    expect(await result(await run(code))).toBe('ran');
   });
 
   it('charges a call once if its step continues long after the charge', async () => {
@@ -150,14 +158,10 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       const retry = { base_ms: 10 * HOUR, cap_ms: 10 * HOUR };
       await generateText({ model: ai.model(obedient(), { retry }), prompt: 'a' });
     };
-    await offer(HOSTS[host](code));
-    const id = await start('act');
+    const id = await run(code);
     await result(id);
     expect((await world.until(world.client.budgets.get(id))).spent.tokens).toBe(15);
   });
-
-  const ask = async (ai: Durable, prompt: string, tools: ToolSet, approve: string[] = []) =>
-    (await generateText({ model: ai.model(obedient()), tools: ai.tools(tools, { approve }), stopWhen, prompt })).text;
 
   it('lends its slot while a loop inside a tool waits for an approval, and runs that tool once', async () => {
     const delegate = jest.fn((ai: Durable) => ask(ai, 'pay', { pay: toolOf(() => 'paid') }, ['pay']));
@@ -181,8 +185,7 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
         b: toolOf(() => ask(ai, 'slow', { slow })),
       });
     };
-    await offer(HOSTS[host](code));
-    expect(await result(await start('act'))).toBe('first,second');
+    expect(await result(await run(code))).toBe('first,second');
   });
 
   it.each(['waits', 'calls a model'])('fails when its code throws while a tool %s', async (what) => {
@@ -191,8 +194,7 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       const failing = delay(100).then(() => Promise.reject(final('gave up')));
       return Promise.all([ask(ai, 'slow', { slow: toolOf(inner) }), failing]);
     };
-    await offer(HOSTS[host](code));
-    expect(await world.until(world.client.task(await start('act')))).toMatchObject({ status: 'dead' });
+    expect(await world.until(world.client.task(await run(code)))).toMatchObject({ status: 'dead' });
   });
 
   it('keeps apart concurrent calls that differ only in their instructions, when their order changes', async () => {
@@ -209,8 +211,7 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
           return (await generateText({ model: ai.model(model), system, prompt: 'Judge it' })).text;
         }),
       );
-    await offer(HOSTS[host](code));
-    expect(await result(await start('act'))).toEqual(['critic', 'fan']);
+    expect(await result(await run(code))).toEqual(['critic', 'fan']);
   });
 });
 
@@ -218,34 +219,72 @@ it('refuses an undo inside a tool before the step takes effect', async () => {
   const book = jest.fn();
   await offer(
     workflow('act', async (_, flow) => {
-      const ai = durable(flow);
-      const tools = ai.tools({ book: toolOf(() => flow.step('book', book, { undo: () => undefined })) });
-      await generateText({ model: ai.model(obedient()), tools, stopWhen, prompt: 'book' });
+      await ask(durable(flow), 'book', { book: toolOf(() => flow.step('book', book, { undo: () => undefined })) });
     }),
   );
   expect(await outcome(await start('act'))).toMatchObject({ error: { code: 'NOT_SUPPORTED' } });
   expect(book).not.toHaveBeenCalled();
 });
 
+/** Starts a workflow that fails after `code` the first time. */
+async function failsOnce(
+  code: (flow: Flow, loop: (ai: Durable, approve?: string[]) => Promise<string>) => Promise<unknown>,
+) {
+  const [model, pay, ship] = [obedient(), jest.fn(() => 'paid'), jest.fn().mockRejectedValueOnce(final('no'))];
+  await offer(
+    workflow('act', async (_, flow) => {
+      await code(flow, (ai, approve) => ask(ai, 'pay', { pay: toolOf(pay) }, approve, model));
+      await flow.step('ship', ship);
+    }),
+  );
+  return { id: await start('act'), model, pay };
+}
+
 describe('a loop inside a step', () => {
-  const paying = (ai: Durable, pay: () => unknown) =>
-    generateText({ model: ai.model(obedient()), tools: ai.tools({ pay: toolOf(pay) }), stopWhen, prompt: 'pay' }).then(
-      ({ text }) => text,
-    );
-  /** Fails after the loop the first time. */
   async function failed(undo?: () => void) {
-    const [pay, ship] = [jest.fn(() => 'paid'), jest.fn().mockRejectedValueOnce(final('no'))];
-    await offer(
-      workflow('act', async (_, flow) => {
-        await flow.step('loop', async () => delay(1).then(() => paying(durable(flow), pay)), { undo });
-        await flow.step('ship', ship);
-      }),
-    );
-    const id = await start('act');
-    await outcome(id);
-    await world.until(delay(HOUR));
-    return { id, pay };
+    const started = await failsOnce((flow, loop) => flow.step('loop', () => loop(durable(flow)), { undo }));
+    await world.advance(HOUR);
+    return started;
   }
+
+  it.each([10, HOUR])('repeats no call when the step is retried after %i ms', async (ms) => {
+    const save = jest.fn((text) => text).mockRejectedValueOnce(new Error('busy'));
+    const retry = { max_attempts: 2, base_ms: ms, cap_ms: ms };
+    const { id, model, pay } = await failsOnce((flow, loop) =>
+      flow.step('loops', async () => save([await loop(durable(flow)), await loop(durable(flow))]), { retry }),
+    );
+    expect(await outcome(id)).toMatchObject({ error: { message: 'no' } });
+    expect([model.calls.length, pay.mock.calls.length, save.mock.calls.length]).toEqual([4, 2, 2]);
+  });
+
+  it('continues an aborted loop in the retry of the step, without a second approval', async () => {
+    let timeout: AbortController;
+    const pay = jest.fn(() => timeout.abort(new DOMException('late', 'TimeoutError')));
+    const { id } = await failsOnce((flow) => {
+      const ai = durable(flow);
+      const [model, tools] = [ai.model(obedient()), ai.tools({ pay: toolOf(pay) }, { approve: ['pay'] })];
+      const loop = async () => {
+        timeout = new AbortController();
+        await generateText({ model, tools, stopWhen, prompt: 'pay', abortSignal: timeout.signal });
+      };
+      return flow.step('loop', loop, { retry: { base_ms: 10, cap_ms: 10 } });
+    });
+    await world.until(world.client.approve(id));
+    await world.advance(5000);
+    expect(await world.until(world.client.task(id))).toMatchObject({ status: 'dead' });
+    expect(await outcome(id)).toMatchObject({ error: { message: 'no' } });
+    expect(pay).toHaveBeenCalledTimes(1);
+  });
+
+  it('repeats no tool that the code of a retried step calls itself', async () => {
+    const [pay, save] = [jest.fn(), jest.fn().mockRejectedValueOnce(new Error('busy'))];
+    await failsOnce((flow) => {
+      const tools = durable(flow).tools({ pay: toolOf(pay) });
+      const act = async () => save(await tools.pay.execute!({}, { toolCallId: 'own', messages: [] }));
+      return flow.step('direct', act, { retry: { base_ms: 10, cap_ms: 10 } });
+    });
+    expect([pay.mock.calls.length, save.mock.calls.length]).toEqual([1, 2]);
+  });
 
   it('keeps the calls up to the point of a restore', async () => {
     const { id, pay } = await failed();
@@ -266,21 +305,13 @@ describe('a loop inside a step', () => {
 });
 
 describe('with the context of a workflow', () => {
-  /** Fails after the loop the first time. */
   async function failed(approve: string[]) {
-    const [model, pay, undo] = [obedient(), jest.fn(() => 'paid'), jest.fn()];
-    const ship = jest.fn().mockRejectedValueOnce(final('no'));
-    await offer(
-      workflow('act', async (_, flow) => {
-        const ai = durable(flow.context);
-        const tools = ai.tools({ pay: toolOf(pay) }, { approve });
-        const loop = () => generateText({ model: ai.model(model), tools, stopWhen, prompt: 'pay' });
-        if (approve.length === 0) await loop();
-        await flow.step('book', async () => approve.length > 0 && (await loop()).text, { undo });
-        await flow.step('ship', ship);
-      }),
-    );
-    return { id: await start('act'), model, pay, undo };
+    const undo = jest.fn();
+    const started = await failsOnce(async (flow, loop) => {
+      if (approve.length === 0) await loop(durable(flow.context));
+      await flow.step('book', async () => approve.length > 0 && loop(durable(flow.context), approve), { undo });
+    });
+    return { ...started, undo };
   }
 
   it('repeats no call while compensation looks for an undo', async () => {

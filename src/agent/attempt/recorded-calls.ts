@@ -36,9 +36,15 @@ export interface RecordedCallsDeps {
   readonly suspension: () => unknown;
 }
 
+/** One execution of the code of a scope. A retry has the same key, but is another object. */
+export interface Pass {
+  readonly key: string;
+}
+
 interface Scope {
   readonly owner: RecordedCalls;
   readonly key: string;
+  readonly pass?: Pass;
   readonly step?: string | undefined;
   readonly run?: StepRun | undefined;
   /** Another task whose code is replayed here, and whose records also apply. */
@@ -67,7 +73,7 @@ export class RecordedCalls implements Calls {
    * tasks that the code submits.
    */
   within<T>(key: string, code: () => T, step?: string): T {
-    return currentScope.run({ owner: this, key, step, run: this.#scope.run }, code);
+    return currentScope.run({ owner: this, key, pass: { key }, step, run: this.#scope.run }, code);
   }
 
   /** Runs code whose chunks belong to `run`. Its calls remain in the scope of the caller. */
@@ -95,6 +101,11 @@ export class RecordedCalls implements Calls {
   get step(): string | undefined {
     const scope = currentScope.getStore();
     return (scope?.owner === this && scope.step?.slice(0, MAX_STEP)) || undefined;
+  }
+
+  /** Of the innermost within() around the calling code. */
+  get pass(): Pass | undefined {
+    return this.#scope.pass;
   }
 
   /** The key of the innermost within() around the calling code. */

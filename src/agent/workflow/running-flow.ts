@@ -12,7 +12,9 @@ import type { Vote } from '../../features/votes/contract.js';
 import type { StateData } from '../../features/workflows/contract.js';
 import type { EncodedValue, Progress } from '../../features/workflows/history.js';
 import { checkedState } from '../../features/workflows/state.js';
+import type { Attempt } from '../attempt/attempt.js';
 import type { Context } from '../attempt/context.js';
+import type { Pass } from '../attempt/recorded-calls.js';
 import { submission, withStep } from '../durable/context-steps.js';
 import { snapshotOf } from '../durable/snapshot.js';
 import { beginExposed, type Engine, type Step, type TaskStep } from '../durable/step.js';
@@ -36,7 +38,8 @@ export class RunningFlow implements Flow {
   readonly id: string;
   readonly context: Context;
   readonly #engine: Engine;
-  readonly #names = new Set<string>();
+  /** By step: the execution of the enclosing step that began it last, if it is nested. */
+  readonly #names = new Map<string, Pass | undefined>();
   /** By inbox: how often the code has waited for a message. */
   readonly #received = new Map<string, number>();
   /** The inboxes with a pending receive(). */
@@ -197,9 +200,11 @@ export class RunningFlow implements Flow {
         `Step '${name}'`,
         `it cannot be nested in the code of step '${this.#calling}'. Run the steps in sequence`,
       );
-    if (this.#names.has(name))
+    const [before, { pass }] = [this.#names.get(name), (this.context as Attempt).calls];
+    // The retry of a step reaches its nested steps again.
+    if (this.#names.has(name) && (before === pass || before?.key !== pass?.key))
       throw InvalidInput(`Step '${name}'`, 'another step has the same name. In a loop, add a number to the name');
-    this.#names.add(name);
+    this.#names.set(name, pass);
     return step;
   }
 }
