@@ -163,6 +163,37 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
     expect((await world.until(world.client.budgets.get(id))).spent.tokens).toBe(15);
   });
 
+  describe('a tool that hands the task off', () => {
+    const expert = capability('expert').handle((_, context) =>
+      ask(durable(context), 'a', { a: toolOf(() => 'expert') }),
+    );
+
+    it('ends the attempt once the other tools have finished', async () => {
+      const slow = jest.fn();
+      await offer(expert);
+      const id = await run((ai, context) =>
+        ask(ai, 'transfer slow', {
+          transfer: toolOf(() => context.handOff(expert, { reason: 'money' })),
+          slow: toolOf(() => delay(2000).then(slow)),
+        }),
+      );
+      expect(await world.until(world.client.task(id))).toMatchObject({ status: 'completed' });
+      expect([await result(id), slow.mock.calls.length]).toEqual(['expert', 1]);
+    });
+
+    it('receives the response to each of its requests', async () => {
+      await offer(expert);
+      const id = await run(async (ai, context) => {
+        const request = () => context.handOff(expert, { reason: 'money', ask: true, expiresMs: 10_000 });
+        const tools = { transfer: toolOf(async () => (await request()).reason) };
+        return [await ask(ai, 'transfer', tools), await ask(ai, 'transfer', tools)];
+      });
+      expect(await world.until(world.client.task(id))).toMatchObject({ status: 'suspended' });
+      expect(await result(id)).toEqual(['nobody answered in time', 'nobody answered in time']);
+      expect(await world.until(world.client.handoffs.list(id))).toHaveLength(2);
+    });
+  });
+
   it('lends its slot while a loop inside a tool waits for an approval, and runs that tool once', async () => {
     const delegate = jest.fn((ai: Durable) => ask(ai, 'pay', { pay: toolOf(() => 'paid') }, ['pay']));
     const act = HOSTS[host]((ai) => ask(ai, 'delegate', { delegate: toolOf(() => delegate(ai)) }));

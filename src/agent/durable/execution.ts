@@ -321,11 +321,12 @@ export class Execution implements Engine {
     this.#suspender.update();
   }
 
-  /** Waits for something that only the next attempt can see. */
+  /** Waits for something that only the next attempt can see. A step whose code is calling runs again in that attempt. */
   suspendFor(wait: OutsideWait): Promise<never> {
     this.#outside.add(wait);
+    const halted = this.#halt();
     this.#suspender.update();
-    return this.#workflow === undefined ? this.interrupted : never();
+    return this.#workflow === undefined ? this.interrupted : halted;
   }
 
   /**

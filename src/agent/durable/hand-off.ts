@@ -53,7 +53,9 @@ export class HandOffs {
     const { handoffs } = host.client;
     const now = this.#execution.now();
     const before = (await handoffs.list(host.id)).filter(({ status }) => status === 'accepted').length;
-    const receiver = `${before} ${terms.capability} ${terms.agent ?? ''}`;
+    // A replay skips the code of finished steps, so each step counts its own calls.
+    const within = host.calls.step === undefined ? '' : ` in ${host.calls.step}`;
+    const receiver = `${before} ${terms.capability} ${terms.agent ?? ''}${within}`;
     const count = (this.#calls.get(receiver) ?? 0) + 1;
     this.#calls.set(receiver, count);
     const asked = await host.effects.once(
