@@ -34,6 +34,7 @@ export interface RecordedCallsDeps {
   readonly isOver: () => boolean;
   /** The SUSPENDED error, once the task is being suspended. */
   readonly suspension: () => unknown;
+  readonly chunksStored: () => Promise<unknown> | undefined;
 }
 
 /** One execution of the code of a scope. A retry has the same key, but is another object. */
@@ -92,6 +93,10 @@ export class RecordedCalls implements Calls {
   /** The run of a step to which the calling code belongs. */
   get run(): StepRun | undefined {
     return this.#scope.run ?? this.findRun?.();
+  }
+
+  chunksStored(): Promise<unknown> | undefined {
+    return this.#deps.chunksStored();
   }
 
   get isReplaying(): boolean {
