@@ -208,7 +208,7 @@ export class History {
    */
   async #withinLimit(entry: Entry): Promise<Entry> {
     if (entry.kind !== 'step' || entry.undo) return entry;
-    const { output = null, types: _, ...rest } = entry;
+    const { output = null, types: _, emitted: __, ...rest } = entry;
     const max = await this.#host.client.instance.values.maxInStore();
     const bytes = Buffer.byteLength(JSON.stringify(output));
     if (max === undefined || bytes <= max) return entry;

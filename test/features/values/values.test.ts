@@ -15,6 +15,7 @@ import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js'
 import type { WorkflowStep } from '../../../src/features/workflows/contract.js';
 import { readTimeline } from '../../../src/features/workflows/view.js';
 import { eventually } from '../../support/eventually.js';
+import { entriesOf, outline } from '../output/reading.js';
 
 const [THRESHOLD, MAX_PAYLOAD, MAX_ONCE, MAX_VALUE] = [2048, 8192, 65_536, 100_000];
 const settings = {
@@ -159,6 +160,25 @@ it('rejects values above the limits, and names the setting', async () => {
   await expect(client.submit('echo', LARGE, { unique: { key: 'k', debounceMs: 10 } })).rejects.toMatchObject(inline);
   const task = { capability: 'echo', parameters: LARGE };
   await expect(client.schedules.add({ name: 'big', every_ms: 60_000, task })).rejects.toMatchObject(inline);
+});
+
+it('reports no gap in the stream after a step with chunks has returned too much', async () => {
+  await offer(
+    workflow('step', async (_, flow) => {
+      const { emit } = flow.context;
+      await flow.step('big', () => emit('wrong').then(() => 'x'.repeat(MAX_VALUE))).catch(() => undefined);
+      await flow.approval('go');
+      await emit('right');
+    }),
+  );
+  const task = await client.submit('step');
+  await eventually(
+    () => client.task(task),
+    (found) => found?.status === 'suspended',
+  );
+  await client.approve(task);
+  await client.result(task);
+  expect(outline(await entriesOf(client, task))).toEqual(['right', 'END']);
 });
 
 it("copies another tree's result into the history that reads it", async () => {
