@@ -24,8 +24,11 @@ export interface Call {
 export interface Calls {
   /** The name of the step or effect whose code is calling. */
   readonly step?: string | undefined;
-  /** Resolves once the chunks that the handler has emitted so far are stored. Never rejects. undefined: it has none. */
-  chunksStored?(): Promise<unknown> | undefined;
+  /**
+   * Writes the handler's output so far, so that it precedes that of the tasks that it submits next. Resolves once the
+   * chunks are stored, and never rejects. undefined: there is nothing to wait for.
+   */
+  storeOutput?(): Promise<unknown> | undefined;
   /** Performs a write, or returns its result if an earlier attempt made the same call. The result must be JSON. */
   once<T>(spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T>;
 }

@@ -309,9 +309,8 @@ export class Client {
     const spec = toSpec(named.name, input, options);
     const { step } = this.#calls;
     spec.step ??= step;
-    // In the stream of a tree, what a handler has emitted precedes the chunks of the tasks that it then submits.
-    const chunksStored = this.#calls.chunksStored?.();
-    if (chunksStored !== undefined) await chunksStored;
+    const storing = this.#calls.storeOutput?.();
+    if (storing !== undefined) await storing;
     const submit = () =>
       submitTask(this.#instance, spec, this.#origin, { idempotencyKey, after: after?.map(String), parent });
     if (idempotencyKey === undefined || spec.unique?.debounce_ms === undefined || step !== undefined)
@@ -331,8 +330,8 @@ export class Client {
     this.#checkOpen();
     checkJson(spec, 'The run');
     const checked = validateRunSpec(spec);
-    const chunksStored = this.#calls.chunksStored?.();
-    if (chunksStored !== undefined) await chunksStored;
+    const storing = this.#calls.storeOutput?.();
+    if (storing !== undefined) await storing;
     const { taskCommands: manager, ports, config } = this.#instance;
     const origin =
       checked.parent === undefined ? this.#origin : await originOfParent(ports.tasks, checked.parent, this.#origin);

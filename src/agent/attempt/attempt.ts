@@ -192,7 +192,10 @@ export class Attempt implements Context, EndedAttempt, Host {
       emitter,
       isOver: () => this.#aborted !== undefined,
       suspension: () => (this.#suspended === undefined ? undefined : this.#aborted),
-      chunksStored: () => this.#chunks?.stored(),
+      storeOutput: () => {
+        this.#storedLog?.send();
+        return this.#chunks?.stored();
+      },
     });
     return this.#calls;
   }

@@ -63,6 +63,11 @@ export class AttemptLogs implements LineKeeper {
     if (this.#backlog.length > 0 || this.#endedAt !== undefined) void this.#drain(this.#appender);
   }
 
+  /** Starts to write the lines so far, without waiting for the next round. */
+  send(): void {
+    void this.#appender?.flush();
+  }
+
   /** Resolves when the lines are stored, or after FLUSH_MS. undefined: there is nothing to wait for. */
   end(): Promise<void> | undefined {
     const { clock } = this.#deps.instance.ports;

@@ -34,7 +34,7 @@ export interface RecordedCallsDeps {
   readonly isOver: () => boolean;
   /** The SUSPENDED error, once the task is being suspended. */
   readonly suspension: () => unknown;
-  readonly chunksStored: () => Promise<unknown> | undefined;
+  readonly storeOutput: () => Promise<unknown> | undefined;
 }
 
 interface Scope {
@@ -89,8 +89,8 @@ export class RecordedCalls implements Calls {
     return this.#scope.run ?? this.findRun?.();
   }
 
-  chunksStored(): Promise<unknown> | undefined {
-    return this.#deps.chunksStored();
+  storeOutput(): Promise<unknown> | undefined {
+    return this.#deps.storeOutput();
   }
 
   get isReplaying(): boolean {

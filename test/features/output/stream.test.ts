@@ -392,4 +392,22 @@ describe('the chunks that a task emits before it submits another', () => {
     const task = await w.until(w.client.submit('write'));
     expect(outline(await w.until(entriesOf(w.client, task, { tree: true })))).toEqual(['top', 'below', 'END']);
   });
+
+  it('are ordered like its log lines', async () => {
+    const parent = handler(async ({ log, client }) => {
+      log.info('top');
+      await client.submit('child');
+      await pause();
+    });
+    const offers = [parent, handler(({ log }) => log.info('below'), 'child')];
+    const running = await w.until(agent('ann', offers, { concurrency: 2 }).start(w.client));
+    stop = () => running.stop();
+    const task = await w.until(w.client.submit('write'));
+    const messages: string[] = [];
+    const read = async () => {
+      for await (const { message } of w.client.logs(task, { tree: true, follow: true })) messages.push(message);
+    };
+    await w.until(read());
+    expect(messages).toEqual(['top', 'below']);
+  });
 });
