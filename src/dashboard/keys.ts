@@ -6,6 +6,9 @@ export const KEYS: readonly (readonly [string, string])[] = [
   ['j, k', 'next and previous row; Enter opens it'],
   ['a, x', 'focus Approve or Refuse; Enter presses it'],
   ['r', 'focus the replay controls'],
+  ['f', "in an execution's tree: next failure"],
+  ['+, -, 0', "in an execution's tree: zoom in, out and back"],
+  ['z', "in an execution's tree: zoom to the row"],
   ['Esc', 'back to the list'],
   ['?', 'show these shortcuts'],
 ];
