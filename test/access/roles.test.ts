@@ -78,6 +78,7 @@ describe('roles', () => {
     expect(ids(({ method, role }) => method === 'GET' && role !== 'viewer' && role !== 'agent')).toEqual([
       'audit',
       'exportDeadLetters',
+      'listDecisions',
       'listJournal',
     ]);
   });

@@ -175,6 +175,13 @@ describe('every operation', () => {
     expect(first.items).toMatchObject([{ task: held.id, capability: 'mill', approvals: [] }]);
     const rest = await call('listApprovals', { query: { cursor: first.next } });
     expect(rest.body.items).toMatchObject([{ task: refusable.id }]);
+    const { body: inbox } = await call('listInbox', { query: { limit: 1 } });
+    expect(inbox).toMatchObject({ total: 2, items: [{ id: held.id, name: 'mill', questions: [{ kind: 'start' }] }] });
+    expect((await call('listInbox', { query: { cursor: inbox.next } })).body.items).toMatchObject([
+      { id: refusable.id },
+    ]);
+    const { body: details } = await call('showTaskDetails', { path: { task_id: held.id } });
+    expect(details).toMatchObject({ task: { id: held.id }, questions: inbox.items[0].questions });
     const refusal = { path: { task_id: refusable.id }, body: { reason: 'too dear' } };
     expect((await call('refuseTask', refusal)).body).toMatchObject({ refused: true, status: 'cancelled' });
     expect((await call('refuseTask', refusal)).body).toMatchObject({ refused: false });
@@ -186,6 +193,10 @@ describe('every operation', () => {
     expect((await call('approveTask', approval)).body.approved).toBe(true);
     const { body: noted } = await call('listJournal', { query: { object: held.id } });
     expect(noted.items).toMatchObject([{ action: 'task.approve', reason: 'it is cheap' }]);
+    expect((await call('listDecisions')).body.items).toMatchObject([
+      { task: held.id, outcome: 'approved', comment: 'it is cheap' },
+      { task: refusable.id, outcome: 'refused', comment: 'too dear' },
+    ]);
     expect((await call('listApprovals')).body.items).toEqual([]);
     await call('taskResult', { path: { task_id: held.id }, query: { wait: 20 } });
 
@@ -536,6 +547,8 @@ describe('every operation', () => {
       next: expect.any(String),
     });
     expect((await call('showWorkflowStep', { path: { ...path, number: '1' } })).body).toMatchObject({ output: 1 });
+    const first = { task_id: path.workflow_id, number: '1' };
+    expect((await call('showStepDetails', { path: first })).body).toMatchObject({ step: { output: 1 } });
     const own = { workflow_id: 'move-it' };
     const body = { type: 'migration', state: { table: 1 } };
     expect((await call('createWorkflow', { path: own, body })).body.state).toEqual({ table: 1 });

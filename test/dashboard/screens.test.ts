@@ -200,7 +200,12 @@ describeInBrowser('the dashboard screens', () => {
     await page.getByRole('button', { name: 'Sign in' }).click();
     await page.getByRole('heading', { name: 'gate awaiting approval' }).waitFor();
     await page.getByText(/^key:.*, viewer/).waitFor();
-    expect(await page.getByRole('button', { name: 'Approve' }).isDisabled()).toBe(true);
+    expect(
+      await page
+        .getByRole('complementary')
+        .getByRole('button', { name: /Approve|Cancel/ })
+        .count(),
+    ).toBe(0);
     await keys.revoke(record.id, 'vic left');
     await page.getByText('the API key is revoked').waitFor();
     await guarded.stop();
