@@ -4,7 +4,7 @@ import { taskId } from '../base/names.js';
 import { questionsOf } from '../features/approvals/questions.js';
 import { listArtifacts } from '../features/artifacts/client.js';
 import { stepDetails, type TaskDetails, taskDetails } from '../features/details/contract.js';
-import { readStepDetails } from '../features/details/step.js';
+import { readAskingConversation, readStepDetails } from '../features/details/step.js';
 import type { StoreReader } from '../features/stores.js';
 import { readBudget } from '../features/tasks/budget/client.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
@@ -37,6 +37,8 @@ const showTaskDetails = storeQuery({
       task.budgeted === true ? readBudget(stores, id) : undefined,
       threadsOf(stores, id),
     ]);
+    const tool = questions.find(({ kind }) => kind === 'tool');
+    const conversation = tool === undefined ? [] : await readAskingConversation(stores, id, tool.key);
     const trace = task.traceparent?.split('-')[1];
     const url = trace && stores.config.MUSTER_TRACE_URL?.replaceAll('{trace_id}', trace);
     return {
@@ -44,6 +46,7 @@ const showTaskDetails = storeQuery({
       why,
       ...(workflow && { workflow: viewWorkflow(workflow, task) }),
       questions,
+      ...(conversation.length > 0 && { conversation }),
       artifacts,
       ...(budget && { budget }),
       ...(trace && { trace: { id: trace, ...(url && { url }) } }),

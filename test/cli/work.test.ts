@@ -127,6 +127,9 @@ describe('submit', () => {
     const refused = await json(['task', 'refuse', asked, '--reason', 'not today'], env);
     expect(refused).toMatchObject({ code: 0, document: { refused: true, status: 'cancelled' } });
     expect((await muster(['task', 'why', asked], env)).out).toContain('refused it: not today');
+    expect((await muster(['approvals', '--history', '--limit', '1'], env)).out).toMatch(/refused .* echo .* not today/);
+    await (await w.client.sessions.start('outage')).propose({ type: 'modify', target: 'db' });
+    expect((await muster(['approvals'], env)).out).toMatch(/outage +1 .* proposes to modify db/);
     expect((await json(['task', 'refuse', asked, '--reason', 'not today'], env)).code).toBe(5);
     const cancelled = await json(['task', 'cancel', run.id, '--run'], env);
     expect(cancelled).toMatchObject({ code: 0, document: { run: run.id, cancelled: 2 } });

@@ -66,6 +66,7 @@ function Controls({ request, onDecided }: Props) {
   };
   return (
     <div class="schema">
+      {request.kind === 'budget' && <p class="soft">To set other totals, enter them here.</p>}
       {fields !== undefined && <Fields form={form} fields={fields} typed={typed} set={setTyped} />}
       {fields === undefined && schema !== undefined && (
         <label>

@@ -1,12 +1,13 @@
 // The approvals screen: the waiting requests on the left, and the selected one with its context on the right.
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Inbox, InboxItem } from '../../features/approvals/contract.js';
-import type { Task } from '../../features/tasks/contract.js';
-import { MAX_SHOWN_BYTES } from '../../features/values/rules.js';
+import type { TaskDetails } from '../../features/details/contract.js';
+import { taskRequests } from '../../features/details/requests.js';
 import { caller, mayOperate } from '../api.js';
 import { Ago, Command, Mark, WithData } from '../components.js';
 import { count } from '../format.js';
 import { useLoad } from '../load.js';
+import { Conversation } from '../panel/conversation.js';
 import { Value } from '../panel/value.js';
 import { address, at, setQuery } from '../router.js';
 import { commandOf, KIND_LABELS, requestsOf, wordingOf } from './answer.js';
@@ -62,7 +63,7 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
           <h1>
             {total === 0
               ? 'Nothing is waiting for approval.'
-              : `${count(total, 'request waits', 'requests wait')} for approval.`}
+              : `${count(total, 'request is', 'requests are')} waiting for approval.`}
           </h1>
           <p class="soft notice" role="status">
             {notice || (caller.value !== undefined && !mayOperate() ? 'Deciding requires the operator role.' : '')}
@@ -93,7 +94,12 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
               {selected !== undefined ? (
                 <Detail key={id} item={selected} onDecided={(isApproved) => onDecided(selected, isApproved)} />
               ) : (
-                items.length > 0 && <p class="soft">The selected request is no longer waiting. Select another.</p>
+                items.length > 0 && (
+                  <p class="soft">
+                    The selected request is no longer waiting
+                    {(cursor ?? next) !== undefined && ', or is on another page'}.
+                  </p>
+                )
               )}
             </div>
           </div>
@@ -123,9 +129,7 @@ function Row({ item }: { readonly item: InboxItem }) {
 function Detail({ item, onDecided }: { readonly item: InboxItem; readonly onDecided: (isApproved: boolean) => void }) {
   const requests = requestsOf(item);
   const isTask = item.type === 'task';
-  const task = useLoad<Task>(
-    isTask ? `/api/v1/tasks/${encodeURIComponent(item.id)}?max_bytes=${MAX_SHOWN_BYTES}` : undefined,
-  );
+  const details = useLoad<TaskDetails>(isTask ? taskRequests(item.id).details.path : undefined);
   return (
     <section aria-label="Selected request">
       <h2>{item.name}</h2>
@@ -145,9 +149,12 @@ function Detail({ item, onDecided }: { readonly item: InboxItem; readonly onDeci
         <ApprovalForm key={request.key} request={request} onDecided={onDecided} />
       ))}
       {!isTask && <Value label="Parameters" value={item.action.parameters} />}
-      <WithData of={task}>
-        {({ parameters, parameters_blob }) => (
-          <Value label="Input of the task" value={parameters} blob={parameters_blob} />
+      <WithData of={details}>
+        {({ task, conversation }) => (
+          <>
+            {conversation !== undefined && <Conversation task={task.id} turns={conversation} />}
+            <Value label="Input of the task" value={task.parameters} blob={task.parameters_blob} />
+          </>
         )}
       </WithData>
       <Command>{requests.map(commandOf).join('\n')}</Command>

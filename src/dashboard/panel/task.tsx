@@ -11,6 +11,7 @@ import { at } from '../router.js';
 import { Actions, Commands } from './actions.js';
 import { Artifacts } from './artifacts.js';
 import type { Context } from './context.js';
+import { Conversation } from './conversation.js';
 import { Facts } from './facts.js';
 import { Attempts, Failure } from './failure.js';
 import { Figures, Heading } from './heading.js';
@@ -25,7 +26,7 @@ interface Props {
 }
 
 export function TaskView({ details, context, reload }: Props) {
-  const { task, workflow, questions, artifacts, threads } = details;
+  const { task, workflow, questions, conversation, artifacts, threads } = details;
   const { id, error, attempts, progress } = task;
   const pattern = patternOf(task);
   const requests = questions.map((question) => ({ task: id, ...question }));
@@ -51,6 +52,7 @@ export function TaskView({ details, context, reload }: Props) {
         <ApprovalForm key={request.key} request={request} onDecided={reload} />
       ))}
       <Actions offers={offers} reload={reload} />
+      {conversation !== undefined && <Conversation task={id} turns={conversation} />}
       <Value
         label="Input"
         value={pattern === undefined ? task.parameters : pattern.input}

@@ -11,31 +11,6 @@ import { CALL_OUTCOMES, CHOICE_REASONS } from '../models/contract.js';
 import { shownTask, why } from '../tasks/views/contract.js';
 import { workflow, workflowStep } from '../workflows/contract.js';
 
-export const taskDetails = gives(
-  'TaskDetails',
-  z.strictObject({
-    task: shownTask.meta({ description: 'An input or result above 1 MiB is not loaded from the blob store.' }),
-    why,
-    workflow: workflow.optional(),
-    questions: z.array(approvalQuestion).meta({ description: 'The approvals that can be answered now.' }),
-    artifacts: z.array(artifact),
-    budget: budget.optional().meta({ description: 'The budget of its root.' }),
-    trace: z
-      .strictObject({ id: z.string(), url: z.string().optional().meta({ description: 'From MUSTER_TRACE_URL.' }) })
-      .optional(),
-    threads: z
-      .array(
-        z.strictObject({
-          id: z.string(),
-          subject: z.string(),
-          messages: z.array(z.strictObject({ from: z.string(), text: z.string(), sent_at: z.string() })),
-        }),
-      )
-      .meta({ description: 'Up to 5 threads about the task, each with its first 100 messages.' }),
-  }),
-);
-export type TaskDetails = z.infer<typeof taskDetails>;
-
 const toolCall = z.strictObject({
   type: z.literal('tool'),
   name: z.string(),
@@ -64,6 +39,32 @@ const turn = z.strictObject({
   tries: z.array(z.strictObject({ model: z.string(), outcome: z.enum(CALL_OUTCOMES) })).optional(),
 });
 export type Turn = z.infer<typeof turn>;
+
+export const taskDetails = gives(
+  'TaskDetails',
+  z.strictObject({
+    task: shownTask.meta({ description: 'An input or result above 1 MiB is not loaded from the blob store.' }),
+    why,
+    workflow: workflow.optional(),
+    questions: z.array(approvalQuestion).meta({ description: 'The approvals that can be answered now.' }),
+    conversation: z.array(turn).optional().meta({ description: 'What led to the first tool call among `questions`.' }),
+    artifacts: z.array(artifact),
+    budget: budget.optional().meta({ description: 'The budget of its root.' }),
+    trace: z
+      .strictObject({ id: z.string(), url: z.string().optional().meta({ description: 'From MUSTER_TRACE_URL.' }) })
+      .optional(),
+    threads: z
+      .array(
+        z.strictObject({
+          id: z.string(),
+          subject: z.string(),
+          messages: z.array(z.strictObject({ from: z.string(), text: z.string(), sent_at: z.string() })),
+        }),
+      )
+      .meta({ description: 'Up to 5 threads about the task, each with its first 100 messages.' }),
+  }),
+);
+export type TaskDetails = z.infer<typeof taskDetails>;
 
 export const stepDetails = gives(
   'StepDetails',

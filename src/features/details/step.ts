@@ -34,6 +34,12 @@ export async function readStepDetails(stores: Stores, id: string, number: number
   };
 }
 
+/** The conversation that led to a tool call whose approval, with this key, is open. */
+export async function readAskingConversation(stores: Stores, id: string, key: string): Promise<Turn[]> {
+  const [ai, stored] = [parseAiStep(key), await stores.workflows.find(id)];
+  return ai === undefined || stored === undefined ? [] : readConversation(stores, id, stored.entries, ai);
+}
+
 /** A step may have run several times. Each round is its last run before the round that follows it. */
 async function readConversation(stores: Stores, id: string, number: number, last: Round): Promise<Turn[]> {
   const read = async (after: number, to: number): Promise<Ended[]> =>
