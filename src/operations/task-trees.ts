@@ -1,7 +1,9 @@
-// The operation that shows the tree of a task.
+// The operations that show the tree of a task.
 import { z } from 'zod';
 import { taskId } from '../base/names.js';
 import { flag } from '../base/paging.js';
+import { execution } from '../features/executions/contract.js';
+import { readExecution } from '../features/executions/read.js';
 import { TaskNotFound } from '../features/tasks/errors.js';
 import { taskTree } from '../features/tasks/tree-view/contract.js';
 import { readTaskTree } from '../features/tasks/tree-view/read.js';
@@ -26,4 +28,21 @@ const showTaskTree = storeQuery({
   },
 });
 
-export const operations = [showTaskTree];
+const showExecution = storeQuery({
+  id: 'showExecution',
+  path: 'GET /api/v1/tasks/{task_id}/execution',
+  role: 'viewer',
+  summary: 'Get the timeline of the tree that a task or run belongs to, with the steps of its handlers',
+  description: 'It has the times, dependencies, errors and costs of up to 20,000 tasks and steps, and no inputs or results.',
+  params: z.strictObject({ task_id: taskId }),
+  output: execution,
+  answer: 'The execution.',
+  errors: ['TASK_NOT_FOUND'],
+  async run(stores, { task_id: id }) {
+    const found = await readExecution(stores, id);
+    if (found === undefined) throw TaskNotFound(id);
+    return found;
+  },
+});
+
+export const operations = [showTaskTree, showExecution];

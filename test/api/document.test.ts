@@ -150,6 +150,7 @@ describe('every operation', () => {
     expect([ended.status, ended.body.output]).toEqual([200, { milled: { of: 1 } }]);
     expect((await call('showTask', { path: { task_id: made.id } })).body.status).toBe('completed');
     expect((await call('whyTask', { path: { task_id: made.id } })).body.reason).toBe('completed');
+    expect((await call('showExecution', { path: { task_id: made.id } })).body.nodes).toMatchObject([{ id: made.id }]);
     expect((await call('showTaskTree', { path: { task_id: made.id } })).body.nodes).toMatchObject([{ id: made.id }]);
 
     const stumble = { capability: 'stumble', retry: { base_ms: 1 } };

@@ -252,7 +252,8 @@ export class Attempt implements Context, EndedAttempt, Host {
 
   get spender(): Spender {
     const { capability, step, labels } = this.#task.message;
-    return { root: this.#task.root, task: this.id, capability, step, labels };
+    const innerStep = this.#calls?.step ?? this.#calls?.run?.step;
+    return { root: this.#task.root, task: this.id, capability, step, innerStep, labels };
   }
 
   get log(): Log {
@@ -393,7 +394,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.#budget = new AttemptBudget({
       instance: this.client.instance,
       attempt: { id: this.id, token: this.token, root: this.#task.root },
-      spender: this.spender,
+      spender: () => this.spender,
       lineage: this.#task.message,
       signal: this.signal,
       isOver: () => this.#aborted !== undefined || this.#end === undefined,

@@ -36,7 +36,8 @@ const RELEASE_BATCH_SIZE = 250;
 export interface AttemptBudgetDeps {
   readonly instance: Instance;
   readonly attempt: BudgetedAttempt;
-  readonly spender: Spender;
+  /** Depends on the step whose code is calling. */
+  readonly spender: () => Spender;
   readonly lineage: Lineage;
   readonly signal: AbortSignal;
   /** Whether the handler has returned, or the attempt was aborted. */
@@ -89,7 +90,8 @@ export class AttemptBudget {
   }
 
   async spend(used: Amounts, options?: UsageOptions): Promise<Amounts> {
-    const { instance, spender, isOver } = this.#deps;
+    const { instance, isOver } = this.#deps;
+    const spender = this.#deps.spender();
     const section = this.#section;
     const wasTold = section.isTold;
     const budget = await spend(instance, { ...spender, model: options?.model }, used, { isOver });
@@ -134,7 +136,8 @@ export class AttemptBudget {
   }
 
   async #granted(id: string, reserved: Amounts): Promise<Reservation> {
-    const { instance, spender, attempt, isOver } = this.#deps;
+    const { instance, attempt, isOver } = this.#deps;
+    const spender = this.#deps.spender();
     if (isOver()) await this.#release([id]);
     this.#checkRunning();
     this.#held += 1;

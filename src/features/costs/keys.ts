@@ -5,11 +5,15 @@ import { key } from '../../base/redis/keys.js';
 export const costKeys = {
   taskCosts: key(
     (root: string) => `budget:costs:{${root}}`,
-    'hash per root; task id -> JSON of its usage by day, capability, step, model and labels; expires 30 days after the last charge',
+    'hash per root; task id -> JSON of its usage by day, capability, step, model and labels, and "<task id> <step>" -> the part of one step of its handler; expires 30 days after the last charge',
   ),
   spenders: key(
     (root: string) => `budget:spenders:{${root}}`,
     'list per root; the ids of the tasks that reported usage; expires 30 days after the last charge',
+  ),
+  spendingSteps: key(
+    (root: string) => `budget:steps:{${root}}`,
+    'list per root; "<task id> <step>" of the steps that reported usage; expires 30 days after the last charge',
   ),
   dayCosts: key(
     (day: string) => `budget:day:${day}`,

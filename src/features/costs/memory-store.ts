@@ -12,9 +12,10 @@ import {
   ROWS_PER_STAGE,
   rowOf,
   STAGES,
+  taskRowOf,
   totalOf,
 } from './rules.js';
-import type { CostStore, TaskCostRow } from './store.js';
+import type { CostStore, StepCostRow, TaskCostRow } from './store.js';
 
 type Rows = Map<string, CostRow>;
 
@@ -27,6 +28,8 @@ interface Day {
 export class MemoryCostStore implements CostStore {
   /** By root, then by task. */
   readonly #roots = new Map<string, Map<string, Rows>>();
+  /** By root, then by JSON of the task and its inner step. */
+  readonly #steps = new Map<string, Map<string, Rows>>();
   readonly #days = new Map<string, Day>();
   /** The times of recent charges, oldest first. */
   readonly #recent = new Map<string, number>();
@@ -47,7 +50,11 @@ export class MemoryCostStore implements CostStore {
     const row = rowOf(charge);
     const tasks = entry(this.#roots, charge.root, () => new Map());
     const ofTask = entry(tasks, charge.task, () => new Map());
-    add(ofTask, row);
+    add(ofTask, taskRowOf(charge));
+    if (charge.innerStep !== undefined) {
+      const steps = entry(this.#steps, charge.root, () => new Map());
+      add(entry(steps, JSON.stringify([charge.task, charge.innerStep]), () => new Map()), row);
+    }
     const day = entry(this.#days, row.day, () => ({ rows: new Map(), values: new Map() }));
     const fitted = storedAs(day, rowOf(forDay(charge)));
     for (const [name, value] of fitted.dimensions)
@@ -75,6 +82,13 @@ export class MemoryCostStore implements CostStore {
   async ofRoot(root: string): Promise<readonly TaskCostRow[]> {
     const tasks = [...(this.#roots.get(root) ?? [])];
     return tasks.flatMap(([task, rows]) => [...rows.values()].map((row) => ({ ...row, task })));
+  }
+
+  async ofSteps(root: string): Promise<readonly StepCostRow[]> {
+    return [...(this.#steps.get(root) ?? [])].flatMap(([name, rows]) => {
+      const [task, innerStep] = JSON.parse(name) as [string, string];
+      return [...rows.values()].map((row) => ({ ...row, task, innerStep }));
+    });
   }
 
   async ofDay(day: string): Promise<readonly CostRow[]> {

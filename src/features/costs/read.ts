@@ -8,7 +8,7 @@ import type { Task } from '../tasks/contract.js';
 import { TaskNotFound } from '../tasks/errors.js';
 import type { CostReport, costQuery } from './contract.js';
 import { CostSums, type LabelFilter } from './report.js';
-import { DAY_MS, dayOf, KEPT_DAYS, spenderOf } from './rules.js';
+import { DAY_MS, dayOf, isInSteps, KEPT_DAYS, spenderOf } from './rules.js';
 
 const DEFAULT_DAYS = 30;
 
@@ -30,14 +30,15 @@ export async function readCosts(
   return { ...scope, ...sums.report(limit) };
 }
 
-async function addTree({ costs, tasks }: CostStores, member: string, { from, to }: Query, sums: CostSums) {
+async function addTree({ costs, tasks }: CostStores, member: string, { by, from, to }: Query, sums: CostSums) {
   const { run, key } = splitTaskId(member);
   const task = (await tasks.find(member)) ?? (key === '' ? (await tasks.list({ run, limit: 1 }))[0] : undefined);
   const root = task?.root ?? run;
   const rows = await costs.ofRoot(root);
   // Costs outlive their tasks.
   if (task === undefined && !rows.some((row) => key === '' || row.task === member)) throw TaskNotFound(member);
-  sums.add(rows.filter(({ day }) => day >= (from ?? day) && day <= (to ?? day)));
+  const parts = by === 'step' ? [...rows.filter((row) => !isInSteps(row)), ...(await costs.ofSteps(root))] : rows;
+  sums.add(parts.filter(({ day }) => day >= (from ?? day) && day <= (to ?? day)));
   return { root, ...(from && { from }), ...(to && { to }) };
 }
 

@@ -21,14 +21,25 @@ local function record_cost(prefix, root, charge_json)
   local function row_name() return cjson.encode({ charge.capability, dimensions }) end
 
   local tasks, spenders = prefix .. ':budget:costs:{' .. root .. '}', prefix .. ':budget:spenders:{' .. root .. '}'
-  local rows, dated = decoded(redis.call('HGET', tasks, charge.task)), charge.day .. row_name()
-  rows[dated] = add_usage(rows[dated] or {})
-  if redis.call('HSET', tasks, charge.task, cjson.encode(rows)) == 1 then redis.call('RPUSH', spenders, charge.task) end
-  redis.call('PEXPIRE', tasks, ROOT_MS)
-  redis.call('PEXPIRE', spenders, ROOT_MS)
+  local steps = prefix .. ':budget:steps:{' .. root .. '}'
+  local function add_to(field, index)
+    local rows, dated = decoded(redis.call('HGET', tasks, field)), charge.day .. row_name()
+    rows[dated] = add_usage(rows[dated] or {})
+    if redis.call('HSET', tasks, field, cjson.encode(rows)) == 1 then redis.call('RPUSH', index, field) end
+  end
+  if charge.inner_step then
+    add_to(charge.task .. ' ' .. charge.inner_step, steps)
+    table.insert(dimensions, { 'in_steps', '' })
+  end
+  add_to(charge.task, spenders)
+  if charge.inner_step then table.remove(dimensions) end
+  for _, key in ipairs({ tasks, spenders, steps }) do redis.call('PEXPIRE', key, ROOT_MS) end
 
   local totals, values = prefix .. ':budget:day:' .. charge.day, prefix .. ':budget:day-values:' .. charge.day
-  if charge.step_group then dimensions[1][2] = charge.step_group end
+  if charge.step_group then
+    if dimensions[1] and dimensions[1][1] == 'step' then table.remove(dimensions, 1) end
+    table.insert(dimensions, 1, { 'step', charge.step_group })
+  end
   local row = row_name()
   local sums = redis.call('HGET', totals, row)
   -- A crowded day omits the dimensions with the most values first, so that a label such as a request id does not

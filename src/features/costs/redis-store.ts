@@ -5,7 +5,7 @@ import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Amounts } from '../budgets/contract.js';
 import type { Keys } from '../catalog.js';
 import { type Charge, type CostRow, type Dimension, forDay, rowOf, totalOf } from './rules.js';
-import type { CostStore, TaskCostRow } from './store.js';
+import type { CostStore, StepCostRow, TaskCostRow } from './store.js';
 
 /** Tasks per command, so that a large tree does not block Redis. */
 const PAGE_SIZE = 1000;
@@ -21,8 +21,8 @@ export function chargeForLua(charge: Charge): string {
   const { saved = {}, ...row } = rowOf(charge);
   const savings = Object.entries(saved).map(([unit, amount]) => [SAVED + unit, amount]);
   const used = { ...row.used, ...Object.fromEntries(savings) };
-  const { task, id, isOpen } = charge;
-  return jsonForLua({ ...row, used, task, id, is_open: isOpen, step_group: forDay(charge).step });
+  const { task, id, isOpen, innerStep } = charge;
+  return jsonForLua({ ...row, used, task, id, is_open: isOpen, inner_step: innerStep, step_group: forDay(charge).step });
 }
 
 export class RedisCostStore implements CostStore {
@@ -43,11 +43,23 @@ export class RedisCostStore implements CostStore {
     return costs;
   }
 
-  async ofRoot(root: string): Promise<readonly TaskCostRow[]> {
+  ofRoot(root: string): Promise<readonly TaskCostRow[]> {
+    return this.#listed(root, this.#keys.spenders(root));
+  }
+
+  async ofSteps(root: string): Promise<readonly StepCostRow[]> {
+    return (await this.#listed(root, this.#keys.spendingSteps(root))).map((row) => {
+      const space = row.task.indexOf(' ');
+      return { ...row, task: row.task.slice(0, space), innerStep: row.task.slice(space + 1) };
+    });
+  }
+
+  /** The rows of the hash fields that a list names. Their `task` is the field. */
+  async #listed(root: string, list: string): Promise<TaskCostRow[]> {
     const rows: TaskCostRow[] = [];
     for (let from = 0; ; from += PAGE_SIZE) {
       const tasks = await withStoreErrors(() =>
-        this.#redis.lrange(this.#keys.spenders(root), from, from + PAGE_SIZE - 1),
+        this.#redis.lrange(list, from, from + PAGE_SIZE - 1),
       );
       if (tasks.length > 0) rows.push(...(await this.#rows(root, tasks)).flat());
       if (tasks.length < PAGE_SIZE) return rows;

@@ -2,12 +2,12 @@
 // all groupings have the same total.
 import type { Amounts } from '../budgets/contract.js';
 import type { CostReport } from './contract.js';
-import { addAmounts, addSavings, type CostRow, EVERY_DIMENSION, stepGroup } from './rules.js';
+import { addAmounts, addSavings, type CostRow, EVERY_DIMENSION, stepPath } from './rules.js';
 
 /** Values by label name. null matches any value. */
 export type LabelFilter = Readonly<Record<string, string | null>>;
 
-type Row = CostRow & { readonly task?: string };
+type Row = CostRow & { readonly task?: string; readonly innerStep?: string };
 type Group = CostReport['items'][number];
 
 /** null: the row has no such dimension. false: the row does not say. */
@@ -18,7 +18,7 @@ function valueIn({ dimensions }: CostRow, dimension: string): string | null | fa
 function keyOf(row: Row, by: string): string | null | false {
   if (by === 'task' || by === 'capability' || by === 'day') return row[by] ?? false;
   const value = valueIn(row, by);
-  return by === 'step' && typeof value === 'string' ? stepGroup(value) : value;
+  return by === 'step' && value !== false ? (stepPath(value ?? undefined, row.innerStep) ?? null) : value;
 }
 
 /** undefined: the row omits a label that decides it. */

@@ -17,6 +17,8 @@ export interface Spender {
   readonly task: string;
   readonly capability: string;
   readonly step?: string | undefined;
+  /** The step of its handler whose code reports the usage. */
+  readonly innerStep?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   readonly model?: string | undefined;
 }
@@ -59,11 +61,30 @@ export interface CostRow {
 
 export const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
 
-/** The tasks of a fan-out, such as 'summarize 3', are summed as one step. */
-export const stepGroup = (step: string): string => step.replace(/( \d+)+$/, '');
+/** The tasks of a fan-out, such as 'summarize 3', are summed as one step. So are the calls of a model: 'model 1.2'. */
+export const stepGroup = (step: string): string => step.replace(/( \d+([./]\d+)*)+$/, '');
+
+/** The group of a task's step, of a step in its handler, or of both: 'summarize / model'. */
+export function stepPath(step: string | undefined, innerStep: string | undefined): string | undefined {
+  const names = [step, innerStep].flatMap((name) => (name === undefined ? [] : [stepGroup(name)]));
+  return names.length === 0 ? undefined : names.join(' / ');
+}
 
 /** The charge as the totals of its day record it. */
-export const forDay = (charge: Charge): Charge => ({ ...charge, step: charge.step && stepGroup(charge.step) });
+export const forDay = ({ innerStep, ...charge }: Charge): Charge => ({ ...charge, step: stepPath(charge.step, innerStep) });
+
+/**
+ * Marks the rows of a task that sum the usage of its inner steps. Each step has a record of its own, so that a charge
+ * does not rewrite the sums of all other steps.
+ */
+export const IN_STEPS: Dimension = ['in_steps', ''];
+export const isInSteps = ({ dimensions }: CostRow): boolean => dimensions.at(-1)?.[0] === IN_STEPS[0];
+
+/** The row under which a task sums a charge. */
+export function taskRowOf(charge: Charge): CostRow {
+  const row = rowOf(charge);
+  return charge.innerStep === undefined ? row : { ...row, dimensions: [...row.dimensions, IN_STEPS] };
+}
 
 export function rowOf({ at, capability, step, model, labels = {}, used, saved }: Charge): CostRow {
   const dimensions: Dimension[] = Object.keys(labels)

@@ -117,6 +117,7 @@ function joinCostStores(stores: readonly CostStore[]): CostStore {
   const router = new PartitionRouter(stores);
   return {
     ofTasks: async (root, tasks) => router.of(root).ofTasks(root, tasks),
+    ofSteps: async (root) => router.of(root).ofSteps(root),
     ofRoot: async (root) => router.of(root).ofRoot(root),
     ofDay: async (day) => (await router.all((store) => store.ofDay(day))).flat(),
   };

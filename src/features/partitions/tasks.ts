@@ -292,11 +292,11 @@ const approvalPlace = ({ id, since }: WaitingForApproval): string => `${String(s
 const runPlace = ({ run }: ListedRun): RunCursor => ({ run: run.id, at: String(Date.parse(run.submitted_at)) });
 
 /** Reads one partition after the other. */
-async function treePageOf(stores: readonly TaskStore[], root: string, { limit, from }: TreeQuery): Promise<TreePage> {
+async function treePageOf(stores: readonly TaskStore[], root: string, { limit, from, withDetails }: TreeQuery): Promise<TreePage> {
   let tasks: readonly TreeTask[] = [];
   const first = from?.partition ?? 0;
   for (let partition = first; partition < stores.length; partition++) {
-    const query = { limit: limit - tasks.length, from: partition === first ? from : undefined };
+    const query = { limit: limit - tasks.length, from: partition === first ? from : undefined, withDetails };
     const page = await stores[partition]!.treeTasks(root, query);
     tasks = tasks.concat(page.tasks);
     if (page.next !== undefined) return { tasks, next: { ...page.next, partition } };

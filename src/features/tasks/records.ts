@@ -9,7 +9,7 @@ import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskStat
 import type { RUN, TASK } from './keys.js';
 import { type Lineage, pathOf } from './lineage.js';
 import { isConfirmed } from './rules/outbox.js';
-import type { Overdue, PageFilter, RunCursor, RunFilter, TreeTask } from './store-types.js';
+import type { Overdue, PageFilter, PastAttemptTimes, RunCursor, RunFilter, TreeTask, TreeTaskDetails } from './store-types.js';
 
 type TaskFields = Values<typeof TASK>;
 
@@ -120,6 +120,34 @@ export function toTreeTask(id: string, fields: TaskFields): TreeTask {
     ...(started_at !== undefined && { startedAt: started_at }),
     ...(finished_at !== undefined && { finishedAt: finished_at }),
   };
+}
+
+/** `outcome` is needed only for a dead or cancelled task. */
+export function toTreeDetails(
+  fields: TaskFields,
+  after: readonly string[],
+  past: readonly PastAttemptTimes[],
+  outcome: string | undefined,
+): TreeTaskDetails {
+  const { state } = fields;
+  const ended = (state === 'dead' || state === 'cancelled') && outcome !== undefined;
+  return {
+    readyAt: fields.ready_at,
+    suspendedAt: fields.suspended_at,
+    gate: gateOf(fields),
+    awaitsBudget: state === 'suspended' && fields.awaits_budget === true,
+    after,
+    failures: (fields.failed_attempts ?? 0) + (fields.lost_attempts ?? 0),
+    past,
+    error: ended ? (JSON.parse(outcome) as TaskOutcome).error : state === 'retrying' ? fields.error : undefined,
+  };
+}
+
+function gateOf({ approval, not_before, locks, limit }: TaskFields): TreeTaskDetails['gate'] {
+  if (approval !== undefined) return 'approval';
+  if (not_before !== undefined) return 'schedule';
+  if (locks !== undefined) return 'lock';
+  return limit === undefined ? undefined : 'limit';
 }
 
 /** The hash fields of a task's lineage, except its labels. */

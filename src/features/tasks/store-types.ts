@@ -589,9 +589,34 @@ export interface TreeTask {
   /** The start of its latest attempt. */
   readonly startedAt?: number;
   readonly finishedAt?: number;
+  /** Set if the query has `withDetails`. */
+  readonly details?: TreeTaskDetails;
+}
+/** What places a task on a timeline. */
+export interface TreeTaskDetails {
+  /** When it last became ready. */
+  readonly readyAt: number | undefined;
+  readonly suspendedAt: number | undefined;
+  /** What may delay its first attempt, besides its dependencies. */
+  readonly gate: 'approval' | 'schedule' | 'lock' | 'limit' | undefined;
+  readonly awaitsBudget: boolean;
+  /** The keys of its first 1,000 dependencies. */
+  readonly after: readonly string[];
+  /** The number of its failed and lost attempts. */
+  readonly failures: number;
+  /** The last 20 of them. */
+  readonly past: readonly PastAttemptTimes[];
+  /** Set if it is dead, cancelled or retrying. */
+  readonly error: Task['error'];
+}
+export interface PastAttemptTimes {
+  readonly attempt: number;
+  readonly began?: number | undefined;
+  readonly at: number;
 }
 export interface TreeQuery {
   readonly limit: number;
+  readonly withDetails?: boolean | undefined;
   /** The previous page's `next`. */
   readonly from?: TreeCursor | undefined;
 }

@@ -45,6 +45,10 @@ export class MemoryWorkflowStore implements WorkflowStore {
     return structuredClone(this.#workflows.get(id)?.workflow);
   }
 
+  async findMany(ids: readonly string[]): Promise<readonly StoredWorkflow[]> {
+    return ids.flatMap((id) => structuredClone(this.#workflows.get(id)?.workflow) ?? []);
+  }
+
   async log(id: string, after: number, limit: number): Promise<readonly StoredEntry[]> {
     return (this.#workflows.get(id)?.log ?? []).slice(after, after + limit);
   }

@@ -77,11 +77,15 @@ export class PostgresWorkflowStore implements WorkflowStore {
   }
 
   async find(id: string): Promise<StoredWorkflow | undefined> {
+    return (await this.findMany([id]))[0];
+  }
+
+  async findMany(ids: readonly string[]): Promise<readonly StoredWorkflow[]> {
     const found = await this.#tables.query<{ workflow: string }>(
-      `SELECT workflow FROM ${this.#tables.schema}.workflows WHERE id = $1`,
-      [id],
+      `SELECT workflow FROM ${this.#tables.schema}.workflows WHERE id = ANY($1)`,
+      [ids],
     );
-    return found.map(({ workflow }) => JSON.parse(workflow) as StoredWorkflow)[0];
+    return found.map(({ workflow }) => JSON.parse(workflow) as StoredWorkflow);
   }
 
   async log(id: string, after: number, limit: number): Promise<readonly StoredEntry[]> {

@@ -35,6 +35,8 @@ export interface WorkflowStoreOptions {
 
 /** The maximum number of changes per script call. */
 const BATCH = 25;
+/** The number of ids that one command checks. Most tasks have no history. */
+const FIND_BATCH = 100;
 
 export class RedisWorkflowStore implements WorkflowStore {
   readonly #write: (change: readonly Argument[]) => Promise<Reply>;
@@ -86,6 +88,16 @@ export class RedisWorkflowStore implements WorkflowStore {
 
   async find(id: string): Promise<StoredWorkflow | undefined> {
     return (await this.#load([id]))[0];
+  }
+
+  async findMany(ids: readonly string[]): Promise<readonly StoredWorkflow[]> {
+    const load = async (some: readonly string[]): Promise<StoredWorkflow[]> => {
+      const count = await this.#query(() => this.#redis.exists(some.map((id) => this.#keys.workflow(id))));
+      return count === 0 ? [] : this.#load(some);
+    };
+    const batches: Promise<StoredWorkflow[]>[] = [];
+    for (let i = 0; i < ids.length; i += FIND_BATCH) batches.push(load(ids.slice(i, i + FIND_BATCH)));
+    return (await Promise.all(batches)).flat();
   }
 
   async log(id: string, after: number, limit: number): Promise<readonly StoredEntry[]> {

@@ -186,6 +186,8 @@ export interface WorkflowStore {
   readonly submissions?: SubmissionStore;
   write(id: string, change: Change): Promise<Written>;
   find(id: string): Promise<StoredWorkflow | undefined>;
+  /** Those of these workflows that exist, in any order. It is quick for ids that do not, and not atomic. */
+  findMany(ids: readonly string[]): Promise<readonly StoredWorkflow[]>;
   /**
    * Reads up to `limit` history entries after number `after`, in order. A page ends early at about 1 MiB, and is empty
    * at the end of the history.

@@ -12,6 +12,7 @@ import {
   type StoredTask,
   toRun,
   toTask,
+  toTreeDetails,
   toTreeTask,
 } from '../records.js';
 import { aboutApprovals, QUESTION, RISK } from '../rules/approvals.js';
@@ -30,6 +31,7 @@ import {
   type TreePage,
   type TreeQuery,
   type TreeTask,
+  type TreeTaskDetails,
 } from '../store-types.js';
 import { openApprovals } from './approvals.js';
 import { locksOf } from './locks.js';
@@ -214,7 +216,7 @@ export function pageTasks(model: TaskModel, filter: PageFilter, from?: TaskCurso
   return { tasks };
 }
 
-export function treeTasks(model: TaskModel, root: string, { limit, from }: TreeQuery): TreePage {
+export function treeTasks(model: TaskModel, root: string, { limit, from, withDetails }: TreeQuery): TreePage {
   const isMember = ({ context, run }: TaskRecord): boolean => (context.root || run) === root;
   const runs = new Set<string>();
   for (const record of model.tasks.values())
@@ -229,11 +231,29 @@ export function treeTasks(model: TaskModel, root: string, { limit, from }: TreeQ
     for (let offset = from?.run === run ? from.offset : 0; offset < ids.length; offset++) {
       const record = model.tasks.get(ids[offset]!)!;
       if (!isMember(record)) continue;
-      tasks.push(toTreeTask(record.task.id, fieldsOf(record)));
+      const task = toTreeTask(record.task.id, fieldsOf(record));
+      tasks.push(withDetails ? { ...task, details: detailsOf(record) } : task);
       if (tasks.length === limit) return { tasks, next: { at, run, offset: offset + 1 } };
     }
   }
   return { tasks };
+}
+
+function detailsOf(record: TaskRecord): TreeTaskDetails {
+  const { task, history, outcome } = record;
+  const past = history.map(({ attempt, started_at, ended_at }) => ({
+    attempt,
+    began: started_at === undefined ? undefined : Date.parse(started_at),
+    at: Date.parse(ended_at),
+  }));
+  const fields = {
+    ...fieldsOf(record),
+    approval: record.asksSince,
+    not_before: task.notBefore,
+    awaits_budget: record.awaitsBudget,
+  };
+  const after = task.dependencies.slice(0, 1000).map(({ key }) => key);
+  return toTreeDetails(fields, after, past, outcome);
 }
 
 export function findTreeTasks(model: TaskModel, ids: readonly string[]): TreeTask[] {

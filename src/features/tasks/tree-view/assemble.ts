@@ -15,7 +15,7 @@ interface Member {
 }
 
 /** The stored tasks, and the deleted ones that are known as ancestors or by their costs. */
-function membersOf(tasks: readonly TreeTask[], costs: ReadonlyMap<string, Amounts>): Member[] {
+export function membersOf(tasks: readonly TreeTask[], costs: ReadonlyMap<string, Amounts>): Member[] {
   const members = new Map<string, Member>();
   for (const task of tasks) members.set(task.id, { id: task.id, parent: task.parent, task, cost: costs.get(task.id) });
   for (const { path } of tasks) {
@@ -124,7 +124,7 @@ function totalsOf(siblings: readonly Branch[]): TreeTotals {
 }
 
 /** Links the members, and returns them depth first. Iterative, because a chain may be deeper than the call stack. */
-function arrange(members: readonly Member[]): Branch[] {
+export function arrange(members: readonly Member[]): Branch[] {
   const ordered = members.toSorted(bySubmission);
   const childrenOf = new Map<string | undefined, Member[]>();
   for (const member of ordered) childrenOf.get(member.parent)?.push(member) ?? childrenOf.set(member.parent, [member]);

@@ -33,11 +33,12 @@ export async function readTaskTree(
   return { ...tree, nodes: await withErrors(stores.tasks, tree.nodes), ...(isTruncated && { truncated: true }) };
 }
 
-async function readMembers(store: TaskStore, root: string): Promise<{ tasks: TreeTask[]; isTruncated: boolean }> {
+/** At most 100,000 tasks. */
+export async function readMembers(store: TaskStore, root: string, { withDetails = false } = {}): Promise<{ tasks: TreeTask[]; isTruncated: boolean }> {
   const tasks: TreeTask[] = [];
   let from: TreeCursor | undefined;
   do {
-    const page = await store.treeTasks(root, { limit: PAGE, from });
+    const page = await store.treeTasks(root, { limit: PAGE, from, withDetails });
     tasks.push(...page.tasks);
     from = page.next;
   } while (from !== undefined && tasks.length <= MAX_TASKS);

@@ -1,0 +1,53 @@
+// Reads the execution that a task or run belongs to.
+import type { StoreReader } from '../stores.js';
+import { isFinal, type Run } from '../tasks/contract.js';
+import type { TreeTask } from '../tasks/store-types.js';
+import { ownName } from '../tasks/tree-view/names.js';
+import { readMembers } from '../tasks/tree-view/read.js';
+import { findRoot } from '../tasks/views/list.js';
+import { assemble } from './assemble.js';
+import type { Execution } from './contract.js';
+import { readHistories } from './histories.js';
+
+type Stores = Pick<StoreReader, 'tasks' | 'workflows' | 'costs' | 'now'>;
+
+/** undefined: there is no such task or run. The read is not atomic. */
+export async function readExecution(stores: Stores, id: string): Promise<Execution | undefined> {
+  const [known] = await stores.tasks.findTreeTasks([id]);
+  if (known === undefined && id.includes('.')) return undefined;
+  const root = await findRoot(stores.tasks, id);
+  const [members, run, taskCosts, stepCosts] = await Promise.all([
+    readMembers(stores.tasks, root, { withDetails: true }),
+    stores.tasks.findRun(root),
+    stores.costs.ofRoot(root),
+    stores.costs.ofSteps(root),
+  ]);
+  const { tasks } = members;
+  if (tasks.length === 0) return undefined;
+  const { histories, isTruncated } = await readHistories(stores.workflows, tasks);
+  const assembled = assemble({ tasks, histories, taskCosts, stepCosts, nowMs: await stores.now() }, { wanted: id });
+  const top = tasks.filter((task) => task.parent === undefined);
+  return {
+    root,
+    name: nameOf(root, top, run),
+    state: stateOf(top.length > 0 ? top : tasks, run),
+    labels: run?.labels ?? {},
+    ...assembled,
+    ...((isTruncated || members.isTruncated) && { truncated: true }),
+  };
+}
+
+/** The id of a run may be generated, so a run is named by its type or its only capability if it has one. */
+function nameOf(root: string, top: readonly TreeTask[], run: Run | undefined): string {
+  const [first] = top;
+  if (first?.id === root && top.length === 1) return ownName(first);
+  const isUniform = top.every(({ capability }) => capability === first!.capability);
+  return run?.labels.workflow_type ?? (isUniform ? first?.capability : undefined) ?? root;
+}
+
+function stateOf(top: readonly TreeTask[], run: Run | undefined): Execution['state'] {
+  if (run?.status === 'open' || top.some(({ status }) => !isFinal(status))) return 'running';
+  if (top.some(({ status }) => status === 'dead')) return 'failed';
+  const isCancelled = top.some(({ status, reason }) => status === 'cancelled' && reason !== 'dependency_skipped');
+  return isCancelled ? 'cancelled' : 'completed';
+}

@@ -1,0 +1,25 @@
+// Derives the kind and the readable name of a step from its name in the history. Pure functions.
+import { isInternal } from '../workflows/history.js';
+import type { ExecutionNode } from './contract.js';
+import type { StepRecord } from './steps.js';
+
+// The names that `muster/ai` gives its steps, such as 'model 1.2' and 'tool search 1.2/1'.
+const MODEL = /^model (.+ )?\d+(\.\d+)?$/;
+const TOOL = /^tool \S+ .*\d$/;
+const BOOKKEEPING = /^(abort|answer|ask|check|report) .*\d\/\d+$/;
+
+/** A step of `context`, such as '#sleep:pause' or '#approval 1:refund'. */
+const OF_CONTEXT = /^#(approval|lock|once|sleep|task|tasks|vote)(?: \d+)?:(.*)$/s;
+
+export function stepKind({ kind, name }: StepRecord): ExecutionNode['kind'] {
+  if (kind !== 'step' && kind !== 'update') return kind;
+  return MODEL.test(name) ? 'model' : TOOL.test(name) ? 'tool' : 'code';
+}
+
+/** undefined: the step is only for the engine. */
+export function stepName({ kind, name, error }: StepRecord): string | undefined {
+  if (!isInternal(name)) return kind === 'step' && error === undefined && BOOKKEEPING.test(name) ? undefined : name;
+  if (name.startsWith('#graph question:')) return 'question';
+  const [, of, key] = OF_CONTEXT.exec(name) ?? [];
+  return of === 'vote' ? of : key;
+}

@@ -1,0 +1,29 @@
+#!lua flags=no-writes
+-- Reads what places tasks on a timeline.
+--
+-- ARGV[4..]: stored field names, separated by spaces, with the state first; task ids (at least one)
+-- Reply: JSON, per task an array:
+--   each field's value or false
+--   its first 1,000 dependencies, separated by spaces
+--   JSON of its past attempts without their errors, separated by commas
+--   its outcome if it is dead or cancelled | false
+--   its error if it is retrying | false
+local fields, tasks = {}, {}
+for field in string.gmatch(ARGV[4], '%S+') do fields[#fields + 1] = field end
+for i = 5, #ARGV do
+  local id = ARGV[i]
+  local key = key_of('task', id)
+  local values = redis.call('HMGET', key, unpack(fields))
+  local state = values[1]
+  local after = string.find(id, '.', 1, true) and redis.call('LRANGE', key_of('after', id), 0, 999) or {}
+  local past = redis.call('LRANGE', key_of('history', id), 0, -1)
+  for n, entry in ipairs(past) do past[n] = string.match(entry, '^.-"at":%d+') .. '}' end
+  tasks[i - 4] = {
+    values,
+    table.concat(after, ' '),
+    table.concat(past, ','),
+    (state == 'dead' or state == 'cancelled') and redis.call('GET', key_of('outcome', id)),
+    state == 'retrying' and redis.call('HGET', key, TASK.error),
+  }
+end
+return cjson.encode(tasks)
