@@ -33,7 +33,8 @@ const showExecution = storeQuery({
   path: 'GET /api/v1/tasks/{task_id}/execution',
   role: 'viewer',
   summary: 'Get the timeline of the tree that a task or run belongs to, with the steps of its handlers',
-  description: 'It has the times, dependencies, errors and costs of up to 20,000 tasks and steps, and no inputs or results.',
+  description:
+    'It has the times, dependencies, errors and costs of up to 20,000 tasks and steps, and no inputs or results.',
   params: z.strictObject({ task_id: taskId }),
   output: execution,
   answer: 'The execution.',

@@ -53,7 +53,10 @@ export class MemoryCostStore implements CostStore {
     add(ofTask, taskRowOf(charge));
     if (charge.innerStep !== undefined) {
       const steps = entry(this.#steps, charge.root, () => new Map());
-      add(entry(steps, JSON.stringify([charge.task, charge.innerStep]), () => new Map()), row);
+      add(
+        entry(steps, JSON.stringify([charge.task, charge.innerStep]), () => new Map()),
+        row,
+      );
     }
     const day = entry(this.#days, row.day, () => ({ rows: new Map(), values: new Map() }));
     const fitted = storedAs(day, rowOf(forDay(charge)));

@@ -22,7 +22,15 @@ export function chargeForLua(charge: Charge): string {
   const savings = Object.entries(saved).map(([unit, amount]) => [SAVED + unit, amount]);
   const used = { ...row.used, ...Object.fromEntries(savings) };
   const { task, id, isOpen, innerStep } = charge;
-  return jsonForLua({ ...row, used, task, id, is_open: isOpen, inner_step: innerStep, step_group: forDay(charge).step });
+  return jsonForLua({
+    ...row,
+    used,
+    task,
+    id,
+    is_open: isOpen,
+    inner_step: innerStep,
+    step_group: forDay(charge).step,
+  });
 }
 
 export class RedisCostStore implements CostStore {
@@ -58,9 +66,7 @@ export class RedisCostStore implements CostStore {
   async #listed(root: string, list: string): Promise<TaskCostRow[]> {
     const rows: TaskCostRow[] = [];
     for (let from = 0; ; from += PAGE_SIZE) {
-      const tasks = await withStoreErrors(() =>
-        this.#redis.lrange(list, from, from + PAGE_SIZE - 1),
-      );
+      const tasks = await withStoreErrors(() => this.#redis.lrange(list, from, from + PAGE_SIZE - 1));
       if (tasks.length > 0) rows.push(...(await this.#rows(root, tasks)).flat());
       if (tasks.length < PAGE_SIZE) return rows;
     }

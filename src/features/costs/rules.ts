@@ -71,7 +71,10 @@ export function stepPath(step: string | undefined, innerStep: string | undefined
 }
 
 /** The charge as the totals of its day record it. */
-export const forDay = ({ innerStep, ...charge }: Charge): Charge => ({ ...charge, step: stepPath(charge.step, innerStep) });
+export const forDay = ({ innerStep, ...charge }: Charge): Charge => ({
+  ...charge,
+  step: stepPath(charge.step, innerStep),
+});
 
 /**
  * Marks the rows of a task that sum the usage of its inner steps. Each step has a record of its own, so that a charge

@@ -47,7 +47,11 @@ export function assemble(snapshot: Snapshot, { wanted, limit = MAX_NODES }: Sele
     running_ms: runningMs(all.flatMap(({ segments }) => segments)),
     cost: costOf(all),
   };
-  const about = { live: tasks.some(({ status }) => !isFinal(status)), started_at: new Date(startMs).toISOString(), total };
+  const about = {
+    live: tasks.some(({ status }) => !isFinal(status)),
+    started_at: new Date(startMs).toISOString(),
+    total,
+  };
   if (all.length <= limit) return { ...about, nodes: all };
   const listed = select(all, wanted, limit);
   const rest = all.filter(({ id }) => !listed.has(id));
@@ -67,7 +71,11 @@ function costsByTask({ taskCosts, stepCosts }: Snapshot): Map<string, TaskCosts>
     if (!isInSteps(row)) task.own = task.own === undefined ? row.used : addAmounts(task.own, row.used);
   }
   for (const { task, innerStep, dimensions, used } of stepCosts)
-    of(task).steps.push({ name: innerStep, model: dimensions.find(([name]) => name === 'model')?.[1] || undefined, used });
+    of(task).steps.push({
+      name: innerStep,
+      model: dimensions.find(([name]) => name === 'model')?.[1] || undefined,
+      used,
+    });
   return costs;
 }
 
@@ -81,7 +89,9 @@ function nodesOf(snapshot: Snapshot, tree: Tree): ExecutionNode[] {
     const { id, task } = member;
     const history = snapshot.histories.get(id);
     const node: ExecutionNode =
-      task === undefined ? { id, name: OMITTED, kind: 'task', state: 'expired', segments: [] } : taskNode(task, history, tree);
+      task === undefined
+        ? { id, name: OMITTED, kind: 'task', state: 'expired', segments: [] }
+        : taskNode(task, history, tree);
     const steps = task && history && stepNodes(task, node, history, tree);
     if (parent !== undefined) attach(node, task, parent.member.id, stepsOf.get(parent.member.id));
     if (costs.has(id)) addCosts(node, steps, costs.get(id)!);
@@ -141,7 +151,8 @@ function select(nodes: readonly ExecutionNode[], wanted: string | undefined, lim
   const listed = new Set<string>();
   for (const node of nodes.toSorted((a, b) => rank(a) - rank(b))) {
     if (listed.size >= limit) break;
-    for (let id: string | undefined = node.id; id !== undefined && !listed.has(id); id = parents.get(id)) listed.add(id);
+    for (let id: string | undefined = node.id; id !== undefined && !listed.has(id); id = parents.get(id))
+      listed.add(id);
   }
   return listed;
 }

@@ -47,8 +47,13 @@ const node = z.strictObject({
   undone: z.literal(true).optional().meta({
     description: 'The step was undone, repeated or dropped by a restore, so the workflow no longer uses its result.',
   }),
-  segments: z.array(segment).meta({ description: 'At least one, unless the task has expired. In order, and disjoint.' }),
-  after: z.array(z.string()).optional().meta({ description: 'The ids of the tasks that it depends on, at most 1,000.' }),
+  segments: z
+    .array(segment)
+    .meta({ description: 'At least one, unless the task has expired. In order, and disjoint.' }),
+  after: z
+    .array(z.string())
+    .optional()
+    .meta({ description: 'The ids of the tasks that it depends on, at most 1,000.' }),
   error: z
     .strictObject({
       code: z.string(),
@@ -87,7 +92,8 @@ export const execution = gives(
       .optional()
       .meta({ description: 'The nodes beyond the limit of 20,000. Failed and unfinished nodes are listed first.' }),
     truncated: z.literal(true).optional().meta({
-      description: 'The tree has more than 100,000 tasks or history entries. The others are neither listed nor counted.',
+      description:
+        'The tree has more than 100,000 tasks or history entries. The others are neither listed nor counted.',
     }),
   }),
 );

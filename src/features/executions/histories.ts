@@ -21,7 +21,10 @@ export async function readHistories(
   const submitted = new Map(tasks.map(({ id, submittedAt }) => [id, submittedAt]));
   const found = (await store.findMany([...submitted.keys()]))
     // An expired task with the same id may have left its history.
-    .filter(({ id, owner, isReplayed, hasTask }) => hasTask && (owner === undefined || isReplayed || owner === submitted.get(id)))
+    .filter(
+      ({ id, owner, isReplayed, hasTask }) =>
+        hasTask && (owner === undefined || isReplayed || owner === submitted.get(id)),
+    )
     .sort((a, b) => a.startedAt - b.startedAt);
   const cache = caches.get(store) ?? caches.set(store, new Map()).get(store)!;
   const histories = new Map<string, History>();

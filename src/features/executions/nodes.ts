@@ -15,7 +15,7 @@ import { stepKind, stepName } from './step-names.js';
 import type { StepRecord } from './steps.js';
 
 export interface History {
-  readonly workflow: Pick<StoredWorkflow, 'isHidden' | 'doing'>;
+  readonly workflow: Pick<StoredWorkflow, 'isHidden' | 'doing' | 'startedAt'>;
   readonly steps: ReadonlyMap<string, StepRecord>;
 }
 
@@ -45,7 +45,7 @@ export function taskNode(task: TreeTask, history: History | undefined, tree: Tre
     kind: isUndo ? 'undo' : history !== undefined && !history.workflow.isHidden ? 'workflow' : 'task',
     state: status,
     capability,
-    segments: taskSegments(task, details, unblockedAt, tree),
+    segments: taskSegments(task, details, { unblockedAt, openedAt: history?.workflow.startedAt }, tree),
   };
   const attempts = attemptsOf(task, details);
   if (attempts > 1) node.attempts = attempts;
@@ -59,7 +59,10 @@ export interface Steps {
   /** By the name under which code reports usage and submits tasks. */
   readonly byCode: ReadonlyMap<string, ExecutionNode>;
   /** By task that a step has started: the step, and the position of its last entry about that task. */
-  readonly started: ReadonlyMap<string, { readonly step: StepRecord; readonly number: number; readonly isLatest: boolean }>;
+  readonly started: ReadonlyMap<
+    string,
+    { readonly step: StepRecord; readonly number: number; readonly isLatest: boolean }
+  >;
   /** The node of the step whose code began this one. */
   around(step: StepRecord): ExecutionNode | undefined;
 }
@@ -115,7 +118,8 @@ function* withProgress(task: TreeTask, { workflow, steps }: History): Generator<
     yield [step, step.since ?? (isAgain ? began : undefined)];
   }
   for (const [name, since] of doing)
-    if (!steps.has(name)) yield [{ name, kind: 'step', runs: [], attempts: 0, tasks: new Map(), isUndone: false }, since];
+    if (!steps.has(name))
+      yield [{ name, kind: 'step', runs: [], attempts: 0, tasks: new Map(), isUndone: false }, since];
 }
 
 function stepNode(
@@ -126,7 +130,8 @@ function stepNode(
   segments: Segment[],
   end: number,
 ): ExecutionNode {
-  const state = since === undefined ? (step.error === undefined ? 'completed' : 'dead') : openState(task, step, since, end);
+  const state =
+    since === undefined ? (step.error === undefined ? 'completed' : 'dead') : openState(task, step, since, end);
   const node: ExecutionNode = {
     id: `${task.id}#${step.name}`,
     name: ownName({ id: task.id, capability: task.capability, step: name }),

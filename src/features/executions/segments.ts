@@ -69,8 +69,14 @@ export const attemptsOf = (task: TreeTask, details: TreeTaskDetails): number =>
 /**
  * The store has the times of the failed attempts and of the latest one. What precedes a resumption therefore counts as
  * waiting, until refine() adds what the steps say. `unblockedAt`: when the last dependency ended.
+ * `openedAt`: when its history began.
  */
-export function taskSegments(task: TreeTask, details: TreeTaskDetails, unblockedAt: number, span: Span): Segment[] {
+export function taskSegments(
+  task: TreeTask,
+  details: TreeTaskDetails,
+  { unblockedAt, openedAt }: { readonly unblockedAt: number; readonly openedAt: number | undefined },
+  span: Span,
+): Segment[] {
   const { status, startedAt = 0, suspensions = 0 } = task;
   const { readyAt, suspendedAt = -1, gate, past } = details;
   const end = endOf(task, span.nowMs);
@@ -90,13 +96,14 @@ export function taskSegments(task: TreeTask, details: TreeTaskDetails, unblocked
 
   const blocked = waiting(details.after.length > 0 ? 'dependencies' : gate);
   track.until(Math.min(unblockedAt, past[0]?.began ?? readyAt ?? end), blocked);
-  // Only the last time at which a task became ready is stored.
-  const wasReady = gate === undefined && details.after.length === 0;
-  let pause = hasResumed ? waiting(undefined) : gate !== undefined ? waiting(gate) : wasReady ? QUEUED : blocked;
+  if (hasResumed && openedAt !== undefined)
+    track.until(Math.min(openedAt, past[0]?.began ?? startedAt), gate === undefined ? QUEUED : waiting(gate));
+  let pause = hasResumed ? waiting(undefined) : gate !== undefined ? waiting(gate) : blocked;
   for (const [i, { began, at }] of past.entries()) {
     const start = began ?? at;
     const isLatest = !isOwn && i === past.length - 1;
     if (isLatest && (i === 0 || (readyAt ?? 0) >= past[i - 1]!.at)) approach(start, pause);
+    // Only the last time at which a task became ready is stored.
     else track.until(start, pause === blocked ? QUEUED : pause);
     track.until(at, RUNNING, numbered(attempts - (isOwn ? 1 : 0) - past.length + i + 1), true);
     pause = RETRY_DELAY;
@@ -183,13 +190,15 @@ export function refine(own: readonly Segment[], ofSteps: readonly Segment[]): Se
   let next = 0;
   for (const base of own) {
     let at = base.from;
+    // Only the last part of a failed attempt is marked.
+    const { failed: _, ...part } = base;
     const isFixed = base.kind === 'queued' || base.reason === 'budget';
     for (; !isFixed && next < activities.length && activities[next]!.from < base.to; next++) {
       const activity = activities[next]!;
       const [from, to] = [Math.max(at, activity.from), Math.min(base.to, activity.to)];
       if (to <= from) continue;
-      if (from > at) append(refined, { ...base, from: at, to: from });
-      append(refined, { ...(activity.kind === base.kind && base.kind === 'running' ? base : activity), from, to });
+      if (from > at) append(refined, { ...part, from: at, to: from });
+      append(refined, { ...(activity.kind === 'running' && base.kind === 'running' ? part : activity), from, to });
       at = to;
       if (activity.to > base.to) break;
     }

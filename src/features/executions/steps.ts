@@ -1,7 +1,7 @@
 // Reduces a history to the times and ends of its steps. It keeps no results, so it is small enough to cache.
 import type { StepKind } from '../workflows/contract.js';
 import type { Entry, RetryEntry, StepEntry, WaitEntry } from '../workflows/history.js';
-import { causeOf, type Cause } from './causes.js';
+import { type Cause, causeOf } from './causes.js';
 
 /** A stretch in which a step ran or waited. Times are Unix ms. */
 export interface StepRun {
@@ -42,9 +42,11 @@ export class StepLog {
     this.length += 1;
     switch (entry.kind) {
       case 'wait':
-        return this.#wait(entry);
+        this.#wait(entry);
+        return;
       case 'retry':
-        return this.#retry(entry, storedAt);
+        this.#retry(entry, storedAt);
+        return;
       case 'repeat':
       case 'undo':
         for (const name of entry.names) invalidate(this.steps.get(name), storedAt);
@@ -67,7 +69,7 @@ export class StepLog {
       case 'change':
         return;
       default:
-        return this.#end(entry, storedAt);
+        this.#end(entry, storedAt);
     }
   }
 

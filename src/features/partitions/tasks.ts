@@ -292,7 +292,11 @@ const approvalPlace = ({ id, since }: WaitingForApproval): string => `${String(s
 const runPlace = ({ run }: ListedRun): RunCursor => ({ run: run.id, at: String(Date.parse(run.submitted_at)) });
 
 /** Reads one partition after the other. */
-async function treePageOf(stores: readonly TaskStore[], root: string, { limit, from, withDetails }: TreeQuery): Promise<TreePage> {
+async function treePageOf(
+  stores: readonly TaskStore[],
+  root: string,
+  { limit, from, withDetails }: TreeQuery,
+): Promise<TreePage> {
   let tasks: readonly TreeTask[] = [];
   const first = from?.partition ?? 0;
   for (let partition = first; partition < stores.length; partition++) {

@@ -9,7 +9,15 @@ import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskStat
 import type { RUN, TASK } from './keys.js';
 import { type Lineage, pathOf } from './lineage.js';
 import { isConfirmed } from './rules/outbox.js';
-import type { Overdue, PageFilter, PastAttemptTimes, RunCursor, RunFilter, TreeTask, TreeTaskDetails } from './store-types.js';
+import type {
+  Overdue,
+  PageFilter,
+  PastAttemptTimes,
+  RunCursor,
+  RunFilter,
+  TreeTask,
+  TreeTaskDetails,
+} from './store-types.js';
 
 type TaskFields = Values<typeof TASK>;
 
@@ -71,7 +79,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     result: ended?.output,
     result_blob: ended?.output_blob as Task['result_blob'],
     // A completed task has no error, even if an earlier attempt failed.
-    error: ended === undefined ? fields.error : ended.error,
+    error: ended === undefined ? (fields.error as Task['error']) : ended.error,
     ready_at: iso(fields.ready_at),
     started_at: iso(fields.started_at),
     suspended_at: iso(fields.suspended_at),
@@ -143,8 +151,9 @@ export function toTreeDetails(
   };
 }
 
-function gateOf({ approval, not_before, locks, limit }: TaskFields): TreeTaskDetails['gate'] {
-  if (approval !== undefined) return 'approval';
+function gateOf({ approval, suspensions, not_before, locks, limit }: TaskFields): TreeTaskDetails['gate'] {
+  // The field is also set once the handler has asked for an approval.
+  if (approval !== undefined && suspensions === undefined) return 'approval';
   if (not_before !== undefined) return 'schedule';
   if (locks !== undefined) return 'lock';
   return limit === undefined ? undefined : 'limit';

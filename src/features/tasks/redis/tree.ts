@@ -97,7 +97,9 @@ async function readDetails(redis: Redis, keys: Keys, ids: readonly string[]): Pr
     const details = toTreeDetails(
       error === false ? fields : { ...fields, error: JSON.parse(error) },
       after === '' ? [] : after.split(' ').map((entry) => entry.slice(2)),
-      past === '' ? [] : (JSON.parse(`[${past}]`) as PastAttemptTimes[]).map(({ attempt, began, at }) => ({ attempt, began, at })),
+      past === ''
+        ? []
+        : (JSON.parse(`[${past}]`) as PastAttemptTimes[]).map(({ attempt, began, at }) => ({ attempt, began, at })),
       outcome || undefined,
     );
     const read = toRead(ids[i]!, fields);
@@ -113,4 +115,6 @@ function fieldsOf(names: readonly string[], values: FieldValues): Values<typeof 
 }
 
 const toRead = (id: string, fields: Values<typeof TASK>): Read =>
-  fields.state === undefined ? undefined : { task: toTreeTask(id, fields), root: rootOfTask({ id, root: fields.root }) };
+  fields.state === undefined
+    ? undefined
+    : { task: toTreeTask(id, fields), root: rootOfTask({ id, root: fields.root }) };

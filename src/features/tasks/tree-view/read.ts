@@ -34,7 +34,11 @@ export async function readTaskTree(
 }
 
 /** At most 100,000 tasks. */
-export async function readMembers(store: TaskStore, root: string, { withDetails = false } = {}): Promise<{ tasks: TreeTask[]; isTruncated: boolean }> {
+export async function readMembers(
+  store: TaskStore,
+  root: string,
+  { withDetails = false } = {},
+): Promise<{ tasks: TreeTask[]; isTruncated: boolean }> {
   const tasks: TreeTask[] = [];
   let from: TreeCursor | undefined;
   do {
