@@ -79,7 +79,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     result: ended?.output,
     result_blob: ended?.output_blob as Task['result_blob'],
     // A completed task has no error, even if an earlier attempt failed.
-    error: ended === undefined ? (fields.error as Task['error']) : ended.error,
+    error: ended === undefined ? fields.error : ended.error,
     ready_at: iso(fields.ready_at),
     started_at: iso(fields.started_at),
     suspended_at: iso(fields.suspended_at),
@@ -139,6 +139,7 @@ export function toTreeDetails(
 ): TreeTaskDetails {
   const { state } = fields;
   const ended = (state === 'dead' || state === 'cancelled') && outcome !== undefined;
+  const lastError = state === 'retrying' ? (fields.error as Task['error']) : undefined;
   return {
     readyAt: fields.ready_at,
     suspendedAt: fields.suspended_at,
@@ -147,7 +148,7 @@ export function toTreeDetails(
     after,
     failures: (fields.failed_attempts ?? 0) + (fields.lost_attempts ?? 0),
     past,
-    error: ended ? (JSON.parse(outcome) as TaskOutcome).error : state === 'retrying' ? fields.error : undefined,
+    error: ended ? (JSON.parse(outcome) as TaskOutcome).error : lastError,
   };
 }
 
