@@ -125,15 +125,16 @@ describe('the critical path', () => {
     expect(ids(criticalPath(tree))).toEqual(['join', 'slow']);
   });
 
-  it('follows consecutive steps, also in nested workflows', () => {
+  it('follows consecutive steps, into nested workflows and up to a compensation', () => {
     const tree = treeOf([
       node('root', 0, 100),
       node('first', 0, 10, { parent: 'root' }),
       node('short', 10, 20, { parent: 'root' }),
       node('long', 10, 100, { parent: 'root' }),
       node('inner', 10, 90, { parent: 'long' }),
+      node('undo', 100, 110, { parent: 'root', after: ['root'] }),
     ]);
-    expect(ids(criticalPath(tree))).toEqual(['first', 'inner', 'long', 'root']);
+    expect(ids(criticalPath(tree))).toEqual(['first', 'inner', 'long', 'root', 'undo']);
   });
 });
 

@@ -134,7 +134,7 @@ describeInBrowser('the execution screen', () => {
     await tree.evaluate((element) => element.scrollTo(0, 90));
     await client.workflows.send(id, 'go');
     await page.getByRole('link', { name: /^Failure nested › charge/ }).waitFor();
-    await page.getByRole('status').getByText('Completed').waitFor();
+    await page.getByText('Execution completed').waitFor();
     await selected(/^even 2\b/);
     expect(await tree.evaluate((element) => element.scrollTop)).toBe(90);
     expect(await page.getByRole('button', { name: 'Fit' }).isEnabled()).toBe(true);
@@ -142,7 +142,9 @@ describeInBrowser('the execution screen', () => {
 
   it('zooms to a dragged range without changing the selection', async () => {
     const { page, row, selected } = await open(failedOrder);
-    const lane = (await row(/^describe/).locator('.lane').boundingBox())!;
+    const lane = (await row(/^describe/)
+      .locator('.lane')
+      .boundingBox())!;
     await page.mouse.move(lane.x + lane.width * 0.1, lane.y + 2);
     await page.mouse.down();
     await page.mouse.move(lane.x + lane.width * 0.9, lane.y + 2, { steps: 3 });

@@ -1,5 +1,6 @@
 // The bars of a row, in positions of the viewport. Pure functions.
 import type { Segment } from '../../features/executions/contract.js';
+import type { Mark } from '../format.js';
 import { type Fold, isFold } from './folds.js';
 import { union } from './scale.js';
 import { hasEnded, segmentText, statusOf } from './status.js';
@@ -24,20 +25,19 @@ export interface Bar {
 function spansOf({ node }: Item): Span[] {
   const [mark] = statusOf(node);
   const last = node.segments.at(-1);
+  // Waits split an attempt into several segments, and it fails in the last one.
+  const ends = new Map(node.segments.filter(({ kind }) => kind === 'running').map((each) => [each.attempt, each]));
+  const outcomeOf = (segment: Segment): Mark => {
+    if (segment.failed && ends.get(segment.attempt) === segment) return 'dead';
+    if (segment === last && !hasEnded(node)) return 'run';
+    return mark === 'off' || (mark === 'dead' && segment === last) ? mark : 'done';
+  };
   return node.segments.flatMap((segment) => {
-    const { kind, from, to, reason, failed } = segment;
+    const { kind, from, to, reason } = segment;
     // The wait for dependencies is the time of other rows.
     if (reason === 'dependencies') return [];
-    const isCurrent = segment === last && !hasEnded(node);
-    const outcome = failed
-      ? 'dead'
-      : isCurrent
-        ? 'run'
-        : mark === 'off' || (mark === 'dead' && segment === last)
-          ? mark
-          : 'done';
-    const detail = kind === 'running' ? outcome : reason === 'approval' || reason === 'tasks' ? `for-${reason}` : '';
-    return { from, to, style: `${kind} ${detail}`, segment };
+    const wait = reason === 'approval' || reason === 'tasks' ? `for-${reason}` : '';
+    return { from, to, style: `${kind} ${kind === 'running' ? outcomeOf(segment) : wait}`, segment };
   });
 }
 

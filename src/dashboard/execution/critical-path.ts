@@ -17,10 +17,11 @@ export function criticalPath({ roots, byId }: Tree): ReadonlySet<Item> {
   return path;
 }
 
-const lastDependency = ({ node }: Item, byId: Tree['byId']): Item | undefined =>
+/** Only among siblings: the task that undoes a workflow depends on its own parent. */
+const lastDependency = ({ node, parent }: Item, byId: Tree['byId']): Item | undefined =>
   (node.after ?? [])
     .flatMap((id) => byId.get(id) ?? [])
-    .filter(hasBegun)
+    .filter((each) => each.parent === parent && hasBegun(each))
     .sort((a, b) => a.to - b.to)
     .at(-1);
 

@@ -48,6 +48,10 @@ export function Explorer({ execution, tree, selected }: LoadedExecution & { read
     if (matches?.includes(next) === false) setQuery({ filter: undefined, capability: undefined, only: undefined });
     select(next.node);
   };
+  // A single root stays open.
+  const branches = rows.filter(({ isOpen, level }) => isOpen !== undefined && (level > 1 || tree.roots.length > 1));
+  const isCollapsed = branches.every(({ isOpen }) => !isOpen);
+  const toggleAll = (): void => setToggled(new Map(branches.map(({ id }) => [id, isCollapsed])));
   const place = selected === undefined ? -1 : failures.indexOf(selected);
   // Without concurrency everything is on the critical path, and marking it would say nothing.
   const isCriticalShown = critical.size > 1 && critical.size < tree.items.length;
@@ -86,6 +90,11 @@ export function Explorer({ execution, tree, selected }: LoadedExecution & { read
           {matches !== undefined && count(matches.length, 'match', 'matches')}
         </span>
         <span class="explorer-zoom">
+          {branches.length > 0 && (
+            <button type="button" class="small" onClick={toggleAll}>
+              {isCollapsed ? 'Expand' : 'Collapse'}
+            </button>
+          )}
           <button type="button" class="small" aria-label="Zoom out" onClick={() => setPeriod(zoomed(viewport, 1 / 2))}>
             −
           </button>

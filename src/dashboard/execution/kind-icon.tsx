@@ -4,10 +4,7 @@ import type { ExecutionNode } from '../../features/executions/contract.js';
 type Kind = ExecutionNode['kind'] | 'fold';
 
 const ICONS: Readonly<Record<Kind, readonly [title: string, path: string]>> = {
-  task: [
-    'Task',
-    'M4.5 3h7A1.5 1.5 0 0 1 13 4.5v7a1.5 1.5 0 0 1-1.5 1.5h-7A1.5 1.5 0 0 1 3 11.5v-7A1.5 1.5 0 0 1 4.5 3z',
-  ],
+  task: ['Task', 'M8 1.5l5.5 3v7L8 14.5l-5.5-3v-7zM2.5 4.5L8 7.5l5.5-3M8 7.5v7'],
   workflow: ['Workflow', 'M2 2h5v5H2zM9 9h5v5H9zM4.5 7v4.5H9'],
   undo: ['Undo', 'M5.5 3l-3 3 3 3M2.5 6H10a3.5 3.5 0 0 1 0 7H7'],
   code: ['Code step', 'M5.5 4l-4 4 4 4M10.5 4l4 4-4 4'],

@@ -57,6 +57,7 @@ export function TimelineRow({ row, index, tree, viewport, critical, unit, laneWi
   const isCritical = critical !== undefined && members.some((item) => critical.has(item));
   const attempts = isFold(entry) ? undefined : entry.node.attempts;
   const amount = unit === undefined ? 0 : amountIn(entry.cost, unit);
+  const isParent = !isFold(entry) && entry.children.length > 0;
   const hasTime = members.some(hasBegun);
   const [left, right] = hasTime ? [Math.max(0, viewport.x(entry.from)), Math.min(1, viewport.x(entry.to))] : [0, 0];
   return (
@@ -81,18 +82,27 @@ export function TimelineRow({ row, index, tree, viewport, critical, unit, laneWi
         <span class="name" title={name}>
           {name}
         </span>{' '}
-        <span class="detail">{detail}</span>{' '}
-        {attempts !== undefined && <span class="attempt-count">{attempts} attempts</span>} <Mark kind={mark} />
+        <span class="detail" title={detail}>
+          {detail}
+        </span>{' '}
+        {attempts !== undefined && (
+          <span class="attempt-count">
+            {attempts} <span>attempts</span>
+          </span>
+        )}{' '}
+        <Mark kind={mark} />
         <span class="hidden">
           {state}
           {isCritical && ', on the critical path'}
         </span>
       </div>
-      <div class={`lane ${!isFold(entry) && entry.children.length > 0 ? 'of-parent' : ''}`}>
+      <div class={`lane ${isParent ? 'of-parent' : ''}`}>
         {barsOf(entry, viewport, 1 / Math.max(laneWidth, 1)).map((bar, i) => (
           <i key={i} class={`span ${bar.style}`} style={between(bar.left, bar.right)} title={bar.title} />
         ))}
-        {isCritical && left <= right && <i class="span critical" style={between(left, right)} />}
+        {isCritical && !(isParent && isOpen) && left <= right && (
+          <i class="span critical" style={between(left, right)} />
+        )}
         {note !== undefined && (
           <span class="note" style={noteStyle(left, right)}>
             <span title={note}>{note}</span>
@@ -105,10 +115,10 @@ export function TimelineRow({ row, index, tree, viewport, critical, unit, laneWi
   );
 }
 
-/** On the side of the bars that has more room, or over them if neither has enough. */
+/** On the side of the bars that has more room, or else over their beginning, because the end shows the outcome. */
 function noteStyle(from: number, to: number) {
   const [left, right] = [Math.min(from, 1), Math.max(to, 0)];
-  if (Math.max(left, 1 - right) < 0.3) return { ...between(left, right), justifyContent: 'center' };
+  if (Math.max(left, 1 - right) < 0.3) return between(left, Math.max(left + 0.3, right - 0.1));
   return left > 1 - right ? { ...between(0, left), justifyContent: 'end' } : between(right, 1);
 }
 
@@ -165,11 +175,11 @@ function describeFold({ name, members }: Fold): Description {
   for (const { node } of members) states[node.state] = (states[node.state] ?? 0) + 1;
   const marks = new Set(members.map(({ node }) => statusOf(node)[0]));
   return {
-    name,
+    name: `${name} × ${members.length.toLocaleString('en')}`,
     kind: 'fold',
     mark: MARKS_BY_URGENCY.find((mark) => marks.has(mark)) ?? 'off',
     state: undefined,
-    detail: `× ${members.length.toLocaleString('en')}`,
-    note: countsText(states),
+    detail: countsText(states),
+    note: undefined,
   };
 }

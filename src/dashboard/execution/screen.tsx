@@ -28,11 +28,17 @@ function Loaded({
   const { query } = address.value;
   const selection = { task: id, step: query.get('step') ?? undefined, name: query.get('name') ?? undefined };
   const selected = selectedItem(tree, selection) ?? (id === execution.root ? defaultItem(tree) : undefined);
-  // The panel also shows what has no node: a task beyond the limit, or a history entry such as a checkpoint.
+  // The panel also shows a task that the tree omits.
   const task = selected?.node.task ?? selected?.node.id ?? id;
-  const step = selected?.node.step ?? (task === id ? Number(selection.step) || undefined : undefined);
   const details = useRef<HTMLDivElement>(null);
-  useEffect(() => details.current?.scrollTo(0, 0), [selected?.node.id]);
+  const isFirst = useRef(true);
+  useEffect(() => {
+    details.current?.scrollTo(0, 0);
+    // On a narrow screen the panel is below the tree. A keyboard user's focus must stay in view.
+    if (!isFirst.current && document.querySelector(':focus-visible') === null)
+      details.current?.scrollIntoView({ block: 'nearest' });
+    isFirst.current = false;
+  }, [id, selection.step, selection.name]);
   useEffect(() => {
     document.title = `${execution.name} · Muster`;
   }, [execution.name]);
@@ -41,7 +47,7 @@ function Loaded({
       <Summary execution={execution} tree={tree} reload={reload} />
       <Explorer execution={execution} tree={tree} selected={selected} />
       <div class="execution-details" ref={details}>
-        <Panel key={`${task} ${step}`} task={task} step={step} />
+        <Panel task={task} step={selected?.node.step} execution={execution} node={selected?.node} />
       </div>
     </div>
   );

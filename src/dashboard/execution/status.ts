@@ -1,5 +1,5 @@
 // The words for the state of a node and for its time segments. Pure functions.
-import type { ExecutionNode, Segment } from '../../features/executions/contract.js';
+import type { Execution, ExecutionNode, Segment } from '../../features/executions/contract.js';
 import { duration, type Mark, markOf } from '../format.js';
 
 const WAITS: Readonly<Record<NonNullable<Segment['reason']>, readonly [Mark, string]>> = {
@@ -28,6 +28,17 @@ export function statusOf(node: ExecutionNode): readonly [Mark, string] {
 }
 
 export const isAsking = (node: ExecutionNode): boolean => statusOf(node)[0] === 'ask';
+
+/** For an execution in progress, this is the most active thing that any of its nodes does. */
+export function overallStatus({ state, nodes }: Execution): readonly [Mark, string] {
+  if (state === 'completed') return ['done', 'Completed'];
+  if (state === 'failed') return ['dead', 'Failed'];
+  if (state === 'cancelled') return ['off', 'Cancelled'];
+  const current = nodes.flatMap((node) => (hasEnded(node) ? [] : (node.segments.at(-1) ?? [])));
+  if (current.some(({ kind }) => kind === 'running')) return ['run', 'Running'];
+  if (current.some(({ reason }) => reason === 'approval')) return ['ask', 'Awaiting approval'];
+  return current.some(({ kind }) => kind === 'queued') ? ['wait', 'Queued'] : ['hold', 'Waiting'];
+}
 
 /** Such as 'Attempt 2: failed after 1.2 s'. */
 export function segmentText({ kind, from, to, attempt, failed, reason }: Segment): string {

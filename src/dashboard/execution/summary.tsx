@@ -11,16 +11,9 @@ import { at } from '../router.js';
 import { saved } from '../saved.js';
 import { amountIn, amountWithUnit, mainUnit, mostExpensive, openApprovals, rootCause } from './highlights.js';
 import { linkTo } from './links.js';
-import { countsText } from './status.js';
+import { countsText, overallStatus } from './status.js';
 import { type Item, isFailure, pathTo } from './tree.js';
 import type { LoadedExecution } from './use-execution.js';
-
-const STATES: Readonly<Record<Execution['state'], readonly [MarkKind, string]>> = {
-  running: ['run', 'Running'],
-  completed: ['done', 'Completed'],
-  failed: ['dead', 'Failed'],
-  cancelled: ['off', 'Cancelled'],
-};
 
 export function Summary({ execution, tree, reload }: LoadedExecution & { readonly reload: () => void }) {
   const { root, name, state, live, labels, total, started_at: startedAt } = execution;
@@ -34,19 +27,17 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
     }),
     [tree],
   );
-  const [mark, word] =
-    state !== 'running' || total.states.running
-      ? STATES[state]
-      : approvals.length > 0
-        ? (['ask', 'Awaiting approval'] as const)
-        : (['hold', 'Waiting'] as const);
+  const [mark, word] = overallStatus(execution);
   const path = `/api/v1/runs/${encodeURIComponent(root)}`;
   return (
     <div class="execution-summary">
       <div class="execution-title">
         <h1>{name}</h1>
-        <span class={`execution-state ${mark}`} role="status">
+        <span class={`execution-state ${mark}`}>
           <Mark kind={mark} /> {word}
+        </span>
+        <span class="hidden" role="status">
+          {state !== 'running' && `Execution ${state}`}
         </span>
         <span class="soft">
           started <Ago at={startedAt} />
@@ -67,7 +58,7 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
       </div>
       <dl class="execution-figures">
         <Figure label="Duration" value={duration(total.duration_ms)}>
-          {duration(total.running_ms)} of it running
+          {duration(total.running_ms) !== duration(total.duration_ms) && `${duration(total.running_ms)} of it running`}
         </Figure>
         <Figure label="Tasks" value={total.tasks.toLocaleString('en')}>
           {countsText(total.states)}
@@ -128,7 +119,7 @@ function Cost({ execution: { root, total } }: { readonly execution: Execution })
       )}
       {Object.entries(limits).map(([each, limit]) => (
         <Figure key={each} label="Budget" value={amountWithUnit(limit, each)}>
-          <meter max={limit} high={limit * 0.9} optimum={0} value={amountIn(spent, each)} aria-hidden="true" />{' '}
+          <progress max={limit} value={amountIn(spent, each)} aria-hidden="true" />{' '}
           {limit === 0 ? 100 : Math.round((100 * amountIn(spent, each)) / limit)}% spent
         </Figure>
       ))}

@@ -21,7 +21,7 @@ interface TimelineProps extends RowContext {
 }
 
 const OVERSCAN_ROWS = 8;
-const TICK_SPACING_PX = 84;
+const TICK_SPACING_PX = 76;
 /** The selection follows the keyboard after this pause, so that a held key does not load a panel for every row. */
 const SELECT_DELAY_MS = 120;
 
