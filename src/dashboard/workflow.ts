@@ -1,14 +1,6 @@
 // The name and state of a workflow.
 import type { WorkflowState } from '../features/workflows/contract.js';
 import type { Mark as MarkKind } from './format.js';
-import { type Loaded, useLoad } from './load.js';
-import type { Page } from './types.js';
-
-/** The result is empty if the task is not a workflow. */
-export const useWorkflow = (id: string | undefined): Loaded<Page<WorkflowState>> =>
-  useLoad(id === undefined ? undefined : `/api/v1/workflows?id=${encodeURIComponent(id)}`);
-
-export const pathOf = (id: string): string => `/api/v1/workflows/${encodeURIComponent(id)}`;
 
 export const nameOf = ({ type, pattern }: WorkflowState): string => pattern ?? type;
 

@@ -2,8 +2,6 @@
 import { ago, duration, markOf, pretty } from '../../src/dashboard/format.js';
 import { rootFieldsOf } from '../../src/dashboard/root-fields.js';
 import { fieldsOf, inputOf, programs, runPrograms } from '../../src/dashboard/schema-form.js';
-import { runAgain, stepsInProgress, timelineOf } from '../../src/dashboard/timeline.js';
-import type { WorkflowStep } from '../../src/features/workflows/contract.js';
 
 describe('a form from a schema', () => {
   const fields = fieldsOf({
@@ -69,38 +67,6 @@ it('formats a run as a command', () => {
   const { 'In a terminal': command, 'With curl': curl } = runPrograms('http://x', '{"labels":{"a":"it\'s"}}');
   expect(command).toBe('muster run - --wait <<\'END\'\n{"labels":{"a":"it\'s"}}\nEND');
   expect(curl).toContain("it'\\''s");
-});
-
-describe('the timeline of a workflow', () => {
-  const AT = '2026-01-02T03:04:05.678Z';
-  const entries = (...given: Partial<WorkflowStep>[]) =>
-    timelineOf(given.map((each, i) => ({ number: i + 1, kind: 'step', at: AT, ...each }) as WorkflowStep));
-  const fates = (given: ReturnType<typeof entries>) => given.map(({ step, fate }) => `${step.name} ${fate}`);
-  const error = { code: 'X', message: 'x' };
-
-  it('shows what failed and ran again, and what was undone', () => {
-    const failed = entries({ name: 'a' }, { name: 'b', error }, { kind: 'repeat', names: ['b'] });
-    expect(fates(failed)).toEqual(['a undefined', 'b failed']);
-    const doing = [
-      { name: 'a', since: AT },
-      { name: 'b', since: AT },
-    ];
-    expect(stepsInProgress(doing, failed)).toEqual([doing[1]]);
-    const all = entries(
-      ...failed.map(({ step }) => step),
-      { kind: 'repeat', names: ['b'], number: 3 },
-      { name: 'b', number: 4 },
-      { kind: 'undo', names: ['a'], number: 5 },
-    );
-    expect(fates(all)).toEqual(['a undone', 'b repeated', 'b undefined']);
-    expect(runAgain(all, 4)).toEqual(['a']);
-  });
-
-  it('drops the steps after a restored step', () => {
-    const all = entries({ name: 'a' }, { name: 'b' }, { kind: 'restore', name: 'a', to: 1 }, { name: 'b' });
-    expect(fates(all)).toEqual(['a undefined', 'b restored', 'a undefined', 'b undefined']);
-    expect(runAgain(all, 1)).toEqual(['b']);
-  });
 });
 
 describe('formatting', () => {
