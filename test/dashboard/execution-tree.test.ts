@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { barsOf } from '../../src/dashboard/execution/bars.js';
 import { criticalPath } from '../../src/dashboard/execution/critical-path.js';
 import { folded, isFold } from '../../src/dashboard/execution/folds.js';
-import { amountText, mainUnit, mostExpensive, rootCause } from '../../src/dashboard/execution/highlights.js';
+import { mainUnit, mostExpensive, rootCause } from '../../src/dashboard/execution/highlights.js';
 import { revealing, rowsOf } from '../../src/dashboard/execution/rows.js';
 import { scaleOf } from '../../src/dashboard/execution/scale.js';
 import { selectedItem, selectionOf } from '../../src/dashboard/execution/selection.js';
@@ -155,15 +155,10 @@ describe('the summary', () => {
     expect(mostExpensive(tree, mainUnit(tree.roots[0]!.cost)!)?.node.id).toBe('charge');
   });
 
-  it('words counts and amounts', () => {
+  it('counts tasks by what a reader would call their state', () => {
     expect(countsText({ dead: 3, completed: 1297, ready: 1, dispatched: 1 })).toBe(
       '1,297 completed, 3 failed, 2 queued',
     );
-    expect([0.00001, 0.0042, 1234.5].map((usd) => amountText(usd, 'usd'))).toEqual([
-      '<$0.0001',
-      '$0.0042',
-      '$1,234.50',
-    ]);
   });
 });
 

@@ -33,14 +33,3 @@ export function mostExpensive({ items }: Tree, unit: string): Item | undefined {
   const own = (item: Item | undefined): number => amountIn(item?.node.cost, unit);
   return items.reduce<Item | undefined>((most, item) => (own(item) > own(most) ? item : most), undefined);
 }
-
-/** '$1.50', '$0.0042', '12.3K'. Only dollars carry their unit. */
-export function amountText(amount: number, unit: string): string {
-  if (unit !== 'usd')
-    return amount.toLocaleString('en', amount < 10_000 ? {} : { notation: 'compact', maximumSignificantDigits: 3 });
-  if (amount > 0 && amount < 0.0001) return '<$0.0001';
-  return `$${amount.toLocaleString('en', { minimumFractionDigits: 2, maximumFractionDigits: amount < 1 ? 4 : 2 })}`;
-}
-
-export const amountWithUnit = (amount: number, unit: string): string =>
-  unit === 'usd' ? amountText(amount, unit) : `${amountText(amount, unit)} ${unit}`;

@@ -1,11 +1,11 @@
 // One row of the timeline: a task, a step, or a folded fan-out.
 import type { ExecutionNode } from '../../features/executions/contract.js';
 import { Mark } from '../components.js';
-import { duration, type Mark as MarkKind } from '../format.js';
+import { costText, duration, type Mark as MarkKind } from '../format.js';
 import { between } from './axis.js';
 import { barsOf } from './bars.js';
 import { type Fold, isFold } from './folds.js';
-import { amountIn, amountText } from './highlights.js';
+import { amountIn } from './highlights.js';
 import { KindIcon } from './kind-icon.js';
 import type { Row } from './rows.js';
 import { countsText, hasEnded, statusOf } from './status.js';
@@ -17,6 +17,7 @@ export const ROW_HEIGHT = 30;
 const INDENT_PX = 16;
 /** Deeper rows are not indented further, so that their names keep some room. */
 const MAX_INDENTS = 8;
+const COMPACT = { notation: 'compact', maximumSignificantDigits: 3 } as const;
 
 /** What all rows share. */
 export interface RowContext {
@@ -110,7 +111,11 @@ export function TimelineRow({ row, index, tree, viewport, critical, unit, laneWi
         )}
       </div>
       <span class="figure">{hasTime && duration(entry.to - entry.from)}</span>
-      {unit !== undefined && <span class="figure cost">{amount > 0 && amountText(amount, unit)}</span>}
+      {unit !== undefined && (
+        <span class="figure cost">
+          {amount > 0 && (unit === 'usd' ? costText({ usd: amount }) : amount.toLocaleString('en', COMPACT))}
+        </span>
+      )}
     </div>
   );
 }

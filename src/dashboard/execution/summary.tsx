@@ -5,11 +5,11 @@ import type { Budget } from '../../features/budgets/contract.js';
 import type { Execution } from '../../features/executions/contract.js';
 import { save } from '../api.js';
 import { Action, Ago, Mark, post } from '../components.js';
-import { count, duration, type Mark as MarkKind } from '../format.js';
+import { costText, count, duration, type Mark as MarkKind } from '../format.js';
 import { useLoad } from '../load.js';
 import { at } from '../router.js';
 import { saved } from '../saved.js';
-import { amountIn, amountWithUnit, mainUnit, mostExpensive, openApprovals, rootCause } from './highlights.js';
+import { amountIn, mainUnit, mostExpensive, openApprovals, rootCause } from './highlights.js';
 import { linkTo } from './links.js';
 import { countsText, overallStatus } from './status.js';
 import { type Item, isFailure, pathTo } from './tree.js';
@@ -66,7 +66,7 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
         <Cost execution={execution} />
         {unit !== undefined && costliest !== undefined && tree.items.length > 1 && (
           <Figure label="Most expensive step" value={<a href={linkTo(costliest.node)}>{pathText(costliest)}</a>}>
-            {amountWithUnit(amountIn(costliest.node.cost, unit), unit)},{' '}
+            {costText({ [unit]: amountIn(costliest.node.cost, unit) })},{' '}
             {Math.round((100 * amountIn(costliest.node.cost, unit)) / amountIn(total.cost, unit))}% of the cost
           </Figure>
         )}
@@ -113,12 +113,12 @@ function Cost({ execution: { root, total } }: { readonly execution: Execution })
   return (
     <>
       {unit !== undefined && (
-        <Figure label="Cost" value={amountWithUnit(amountIn(total.cost, unit), unit)}>
-          {others.map(([each, amount]) => amountWithUnit(amount, each)).join(', ')}
+        <Figure label="Cost" value={costText({ [unit]: amountIn(total.cost, unit) })}>
+          {costText(Object.fromEntries(others))}
         </Figure>
       )}
       {Object.entries(limits).map(([each, limit]) => (
-        <Figure key={each} label="Budget" value={amountWithUnit(limit, each)}>
+        <Figure key={each} label="Budget" value={costText({ [each]: limit })}>
           <progress max={limit} value={amountIn(spent, each)} aria-hidden="true" />{' '}
           {limit === 0 ? 100 : Math.round((100 * amountIn(spent, each)) / limit)}% spent
         </Figure>

@@ -38,7 +38,7 @@ export function Timeline({ rows, selected, onToggle, onZoom, onNextFailure, ...c
   const [cursorId, setCursorId] = useState(selected?.node.id);
   const cursor = rows.findIndex(({ id }) => id === cursorId);
   const wantsScroll = useRef(true);
-  const pendingSelect = useRef<ReturnType<typeof setTimeout>>();
+  const pendingSelect = useRef<ReturnType<typeof setTimeout> | undefined>(undefined);
   useEffect(() => () => clearTimeout(pendingSelect.current), []);
   useLayoutEffect(() => {
     wantsScroll.current = true;

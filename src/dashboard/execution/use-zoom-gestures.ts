@@ -12,8 +12,8 @@ const MIN_DRAG_PX = 5;
  * the timeline is zoomed. Returns the range that is being marked, as positions of the viewport.
  */
 export function useZoomGestures(
-  surface: RefObject<HTMLElement>,
-  axis: RefObject<HTMLElement>,
+  surface: RefObject<HTMLElement | null>,
+  axis: RefObject<HTMLElement | null>,
   viewport: Viewport,
   onZoom: (period: Period | undefined) => void,
 ): Period | undefined {
