@@ -29,6 +29,7 @@ import { registerQueues } from './commands/queue/definition.js';
 import { registerRequest } from './commands/request/definition.js';
 import { registerRun } from './commands/run/definition.js';
 import { registerRuns } from './commands/runs/definition.js';
+import { registerSearch } from './commands/search/definition.js';
 import { registerSchedules } from './commands/schedule/definition.js';
 import { registerSessions } from './commands/session/definition.js';
 import { registerStatus } from './commands/status/definition.js';
@@ -58,6 +59,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerAutonomy,
     registerTasks,
     registerRuns,
+    registerSearch,
     registerApprovals,
     registerAgents,
     registerQueues,

@@ -36,7 +36,7 @@ export const FEATURES: readonly Feature[] = [
   {
     tag: 'runs',
     about: 'Tasks that are submitted together and can depend on each other.',
-    files: () => [require('./runs.js')],
+    files: () => [require('./runs.js'), require('./search.js')],
   },
   {
     tag: 'agents',

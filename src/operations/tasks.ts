@@ -192,7 +192,7 @@ const listTasks = storeQuery({
       description: 'The agent, or the instance, that runs the task or ran it last.',
     }),
     text: z.string().min(1).max(500).optional().meta({
-      description: 'A case-insensitive substring of the id, capability or error message.',
+      description: 'A case-insensitive substring of the id, capability, step name, label values or error message.',
     }),
   }),
   output: taskPage,

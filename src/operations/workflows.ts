@@ -87,13 +87,16 @@ export const listWorkflows = storeQuery({
   summary: 'List workflows, newest first',
   input: z.strictObject({
     type: name.optional(),
+    status: stored.shape.status.optional().meta({
+      description: 'Only workflows with this status. A page may then be short or empty; continue while `next` is set.',
+    }),
     id: taskId.optional().meta({ description: 'Only the workflow with this id: the page is empty if there is none.' }),
     ...pageQuery,
   }),
   output: page('WorkflowPage', stored),
   answer: 'A page of workflows.',
   errors: [],
-  async run({ workflows, tasks }, { type, id, limit, cursor }) {
+  async run({ workflows, tasks }, { type, status, id, limit, cursor }) {
     const after = fromCursor('workflows', chronologicalCursor, cursor);
     const { found, next } =
       id === undefined
@@ -103,9 +106,10 @@ export const listWorkflows = storeQuery({
               one && (type ?? one.type) === one.type ? [one] : [],
             ),
           };
-    const items = await Promise.all(
+    const all = await Promise.all(
       found.map(async (each) => viewWorkflow(each, each.hasTask ? await tasks.find(each.id) : undefined)),
     );
+    const items = all.filter((each) => (status ?? each.status) === each.status);
     return { items, ...(next && { next: toCursor('workflows', next) }) };
   },
 });

@@ -60,6 +60,7 @@ const FEATURES = [
   'triggers',
   'autonomy',
   'overview',
+  'search',
   'executions',
   'partitions',
   'composition',

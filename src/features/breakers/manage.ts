@@ -9,7 +9,7 @@ import type { BreakerAnswer } from './store.js';
 /** Converts a state to its public form, with ISO 8601 times. */
 export function toBreaker({ name, now, state }: Pick<BreakerAnswer, 'name' | 'now' | 'state'>): Breaker {
   if (state === undefined) return { breaker: name, state: 'closed' as const };
-  const { probe, tryAt, since, rules, version: _, ...rest } = state;
+  const { probe, tryAt, since, rules, version: _, openedAt: __, ...rest } = state;
   const inMs = state.state === 'closed' ? undefined : triedIn(state, now);
   return {
     breaker: name,

@@ -18,5 +18,5 @@ if not is_mine and not (free and now >= free) then return { 'refused', json, '',
 local changed = before.state == 'open' and 'half_open' or ''
 local state = cjson.decode(json)
 state.state, state.probe = 'half_open', { holder = holder, ['until'] = now + lease_ms }
-if changed ~= '' then state.since = now end
+if changed ~= '' then state.since, state.openedAt = now, before.openedAt or before.since end
 return { 'granted', write(name, before, state), changed, ms(now) }

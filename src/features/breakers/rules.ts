@@ -116,9 +116,10 @@ export function probing(
     return { outcome: 'granted', state: { ...before, version: next(before), probe } };
   if (admission(before, now) === 'refuse') return { outcome: 'refused', state: before };
   const again = before.state === 'half_open';
+  const times = again ? {} : { since: now, openedAt: before.openedAt ?? before.since };
   return {
     outcome: 'granted',
-    state: { ...before, state: 'half_open', version: next(before), since: again ? before.since : now, probe },
+    state: { ...before, state: 'half_open', version: next(before), ...times, probe },
     ...(again ? {} : { changed: 'half_open' as const }),
   };
 }
@@ -139,8 +140,10 @@ export function probed(
   const { probe: _, tryAt: __, error, reason: ___, ...kept } = before;
   const rest = { ...kept, version: next(before) };
   switch (result) {
-    case 'succeeded':
-      return { state: { ...rest, state: 'closed', since: now }, changed: 'closed' };
+    case 'succeeded': {
+      const { openedAt: _openedAt, ...closed } = rest;
+      return { state: { ...closed, state: 'closed', since: now }, changed: 'closed' };
+    }
     case 'failed': {
       const trips = before.trips + 1;
       const last = more.error ?? error;

@@ -18,6 +18,8 @@ export interface BreakerState {
   readonly version: number;
   /** When it entered this state. */
   readonly since: number;
+  /** When it opened, if it has been probed since. Probes change `since`. */
+  readonly openedAt?: number;
   /** The number of consecutive times it has opened. */
   readonly trips: number;
   /** When a probe may be sent. undefined if the breaker is closed or an operator opened it indefinitely. */

@@ -9,6 +9,7 @@ export const NEED_KINDS = [
   'no_agent',
   'stalled',
   'breaker_open',
+  'lock_wait',
   'trigger_stopped',
   'server_degraded',
   'paused',
@@ -20,7 +21,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. trigger_stopped: a trigger reached its hourly limit and its condition still holds. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. server_degraded: a node, replica or Sentinel is down, or Redis may evict data.',
+      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. trigger_stopped: a trigger reached its hourly limit and its condition still holds. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. server_degraded: a node, replica or Sentinel is down, or Redis may evict data.',
   }),
   title: z.string().meta({ description: 'A one-sentence summary of the problem, without a full stop.' }),
   detail: z.string().optional().meta({
@@ -39,6 +40,7 @@ export const need = z.strictObject({
   question: z.string().optional().meta({ description: 'The question of that approval.' }),
   fingerprint: z.string().optional().meta({ description: 'Selects the dead letters of these failures.' }),
   breaker: z.string().optional(),
+  lock: z.string().optional(),
   vote: z.string().optional(),
   trigger: z.string().optional(),
   command: z.string().meta({ description: 'The command that fixes the problem or shows details.' }),

@@ -17,6 +17,11 @@ export class MemoryOverviewStore implements OverviewStore {
     return undefined;
   }
 
+  /** API keys are stored only in Redis. */
+  async keyLabel(): Promise<undefined> {
+    return undefined;
+  }
+
   async countReady(skip: number, limit: number): ReturnType<OverviewStore['countReady']> {
     this.#tasks.checkAvailable();
     const ids = this.#tasks.model.ready.flatMap((of) => [...of.keys()]).slice(skip, skip + limit);

@@ -15,6 +15,8 @@ import { readReserved } from './stalls.js';
 /** Bounds on the open votes, and on their voters, that are checked for missing ballots. */
 const MAX_VOTES = 200;
 const MAX_PEOPLE = 50;
+/** The held locks that are checked for long waits, in the order of their names. */
+const MAX_LOCKS = 500;
 /** How long the server health is cached, since reading it opens connections. */
 const SERVERS_MS = 15_000;
 
@@ -49,6 +51,7 @@ export class FleetReader {
       minutes,
       triggers,
       servers,
+      locks,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -63,6 +66,7 @@ export class FleetReader {
       throughput.read(minute - MINUTES + 1, minute),
       stores.triggers.list(),
       this.#serverProblems(stores),
+      stores.locks.list({}, MAX_LOCKS),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -78,6 +82,8 @@ export class FleetReader {
       running,
       paused,
       breakers: states,
+      locks,
+      keyLabels: await keyLabelsOf(stores, [...paused.values(), ...states.flatMap(({ state }) => state ?? [])]),
       ...failures,
       servers,
       reserved: await readReserved(overviews, waiting, nowMs),
@@ -89,6 +95,18 @@ export class FleetReader {
       minutes,
     };
   }
+}
+
+async function keyLabelsOf(
+  { overviews }: StoreReader,
+  changes: readonly { readonly by?: string | undefined }[],
+): Promise<Fleet['keyLabels']> {
+  const labels = new Map<string, string>();
+  for (const actor of new Set(changes.map(({ by = '' }) => by))) {
+    const label = actor.startsWith('key:') ? await overviews.keyLabel(actor.slice('key:'.length)) : undefined;
+    if (label !== undefined) labels.set(actor, label);
+  }
+  return labels;
 }
 
 /** Votes that wait for people: voters who are not registered as agents. */

@@ -36,6 +36,15 @@ export class RedisOverviewStore implements OverviewStore {
     }, 'info');
   }
 
+  keyLabel(id: string): Promise<string | undefined> {
+    return withStoreErrors(async () => {
+      const record = await this.#redis.hget(this.#keys.accessKeys, id).catch((error: Error) => {
+        if (!error.message.startsWith('NOPERM')) throw error;
+      });
+      return typeof record === 'string' ? (JSON.parse(record) as { label: string }).label : undefined;
+    });
+  }
+
   async countReady(skip: number, limit: number): ReturnType<OverviewStore['countReady']> {
     const [scanned, ...reply] = (await this.#run('countReady', [skip, limit])) as [number, ...Reply[]];
     const [counts, oldest] = [new Map<string, number>(), new Map<string, number>()];

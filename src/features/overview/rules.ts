@@ -4,6 +4,7 @@ import { similarNames } from '../../base/validation/closest.js';
 import { tenantOf } from '../breakers/contract.js';
 import { capabilityOf } from '../breakers/rules.js';
 import type { BreakerChange } from '../breakers/store.js';
+import type { LockState } from '../locks/store.js';
 import { type AgentRecord, busySlots } from '../registry/contract.js';
 import type { Pause } from '../registry/store.js';
 import { labelsText } from '../tasks/labels.js';
@@ -14,6 +15,7 @@ import { ALL, type Counts } from '../throughput/store.js';
 import type { StoredTrigger } from '../triggers/store.js';
 import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
+import { lockWaitNeeds } from './lock-waits.js';
 import type { ServerProblem } from './server-rules.js';
 import { type Stall, stallsOf } from './stalls.js';
 
@@ -66,6 +68,9 @@ export interface Fleet {
   readonly running: ReadonlyMap<string, number>;
   readonly paused: ReadonlyMap<string, Pause>;
   readonly breakers: readonly BreakerChange[];
+  readonly locks: readonly LockState[];
+  /** The labels of the API keys that paused a capability or opened a breaker, by actor: 'key:<id>'. */
+  readonly keyLabels: ReadonlyMap<string, string>;
   readonly failures: readonly FailureGroup[];
   /** The counts in `failures` are lower bounds. */
   readonly failuresAreMore: boolean;
@@ -130,6 +135,7 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   stalled: 2,
   server_degraded: 2,
   breaker_open: 2,
+  lock_wait: 2,
   trigger_stopped: 1,
   paused: 3,
   approval: 4,
@@ -165,6 +171,7 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...stallsOf(fleet).map((stall) => stalledNeed(stall, fleet)),
     ...fleet.servers.map(degradedNeed),
     ...breakerNeeds(fleet),
+    ...lockWaitNeeds(fleet.locks, fleet.nowMs),
     ...[...fleet.paused].map(([capability, pause]) => pausedNeed(capability, pause, fleet)),
     ...fleet.approvals.map(approvalNeed),
     ...fleet.votes.map(voteNeed),
@@ -282,7 +289,7 @@ function waitText({ tasks, isMore }: Waiting): string {
 const andWait = (waiting: Waiting | undefined): string =>
   waiting === undefined || waiting.tasks === 0 ? '' : `, ${waitText(waiting)}`;
 
-function breakerNeeds({ breakers, waiting }: Fleet): Need[] {
+function breakerNeeds({ breakers, waiting, keyLabels }: Fleet): Need[] {
   return breakers.flatMap(({ name, state }): Need[] => {
     if (state === undefined || state.state === 'closed') return [];
     const ofTenant = tenantOf(name);
@@ -305,9 +312,9 @@ function breakerNeeds({ breakers, waiting }: Fleet): Need[] {
         ...(cause === undefined ? {} : { detail: cause }),
         note:
           state.tryAt === undefined && state.state === 'open'
-            ? `${state.by} opened it. It stays open until an operator closes it.`
+            ? `${keyLabels.get(state.by) ?? state.by} opened it. It stays open until an operator closes it.`
             : 'It closes automatically when a probe succeeds.',
-        since: iso(state.since),
+        since: iso(state.openedAt ?? state.since),
         count: waits?.tasks ?? 0,
         ...(waits?.isMore === true ? { count_is_more: true } : {}),
         ...(capability === undefined ? {} : { capability }),
@@ -319,13 +326,13 @@ function breakerNeeds({ breakers, waiting }: Fleet): Need[] {
   });
 }
 
-function pausedNeed(capability: string, { by, reason, since }: Pause, { waiting }: Fleet): Need {
+function pausedNeed(capability: string, { by, reason, since }: Pause, { waiting, keyLabels }: Fleet): Need {
   const waits = waiting.get(capability);
   return {
     kind: 'paused',
     title: `${capability} is paused${andWait(waits)}`,
     ...(reason === undefined ? {} : { detail: reason }),
-    ...(by === undefined ? {} : { note: `${by} paused it.` }),
+    ...(by === undefined ? {} : { note: `${keyLabels.get(by) ?? by} paused it.` }),
     ...(since === undefined ? {} : { since: iso(since) }),
     count: waits?.tasks ?? 0,
     ...(waits?.isMore === true ? { count_is_more: true } : {}),

@@ -28,6 +28,8 @@ export interface OverviewStore {
   countRunning(instances: readonly string[]): Promise<TaskCounts>;
   /** The slots reserved for P0 tasks, by agent that offers the capability. Agents without such slots are omitted. */
   reservedSlots(capability: string): Promise<ReadonlyMap<string, number>>;
+  /** The label of an API key. undefined if there is no such key, or if this Redis user may not read keys. */
+  keyLabel(id: string): Promise<string | undefined>;
   /** Counts the tasks that are waiting for approval. */
   countApprovals(): Promise<number>;
   /** The newest entries of the dead-letter index. Some may no longer be valid. */

@@ -176,11 +176,24 @@ export function isWantedTask(task: Task, filter: Omit<PageFilter, 'limit'>, erro
     (agent === undefined || (task.agent !== undefined && [task.agent, agentOf(task.agent)].includes(agent))) &&
     (filter.root === undefined || rootOfTask(task) === filter.root) &&
     (filter.parent === undefined || task.parent === filter.parent) &&
+    (filter.roots !== true || isOfRoot(task)) &&
     hasLabels(task.labels, filter.labels) &&
     submittedAt >= since &&
     submittedAt <= until &&
-    (text === undefined || hasText([task.id, task.capability, error ?? ''], text))
+    (text === undefined || hasText(searchedStrings(task, error), text))
   );
+}
+
+/** Whether the task is a root, or was submitted with a run that is one. */
+export const isOfRoot = (task: Pick<Task, 'id' | 'root' | 'parent'>): boolean =>
+  task.parent === undefined && rootOfTask(task) === splitTaskId(task.id).run;
+
+/** The strings that the filter `text` searches. */
+export function searchedStrings(
+  { id, capability, step = '', labels = {} }: Pick<Task, 'id' | 'capability' | 'step' | 'labels'>,
+  error = '',
+): string[] {
+  return [id, capability, step, error, ...Object.values(labels)];
 }
 
 /** Whether any of the strings contains `text`, ignoring case. */

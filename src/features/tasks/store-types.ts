@@ -559,8 +559,10 @@ export interface PageFilter extends TaskFilter {
   readonly until?: number | undefined;
   /** The agent or instance that runs the task, or ran it last. */
   readonly agent?: string | undefined;
-  /** A case-insensitive substring of the id, capability or error message. */
+  /** A case-insensitive substring of the id, capability, step name, label values or error message. */
   readonly text?: string | undefined;
+  /** If true, excludes the tasks that handlers submitted. */
+  readonly roots?: boolean;
   /** The root of the task. The tasks of the root run itself also match. */
   readonly root?: string | undefined;
   /** Has no index: also set `root`, if it is known. */
@@ -608,6 +610,11 @@ export interface RunFilter {
   readonly labels?: Readonly<Record<string, string | null>>;
   /** If false, excludes standalone tasks. By default each is listed as a run of one task. */
   readonly alone?: boolean;
+  /** If true, excludes the runs and tasks that handlers submitted. */
+  readonly roots?: boolean;
+  /** Inclusive bounds on the submission time, in Unix ms. */
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
   readonly limit: number;
 }
 /** The position of a run in the list of all runs. */

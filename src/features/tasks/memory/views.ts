@@ -5,6 +5,7 @@ import { LOCKS_PLACE } from '../../limits/uses.js';
 import type { Run, Task, TaskOutcome } from '../contract.js';
 import {
   isNewer,
+  isOfRoot,
   isWantedRun,
   isWantedTask,
   lineageFields,
@@ -150,7 +151,10 @@ export function listRuns(model: TaskModel, filter: RunFilter, from?: RunCursor):
     .map((run) => ({ run, at: String(model.submitted.get(run)) }));
   const isLeft = ({ run, at }: RunCursor): boolean =>
     from === undefined || Number(at) < Number(from.at) || (at === from.at && run < from.run);
+  const { since = 0, until = Number.POSITIVE_INFINITY } = filter;
   const found = places.filter(isLeft).flatMap((place) => {
+    if (Number(place.at) < since || Number(place.at) > until) return [];
+    if (filter.roots === true && !isRoot(model, place.run)) return [];
     const run = viewRun(model, place.run)!;
     const capability = model.runs.has(place.run) ? undefined : model.tasks.get(place.run)!.task.capability;
     if ((filter.alone === false && capability !== undefined) || !isWantedRun(run, filter)) return [];
@@ -161,6 +165,13 @@ export function listRuns(model: TaskModel, filter: RunFilter, from?: RunCursor):
     runs: runs.map(({ listed }) => listed),
     ...(runs.length === filter.limit && { next: runs.at(-1)!.place }),
   };
+}
+
+function isRoot(model: TaskModel, run: string): boolean {
+  const first = model.tasks.get(joinTaskId(run, model.runs.get(run)?.members[0] ?? ''));
+  if (first === undefined) return false;
+  const task = viewTask(model, first);
+  return task.run === run && isOfRoot(task);
 }
 
 export function countByState(model: TaskModel, run: string): Answer<'countTasks'> {

@@ -10,7 +10,7 @@ import type { Keys } from '../../catalog.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
 import { RUN, TASK } from '../keys.js';
-import { hasText, isAlone, isWantedRun, isWantedTask, runOfOne, toOverdue, toPastAttempt, toRun } from '../records.js';
+import { hasText, isAlone, isWantedRun, isWantedTask, runOfOne, searchedStrings, toOverdue, toPastAttempt, toRun } from '../records.js';
 import { QUESTION } from '../rules/approvals.js';
 import { isConfirmed } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
@@ -47,8 +47,11 @@ const PAGE_SCAN_LIMIT = 3000;
 /** The cost of checking a few fields of a task, relative to reading all of it. */
 const PREFILTER_COST = 0.1;
 const filterTasks = taskScript('filter-tasks');
+const filterRoots = taskScript('filter-roots');
 /** The number of tasks or index entries read per call. */
 const PAGE = 100;
+/** The number of tasks read per call for a short page. */
+const MIN_PAGE = 20;
 
 export class TaskQueries {
   protected readonly redis: Redis;
@@ -148,20 +151,30 @@ export class TaskQueries {
     return query('runs', async () => {
       const runs: ListedRun[] = [];
       let seen = 0;
-      for await (const places of runPages(this.redis, this.keys, from)) {
-        const found = await this.#readRuns(places.filter(({ run }) => run !== from?.run));
-        for (const { place, ...listed } of found) {
-          if (filter.alone === false && listed.capability !== undefined) continue;
-          if (!isWantedRun(listed.run, filter)) continue;
-          runs.push(listed);
-          if (runs.length === filter.limit) return { runs, next: place };
+      const { since, until, roots, labels } = filter;
+      for await (const places of runPages(this.redis, this.keys, from, { since, until, ...(roots && { labels }) })) {
+        const left = places.filter(({ run }) => run !== from?.run);
+        const candidates = roots === true ? await this.#roots(left) : left;
+        for (const some of pages(candidates)) {
+          for (const { place, ...listed } of await this.#readRuns(some)) {
+            if (filter.alone === false && listed.capability !== undefined) continue;
+            if (!isWantedRun(listed.run, filter)) continue;
+            runs.push(listed);
+            if (runs.length === filter.limit) return { runs, next: place };
+          }
         }
-        seen += places.length;
+        seen += candidates.length + (places.length - candidates.length) * PREFILTER_COST;
         const last = places.at(-1);
         if (seen >= PAGE_SCAN_LIMIT && last !== undefined) return { runs, next: last };
       }
       return { runs };
     });
+  }
+
+  async #roots(places: readonly RunCursor[]): Promise<readonly RunCursor[]> {
+    const ids = places.map(({ run }) => run);
+    const roots = new Set((await runScript(this.redis, filterRoots, [this.keys.prefix, '', 0, ...ids])) as string[]);
+    return places.filter(({ run }) => roots.has(run));
   }
 
   async #readRuns(places: readonly RunCursor[]): Promise<(ListedRun & { readonly place: RunCursor })[]> {
@@ -248,7 +261,7 @@ export class TaskQueries {
         const before = wanted.length;
         const placeOf = new Map(places.map(({ id, ...place }) => [id, place]));
         const found = await this.#prefilter([...placeOf.keys()], filter);
-        for (const some of pages(found)) {
+        for (const some of pages(found, Math.min(PAGE, Math.max(MIN_PAGE, filter.limit)))) {
           const outlines = await this.#tasks.outline(some);
           for (const { task, bytes } of outlines) {
             if (!isWantedTask(task, rest)) continue;
@@ -281,21 +294,21 @@ export class TaskQueries {
 
   /** Drops the tasks that cannot match, at a fraction of the cost of reading them. */
   async #prefilter(ids: readonly string[], filter: PageFilter): Promise<readonly string[]> {
-    const { states, capability, parent, text } = filter;
-    const some = (states ?? capability ?? parent) === undefined ? ids : await this.#inState(ids, filter);
+    const { states, capability, parent, roots, text } = filter;
+    const some = (states ?? capability ?? parent ?? roots) === undefined ? ids : await this.#inState(ids, filter);
     return text === undefined || some.length === 0 ? some : this.#withText(some, text);
   }
 
-  async #inState(ids: readonly string[], { states, capability, parent }: PageFilter): Promise<readonly string[]> {
+  async #inState(ids: readonly string[], { states, capability, parent, roots }: PageFilter): Promise<readonly string[]> {
     const wanted = states?.map((state) => (state === 'dispatched' ? 'ready' : state)).join(',');
-    const sought = [wanted === undefined ? '' : `,${wanted},`, capability ?? '', parent ?? ''];
+    const sought = [wanted === undefined ? '' : `,${wanted},`, capability ?? '', parent ?? (roots ? '#none' : '')];
     const found = await runScript(this.redis, filterTasks, [this.keys.prefix, '', 0, ...sought, ...ids]);
     return (found as number[]).map((position) => ids[position - 1]!);
   }
 
-  /** Keeps the tasks whose id, capability or error message contains `text`. */
+  /** Keeps the tasks with a searched string that contains `text`. */
   async #withText(ids: readonly string[], text: string): Promise<readonly string[]> {
-    const fields = [TASK.capability, TASK.state, TASK.error].map((field) => field.stored);
+    const fields = [TASK.capability, TASK.state, TASK.error, TASK.step, TASK.labels].map((field) => field.stored);
     const pipeline = this.redis.pipeline();
     for (const id of ids) pipeline.hmget(this.keys.task(id), ...fields);
     const stored = (await replies(pipeline)) as (string | null)[][];
@@ -304,8 +317,9 @@ export class TaskQueries {
     const outcomes = failed.length === 0 ? [] : await this.redis.mget(failed.map((id) => this.keys.outcome(id)));
     const errorOf = new Map(failed.map((id, i) => [id, messageIn(outcomes[i], 'outcome')]));
     return ids.filter((id, i) => {
-      const [capability, , error] = stored[i]!;
-      return hasText([id, capability ?? '', errorOf.get(id) ?? messageIn(error, 'error')], text);
+      const [capability, , error, step, labels] = stored[i]!;
+      const task = { id, capability: capability ?? '', step: step ?? '', labels: JSON.parse(labels ?? '{}') };
+      return hasText(searchedStrings(task, errorOf.get(id) ?? messageIn(error, 'error')), text);
     });
   }
 
@@ -498,8 +512,8 @@ function isWanted(task: Task, { states, capability }: TaskFilter): boolean {
   );
 }
 
-function* pages(ids: readonly string[]): Generator<readonly string[]> {
-  for (let from = 0; from < ids.length; from += PAGE) yield ids.slice(from, from + PAGE);
+function* pages<T>(all: readonly T[], size = PAGE): Generator<readonly T[]> {
+  for (let from = 0; from < all.length; from += size) yield all.slice(from, from + size);
 }
 
 /** Extracts the error message from a stored error or outcome. */

@@ -1,0 +1,14 @@
+// Defines the command `muster search`.
+import type { Command } from 'commander';
+import { withAction } from '../../program/command.js';
+
+export function registerSearch(program: Command): void {
+  withAction(
+    program
+      .command('search')
+      .description('list and search the tasks, runs and workflows that no handler submitted, newest first')
+      .argument('[terms...]', 'text, state:failed, label:team=a, capability:NAME, since:1h or until:2026-01-02')
+      .option('-n, --limit <count>', 'maximum number to list (default: 50)'),
+    async () => (await import('./search.js')).search,
+  );
+}

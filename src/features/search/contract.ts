@@ -1,0 +1,30 @@
+// The schema of an entry in the list of executions. An execution is a root with all its descendants.
+import { z } from 'zod';
+import { runId } from '../../base/names.js';
+import { taskState } from '../tasks/contract.js';
+import { EXECUTION_STATES } from './query.js';
+
+export const executionState = z.enum(EXECUTION_STATES).meta({
+  description: 'running: the root has not ended; it may be queued or waiting. failed: a task of the root is dead.',
+});
+
+export const listedExecution = z.strictObject({
+  id: runId,
+  name: z.string().meta({ description: 'The capability, workflow or pattern. For a run: its first capabilities.' }),
+  state: executionState,
+  task: z
+    .strictObject({ status: taskState, waiting_for: z.array(z.string()) })
+    .optional()
+    .meta({ description: 'Set if the root is a single task, such as a workflow.' }),
+  run: z
+    .strictObject({ total: z.int(), done: z.int(), failed: z.int() })
+    .optional()
+    .meta({ description: 'Set if the root is a run: its own tasks. `done` includes `failed`.' }),
+  descendants: z.int().meta({ description: 'The number of tasks that handlers have submitted below the root.' }),
+  error: z.string().optional().meta({ description: 'The start of the error message of its first dead task.' }),
+  cost: z.record(z.string(), z.number()).meta({ description: 'What the whole tree has spent, by unit.' }),
+  labels: z.record(z.string(), z.string()),
+  submitted_at: z.string(),
+  finished_at: z.string().optional(),
+});
+export type ListedExecution = z.infer<typeof listedExecution>;

@@ -1,0 +1,58 @@
+// Reads what a list shows about one root, without reading its tree.
+import { RUN_PATTERN } from '../patterns/run.js';
+import type { StoreReader } from '../stores.js';
+import type { Run, Task } from '../tasks/contract.js';
+import { shorten } from '../tasks/rules/why-snapshot.js';
+import type { TaskStore } from '../tasks/store.js';
+import type { ListedExecution } from './contract.js';
+
+/** A run is named after the capabilities of this many tasks. */
+const NAMING_TASKS = 20;
+const MAX_NAMES = 3;
+
+/** Returns undefined if the root has been deleted. */
+export async function describeRoot(
+  { tasks, budgets }: Pick<StoreReader, 'tasks' | 'budgets'>,
+  id: string,
+): Promise<ListedExecution | undefined> {
+  const [run, { tasks: own }, budget] = await Promise.all([
+    tasks.findRun(id),
+    tasks.page({ run: id, limit: NAMING_TASKS, outline: true }),
+    budgets.find(id),
+  ]);
+  if (run === undefined || own.length === 0) return undefined;
+  const single = own.find((task) => task.id === id);
+  const [name, ending] = await Promise.all([nameOf(tasks, own, single), endingOf(tasks, run)]);
+  const { total, done, failed, labels, submitted_at, finished_at } = run;
+  return {
+    id,
+    name,
+    ...ending,
+    ...(single === undefined
+      ? { run: { total, done, failed } }
+      : { task: { status: single.status, waiting_for: single.waiting_for } }),
+    descendants: budget?.descendants ?? 0,
+    cost: budget?.spent ?? {},
+    labels,
+    submitted_at,
+    ...(finished_at !== undefined && { finished_at }),
+  };
+}
+
+async function nameOf(tasks: TaskStore, own: readonly Task[], single: Task | undefined): Promise<string> {
+  if (single?.capability === RUN_PATTERN) {
+    const input = (await tasks.find(single.id))?.parameters as { pattern?: { pattern?: unknown } } | null | undefined;
+    if (typeof input?.pattern?.pattern === 'string') return input.pattern.pattern;
+  }
+  const names = [...new Set(own.map(({ capability }) => capability))];
+  return [...names.slice(0, MAX_NAMES), ...(names.length > MAX_NAMES ? ['…'] : [])].join(', ');
+}
+
+async function endingOf(tasks: TaskStore, { id, status }: Run): Promise<Pick<ListedExecution, 'state' | 'error'>> {
+  if (status !== 'failed') return { state: status === 'completed' ? 'completed' : 'running' };
+  const { tasks: found, next } = await tasks.page({ run: id, states: ['dead'], limit: 1 });
+  const [dead] = found;
+  if (dead === undefined) return { state: next === undefined ? 'cancelled' : 'failed' };
+  const message = dead.error?.message ?? dead.reason;
+  return { state: 'failed', ...(message !== undefined && { error: shorten(message) }) };
+}

@@ -1,0 +1,55 @@
+// The operation that lists and searches executions.
+import { z } from 'zod';
+import { name, taskId } from '../base/names.js';
+import { fromCursor, many, pageQuery, toCursor } from '../base/paging.js';
+import { gives, page } from '../base/validation/named-schemas.js';
+import { executionState, listedExecution } from '../features/search/contract.js';
+import { listExecutions as list } from '../features/search/executions.js';
+import { TIME_HINT, timeOf } from '../features/search/query.js';
+import { readLabels } from '../features/tasks/labels.js';
+import { storeQuery } from './operation.js';
+import { placeOfRun } from './tasks.js';
+
+const place = placeOfRun.extend({ run: taskId, offset: z.int().min(0) });
+const time = z
+  .string()
+  .max(40)
+  .refine((typed) => timeOf(typed, 0) !== undefined, { error: TIME_HINT })
+  .optional();
+
+export const listExecutions = storeQuery({
+  id: 'listExecutions',
+  path: 'GET /api/v1/executions',
+  command: 'search',
+  role: 'viewer',
+  summary: 'List and search executions, newest first',
+  description:
+    'Lists the tasks, runs and workflows that no handler submitted. One request searches a limited range, so a page may be short or empty; continue while `next` is set.',
+  input: z.strictObject({
+    state: many(executionState).meta({ description: 'Only executions in this state; may be repeated.' }),
+    label: many(z.string().min(1).max(321)).meta({
+      description: 'Only executions with this label: `name=value`, or `name` for any value. If repeated, all must match.',
+    }),
+    capability: name.optional().meta({ description: "The capability of one of the root's own tasks." }),
+    text: z.string().min(1).max(500).optional().meta({
+      description:
+        "A case-insensitive substring of the id, capability, label values or error message of one of the root's own tasks.",
+    }),
+    since: time.meta({ description: 'The earliest submission: an ISO 8601 time, or an age such as `15m` or `7d`.' }),
+    until: time.meta({ description: 'The latest submission, in the same form.' }),
+    ...pageQuery,
+    limit: z.coerce.number().int().min(1).max(200).default(50).meta({ description: 'Page size.' }),
+  }),
+  output: page('ExecutionPage', gives('ListedExecution', listedExecution)),
+  answer: 'A page of executions.',
+  errors: [],
+  async run(stores, { state: states, label, since, until, cursor, ...rest }) {
+    const nowMs = await stores.now();
+    const [from, to] = [since, until].map((typed) => (typed === undefined ? undefined : timeOf(typed, nowMs)));
+    const filter = { ...rest, states, labels: readLabels(label), since: from, until: to };
+    const { items, next } = await list(stores, filter, fromCursor('executions', place, cursor));
+    return { items, ...(next && { next: toCursor('executions', next) }) };
+  },
+});
+
+export const operations = [listExecutions];
