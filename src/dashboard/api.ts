@@ -31,6 +31,9 @@ export const key = signal(storage?.getItem(STORED) ?? undefined);
 /** The user's identity according to the API; undefined until it is known. */
 export const caller = signal<CallerInfo | undefined>(undefined);
 
+/** How other programs reach this API. */
+export const thisApi = () => ({ origin: location.origin, needsKey: key.value !== undefined });
+
 export function signIn(given: string): void {
   storage?.setItem(STORED, given);
   key.value = given;

@@ -28,9 +28,11 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   stalled: 'alert',
   server_degraded: 'alert',
   breaker_open: 'alert',
+  lock_wait: 'hold',
   trigger_stopped: 'alert',
   paused: 'hold',
   approval: 'ask',
+  session_action: 'ask',
   vote: 'ask',
 };
 
@@ -92,8 +94,8 @@ function Needs({ overview, reload }: { readonly overview: Overview; readonly rel
   );
 }
 
-const idOf = ({ kind, fingerprint, capability, task, key, breaker, vote, title }: Need): string =>
-  [kind, fingerprint, capability, task, key, breaker, vote, title].join(' ');
+const idOf = ({ kind, fingerprint, capability, task, key, breaker, action, vote, title }: Need): string =>
+  [kind, fingerprint, capability, task, key, breaker, action, vote, title].join(' ');
 
 function NeedRow({ need, reload }: { readonly need: Need; readonly reload: () => void }) {
   const { kind, title, detail, note, since, last_at: lastAt } = need;
@@ -166,6 +168,15 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
           <Action label="Resume" run={doing(`/api/v1/triggers/${encodeURIComponent(trigger)}/resume`)} />
         </>
       );
+    case 'lock_wait':
+      return (
+        <>
+          {task !== '' && <ViewLink to={at(['runs', task])} label="View the holder" />}
+          <ViewLink to={at(['fleet'])} label="View locks" />
+        </>
+      );
+    case 'session_action':
+      return <ViewLink to={at(['sessions', need.session ?? ''])} label="Review" />;
     case 'vote':
       return <ViewLink to={at(['votes', vote])} />;
     default:

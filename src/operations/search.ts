@@ -28,7 +28,8 @@ export const listExecutions = storeQuery({
   input: z.strictObject({
     state: many(executionState).meta({ description: 'Only executions in this state; may be repeated.' }),
     label: many(z.string().min(1).max(321)).meta({
-      description: 'Only executions with this label: `name=value`, or `name` for any value. If repeated, all must match.',
+      description:
+        'Only executions with this label: `name=value`, or `name` for any value. If repeated, all must match.',
     }),
     capability: name.optional().meta({ description: "The capability of one of the root's own tasks." }),
     text: z.string().min(1).max(500).optional().meta({

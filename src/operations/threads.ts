@@ -70,6 +70,23 @@ export const listThreads = storeQuery({
   },
 });
 
+export const showThread = storeQuery({
+  id: 'showThread',
+  path: 'GET /api/v1/collaboration/threads/{id}',
+  command: 'thread show',
+  role: 'viewer',
+  summary: 'Get a thread',
+  params: z.strictObject({ id: runId }),
+  output: storedThread,
+  answer: 'The thread.',
+  errors: ['THREAD_NOT_FOUND'],
+  async run({ threads }, { id }) {
+    const stored = await threads.find(id);
+    if (stored === undefined) throw ThreadNotFound(id);
+    return toThread(stored);
+  },
+});
+
 export const closeThread = operation({
   id: 'closeThread',
   path: 'POST /api/v1/collaboration/threads/{id}/close',
@@ -173,6 +190,7 @@ export const readMessage = operation({
 export const operations = [
   openThread,
   listThreads,
+  showThread,
   closeThread,
   listMessages,
   sendMessage,

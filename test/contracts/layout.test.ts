@@ -61,7 +61,9 @@ const FEATURES = [
   'autonomy',
   'overview',
   'search',
+  'approvals',
   'executions',
+  'details',
   'partitions',
   'composition',
 ];

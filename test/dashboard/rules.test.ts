@@ -116,7 +116,7 @@ describe('a form from a schema', () => {
   it('turns the typed budget and labels into request fields, flags and options', () => {
     const root = rootFieldsOf({ budget: 'usd=0.5, tokens = 100', asks: true, labels: "customer=O'Hara," });
     expect(root).toEqual({ budget: { usd: 0.5, tokens: 100 }, on_budget_spent: 'ask', labels: { customer: "O'Hara" } });
-    expect(programs('http://x', 'mill', {}, root)).toMatchObject({
+    expect(programs({ origin: 'http://x', needsKey: false }, 'mill', {}, root)).toMatchObject({
       'In a terminal': `muster submit mill --input '{}' --budget 'usd=0.5' --budget 'tokens=100' --on-budget-spent ask --label 'customer=O'\\''Hara' --wait`,
       'In TypeScript': expect.stringContaining('"onBudgetSpent":"ask"'),
     });
@@ -125,13 +125,18 @@ describe('a form from a schema', () => {
   });
 
   it('quotes text in generated commands', () => {
-    const { 'In a terminal': command } = programs('http://x', 'mill', { text: "it's $(date)" });
+    const { 'In a terminal': command } = programs({ origin: 'http://x', needsKey: false }, 'mill', {
+      text: "it's $(date)",
+    });
     expect(command).toBe(`muster submit mill --input '{"text":"it'\\''s $(date)"}' --wait`);
   });
 });
 
 it('formats a run as a command', () => {
-  const { 'In a terminal': command, 'With curl': curl } = runPrograms('http://x', '{"labels":{"a":"it\'s"}}');
+  const { 'In a terminal': command, 'With curl': curl } = runPrograms(
+    { origin: 'http://x', needsKey: false },
+    '{"labels":{"a":"it\'s"}}',
+  );
   expect(command).toBe('muster run - --wait <<\'END\'\n{"labels":{"a":"it\'s"}}\nEND');
   expect(curl).toContain("it'\\''s");
 });

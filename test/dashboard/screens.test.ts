@@ -134,8 +134,8 @@ describeInBrowser('the dashboard screens', () => {
     await page.getByRole('link', { name: id }).click();
     await page.getByRole('complementary').waitFor();
     await page.keyboard.press('Escape');
-    await page.waitForURL('**/ui/work?capability=greet');
-    for (const address of [`runs/${id}`, 'work?capability=greet', 'work']) {
+    await page.waitForURL('**/ui/work?list=executions&capability=greet');
+    for (const address of [`runs/${id}`, 'work?list=executions&capability=greet', 'work']) {
       await page.goBack();
       await page.waitForURL(`**/ui/${address}`);
     }

@@ -14,6 +14,7 @@ export const NEED_KINDS = [
   'server_degraded',
   'paused',
   'approval',
+  'session_action',
   'vote',
 ] as const;
 export type NeedKind = (typeof NEED_KINDS)[number];
@@ -41,6 +42,8 @@ export const need = z.strictObject({
   fingerprint: z.string().optional().meta({ description: 'Selects the dead letters of these failures.' }),
   breaker: z.string().optional(),
   lock: z.string().optional(),
+  session: z.string().optional(),
+  action: z.string().optional().meta({ description: 'The id of the action within its session.' }),
   vote: z.string().optional(),
   trigger: z.string().optional(),
   command: z.string().meta({ description: 'The command that fixes the problem or shows details.' }),

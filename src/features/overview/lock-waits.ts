@@ -3,6 +3,7 @@ import { agentOf } from '../../base/instances.js';
 import type { LockState } from '../locks/store.js';
 import { count, list } from '../tasks/rules/why-snapshot.js';
 import type { Need } from './contract.js';
+import { shellQuote } from './shell-quote.js';
 
 const LONG_WAIT_MS = 60_000;
 
@@ -21,7 +22,7 @@ export function lockWaitNeeds(locks: readonly LockState[], nowMs: number): Need[
         count: waiting,
         lock,
         ...(task !== undefined && { task }),
-        command: `muster lock show ${lock}`,
+        command: `muster lock show ${shellQuote(lock)}`,
       },
     ];
   });

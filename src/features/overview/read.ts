@@ -2,6 +2,7 @@
 
 import { agentOf } from '../../base/instances.js';
 import { systemClock } from '../../base/time/clock.js';
+import { pendingActions } from '../sessions/pending.js';
 import type { StoreReader } from '../stores.js';
 import { withPaths } from '../tasks/tree-view/paths.js';
 import { MINUTE_MS } from '../throughput/store.js';
@@ -52,6 +53,7 @@ export class FleetReader {
       triggers,
       servers,
       locks,
+      actions,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -67,6 +69,7 @@ export class FleetReader {
       stores.triggers.list(),
       this.#serverProblems(stores),
       stores.locks.list({}, MAX_LOCKS),
+      pendingActions(stores.sessions),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -90,6 +93,7 @@ export class FleetReader {
       successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
       approvals: await withPaths(tasks, asking.tasks, ({ id }) => id),
       approvalCount,
+      actions,
       votes,
       stopped: triggers.filter(({ stoppedAt }) => stoppedAt !== undefined),
       minutes,

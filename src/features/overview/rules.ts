@@ -7,6 +7,7 @@ import type { BreakerChange } from '../breakers/store.js';
 import type { LockState } from '../locks/store.js';
 import { type AgentRecord, busySlots } from '../registry/contract.js';
 import type { Pause } from '../registry/store.js';
+import type { PendingAction } from '../sessions/pending.js';
 import { labelsText } from '../tasks/labels.js';
 import { count, list, shorten } from '../tasks/rules/why-snapshot.js';
 import type { WaitingForApproval } from '../tasks/store-types.js';
@@ -17,6 +18,8 @@ import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
 import { lockWaitNeeds } from './lock-waits.js';
 import type { ServerProblem } from './server-rules.js';
+import { sessionActionNeed } from './session-actions.js';
+import { shellQuote } from './shell-quote.js';
 import { type Stall, stallsOf } from './stalls.js';
 
 /** The minutes of history per capability, including the current minute. */
@@ -79,6 +82,7 @@ export interface Fleet {
   /** The oldest pending approvals. `approvalCount` is the total. */
   readonly approvals: readonly (WaitingForApproval & { readonly path?: string })[];
   readonly approvalCount: number;
+  readonly actions: readonly PendingAction[];
   readonly votes: readonly WaitingVote[];
   readonly stopped: readonly StoredTrigger[];
   /** The throughput of the last MINUTES minutes, by capability. */
@@ -139,6 +143,7 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   trigger_stopped: 1,
   paused: 3,
   approval: 4,
+  session_action: 4,
   vote: 4,
 };
 
@@ -174,6 +179,7 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...lockWaitNeeds(fleet.locks, fleet.nowMs),
     ...[...fleet.paused].map(([capability, pause]) => pausedNeed(capability, pause, fleet)),
     ...fleet.approvals.map(approvalNeed),
+    ...fleet.actions.map(sessionActionNeed),
     ...fleet.votes.map(voteNeed),
   ]);
 }
@@ -366,10 +372,6 @@ function approvalNeed(waiting: Fleet['approvals'][number]): Need {
     command: `muster task approve ${task}${key === undefined ? '' : ` --key ${shellQuote(key)}`}`,
   };
 }
-
-/** Quotes a string as a single shell word. */
-const shellQuote = (text: string): string =>
-  /^[\w.:/-]+$/.test(text) && !text.startsWith('-') ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
 function voteNeed({ id, question, people, openedAt, closesAt }: WaitingVote): Need {
   return {

@@ -143,6 +143,7 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
   const router = new PartitionRouter(stores);
   return {
     server: () => router.first.server(),
+    keyLabel: (id) => router.first.keyLabel(id),
     async countReady(skip, limit) {
       const answers = await router.all((store) => store.countReady(skip, limit));
       return {

@@ -1,6 +1,6 @@
 // The schema of an entry in the list of executions. An execution is a root with all its descendants.
 import { z } from 'zod';
-import { runId } from '../../base/names.js';
+import { taskId } from '../../base/names.js';
 import { taskState } from '../tasks/contract.js';
 import { EXECUTION_STATES } from './query.js';
 
@@ -9,7 +9,7 @@ export const executionState = z.enum(EXECUTION_STATES).meta({
 });
 
 export const listedExecution = z.strictObject({
-  id: runId,
+  id: taskId,
   name: z.string().meta({ description: 'The capability, workflow or pattern. For a run: its first capabilities.' }),
   state: executionState,
   task: z

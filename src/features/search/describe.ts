@@ -1,10 +1,16 @@
 // Reads what a list shows about one root, without reading its tree.
+import type { BudgetStore } from '../budgets/store.js';
 import { RUN_PATTERN } from '../patterns/run.js';
-import type { StoreReader } from '../stores.js';
 import type { Run, Task } from '../tasks/contract.js';
+import { isOfRoot } from '../tasks/records.js';
 import { shorten } from '../tasks/rules/why-snapshot.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { ListedExecution } from './contract.js';
+
+export interface SearchStores {
+  readonly tasks: TaskStore;
+  readonly budgets: Pick<BudgetStore, 'find'>;
+}
 
 /** A run is named after the capabilities of this many tasks. */
 const NAMING_TASKS = 20;
@@ -12,7 +18,7 @@ const MAX_NAMES = 3;
 
 /** Returns undefined if the root has been deleted. */
 export async function describeRoot(
-  { tasks, budgets }: Pick<StoreReader, 'tasks' | 'budgets'>,
+  { tasks, budgets }: SearchStores,
   id: string,
 ): Promise<ListedExecution | undefined> {
   const [run, { tasks: own }, budget] = await Promise.all([
@@ -44,7 +50,7 @@ async function nameOf(tasks: TaskStore, own: readonly Task[], single: Task | und
     const input = (await tasks.find(single.id))?.parameters as { pattern?: { pattern?: unknown } } | null | undefined;
     if (typeof input?.pattern?.pattern === 'string') return input.pattern.pattern;
   }
-  const names = [...new Set(own.map(({ capability }) => capability))];
+  const names = [...new Set(own.filter(isOfRoot).map(({ capability }) => capability))];
   return [...names.slice(0, MAX_NAMES), ...(names.length > MAX_NAMES ? ['…'] : [])].join(', ');
 }
 

@@ -1,9 +1,8 @@
 // Lists executions, newest first. The work for one page is bounded, however much is stored.
-import type { StoreReader } from '../stores.js';
 import { hasLabels } from '../tasks/records.js';
 import type { PageFilter, RunCursor, TaskCursor } from '../tasks/store-types.js';
 import type { ListedExecution } from './contract.js';
-import { describeRoot } from './describe.js';
+import { describeRoot, type SearchStores } from './describe.js';
 import type { ExecutionState } from './query.js';
 
 /** `capability` and `text` must match one of the root's own tasks. */
@@ -23,8 +22,6 @@ interface Candidates {
   readonly next: TaskCursor | undefined;
 }
 
-type Stores = Pick<StoreReader, 'tasks' | 'budgets'>;
-
 /** The store bounds each of these reads. */
 const MAX_READS = 5;
 /** An offset beyond the last task of any run. */
@@ -33,7 +30,7 @@ const after = ({ at, run }: RunCursor): TaskCursor => ({ at, run, offset: END })
 
 /** Paging neither skips nor repeats an execution. `from` is the previous page's `next`. */
 export async function listExecutions(
-  stores: Stores,
+  stores: SearchStores,
   filter: ExecutionFilter,
   from?: TaskCursor,
 ): Promise<ExecutionPage> {
@@ -59,15 +56,17 @@ const RUN_STATES: Readonly<Record<ExecutionState, readonly string[]>> = {
   cancelled: ['failed'],
 };
 
-async function byRuns({ tasks }: Stores, filter: ExecutionFilter, from?: TaskCursor): Promise<Candidates> {
+async function byRuns({ tasks }: SearchStores, filter: ExecutionFilter, from?: TaskCursor): Promise<Candidates> {
   const states = filter.states?.flatMap((state) => RUN_STATES[state]);
   const { runs, next } = await tasks.runs({ ...filter, states, roots: true }, from);
   return { ids: runs.map(({ run }) => run.id), next: next && after(next) };
 }
 
-async function byTasks({ tasks }: Stores, filter: ExecutionFilter, from?: TaskCursor): Promise<Candidates> {
+async function byTasks({ tasks }: SearchStores, filter: ExecutionFilter, from?: TaskCursor): Promise<Candidates> {
   const { tasks: found, next } = await tasks.page({ ...filter, states: undefined, roots: true, outline: true }, from);
-  const ids = [...new Set(found.map(({ run }) => run))];
+  const runs = await Promise.all([...new Set(found.map(({ run }) => run))].map((run) => tasks.findRun(run)));
+  // Another program may publish a standalone task with an id of the form '<run>.<key>'.
+  const ids = [...new Set(found.map(({ id, run }) => (runs.some((stored) => stored?.id === run) ? run : id)))];
   // One match is enough, so the rest of that run is skipped.
   return { ids, next: next && next.run === ids.at(-1) ? after(next) : next };
 }

@@ -18,6 +18,7 @@ import { testAssigning } from './store-assigning.suite.js';
 import { testCancellingTrees } from './store-cancelling.suite.js';
 import { testCircles } from './store-circles.suite.js';
 import { testOrder } from './store-order.suite.js';
+import { testExecutionList } from '../search/executions.suite.js';
 import { testTaskReading } from './store-reading.suite.js';
 import { testRedrive } from './store-redrive.suite.js';
 import { testTaskRepair } from './store-repair.suite.js';
@@ -40,6 +41,7 @@ export function testTaskStore(make: () => Promise<TaskStoreWorld>): void {
   testCancellingTrees(() => stage);
   testTaskRepair(() => stage);
   testTaskReading(() => stage);
+  testExecutionList(() => stage);
   testTrees(() => stage);
   testRedrive(() => stage);
   testApprovals(() => stage);

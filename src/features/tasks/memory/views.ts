@@ -169,9 +169,7 @@ export function listRuns(model: TaskModel, filter: RunFilter, from?: RunCursor):
 
 function isRoot(model: TaskModel, run: string): boolean {
   const first = model.tasks.get(joinTaskId(run, model.runs.get(run)?.members[0] ?? ''));
-  if (first === undefined) return false;
-  const task = viewTask(model, first);
-  return task.run === run && isOfRoot(task);
+  return first !== undefined && isOfRoot(viewTask(model, first));
 }
 
 export function countByState(model: TaskModel, run: string): Answer<'countTasks'> {

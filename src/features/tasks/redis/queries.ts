@@ -10,7 +10,17 @@ import type { Keys } from '../../catalog.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
 import { RUN, TASK } from '../keys.js';
-import { hasText, isAlone, isWantedRun, isWantedTask, runOfOne, searchedStrings, toOverdue, toPastAttempt, toRun } from '../records.js';
+import {
+  hasText,
+  isAlone,
+  isWantedRun,
+  isWantedTask,
+  runOfOne,
+  searchedStrings,
+  toOverdue,
+  toPastAttempt,
+  toRun,
+} from '../records.js';
 import { QUESTION } from '../rules/approvals.js';
 import { isConfirmed } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
@@ -299,7 +309,10 @@ export class TaskQueries {
     return text === undefined || some.length === 0 ? some : this.#withText(some, text);
   }
 
-  async #inState(ids: readonly string[], { states, capability, parent, roots }: PageFilter): Promise<readonly string[]> {
+  async #inState(
+    ids: readonly string[],
+    { states, capability, parent, roots }: PageFilter,
+  ): Promise<readonly string[]> {
     const wanted = states?.map((state) => (state === 'dispatched' ? 'ready' : state)).join(',');
     const sought = [wanted === undefined ? '' : `,${wanted},`, capability ?? '', parent ?? (roots ? '#none' : '')];
     const found = await runScript(this.redis, filterTasks, [this.keys.prefix, '', 0, ...sought, ...ids]);

@@ -8,6 +8,7 @@ for i = 4, #ARGV do
   local id = ARGV[i]
   local first = redis.call('LRANGE', PREFIX .. ':members:{' .. id .. '}', 0, 0)[1]
   local task = HMGET(key_of('task', join(id, first or '')), TASK.state, TASK.parent, TASK.root)
-  if task.state and not task.parent and (task.root or id) == id and split(id) == id then found[#found + 1] = id end
+  local run = split(id)
+  if task.state and not task.parent and (task.root or run) == run then found[#found + 1] = id end
 end
 return found

@@ -1,0 +1,27 @@
+// Table cells that several lists share.
+import { Mark } from '../components.js';
+import type { Mark as MarkKind } from '../format.js';
+import { at } from '../router.js';
+import { shortId } from './rows.js';
+
+/** The link that opens a row, with its id and error. */
+export const NameCell = ({ id, name, error }: { id: string; name: string; error?: string | undefined }) => (
+  <th scope="row" class="name">
+    <a href={at(['runs', id])} title={id} data-row>
+      <span>{name}</span> <span class="mono soft">{shortId(id)}</span>
+    </a>
+    {error !== undefined && (
+      <p class="quoted" title={error}>
+        {error}
+      </p>
+    )}
+  </th>
+);
+
+export const StateCell = ({ state: [mark, word] }: { readonly state: readonly [MarkKind, string] }) => (
+  <td class="status">
+    <span>
+      <Mark kind={mark} /> {word}
+    </span>
+  </td>
+);
