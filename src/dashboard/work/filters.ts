@@ -35,7 +35,7 @@ export function viewOf(query: URLSearchParams): View {
 /** The query string of a view's URL, with '?' unless it is empty. */
 export function queryOf({ list, filters }: View, cursor?: string): string {
   const all = [['list', list], ...filters, ...(cursor === undefined ? [] : [['cursor', cursor]])];
-  return list === 'executions' && all.length === 1 ? '' : `?${new URLSearchParams(all as string[][])}`;
+  return list === 'executions' && all.length === 1 ? '' : `?${new URLSearchParams(all as [string, string][])}`;
 }
 
 /** The same search in another list, without the filters that this list lacks. */
@@ -61,7 +61,7 @@ export function viewOfSearch(typed: string): View {
 
 /** Converts ages to times, for the list of tasks. The API rejects what is neither. */
 export function withTimes(query: URLSearchParams, nowMs: number): URLSearchParams {
-  const converted = [...query].map(([name, value]) => {
+  const converted = [...query].map(([name, value]): [string, string] => {
     const ms = name === 'since' || name === 'until' ? timeOf(value, nowMs) : undefined;
     return [name, ms === undefined ? value : new Date(ms).toISOString()];
   });

@@ -5,7 +5,8 @@ import type { Page } from '../types.js';
 import { viewOfSearch } from './filters.js';
 import { show } from './view.js';
 
-const ID = /^[A-Za-z0-9][\w-]{0,63}(?:\.[\w-]{1,63})?$/;
+/** The grammar of task ids, without the schema library that base/names.ts imports. */
+const ID = /^[A-Za-z0-9][\w-]{0,63}(?:\.[a-z0-9][a-z0-9_-]{0,62})?$/;
 
 async function isStored(id: string): Promise<boolean> {
   try {

@@ -17,10 +17,7 @@ const NAMING_TASKS = 20;
 const MAX_NAMES = 3;
 
 /** Returns undefined if the root has been deleted. */
-export async function describeRoot(
-  { tasks, budgets }: SearchStores,
-  id: string,
-): Promise<ListedExecution | undefined> {
+export async function describeRoot({ tasks, budgets }: SearchStores, id: string): Promise<ListedExecution | undefined> {
   const [run, { tasks: own }, budget] = await Promise.all([
     tasks.findRun(id),
     tasks.page({ run: id, limit: NAMING_TASKS, outline: true }),

@@ -56,19 +56,19 @@ export function testExecutionList(stage: () => Stage): void {
       const chance = new Chance(37);
       const roots: Root[] = [];
       for (let i = 10; i < 34; i++) {
-        stage().world.pass(chance.pick([0, 1000]));
-        const shape = chance.pick(['task', 'task', 'run', 'run', 'foreign']);
+        stage().world.pass(chance.one([0, 1000]));
+        const shape = chance.one(['task', 'task', 'run', 'run', 'foreign']);
         const root = {
           id: shape === 'foreign' ? `r${i}.x` : `r${i}`,
           at: stage().world.now(),
-          capability: chance.pick(['build', 'deploy']),
-          team: chance.pick(['web', 'core']),
-          state: chance.pick(EXECUTION_STATES),
+          capability: chance.one(['build', 'deploy']),
+          team: chance.one(['web', 'core']),
+          state: chance.one(EXECUTION_STATES),
         };
         await plant(root, shape === 'run');
         roots.unshift(root);
       }
-      const maybe = <T>(values: readonly T[]) => chance.pick([undefined, undefined, chance.pick(values)]);
+      const maybe = <T>(values: readonly T[]) => chance.one([undefined, undefined, chance.one(values)]);
       for (let i = 0; i < 60; i++) {
         const [state, team, capability] = [maybe(EXECUTION_STATES), maybe(['web']), maybe(['deploy'])];
         const [since, until, text] = [maybe(roots)?.at, maybe(roots)?.at, maybe(['BROKE', 'r2', 'cor'])];
@@ -81,8 +81,16 @@ export function testExecutionList(stage: () => Stage): void {
             root.at <= (until ?? root.at) &&
             `${root.id} ${root.team} ${root.state === 'failed' && 'BROKE'}`.includes(text ?? ''),
         );
-        const limit = chance.pick([1, 2, 7, 50]);
-        const filter = { states: state && [state], labels: team ? { team } : {}, capability, since, until, text, limit };
+        const limit = chance.one([1, 2, 7, 50]);
+        const filter = {
+          states: state && [state],
+          labels: team ? { team } : {},
+          capability,
+          since,
+          until,
+          text,
+          limit,
+        };
         const expected = wanted.map((root) => `${root.id} ${root.capability} ${root.state}`);
         expect([filter, await all(filter as ExecutionFilter)]).toEqual([filter, expected]);
       }

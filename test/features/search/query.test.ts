@@ -5,9 +5,28 @@ import { serving } from '../../support/http.js';
 
 it.each([
   ['', []],
-  ['state:failed label:team=a since:1h', [['state', 'failed'], ['label', 'team=a'], ['since', '1h']]],
-  ['no state:failed  answer', [['state', 'failed'], ['text', 'no answer']]],
-  ['label:"customer=Acme Inc" "state:x', [['label', 'customer=Acme Inc'], ['text', 'state:x']]],
+  [
+    'state:failed label:team=a since:1h',
+    [
+      ['state', 'failed'],
+      ['label', 'team=a'],
+      ['since', '1h'],
+    ],
+  ],
+  [
+    'no state:failed  answer',
+    [
+      ['state', 'failed'],
+      ['text', 'no answer'],
+    ],
+  ],
+  [
+    'label:"customer=Acme Inc" "state:x',
+    [
+      ['label', 'customer=Acme Inc'],
+      ['text', 'state:x'],
+    ],
+  ],
   ['Error: https://a.example state:', [['text', 'Error: https://a.example']]],
 ])('parses the search %j', (typed, filters) => expect(parseSearch(typed)).toEqual(filters));
 
@@ -21,7 +40,7 @@ it('reads ages and times, and nothing else', () => {
 
 it('lists a workflow once, with the cost of its steps, and finds a step by name among the tasks', async () => {
   const draft = capability('draft').handle((_, { spend }) => spend({ usd: 0.25 }).then(() => 'text'));
-  const article = workflow('article').run(async (_, flow) => {
+  const article = workflow('article', async (_, flow) => {
     await flow.task('first version', draft, {});
     await flow.task('second version', draft, {});
   });

@@ -13,12 +13,12 @@ import {
   Stage,
   type TaskStoreWorld,
 } from '../../support/task-stage.js';
+import { testExecutionList } from '../search/executions.suite.js';
 import { testApprovals } from './store-approvals.suite.js';
 import { testAssigning } from './store-assigning.suite.js';
 import { testCancellingTrees } from './store-cancelling.suite.js';
 import { testCircles } from './store-circles.suite.js';
 import { testOrder } from './store-order.suite.js';
-import { testExecutionList } from '../search/executions.suite.js';
 import { testTaskReading } from './store-reading.suite.js';
 import { testRedrive } from './store-redrive.suite.js';
 import { testTaskRepair } from './store-repair.suite.js';
