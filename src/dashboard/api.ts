@@ -34,6 +34,9 @@ export const caller = signal<CallerInfo | undefined>(undefined);
 /** How other programs reach this API. */
 export const thisApi = () => ({ origin: location.origin, needsKey: key.value !== undefined });
 
+/** Whether the user may change anything. An exported file has no user. */
+export const mayOperate = (): boolean => caller.value?.role === 'operator' || caller.value?.role === 'admin';
+
 export function signIn(given: string): void {
   storage?.setItem(STORED, given);
   key.value = given;

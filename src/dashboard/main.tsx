@@ -3,6 +3,8 @@ import { type ComponentType, render } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { CallerInfo } from '../features/access/contract.js';
 import { caller, get, key, signIn, signInReason, signOut } from './api.js';
+import { ApprovalCount } from './approvals/count.js';
+import { Approvals } from './approvals/inbox.js';
 import { Failures } from './failures.js';
 import { Fleet } from './fleet.js';
 import { KEYS, listenToKeys } from './keys.js';
@@ -50,6 +52,7 @@ const THREADS = ['thread.*', 'agent.message.*'];
 const SCREENS: Readonly<Record<string, Screen>> = {
   '': { title: 'Now', show: Now, subscription: { pattern: [...FLEET, 'letter.*', 'vote.*', 'agent.action.*'] } },
   work: { title: 'Work', show: Work, subscription: { pattern: WORK } },
+  approvals: { title: 'Approvals', show: Approvals, subscription: { pattern: [...WORK, 'agent.action.*'] } },
   failures: {
     title: 'Failures',
     show: Failures,
@@ -133,6 +136,7 @@ function Bar({ place }: { readonly place: string }) {
         {NAV_ITEMS.map(([name, { title }]) => (
           <a key={name} href={at(name === '' ? [] : [name])} aria-current={name === place ? 'page' : undefined}>
             {title}
+            {name === 'approvals' && <ApprovalCount />}
           </a>
         ))}
       </nav>

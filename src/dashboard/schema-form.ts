@@ -139,4 +139,4 @@ export const runPrograms = (api: Api, text: string): Readonly<Record<string, str
 });
 
 /** For a POSIX shell. */
-const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
+export const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;

@@ -10,7 +10,7 @@ const draft = capability('draft').handle(() => 'text');
 const charge = capability('charge').handle(() => {
   throw Object.assign(new Error(`card declined ${MARKUP}`), { retryable: false });
 });
-const article = workflow('article', (_, flow) => flow.task('first version', draft, {}));
+const article = workflow('article', (_, flow) => flow.task('first version', 'draft', {}));
 
 describeInBrowser('the lists of the dashboard', () => {
   let client: Client;
@@ -25,8 +25,8 @@ describeInBrowser('the lists of the dashboard', () => {
     client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
     [http, browser] = await Promise.all([serving(client), openBrowser()]);
     ann = await agent('ann', [draft, charge, article]).start(client);
-    await client.result(await client.submit(article, {}, { labels: { team: 'web' } }));
-    failed = (await client.submit(charge, {}, { labels: { team: 'shop' } })).id;
+    await client.result(await client.submit('article', {}, { labels: { team: 'web' } }));
+    failed = (await client.submit('charge', {}, { labels: { team: 'shop' } })).id;
     await client.outcome(failed);
   });
   afterAll(async () => {

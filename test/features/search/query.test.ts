@@ -41,13 +41,13 @@ it('reads ages and times, and nothing else', () => {
 it('lists a workflow once, with the cost of its steps, and finds a step by name among the tasks', async () => {
   const draft = capability('draft').handle((_, { spend }) => spend({ usd: 0.25 }).then(() => 'text'));
   const article = workflow('article', async (_, flow) => {
-    await flow.task('first version', draft, {});
-    await flow.task('second version', draft, {});
+    await flow.task('first version', 'draft', {});
+    await flow.task('second version', 'draft', {});
   });
   const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
   const [http, ann] = await Promise.all([serving(client), agent('ann', [draft, article]).start(client)]);
   try {
-    const task = await client.submit(article, {}, { labels: { team: 'web' } });
+    const task = await client.submit('article', {}, { labels: { team: 'web' } });
     await client.result(task);
     const found = async (path: string) => (await http.ask(`GET /api/v1/${path}`)).body.items;
     expect(await found('executions?since=1h&label=team%3Dweb')).toMatchObject([
