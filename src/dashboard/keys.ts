@@ -2,7 +2,7 @@
 
 export const KEYS: readonly (readonly [string, string])[] = [
   ['1 to 5', 'go to a screen'],
-  ['/', 'find a task or run'],
+  ['/', 'search by id, text or filters'],
   ['j, k', 'next and previous row; Enter opens it'],
   ['a, x', 'focus Approve or Refuse; Enter presses it'],
   ['r', 'focus the replay controls'],

@@ -26,7 +26,10 @@ import { address, at, followLinks, go } from './router.js';
 import { saved } from './saved.js';
 import { Sessions, VoteScreen } from './sessions.js';
 import { Submit } from './submit.js';
-import { Work } from './work.js';
+import { Thread } from './threads/thread.js';
+import { Threads } from './threads/threads.js';
+import { SearchBox } from './work/search-box.js';
+import { Work } from './work/work.js';
 
 interface Screen {
   readonly title: string;
@@ -43,10 +46,11 @@ const WORK = ['task.*', 'run.*', 'workflow.#'];
 /** Not all events: some report API requests, including the dashboard's own. */
 const FLEET = ['task.*', 'agent.*', 'queue.*', 'breaker.*', 'limit.*', 'lock.*', 'schedule.*', 'bus.*', 'store.*'];
 const GROUP = ['session.*', 'finding.*', 'hypothesis.*', 'agent.action.*', 'agent.collab.*', 'vote.*'];
+const THREADS = ['thread.*', 'agent.message.*'];
 
 /** Keyed by the first path segment. Screens without `under` appear in the navigation bar, in this order. */
 const SCREENS: Readonly<Record<string, Screen>> = {
-  '': { title: 'Now', show: Now, subscription: { pattern: [...FLEET, 'letter.*', 'vote.*'] } },
+  '': { title: 'Now', show: Now, subscription: { pattern: [...FLEET, 'letter.*', 'vote.*', 'agent.action.*'] } },
   work: { title: 'Work', show: Work, subscription: { pattern: WORK } },
   approvals: { title: 'Approvals', show: Approvals, subscription: { pattern: [...WORK, 'agent.action.*'] } },
   failures: {
@@ -56,6 +60,7 @@ const SCREENS: Readonly<Record<string, Screen>> = {
   },
   fleet: { title: 'Fleet', show: Fleet, subscription: { pattern: FLEET } },
   sessions: { title: 'Sessions', show: Sessions, subscription: { pattern: GROUP } },
+  threads: { title: 'Threads', show: Thread, subscription: { pattern: THREADS }, under: 'sessions', list: Threads },
   votes: { title: 'Vote', show: VoteScreen, subscription: { pattern: ['vote.*'] }, under: 'sessions', list: Sessions },
   runs: { title: 'Execution', show: ExecutionScreen, subscription: { pattern: WORK }, under: 'work', list: Work },
   submit: { title: 'New task', show: Submit, subscription: { pattern: ['agent.*'] }, under: 'work' },
@@ -88,7 +93,7 @@ function Dashboard() {
     if (screen !== undefined) setSubscription({ ...screen.subscription, ...(run !== undefined && { run }) });
   }, [screen, run]);
   useEffect(() => {
-    if (id === undefined) lists.set(name, at(path, Object.fromEntries(query)));
+    if (id === undefined) lists.set(name, at(path) + (query.size === 0 ? '' : `?${query}`));
     // Move the focus, so that keyboard and screen reader users continue in the new screen.
     const isFirst = shown.current === undefined;
     if (!isFirst && (shown.current !== name || document.activeElement === document.body))
@@ -135,7 +140,7 @@ function Bar({ place }: { readonly place: string }) {
           </a>
         ))}
       </nav>
-      <Find />
+      <SearchBox />
       {signInReason.value === undefined && (
         <span class={`connection ${connection.value}`} role="status">
           {CONNECTION_LABELS[connection.value]}
@@ -156,25 +161,6 @@ function Bar({ place }: { readonly place: string }) {
 function leave(): void {
   signOut();
   disconnect();
-}
-
-function Find() {
-  const find = (event: SubmitEvent): void => {
-    event.preventDefault();
-    const form = event.target as HTMLFormElement;
-    const id = String(new FormData(form).get('id')).trim();
-    if (id === '') return;
-    form.reset();
-    go(at(['runs', id]));
-  };
-  return (
-    <search>
-      <form onSubmit={find}>
-        <input name="id" id="find" placeholder="Task or run" aria-label="Find a task or run" autocomplete="off" />
-        <kbd>/</kbd>
-      </form>
-    </search>
-  );
 }
 
 /** Stale data stays on screen while the API is unreachable, so this banner shows its age. */
@@ -237,7 +223,7 @@ function ShortcutsDialog() {
       '?': () => dialog.current?.showModal(),
       Escape() {
         const [name = '', id] = address.value.path;
-        const list = SCREENS[name]?.under ?? name;
+        const list = lists.has(name) ? name : (SCREENS[name]?.under ?? name);
         if (id !== undefined) go(lists.get(list) ?? at([list]));
       },
     });

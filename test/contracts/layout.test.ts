@@ -60,6 +60,7 @@ const FEATURES = [
   'triggers',
   'autonomy',
   'overview',
+  'search',
   'approvals',
   'executions',
   'details',

@@ -13,6 +13,7 @@ import {
   Stage,
   type TaskStoreWorld,
 } from '../../support/task-stage.js';
+import { testExecutionList } from '../search/executions.suite.js';
 import { testApprovals } from './store-approvals.suite.js';
 import { testAssigning } from './store-assigning.suite.js';
 import { testCancellingTrees } from './store-cancelling.suite.js';
@@ -40,6 +41,7 @@ export function testTaskStore(make: () => Promise<TaskStoreWorld>): void {
   testCancellingTrees(() => stage);
   testTaskRepair(() => stage);
   testTaskReading(() => stage);
+  testExecutionList(() => stage);
   testTrees(() => stage);
   testRedrive(() => stage);
   testApprovals(() => stage);
