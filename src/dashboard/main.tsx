@@ -90,6 +90,8 @@ function Dashboard() {
   }, [key.value, isLive]);
   useEffect(() => {
     document.title = `${screen?.title ?? 'Not found'} · Muster`;
+  }, [screen, id === undefined]);
+  useEffect(() => {
     if (screen !== undefined) setSubscription({ ...screen.subscription, ...(run !== undefined && { run }) });
   }, [screen, run]);
   useEffect(() => {

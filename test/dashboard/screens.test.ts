@@ -58,8 +58,8 @@ describeInBrowser('the dashboard screens', () => {
     await panel.getByRole('heading', { name: 'gate awaiting approval' }).waitFor();
     await page.getByText('after gate').waitFor();
     await panel.getByRole('button', { name: 'Approve' }).click();
-    await page.getByText('3 of 3 tasks done').waitFor();
-    await page.getByRole('link', { name: /^first/ }).click();
+    await page.getByText('3 completed').waitFor();
+    await page.getByRole('treeitem', { name: /^first/ }).click();
     await panel.getByText(JSON.stringify(MARKUP)).first().waitFor();
     expect(new URL(page.url()).pathname).toBe(`/ui/runs/${id}.first`);
     expect(faults).toEqual([]);
@@ -142,18 +142,19 @@ describeInBrowser('the dashboard screens', () => {
     expect(await page.getByLabel('Capability').inputValue()).toBe('');
   });
 
-  it('groups a run by capability if its tasks do not fit on the page', async () => {
+  it('folds a large run by capability, and cancels it', async () => {
     const tasks = Array.from({ length: 1000 }, (_, i) => ({
       key: `t${i}`,
       capability: i % 100 === 0 ? 'seldom' : 'often',
     }));
     const { id } = await fleet.client.run({ tasks });
     const { page, faults } = await visit(browser, `${http.api.url}/ui/runs/${id}`);
-    await page.getByText('0 of 1,000 tasks done').waitFor();
-    await page.getByRole('button', { name: 'seldom' }).click();
-    await page.getByRole('link', { name: /^t900\b/ }).click();
+    await page.getByText('1,000 queued').waitFor();
+    await page.getByRole('treeitem', { name: /^seldom × 10/ }).click();
+    await page.getByRole('treeitem', { name: /^t900\b/ }).click();
     await page.getByRole('complementary').getByRole('heading', { name: 't900 queued' }).waitFor();
-    await http.ask(`POST /api/v1/runs/${id}/cancel`);
+    await page.getByRole('button', { name: 'Cancel the run' }).dblclick();
+    await page.getByText('1,000 cancelled').waitFor();
     expect(faults).toEqual([]);
   });
 
@@ -166,8 +167,8 @@ describeInBrowser('the dashboard screens', () => {
     await (await download).saveAs(file);
     expect(readFileSync(file, 'utf8')).not.toContain(MARKUP);
     const saved = await visit(browser, pathToFileURL(file).href);
-    await saved.page.getByRole('heading', { name: id }).waitFor();
-    await saved.page.getByRole('link', { name: /^first/ }).click();
+    await saved.page.getByText(id, { exact: true }).waitFor();
+    await saved.page.getByRole('treeitem', { name: /^first/ }).click();
     await saved.page.getByRole('complementary').getByText(JSON.stringify(MARKUP)).first().waitFor();
     expect(saved.faults).toEqual([]);
   });

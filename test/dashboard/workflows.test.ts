@@ -25,10 +25,6 @@ const ship = workflow('ship', async (input, flow) => {
   const { door } = (await flow.event<{ door: number }>('door opens'))!;
   return flow.step('drive', () => `through door ${door}`);
 });
-const long = workflow('long', async (_, flow) => {
-  await flow.event('go');
-  for (let i = 1; i <= 250; i += 1) await flow.step(`part ${i}`, () => i);
-});
 
 describeInBrowser('workflows on the dashboard', () => {
   beforeAll(async () => {
@@ -36,7 +32,7 @@ describeInBrowser('workflows on the dashboard', () => {
     await fleet.manager();
     http = await serving(fleet.client);
     browser = await openBrowser();
-    await fleet.join('ops', [ship, long, look, patterns()]);
+    await fleet.join('ops', [ship, look, patterns()]);
   });
   afterAll(async () => {
     await browser?.close();
@@ -46,7 +42,7 @@ describeInBrowser('workflows on the dashboard', () => {
 
   const open = async (path: string) => {
     const { page, faults } = await visit(browser, `${http.api.url}/ui/${path}`);
-    const steps = page.getByRole('list', { name: 'Steps' }).getByRole('listitem');
+    const steps = page.getByRole('treeitem');
     const panel = page.getByRole('complementary');
     return { page, faults, panel, step: (text: string) => steps.filter({ hasText: text }) };
   };
@@ -58,18 +54,19 @@ describeInBrowser('workflows on the dashboard', () => {
     await page.getByRole('button', { name: 'Submit' }).click();
     await page.getByRole('heading', { level: 1, name: 'ship' }).waitFor();
     await step('release').getByText('awaiting approval').waitFor();
-    await step('review').getByText(`${MARKUP} 4`).first().waitFor();
+    await step('review').click();
+    await panel.getByText(`${MARKUP} 4`).waitFor();
+    await page.getByRole('link', { name: 'Needs a decision release' }).click();
     await panel.getByRole('button', { name: 'Approve' }).click();
-    await step('door opens').getByText('waiting for this event').waitFor();
-    // Finished steps are loaded automatically.
-    await step('release').locator('summary').waitFor();
+    await step('door opens').getByText('waiting for an event').waitFor();
+    await panel.getByRole('heading', { name: 'release approved' }).waitFor();
 
-    await step('book a server').locator('summary').press('Enter');
+    await step('book a server').click();
     await page.getByRole('button', { name: 'Restore to after this step…' }).click();
     await page.getByText("Then 'release', 'door opens' run again. Earlier effects are not undone.").waitFor();
     await page.getByRole('button', { name: 'Restore', exact: true }).click();
-    await step('restored the workflow to after').waitFor();
-    await step('release').getByText('runs again').waitFor();
+    await step('release').getByText('awaiting approval').waitFor();
+    await step('ship').click();
     await panel.getByRole('button', { name: 'Approve' }).click();
 
     await panel.getByRole('button', { name: "Send 'door opens'…" }).click();
@@ -78,14 +75,16 @@ describeInBrowser('workflows on the dashboard', () => {
     await page.getByRole('button', { name: 'Send', exact: true }).click();
     await data.fill('{"door": 3}');
     await page.getByRole('button', { name: 'Send', exact: true }).click();
-    await step('drive').getByText('through door 3').first().waitFor();
+    await panel.getByText('through door 3').first().waitFor();
     await panel.getByRole('heading', { name: 'ship completed' }).waitFor();
 
     const id = new URL(page.url()).pathname.split('/').at(-1);
     const file = join(mkdtempSync(join(tmpdir(), 'muster-run-')), 'run.html');
     writeFileSync(file, (await http.ask(`GET /api/v1/runs/${id}/export`)).text);
     const saved = await visit(browser, pathToFileURL(file).href);
-    await saved.page.getByRole('listitem').filter({ hasText: 'drive' }).getByText('through door 3').first().waitFor();
+    await saved.page.getByRole('treeitem', { name: /^drive/ }).click();
+    await saved.page.getByRole('heading', { name: 'drive completed' }).waitFor();
+    await saved.page.getByText('through door 3').first().waitFor();
     expect(saved.faults).toEqual([]);
     expect(faults).toEqual([]);
   });
@@ -97,26 +96,12 @@ describeInBrowser('workflows on the dashboard', () => {
     await panel.getByRole('button', { name: 'Pause' }).click();
     await panel.getByRole('button', { name: 'Resume' }).click();
     await panel.getByRole('button', { name: 'Pause' }).waitFor();
-    await panel.getByRole('button', { name: 'Refuse…' }).click();
-    await page.getByLabel('Reason for refusing').fill('a test');
-    await page.keyboard.press('Enter');
+    await panel.getByLabel('Comment').fill('a test');
+    await panel.getByRole('button', { name: 'Refuse' }).click();
     await step('book a server').getByText('undone').waitFor();
-    await page.getByText('Its steps were undone by').getByRole('link').click();
+    await page.getByRole('treeitem', { name: /^undo/ }).click();
     await panel.getByRole('heading', { name: 'Undo the steps of ship completed' }).waitFor();
     expect(faults).toEqual([]);
-  });
-
-  it('shows the first steps of a workflow that has since grown long', async () => {
-    const { id } = await fleet.client.submit(long, {});
-    const { page, panel, step } = await open(`runs/${id}`);
-    await panel.getByRole('button', { name: "Send 'go'…" }).waitFor();
-    await fleet.client.workflows.send(id, 'go');
-    await panel.getByRole('heading', { name: 'long completed' }).waitFor();
-    await step('part 250').waitFor();
-    const first = page.getByText('part 1', { exact: true }).first();
-    expect(await first.count()).toBe(0);
-    await page.getByRole('button', { name: 'Earlier steps' }).click();
-    await first.waitFor();
   });
 
   it('runs a pattern, and lists workflows by type', async () => {
@@ -152,7 +137,7 @@ describeInBrowser('workflows on the dashboard', () => {
       viewport: { width, height: 800 },
     });
     await page.getByText('awaiting approval').first().waitFor();
-    await page.getByRole('listitem').filter({ hasText: 'review' }).locator('summary').click();
+    await page.getByRole('treeitem', { name: /^review/ }).click();
     expect(await inaccessible(page)).toEqual([]);
     for (const place of ['work?list=workflows', 'submit?pattern=majority_vote']) {
       await page.goto(`${http.api.url}/ui/${place}`);

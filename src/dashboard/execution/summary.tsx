@@ -40,6 +40,11 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
           {state !== 'running' && `Execution ${state}`}
         </span>
         <span class="soft">
+          {!tree.byId.has(root) && (
+            <>
+              run <span class="mono">{root}</span>,{' '}
+            </>
+          )}
           started <Ago at={startedAt} />
         </span>
         {Object.entries(labels).map(([label, value]) => (

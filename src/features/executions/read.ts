@@ -37,12 +37,12 @@ export async function readExecution(stores: Stores, id: string): Promise<Executi
   };
 }
 
-/** The id of a run may be generated, so a run is named by its type or its only capability if it has one. */
+/** The id of a run may be generated, so a run is named by its type or its first capabilities. */
 function nameOf(root: string, top: readonly TreeTask[], run: Run | undefined): string {
   const [first] = top;
   if (first?.id === root && top.length === 1) return ownName(first);
-  const isUniform = top.every(({ capability }) => capability === first!.capability);
-  return run?.labels.workflow_type ?? (isUniform ? first?.capability : undefined) ?? root;
+  const names = [...new Set(top.map(({ capability }) => capability))];
+  return run?.labels.workflow_type ?? ((names.length > 3 ? [...names.slice(0, 3), '…'] : names).join(', ') || root);
 }
 
 function stateOf(top: readonly TreeTask[], run: Run | undefined): Execution['state'] {
