@@ -25,10 +25,15 @@ const order = workflow('order', async (_, flow) => {
   await flow.task('describe', 'work', { usd: 0.25 });
   await flow.task('pay', 'payment', {});
 });
-const growing = workflow('growing', async (_, flow) => {
-  for (let i = 1; i <= 60; i += 1) await flow.step(`${i % 2 === 0 ? 'even' : 'odd'} ${i}`, () => i);
+const held = workflow('held', async (_, flow) => {
   await flow.event('go');
-  await flow.task('nested', 'payment', {}).catch(() => undefined);
+  await flow.task('charge', 'work', { error: 'declined' });
+});
+const growing = workflow('growing', async (_, flow) => {
+  const steps = async (): Promise<void> => {
+    for (let i = 1; i <= 60; i += 1) await flow.step(`${i % 2 === 0 ? 'even' : 'odd'} ${i}`, () => i);
+  };
+  await Promise.all([flow.task('nested', 'held', {}).catch(() => undefined), steps()]);
 });
 
 let client: Client;
@@ -40,7 +45,7 @@ let failedOrder: string;
 describeInBrowser('the execution screen', () => {
   beforeAll(async () => {
     client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
-    worker = await agent('ann', [work, payment, order, growing], { concurrency: 20 }).start(client);
+    worker = await agent('ann', [work, payment, order, held, growing], { concurrency: 20 }).start(client);
     http = await serving(client);
     browser = await openBrowser();
     ({ id: failedOrder } = await client.submit(order, {}, { budget: { usd: 4 } }));
@@ -129,14 +134,19 @@ describeInBrowser('the execution screen', () => {
   it('updates without losing the selection, the zoom or the scroll position', async () => {
     const { id } = await client.submit(growing, {});
     const { page, tree, row, selected } = await open(`${id}`);
-    await row(/^even 2\b/).click();
-    await tree.press('z');
-    await tree.evaluate((element) => element.scrollTo(0, 90));
-    await client.workflows.send(id, 'go');
+    await page.getByText('Waiting', { exact: true }).waitFor();
+    await row(/^go\b/).waitFor();
+    await row(/^even 10\b/).click();
+    await page.getByRole('button', { name: 'Zoom in' }).click();
+    await tree.evaluate((element) => element.scrollTo(0, 300));
+    const offset = (await row(/^even 10\b/).boundingBox())!.y - (await tree.boundingBox())!.y;
+    const [nested] = await client.tasks({ capability: 'held' });
+    await client.workflows.send(nested!.id, 'go');
     await page.getByRole('link', { name: /^Failure nested › charge/ }).waitFor();
     await page.getByText('Execution completed').waitFor();
-    await selected(/^even 2\b/);
-    expect(await tree.evaluate((element) => element.scrollTop)).toBe(90);
+    await selected(/^even 10\b/);
+    // The new row is above the view.
+    expect((await row(/^even 10\b/).boundingBox())!.y - (await tree.boundingBox())!.y).toBe(offset);
     expect(await page.getByRole('button', { name: 'Fit' }).isEnabled()).toBe(true);
   });
 

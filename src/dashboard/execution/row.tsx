@@ -178,13 +178,14 @@ const MARKS_BY_URGENCY: readonly MarkKind[] = ['dead', 'ask', 'run', 'hold', 'wa
 function describeFold({ name, members }: Fold): Description {
   const states: Partial<Record<ExecutionNode['state'], number>> = {};
   for (const { node } of members) states[node.state] = (states[node.state] ?? 0) + 1;
+  const counts = countsText(states);
   const marks = new Set(members.map(({ node }) => statusOf(node)[0]));
   return {
     name: `${name} × ${members.length.toLocaleString('en')}`,
     kind: 'fold',
     mark: MARKS_BY_URGENCY.find((mark) => marks.has(mark)) ?? 'off',
     state: undefined,
-    detail: countsText(states),
+    detail: counts.includes(', ') ? counts : counts.replace(/^\S+/, 'all'),
     note: undefined,
   };
 }

@@ -28,6 +28,7 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
     [tree],
   );
   const [mark, word] = overallStatus(execution);
+  const [elapsed, ran] = [duration(total.duration_ms), duration(total.running_ms)];
   const path = `/api/v1/runs/${encodeURIComponent(root)}`;
   return (
     <div class="execution-summary">
@@ -62,8 +63,8 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
         </div>
       </div>
       <dl class="execution-figures">
-        <Figure label="Duration" value={duration(total.duration_ms)}>
-          {duration(total.running_ms) !== duration(total.duration_ms) && `${duration(total.running_ms)} of it running`}
+        <Figure label="Duration" value={elapsed}>
+          {total.running_ms > 0 && ran !== elapsed && `${ran} of it running`}
         </Figure>
         <Figure label="Tasks" value={total.tasks.toLocaleString('en')}>
           {countsText(total.states)}

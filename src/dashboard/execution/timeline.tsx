@@ -52,6 +52,18 @@ export function Timeline({ rows, selected, onToggle, onZoom, onNextFailure, ...c
     scrollToRow(scroller.current, cursor);
   });
 
+  // Rows that appear or disappear above the view must not move what the user is reading.
+  const previousRows = useRef(rows);
+  useLayoutEffect(() => {
+    const before = Math.floor(top / ROW_HEIGHT);
+    const anchor = previousRows.current[before]?.id;
+    const after = rows.findIndex(({ id }) => id === anchor);
+    previousRows.current = rows;
+    if (top === 0 || after === -1 || after === before) return;
+    scroller.current!.scrollTop = top + (after - before) * ROW_HEIGHT;
+    setTop(scroller.current!.scrollTop);
+  }, [rows]);
+
   const moveTo = (row: Row | undefined, delayMs = SELECT_DELAY_MS): void => {
     if (row === undefined) return;
     const { id, entry } = row;
