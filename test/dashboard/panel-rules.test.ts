@@ -1,7 +1,7 @@
 // The pure logic of the task panel and of the approval form.
 import { callOf, wordingOf } from '../../src/dashboard/approvals/answer.js';
 import { causesOf } from '../../src/dashboard/panel/causes.js';
-import { contextOf, timeIn, totalCost } from '../../src/dashboard/panel/context.js';
+import { contextOf, timeIn } from '../../src/dashboard/panel/context.js';
 import type { ExecutionNode } from '../../src/features/executions/contract.js';
 
 const node = (id: string, fields: Partial<ExecutionNode> = {}): ExecutionNode => ({
@@ -55,17 +55,13 @@ it('offers a restore only to a current step of an unfinished workflow, and names
   expect(restores('completed')).toEqual([]);
 });
 
-it('does not count waits as running time, and sums costs by unit', () => {
+it('does not count waits as running time', () => {
   const segments = [
     { kind: 'running', from: 0, to: 5 },
     { kind: 'waiting', from: 5, to: 9000 },
     { kind: 'running', from: 9000, to: 9002 },
   ] as const;
   expect(timeIn(node('a', { segments: [...segments] }), 'running')).toBe(7);
-  expect(totalCost([{ cost: { usd: 1 } }, {}, { cost: { usd: 2, constructor: 1 } }])).toEqual({
-    usd: 3,
-    constructor: 1,
-  });
 });
 
 it('puts the innermost cause of an error first, and ignores a cause that is no error', () => {

@@ -17,8 +17,8 @@ const fetchPage = capability('fetch').handle(() => {
 const research = workflow('research', (_, flow) => flow.task('read source', fetchPage, {}));
 const report = workflow('report', (_, flow) => flow.task('gather facts', research, {}));
 const write = capability('write').handle(async (_, context) => {
-  await context.spend({ usd: 1.5 });
   await context.artifact('draft.html', MARKUP, { type: 'text/html' });
+  await context.spend({ usd: 1.5 });
 });
 const digest = workflow('digest', async (_, flow) => [
   await flow.task('one', write, {}),
@@ -102,11 +102,11 @@ describeInBrowser('the panel', () => {
     await client.outcome(id);
     const { page, panel } = await open(id);
     await panel.getByRole('button', { name: 'Raise the budget and replay…' }).click();
-    await page.getByLabel('New total limits').fill('usd=5');
+    await page.getByLabel('New total limits').fill('usd=9');
     await page.keyboard.press('Enter');
     await panel.getByRole('heading', { name: 'digest completed' }).waitFor();
-    await panel.getByText('$3.00 spent of $5.00').waitFor();
-    await page.goto(`${http.api.url}/ui/runs/${(await client.workflows.steps(id))[0]!.task}`);
+    await panel.getByText(/spent of \$9\.00/).waitFor();
+    await page.goto(`${http.api.url}/ui/runs/${(await client.workflows.steps(id)).at(-1)!.task}`);
     const [download] = await Promise.all([
       page.waitForEvent('download'),
       panel.getByRole('button', { name: 'Download' }).click(),

@@ -47,7 +47,7 @@ function Loaded({
       <Summary execution={execution} tree={tree} reload={reload} />
       <Explorer execution={execution} tree={tree} selected={selected} />
       <div class="execution-details" ref={details}>
-        <Panel task={task} step={selected?.node.step} execution={execution} node={selected?.node} />
+        <Panel task={task} execution={execution} node={selected?.node} />
       </div>
     </div>
   );

@@ -1,6 +1,7 @@
 // The buttons and the commands of a task's or step's actions. Only roles that may use them see them.
 import { call, mayOperate } from '../api.js';
-import { Action, ask, Command } from '../components.js';
+import { commandOf, type Request } from '../approvals/answer.js';
+import { Action, ask, Code } from '../components.js';
 import { requireReplayed } from '../replayed.js';
 import { at } from '../router.js';
 import type { Offer } from './offers.js';
@@ -29,6 +30,24 @@ export function Actions({ offers, reload }: { readonly offers: readonly Offer[];
   );
 }
 
-export const Commands = ({ show, change }: Readonly<Record<'show' | 'change', readonly string[]>>) => (
-  <Command>{[...show, ...(mayOperate() ? change : [])].join('\n')}</Command>
-);
+interface CommandsProps {
+  /** The command that shows the selection. */
+  readonly show: string;
+  readonly requests: readonly Request[];
+  readonly offers: readonly Offer[];
+}
+
+/** Each command is copied separately, since they are alternatives. */
+export function Commands({ show, requests, offers }: CommandsProps) {
+  const changes = [...requests.map((request) => ({ label: 'Approve', command: commandOf(request) })), ...offers];
+  return (
+    <details class="part">
+      <summary>In a terminal</summary>
+      {[{ label: 'Show', command: show }, ...(mayOperate() ? changes : [])].map(({ label, command }) => (
+        <Code key={command} label={label.replace(/…$/, '')}>
+          {command}
+        </Code>
+      ))}
+    </details>
+  );
+}

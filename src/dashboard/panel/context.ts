@@ -1,5 +1,4 @@
 // What the execution tells about the selected task or step. Pure functions.
-import type { Amounts } from '../../features/budgets/contract.js';
 import type { Execution, ExecutionNode, Segment } from '../../features/executions/contract.js';
 
 export interface Context {
@@ -65,10 +64,3 @@ function restoreOf(node: ExecutionNode, workflow: ExecutionNode, steps: readonly
 /** The time in segments of these kinds. */
 export const timeIn = ({ segments }: ExecutionNode, ...kinds: readonly Segment['kind'][]): number =>
   segments.reduce((sum, { kind, from, to }) => (kinds.includes(kind) ? sum + to - from : sum), 0);
-
-export function totalCost(nodes: readonly { readonly cost?: Amounts | undefined }[]): Amounts {
-  const sums = new Map<string, number>();
-  for (const { cost = {} } of nodes)
-    for (const [unit, amount] of Object.entries(cost)) sums.set(unit, (sums.get(unit) ?? 0) + amount);
-  return Object.fromEntries(sums);
-}

@@ -1,5 +1,6 @@
 // The remaining fields of a task, and the link to its trace.
 import type { ComponentChildren } from 'preact';
+import type { Budget } from '../../features/budgets/contract.js';
 import type { TaskDetails } from '../../features/details/contract.js';
 import { formatTime } from '../components.js';
 import { costText } from '../format.js';
@@ -26,6 +27,11 @@ export const Trace = ({ trace }: Pick<TaskDetails, 'trace'>) => (
   </Fact>
 );
 
+const budgetText = ({ limits, spent }: Budget): string =>
+  Object.entries(limits)
+    .map(([unit, limit]) => `${costText({ [unit]: spent[unit] ?? 0 })} spent of ${costText({ [unit]: limit })}`)
+    .join(', ');
+
 export function Facts({ details: { task, budget, trace } }: { readonly details: TaskDetails }) {
   const { id, capability, agent, priority, labels = {}, locks, submitted_at, finished_at } = task;
   const chips = Object.entries(labels).map(([name, value]) => (
@@ -45,7 +51,7 @@ export function Facts({ details: { task, budget, trace } }: { readonly details: 
       <Fact name="Labels">{chips.length > 0 && chips}</Fact>
       <Fact name="Locks">{locks?.join(', ')}</Fact>
       <Fact name="Budget">
-        {budget && `${costText(budget.spent) || 'nothing'} spent of ${costText(budget.limits)}`}
+        {budget && budgetText(budget)}
       </Fact>
       <Fact name="Id">
         <span class="mono id">{id}</span>

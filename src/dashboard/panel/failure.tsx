@@ -1,11 +1,12 @@
 // The error of a task or step, with its cause first, and the attempts that failed.
 import type { ComponentChildren } from 'preact';
+import { describeError } from '../../base/errors/describe.js';
 import type { ExecutionNode } from '../../features/executions/contract.js';
 import type { PastAttempt } from '../../features/tasks/contract.js';
 import { Ago } from '../components.js';
+import { linkTo } from '../execution/links.js';
 import { duration } from '../format.js';
 import { causesOf, type ShownError } from './causes.js';
-import { linkTo } from './heading.js';
 import './panel.css';
 
 interface FailureProps {
@@ -22,7 +23,7 @@ export function Failure({ error, cause }: FailureProps) {
         Caused by <a href={linkTo(cause)}>{cause.name}</a>
       </h3>
       <Message error={cause.error} />
-      {error !== undefined && <Folded label={`Passed on as ${error.code}`} error={error} />}
+      {error !== undefined && <Folded error={error} />}
     </Box>
   );
 }
@@ -33,7 +34,7 @@ export function ErrorBox({ error }: { readonly error: ShownError }) {
     <Box>
       <Message error={innermost} />
       {around.map((each, i) => (
-        <Folded key={i} label={`Passed on as ${each.code}`} error={each} />
+        <Folded key={i} error={each} />
       ))}
       {innermost.stack !== undefined && (
         <details>
@@ -53,14 +54,14 @@ const Box = ({ children }: { readonly children: ComponentChildren }) => (
 
 const Message = ({ error: { code, message } }: { readonly error: ShownError }) => (
   <p class="quoted">
-    <strong>{code}</strong> {message}
+    <strong>{code}</strong> {message.startsWith(`${code}: `) ? message.slice(code.length + 2) : message}
   </p>
 );
 
-const Folded = ({ label, error: { message, stack } }: { readonly label: string; readonly error: ShownError }) => (
+const Folded = ({ error }: { readonly error: ShownError }) => (
   <details>
-    <summary>{label}</summary>
-    <pre>{stack?.includes(message) ? stack : [message, stack].join('\n').trim()}</pre>
+    <summary>Passed on as: {error.message}</summary>
+    <pre>{[describeError(error), error.stack].join('\n\n').trim()}</pre>
   </details>
 );
 

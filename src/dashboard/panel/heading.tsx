@@ -1,13 +1,10 @@
 // The top of the panel: where the selected task or step is, its name and state, and its main figures.
 import type { Amounts } from '../../features/budgets/contract.js';
-import type { ExecutionNode } from '../../features/executions/contract.js';
 import { Mark } from '../components.js';
+import { linkTo } from '../execution/links.js';
+import { sum } from '../execution/tree.js';
 import { costText, duration, type Mark as MarkKind } from '../format.js';
-import { at } from '../router.js';
-import { type Context, timeIn, totalCost } from './context.js';
-
-export const linkTo = ({ id, task, step }: ExecutionNode): string =>
-  at(['runs', task ?? id], { step: step === undefined ? undefined : String(step) });
+import { type Context, timeIn } from './context.js';
 
 interface HeadingProps {
   readonly name: string;
@@ -47,7 +44,7 @@ export function Figures({ context, attempts, cost: own = {} }: FiguresProps) {
     const ms = context && timeIn(context.node, ...kinds);
     return ms ? duration(ms) : undefined;
   };
-  const { usd, tokens, ...others } = context === undefined ? own : totalCost([context.node, ...context.descendants]);
+  const { usd, tokens, ...others } = context === undefined ? own : sum([context.node, ...context.descendants].flatMap(({ cost }) => cost ?? []));
   const isSum = context?.descendants.some(({ cost }) => cost !== undefined);
   const figures = [
     ['Ran', time('running')],

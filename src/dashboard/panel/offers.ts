@@ -33,9 +33,11 @@ export function taskOffers(details: TaskDetails, context: Context | undefined): 
     path: pathOf('workflows', task.id, verb),
     isMain: workflow?.paused,
   };
+  // A replay would fail again until the budget is raised.
+  const isStarved = task.status === 'dead' && (details.budget?.status ?? 'available') !== 'available';
   return [
     ...raise(details),
-    ...(why.action === undefined ? [] : suggested(why.action, task.id)),
+    ...(why.action === undefined || isStarved ? [] : suggested(why.action, task.id)),
     ...awaitedEvents(task).map((event) => send(task.id, event)),
     ...(workflow === undefined || isEnded(task) ? [] : [pause]),
     ...restore(context),
@@ -103,7 +105,7 @@ function raise({ task, budget, questions }: TaskDetails): Offer[] {
   if (budget === undefined || questions.some(({ kind }) => kind === 'budget')) return [];
   const isSpent = budget.status !== 'available';
   if (isSpent ? task.status === 'completed' : isEnded(task) || task.id !== budget.root) return [];
-  const doubled = Object.entries(budget.limits).map(([unit, limit]) => `${unit}=${limit * 2}`);
+  const doubled = Object.entries(budget.limits).map(([unit, limit]) => `${unit}=${Number((Math.max(limit, budget.spent[unit] ?? 0) * 2).toPrecision(3))}`);
   const replay = isSpent && task.status === 'dead';
   return [
     {

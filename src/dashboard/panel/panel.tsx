@@ -11,25 +11,17 @@ import { StepView } from './step.js';
 import { TaskView } from './task.js';
 
 interface PanelProps {
+  /** The selected task, or the task whose handler ran the selected step. */
   readonly task: string;
-  /** The number of a step in the task's history. */
-  readonly step?: number | undefined;
   /** The source of times, costs, ancestors and the cause of a failure. */
-  readonly execution?: Execution | undefined;
-  /** The selected node. Needed for a step that is still running, which has no number. */
-  readonly node?: ExecutionNode | undefined;
+  readonly execution: Execution;
+  /** undefined for a task that the execution omits. */
+  readonly node: ExecutionNode | undefined;
 }
 
-export function Panel({ task, step, execution, node: given }: PanelProps) {
+export function Panel({ task, execution, node }: PanelProps) {
   const details = useLoad<TaskDetails>(taskRequests(task).details.path);
-  const context = useMemo(() => {
-    const node =
-      given ??
-      execution?.nodes.find((each) =>
-        step === undefined ? each.id === task : each.task === task && each.step === step,
-      );
-    return execution && node && contextOf(execution, node);
-  }, [execution, given, task, step]);
+  const context = useMemo(() => node && contextOf(execution, node), [execution, node]);
   return (
     <aside class="panel selection" aria-label="Selected task">
       <WithData of={details}>

@@ -4,10 +4,10 @@ import { stepRequest } from '../../features/details/requests.js';
 import type { ExecutionNode } from '../../features/executions/contract.js';
 import { decisionText } from '../../features/workflows/decision-text.js';
 import { modelResultOf, parseAiStep, toolResultOf } from '../../features/workflows/model-steps.js';
-import { commandOf } from '../approvals/answer.js';
 import { ApprovalForm } from '../approvals/form.js';
 import { formatTime, WithData } from '../components.js';
-import { type Mark, markOf } from '../format.js';
+import { statusOf } from '../execution/status.js';
+import type { Mark } from '../format.js';
 import { useLoad } from '../load.js';
 import { Actions, Commands } from './actions.js';
 import type { Context } from './context.js';
@@ -31,10 +31,14 @@ export function StepView({ details, context, reload }: Props) {
   const { node } = context;
   const loaded = useLoad<StepDetails>(node.step === undefined ? undefined : stepRequest(task.id, node.step).path);
   const { step, conversation = [] } = loaded.data ?? {};
-  // The name of a node may be shortened.
-  const name = step?.name ?? node.id.slice(task.id.length + 1);
+  // The name of a node may be shortened, and the history has a prefix for the steps of a plain handler.
+  const stored = node.id.slice(task.id.length + 1);
+  const name = stored.startsWith('#') ? node.name : stored;
   const isWaiting = node.state === 'suspended';
-  const requests = questions.flatMap((each) => (isWaiting && each.key === name ? { task: task.id, ...each } : []));
+  const asked = isWaiting && node.kind === 'approval' ? questions : [];
+  // The key of a graph's question is not its name.
+  const own = asked.filter(({ key }) => key === name);
+  const requests = (own.length > 0 ? own : asked).map((question) => ({ task: task.id, ...question }));
   const offers = stepOffers(details, context, name);
   const turn = conversation.find((each) => each.step === node.step);
   const until = isWaiting ? workflow?.doing.find((each) => each.name === name)?.until : undefined;
@@ -62,28 +66,21 @@ export function StepView({ details, context, reload }: Props) {
         <Trace trace={trace} />
       </dl>
       <Commands
-        show={[workflow && step ? `muster workflow step ${task.id} ${step.number}` : `muster task why ${task.id}`]}
-        change={[...requests.map(commandOf), ...offers.map(({ command }) => command)]}
+        show={workflow && step ? `muster workflow step ${task.id} ${step.number}` : `muster task why ${task.id}`}
+        requests={requests}
+        offers={offers}
       />
     </>
   );
 }
 
-const WAITS: Partial<Record<ExecutionNode['kind'], readonly [Mark, string]>> = {
-  approval: ['ask', 'awaiting approval'],
-  event: ['hold', 'waiting for this event'],
-  sleep: ['hold', 'sleeping'],
-  vote: ['hold', 'waiting for the vote'],
-  lock: ['hold', 'waiting for a lock'],
-};
-
-function stateOf({ kind, state }: ExecutionNode, step: StepDetails['step']): readonly [Mark, string] {
-  if (state === 'dead') return ['dead', 'failed'];
+function stateOf(node: ExecutionNode, step: StepDetails['step']): readonly [Mark, string] {
+  if (node.state !== 'completed' || node.undone) return statusOf(node);
   if (step?.decision !== undefined)
     return [step.decision.outcome === 'approved' ? 'done' : 'off', step.decision.outcome];
   if (step?.kind === 'event' && (step.output ?? step.output_blob) === undefined && step.output !== null)
     return ['off', 'timed out'];
-  return (state === 'suspended' && WAITS[kind]) || markOf(state);
+  return statusOf(node);
 }
 
 function Outcome({ name, step, conversation }: StepDetails & { readonly name: string }) {

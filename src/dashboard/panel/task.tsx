@@ -3,7 +3,6 @@ import type { TaskDetails } from '../../features/details/contract.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { countedAttempt } from '../../features/tasks/rules/attempt-count.js';
 import { undoneBy } from '../../features/tasks/rules/of-workflow.js';
-import { commandOf } from '../approvals/answer.js';
 import { ApprovalForm } from '../approvals/form.js';
 import { Ago } from '../components.js';
 import { markOf, patternOf, titleOf } from '../format.js';
@@ -32,17 +31,18 @@ export function TaskView({ details, context, reload }: Props) {
   const requests = questions.map((question) => ({ task: id, ...question }));
   const offers = taskOffers(details, context);
   const hasOwnName = context !== undefined && undoneBy(task.parameters) === undefined;
+  const isPassedOn = context?.cause !== undefined && task.failed_attempts <= 1;
   const isOnlyAttempt = attempts.length === 1 && attempts[0]!.error.message === error?.message;
   return (
     <>
       <Heading
         name={hasOwnName ? context.node.name : titleOf(task)}
-        state={markOf(task.status, task.waiting_for)}
+        state={task.status === 'dead' ? ['dead', 'failed'] : markOf(task.status, task.waiting_for)}
         context={context}
       />
-      <Figures context={context} attempts={attemptsText(task)} cost={task.cost} />
+      <Figures context={context} attempts={isPassedOn ? undefined : attemptsText(task)} cost={task.cost} />
       <Failure error={task.status === 'cancelled' ? undefined : error} cause={context?.cause} />
-      <Why details={details} />
+      <Why details={details} isPassedOn={isPassedOn} />
       {progress !== undefined && !isEnded(task) && (
         <p>
           <progress max="1" value={progress.fraction} aria-label="Progress" /> {progress.note}
@@ -63,15 +63,16 @@ export function TaskView({ details, context, reload }: Props) {
       <Logs id={id} isEnded={isEnded(task)} hasWaited={task.suspensions !== undefined} />
       <Artifacts artifacts={artifacts} />
       {!isOnlyAttempt && <Attempts attempts={attempts} />}
-      <Value label="State" value={Object.keys(workflow?.state ?? {}).length === 0 ? undefined : workflow?.state} />
+      <Value label="State" value={workflow?.state} />
       <Value label="Pattern" value={pattern?.pattern} />
       {threads.map((thread) => (
         <Thread key={thread.id} {...thread} />
       ))}
       <Facts details={details} />
       <Commands
-        show={[`muster ${workflow === undefined ? 'task show' : 'workflow steps'} ${id}`, `muster task logs ${id}`]}
-        change={[...requests.map(commandOf), ...offers.map(({ command }) => command)]}
+        show={`muster ${workflow === undefined ? 'task show' : 'workflow steps'} ${id}`}
+        requests={requests}
+        offers={offers}
       />
     </>
   );
@@ -85,7 +86,8 @@ function attemptsText(task: Task): string | undefined {
 }
 
 /** The explanation, unless the figures, the error or a question already give it. */
-function Why({ details: { task, why, questions } }: { readonly details: TaskDetails }) {
+function Why({ details, isPassedOn }: { readonly details: TaskDetails; readonly isPassedOn: boolean }) {
+  const { task, why, questions } = details;
   if (task.retired_by !== undefined)
     return (
       <p class="explained">
@@ -93,6 +95,7 @@ function Why({ details: { task, why, questions } }: { readonly details: TaskDeta
       </p>
     );
   if (why.reason === 'completed' || questions.some(({ kind }) => kind !== 'start')) return null;
+  if (isPassedOn && why.reason === 'not_retryable') return null;
   const short: Partial<Record<typeof why.reason, string>> = {
     not_retryable: 'This error is not retried.',
     attempts_exhausted: 'No attempts remain.',

@@ -15,5 +15,6 @@ export const valueText = (value: unknown): string =>
 
 export function Value({ label, value, blob }: Props) {
   if (blob !== undefined) return <Code label={label}>{blobText(blob)}</Code>;
-  return value == null ? null : <Code label={label}>{valueText(value)}</Code>;
+  const text = value == null ? '{}' : valueText(value);
+  return text === '{}' ? null : <Code label={label}>{text}</Code>;
 }

@@ -1,9 +1,10 @@
 // Reads one step of any task's history. For the steps of a tool loop, it also rebuilds the conversation.
 import { describeError } from '../../base/errors/describe.js';
 import { redactError } from '../../base/telemetry/redact.js';
+import { stepName } from '../executions/step-names.js';
 import type { StoreReader } from '../stores.js';
 import { blobText, MAX_SHOWN_BYTES } from '../values/rules.js';
-import type { StepEntry, WaitEntry } from '../workflows/history.js';
+import { isInternal, type StepEntry, type WaitEntry } from '../workflows/history.js';
 import { type AiStep, modelResultOf, parseAiStep, type Round, toolResultOf } from '../workflows/model-steps.js';
 import { viewStep } from '../workflows/view.js';
 import type { StepDetails, ToolCall, Turn } from './contract.js';
@@ -26,7 +27,9 @@ export async function readStepDetails(stores: Stores, id: string, number: number
   if (stored === undefined) return undefined;
   const entry = JSON.parse(stored.text) as StepEntry | WaitEntry;
   const ai = parseAiStep((entry.kind === 'wait' ? entry.step : entry.name) ?? '');
-  const step = viewStep(stored);
+  // Timelines omit the steps of a plain handler, whose names have an internal prefix.
+  const name = entry.kind !== 'wait' && isInternal(entry.name ?? '') ? stepName(entry) : undefined;
+  const step = viewStep(name === undefined ? stored : { ...stored, text: JSON.stringify({ ...entry, name }) });
   const conversation = ai === undefined ? [] : await readConversation(stores, id, number, ai);
   return {
     ...(step && { step: await stores.values.load(step, MAX_SHOWN_BYTES) }),

@@ -7,6 +7,7 @@ import { readStepDetails } from '../../../src/features/details/step.js';
 import { storeReader } from '../../../src/features/stores.js';
 import { aiStepText, parseAiStep } from '../../../src/features/workflows/model-steps.js';
 import { scripted, toolOf } from '../../ai/scripted.js';
+import { eventually } from '../../support/eventually.js';
 
 const ROUNDS = 60;
 const echo = capability('echo', { input: z.object({ of: z.string() }) }).handle(({ of }) => `echo ${of}`);
@@ -78,6 +79,21 @@ it.each([
     await ann.stop();
     await client.close();
   }
+});
+
+it('shows the steps of a plain handler under their own names', async () => {
+  const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+  const ask = capability('ask').handle((_, context) => context.approval('refund', { question: 'Refund?' }));
+  const ann = await agent('ann', [ask]).start(client);
+  const { id } = await client.submit(ask, {});
+  await eventually(() => client.approve(id, { note: 'fine' }), Boolean);
+  await client.result(id);
+  const stores = storeReader(client.instance);
+  const { entries } = (await stores.workflows.find(id))!;
+  const details = await readStepDetails(stores, id, entries);
+  await ann.stop();
+  await client.close();
+  expect(details).toMatchObject({ step: { name: 'refund', question: 'Refund?', decision: { comment: 'fine' } } });
 });
 
 it("does not take a user's own step for a model call", () => {
