@@ -90,6 +90,7 @@ function callerOf({ idempotency }: Operation, call: AnyCall): Caller {
   return {
     client,
     actor: actorOf(principal, client.instance.config),
+    label: principal.label,
     origin: originOf(call),
     idempotencyKey: idempotency === undefined ? undefined : idempotencyKeyOf(headers['idempotency-key']),
     signal,

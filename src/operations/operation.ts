@@ -85,6 +85,8 @@ export interface Caller {
   readonly client: Client;
   /** The name in journal entries. */
   readonly actor: string;
+  /** The label of the caller's API key. */
+  readonly label?: string | undefined;
   /** The origin of the tasks that the operation submits. */
   readonly origin?: Origin;
   readonly idempotencyKey?: string;

@@ -6,7 +6,7 @@ import type { Change } from '../features/journaled.js';
 import { toSession, toSummary } from '../features/sessions/client.js';
 import * as contract from '../features/sessions/contract.js';
 import { SessionNotFound } from '../features/sessions/errors.js';
-import { operation, storeQuery } from './operation.js';
+import { type Caller, operation, storeQuery } from './operation.js';
 
 const summary = gives('SessionSummary', contract.sessionSummary);
 const session = gives('Session', contract.session);
@@ -251,10 +251,16 @@ const listActions = storeQuery({
   },
 });
 
-const decided = (verb: string, { session_id, action_id }: z.output<typeof ofAction>, reason?: string): Change => ({
+const decided = (
+  verb: string,
+  { session_id, action_id }: z.output<typeof ofAction>,
+  { label }: Caller,
+  reason?: string,
+): Change => ({
   action: `session.${verb}`,
   object: `${session_id}/${action_id}`,
   reason,
+  ...(label !== undefined && { details: { label } }),
 });
 
 const approveAction = operation({
@@ -268,7 +274,7 @@ const approveAction = operation({
   output: action,
   answer: 'The action.',
   errors: ['SESSION_NOT_FOUND', 'ACTION_NOT_FOUND', 'ACTION_DECIDED'],
-  changes: (given) => decided('approve', given, given.note),
+  changes: (given, caller) => decided('approve', given, caller, given.note),
   run: ({ client }, { session_id: id, action_id: number }) => client.sessions.at(id).approve(number),
 });
 
@@ -283,7 +289,7 @@ const rejectAction = operation({
   output: action,
   answer: 'The action.',
   errors: ['SESSION_NOT_FOUND', 'ACTION_NOT_FOUND', 'ACTION_DECIDED'],
-  changes: (given) => decided('reject', given, given.reason),
+  changes: (given, caller) => decided('reject', given, caller, given.reason),
   run: ({ client }, { session_id: id, action_id: number, reason }) => client.sessions.at(id).reject(number, reason),
 });
 

@@ -29,7 +29,7 @@ import { withRoot } from '../features/tasks/views/list.js';
 import { readyForWork } from '../features/tasks/views/ready.js';
 import { explain } from '../features/tasks/views/why.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
-import { operation, storeQuery } from './operation.js';
+import { type Caller, operation, storeQuery } from './operation.js';
 
 const storedTask = gives('Task', task);
 export const taskPage = page('TaskPage', storedTask);
@@ -138,10 +138,13 @@ const decided = (
   outcome: 'approved' | 'refused',
   { task_id: id, key, question }: { task_id: string; key?: string | undefined; question?: string | undefined },
   reason: string | undefined,
+  { label }: Caller,
 ): Change => ({
   ...changed(action, id),
   ...(reason !== undefined && { reason }),
-  ...((key ?? question) !== undefined && { details: { key, question: question && redactText(question) } }),
+  ...((key ?? question ?? label) !== undefined && {
+    details: { key, question: question && redactText(question), label },
+  }),
   hadEffect: (done) => Object(done)[outcome],
 });
 
@@ -349,7 +352,7 @@ export const approveTask = operation({
   output: approved,
   answer: 'Whether the task was approved, and its state.',
   errors: ['TASK_NOT_FOUND'],
-  changes: (given) => decided('task.approve', 'approved', given, given.note),
+  changes: (given, caller) => decided('task.approve', 'approved', given, given.note, caller),
   async run({ client, actor: by }, { task_id: id, ...how }) {
     return { id, approved: await client.approve(id, { ...how, by }), status: await statusOf(client, id) };
   },
@@ -372,7 +375,7 @@ export const refuseTask = operation({
   output: refused,
   answer: 'Whether the approval was refused, and the state of the task.',
   errors: ['TASK_NOT_FOUND'],
-  changes: (given) => decided('task.refuse', 'refused', given, given.reason),
+  changes: (given, caller) => decided('task.refuse', 'refused', given, given.reason, caller),
   async run({ client, actor: by }, { task_id: id, ...how }) {
     return { id, refused: await client.refuse(id, { ...how, by }), status: await statusOf(client, id) };
   },

@@ -80,7 +80,7 @@ function Controls({ request, onDecided }: Props) {
           ref={commentField}
           rows={1}
           maxLength={1000}
-          placeholder="Required for refusing"
+          placeholder="A note, an answer, or the reason for refusing"
           value={comment}
           onInput={(event) => setComment(event.currentTarget.value)}
         />

@@ -37,12 +37,24 @@ export function History({ children: tabs }: { readonly children: preact.Componen
   );
 }
 
-function Decision({ at: time, outcome, by, name, task, session = '', key, question = key, comment }: PastDecision) {
+function Decision(decision: PastDecision) {
+  const {
+    at: time,
+    outcome,
+    by,
+    by_label: label = by,
+    name,
+    task,
+    session = '',
+    key,
+    question = key,
+    comment,
+  } = decision;
   return (
     <li>
       <Mark kind={outcome === 'approved' ? 'done' : 'dead'} />
       <span>
-        {by} {outcome}{' '}
+        <span title={by}>{label}</span> {outcome}{' '}
         <a href={at(task === undefined ? ['sessions', session] : ['runs', task])} data-row>
           <b>{name}</b>
         </a>

@@ -50,9 +50,7 @@ export function Facts({ details: { task, budget, trace } }: { readonly details: 
       <Fact name="Ended">{finished_at && formatTime(finished_at)}</Fact>
       <Fact name="Labels">{chips.length > 0 && chips}</Fact>
       <Fact name="Locks">{locks?.join(', ')}</Fact>
-      <Fact name="Budget">
-        {budget && budgetText(budget)}
-      </Fact>
+      <Fact name="Budget">{budget && budgetText(budget)}</Fact>
       <Fact name="Id">
         <span class="mono id">{id}</span>
       </Fact>

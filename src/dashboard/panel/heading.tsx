@@ -44,7 +44,8 @@ export function Figures({ context, attempts, cost: own = {} }: FiguresProps) {
     const ms = context && timeIn(context.node, ...kinds);
     return ms ? duration(ms) : undefined;
   };
-  const { usd, tokens, ...others } = context === undefined ? own : sum([context.node, ...context.descendants].flatMap(({ cost }) => cost ?? []));
+  const { usd, tokens, ...others } =
+    context === undefined ? own : sum([context.node, ...context.descendants].flatMap(({ cost }) => cost ?? []));
   const isSum = context?.descendants.some(({ cost }) => cost !== undefined);
   const figures = [
     ['Ran', time('running')],

@@ -105,7 +105,9 @@ function raise({ task, budget, questions }: TaskDetails): Offer[] {
   if (budget === undefined || questions.some(({ kind }) => kind === 'budget')) return [];
   const isSpent = budget.status !== 'available';
   if (isSpent ? task.status === 'completed' : isEnded(task) || task.id !== budget.root) return [];
-  const doubled = Object.entries(budget.limits).map(([unit, limit]) => `${unit}=${Number((Math.max(limit, budget.spent[unit] ?? 0) * 2).toPrecision(3))}`);
+  const doubled = Object.entries(budget.limits).map(
+    ([unit, limit]) => `${unit}=${Number((Math.max(limit, budget.spent[unit] ?? 0) * 2).toPrecision(3))}`,
+  );
   const replay = isSpent && task.status === 'dead';
   return [
     {

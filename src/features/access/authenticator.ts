@@ -84,6 +84,7 @@ export class Access implements Authenticator {
     return {
       id,
       kind: 'key',
+      label: record.label,
       roles: [role],
       agent,
       expiresAt,

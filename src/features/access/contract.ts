@@ -26,6 +26,8 @@ export interface Principal {
   readonly id: string;
   /** key: an API key. token: a signed token. local: no credentials, since only this machine can reach the port. */
   readonly kind: 'key' | 'token' | 'local';
+  /** The label of an API key. It is for display, and need not be unique. */
+  readonly label?: string;
   readonly roles: readonly Role[];
   /** For the role 'agent': the one agent that the caller may act for. */
   readonly agent?: string;

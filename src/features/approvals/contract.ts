@@ -61,6 +61,7 @@ export const pastDecision = gives(
     at: z.string(),
     outcome: z.enum(['approved', 'refused']),
     by: z.string().meta({ description: 'The actor, as the journal records it.' }),
+    by_label: z.string().optional().meta({ description: 'The label of the API key that was used.' }),
     name: z.string().meta({ description: 'The name of the task or session, or its id once it has expired.' }),
     task: taskId.optional(),
     session: z.string().optional(),

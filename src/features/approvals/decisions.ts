@@ -40,9 +40,17 @@ export async function readDecisions(
   const [tasks, paths] = await Promise.all([stores.tasks.findTreeTasks(ids), readPaths(stores.tasks, ids)]);
   const names = new Map(tasks.map((task) => [task.id, paths.get(task.id) ?? ownName(task)]));
   const items = entries.map(async (entry): Promise<PastDecision> => {
-    const { id, at, actor: by, action, object, reason } = entry;
+    const { id, at, actor: by, action, object, reason, details: { label } = {} } = entry;
     const subject = action.startsWith('task.') ? ofTask(entry, names) : await ofAction(stores, object);
-    return { id, at, outcome: OUTCOMES[action]!, by, ...subject, ...(reason !== undefined && { comment: reason }) };
+    return {
+      id,
+      at,
+      outcome: OUTCOMES[action]!,
+      by,
+      ...(typeof label === 'string' && { by_label: label }),
+      ...subject,
+      ...(reason !== undefined && { comment: reason }),
+    };
   });
   return { items: await Promise.all(items), ...(next && { next }) };
 }

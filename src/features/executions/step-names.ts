@@ -17,7 +17,11 @@ export function stepKind({ kind, name }: StepRecord): ExecutionNode['kind'] {
 }
 
 /** undefined: the step is only for the engine. */
-export function stepName({ kind, name, error }: Pick<StepRecord, 'kind' | 'name'> & { error?: unknown }): string | undefined {
+export function stepName({
+  kind,
+  name,
+  error,
+}: Pick<StepRecord, 'kind' | 'name'> & { error?: unknown }): string | undefined {
   if (!isInternal(name)) return kind === 'step' && error === undefined && BOOKKEEPING.test(name) ? undefined : name;
   if (name.startsWith('#graph question:')) return 'question';
   const [, of, key] = OF_CONTEXT.exec(name) ?? [];

@@ -55,7 +55,8 @@ describe('over HTTP', () => {
   let http: Caller;
   beforeEach(async () => {
     client = await open();
-    http = await serving(client);
+    const principal = { id: 'k1', kind: 'key', label: 'Dora', roles: ['operator'] } as const;
+    http = await serving(client, { authenticator: { authenticate: async () => principal } });
   });
   afterEach(async () => {
     await http.stop();
@@ -101,8 +102,22 @@ describe('over HTTP', () => {
 
     const first = await get('decisions?limit=2');
     expect([...first.items, ...(await get(`decisions?cursor=${first.next}`)).items]).toMatchObject([
-      { outcome: 'approved', name: 'The outage', question: expect.stringContaining('modify db'), comment: 'go' },
-      { outcome: 'refused', name: 'publish', task: id, key: 'press', comment: 'too early' },
+      {
+        outcome: 'approved',
+        by_label: 'Dora',
+        name: 'The outage',
+        question: expect.stringContaining('modify db'),
+        comment: 'go',
+      },
+      {
+        outcome: 'refused',
+        by: 'key:k1',
+        by_label: 'Dora',
+        name: 'publish',
+        task: id,
+        key: 'press',
+        comment: 'too early',
+      },
       { outcome: 'approved', key: 'legal', question: 'Publish?', comment: 'checked' },
     ]);
     await ann.stop();

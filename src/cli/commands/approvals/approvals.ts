@@ -55,10 +55,10 @@ function history(output: Output, limit: number): Promise<number> {
         ? 'The journal has no decisions.'
         : table(
             ['at', 'decision', 'by', 'of', 'question', 'comment'],
-            items.map(({ at, outcome, by, name, key = '', question = key, comment = '' }) => [
+            items.map(({ at, outcome, by, by_label: label, name, key = '', question = key, comment = '' }) => [
               at,
               outcome,
-              by,
+              label === undefined ? by : `${label} (${by})`,
               name,
               shorten(question),
               shorten(comment),
