@@ -5,7 +5,7 @@ import { reportFailure } from '../base/async/service.js';
 import { waitForAll } from '../base/async/wait-for-all.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { hasReplaced } from '../base/instances.js';
-import { name as nameSchema } from '../base/names.js';
+import { agentName } from '../base/names.js';
 import { wholeEnvironment } from '../base/process/config.js';
 import { redactorFor } from '../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../base/time/clock.js';
@@ -137,7 +137,7 @@ export class RunningAgent {
     instance: Instance,
     closePorts: () => Promise<void>,
   ): Promise<RunningAgent> {
-    validate(nameSchema, id, 'The agent id');
+    validate(agentName, id, 'The agent id');
     if (new Set(offers.map((offer) => offer.name)).size !== offers.length)
       throw InvalidInput(`Agent '${id}'`, 'it offers a capability twice');
     const agent = new RunningAgent(id, offers, options, instance, closePorts);

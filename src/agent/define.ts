@@ -1,7 +1,7 @@
 // agent(): defines an agent and starts it.
 
 import { errorMessage } from '../base/errors/record.js';
-import { name as nameSchema } from '../base/names.js';
+import { agentName } from '../base/names.js';
 import type { Config } from '../base/process/config.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
@@ -43,7 +43,7 @@ export function agent(id: string, offers: Offer | readonly Offer[], options: Age
     offers: list,
     async start(over = {}) {
       // The id becomes part of queue, key and connection names.
-      validate(nameSchema, id, 'The agent id');
+      validate(agentName, id, 'The agent id');
       if ('instance' in over) {
         const { ports, config } = over.instance;
         const instance = await Instance.open(ports, config, id);

@@ -1,6 +1,8 @@
 // Identifies the caller of an HTTP request for the journal, per-caller limits and idempotency keys.
 
+import { agentName } from '../base/names.js';
 import type { Config } from '../base/process/config.js';
+import { validate } from '../base/validation/validate.js';
 import type { Principal } from '../features/access/contract.js';
 import { authorOf, isOnly } from '../features/access/rules.js';
 import { currentActor } from '../features/journal/actor.js';
@@ -17,11 +19,22 @@ export function actorOf({ kind, id }: Principal, config: Config): string {
 /** Unique per caller. Includes the kind, because a key id and a token subject may be equal. */
 export const callerOf = ({ kind, id }: Principal): string => `${kind} ${id}`;
 
+type Headers = Readonly<Record<string, string | string[] | undefined>>;
+
+/** The agent that the header `muster-agent` names. The server checks that the caller may act for it. */
+export function namedAgent({ 'muster-agent': agent }: Headers): string | undefined {
+  return agent === undefined ? undefined : validate(agentName, agent, 'The muster-agent header');
+}
+
 /**
  * The origin of the tasks that this caller submits. Idempotency keys are scoped per caller, except that `local` callers
- * share one scope with the SDK and the CLI.
+ * share one scope with the SDK and the CLI. An operator who acts for an agent uses its name, but remains a person in
+ * the journal.
  */
-export function originOf({ principal, traceparent }: { principal: Principal; traceparent: string }): Origin {
-  if (principal.kind === 'local') return { traceparent };
-  return { traceparent, caller: callerOf(principal), author: authorOf(principal), isAgent: isOnly(principal, 'agent') };
+export function originOf(call: { principal: Principal; traceparent: string; headers?: Headers }): Origin {
+  const { principal, traceparent, headers = {} } = call;
+  const agent = namedAgent(headers);
+  if (principal.kind === 'local') return { traceparent, ...(agent !== undefined && { author: agent, isAgent: true }) };
+  const author = agent ?? authorOf(principal);
+  return { traceparent, caller: callerOf(principal), author, isAgent: isOnly(principal, 'agent') };
 }

@@ -5,7 +5,7 @@ import { NotSupported } from '../base/errors/errors.js';
 import { Overloaded } from '../base/errors/http-errors.js';
 import { MusterError } from '../base/errors/muster-error.js';
 import { errorRecord } from '../base/errors/record.js';
-import { eventId, isTopicPattern, name, runId, taskId } from '../base/names.js';
+import { agentName, eventId, isTopicPattern, name, runId, taskId } from '../base/names.js';
 import { KEEPALIVE_MS, sseBody } from '../base/net/sse.js';
 import type { Clock } from '../base/time/clock.js';
 import type { Authenticator } from '../features/access/store.js';
@@ -40,7 +40,7 @@ export const eventQuery = z.strictObject({
   task: taskId.optional(),
   run: runId.optional(),
   root: taskId.optional().meta({ description: 'Only events of the tree that this task or run belongs to.' }),
-  agent: name.optional(),
+  agent: agentName.optional(),
   capability: name.optional(),
 });
 export type EventQuery = z.output<typeof eventQuery>;

@@ -16,7 +16,7 @@ import type { Principal } from '../features/access/contract.js';
 import { allowedCapabilities, forbiddenCapability, missingPermission } from '../features/access/rules.js';
 import type { Authenticator } from '../features/access/store.js';
 import { holderOf } from '../features/access/stream-tokens.js';
-import { callerOf, originOf } from './actor.js';
+import { callerOf, namedAgent, originOf } from './actor.js';
 import { addBodyParsers, JSON_TYPE } from './body-parsers.js';
 import { allowOrigins } from './cors.js';
 import { toMusterError } from './problem.js';
@@ -238,6 +238,7 @@ class Server {
     const principal = state.principal ?? ANONYMOUS;
     // Check permissions first, so that unauthorized callers learn nothing from validation errors.
     requirePermission(route, principal);
+    requireNamedAgent(route, principal, namedAgent(request.headers));
     const read = (schema: Route['body'], value: unknown, what: string): unknown =>
       schema === undefined ? undefined : validate(schema, value ?? {}, what);
     const params = read(route.params, { ...(request.params as object) }, 'The path');
@@ -253,7 +254,7 @@ class Server {
       services,
       traceparent,
       signal,
-      client: client.onBehalfOf(originOf({ principal, traceparent })),
+      client: client.onBehalfOf(originOf({ principal, traceparent, headers })),
     } as unknown as Call<never, never, never>;
     const agent = route.ofAgent?.(call);
     if (agent !== undefined) requirePermission(route, principal, agent);
@@ -331,6 +332,12 @@ function watchDelivery(request: FastifyRequest, reply: FastifyReply, { onUndeliv
 function requirePermission({ id, role, acceptsStreamToken }: Route, principal: Principal, agent?: string): void {
   if (acceptsStreamToken === true && principal.stream !== undefined) return;
   const why = role === 'anyone' ? undefined : missingPermission(principal, role, agent);
+  if (why !== undefined) throw Forbidden(`'${id}'`, why);
+}
+
+/** Throws FORBIDDEN unless the caller may act for the agent of its `muster-agent` header. */
+function requireNamedAgent({ id, role }: Route, principal: Principal, agent: string | undefined): void {
+  const why = agent === undefined || role === 'anyone' ? undefined : missingPermission(principal, 'agent', agent);
   if (why !== undefined) throw Forbidden(`'${id}'`, why);
 }
 

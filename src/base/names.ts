@@ -2,8 +2,10 @@
 // have a meaning.
 import { z } from 'zod';
 
-/** Agent ids, capability names and task keys: lower case, 1-63 characters, no dots. */
+/** Capability names and task keys: lower case, 1-63 characters, no dots. */
 export const NAME_PATTERN = /^[a-z0-9][a-z0-9_-]{0,62}$/;
+/** Agent ids: like names, with slashes inside too, such as 'ops/release-manager'. */
+export const AGENT_PATTERN = /^[a-z0-9](?:[a-z0-9_-]{0,62}|[a-z0-9_/-]{0,61}[a-z0-9_-])$/;
 /** Run ids: like names, with upper case too, so that a UUID or ULID of another program can be one. */
 export const RUN_PATTERN = /^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/;
 /** A task id is `<run>.<key>`, or the run's id if the run has a single task. */
@@ -14,6 +16,9 @@ const grammar = "lower-case letters, digits, '-' and '_', starting with a letter
 export const name = z
   .string()
   .regex(NAME_PATTERN, { error: (issue) => `${show(issue.input)} is not a name: use ${grammar}` });
+export const agentName = z.string().regex(AGENT_PATTERN, {
+  error: (issue) => `${show(issue.input)} is not a name: use ${grammar}; '/' may separate the parts of an agent id`,
+});
 export const runId = z.string().regex(RUN_PATTERN, {
   error: (issue) => `${show(issue.input)} is not a run id: use letters, digits, '-' and '_', at most 64 characters`,
 });

@@ -2,7 +2,7 @@
 // DeadLetters writes the journal entries itself.
 import { z } from 'zod';
 import { json } from '../base/json/value.js';
-import { name } from '../base/names.js';
+import { agentName, name } from '../base/names.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import { letterEdit } from '../features/dead-letters/contract.js';
 import { applyPatch, plannedJson, type ReplayOptions } from '../features/dead-letters/dead-letters.js';
@@ -45,7 +45,7 @@ const replay = takes(
       .optional()
       .meta({ description: 'How long to wait for the canary tasks to finish. Default: 60.' }),
     to: z
-      .strictObject({ capability: name.optional(), agent: name.optional() })
+      .strictObject({ capability: name.optional(), agent: agentName.optional() })
       .optional()
       .meta({ description: 'Redirects the tasks to a different capability or agent.' }),
     force: forced,

@@ -1,7 +1,7 @@
 // Operations on handoffs: request, list, accept and decline.
 import { z } from 'zod';
 import { httpAgentsOf } from '../agent/http/agents.js';
-import { messageId, name, runId, taskId } from '../base/names.js';
+import { agentName, messageId, runId, taskId } from '../base/names.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import type { Client } from '../client/client.js';
 import { Handoffs, toHandoff } from '../features/handoffs/client.js';
@@ -10,7 +10,7 @@ import { token } from './http-agents.js';
 import { operation, storeQuery } from './operation.js';
 
 const params = z.strictObject({ id: handoffId });
-const by = name.optional().meta({ description: 'Your agent id. Default: the agent of the credentials.' });
+const by = agentName.optional().meta({ description: 'Your agent id. Default: the agent of the credentials.' });
 const handoffsOf = (client: Client, agent = client.identity): Handoffs => new Handoffs(client.instance, agent);
 const ERRORS = ['HANDOFF_NOT_FOUND', 'HANDOFF_OVER', 'NOT_ASKED'];
 
@@ -26,7 +26,7 @@ const requestHandoff = operation({
     handoffTerms.extend({
       task: taskId,
       token,
-      from: name.optional().meta({ description: 'Your agent id. Default: the agent of the credentials.' }),
+      from: agentName.optional().meta({ description: 'Your agent id. Default: the agent of the credentials.' }),
       expires_seconds: z
         .number()
         .positive()

@@ -6,7 +6,7 @@ import { MusterError } from '../base/errors/muster-error.js';
 import { adviceFields, reportedAdvice } from '../base/errors/reported-advice.js';
 import { innerErrors } from '../base/errors/schema.js';
 import { json } from '../base/json/value.js';
-import { name, taskId } from '../base/names.js';
+import { agentName, taskId } from '../base/names.js';
 import { isoTime } from '../base/time/clock.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import { amounts } from '../features/budgets/contract.js';
@@ -16,7 +16,7 @@ import { logLevel } from '../features/output/logs/contract.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import { type Operation, operation } from './operation.js';
 
-const params = z.strictObject({ agent_id: name, task_id: taskId });
+const params = z.strictObject({ agent_id: agentName, task_id: taskId });
 
 export const instance = z.string().max(128).optional().meta({
   description:

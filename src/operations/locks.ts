@@ -1,6 +1,6 @@
 // Operations that list, show and force-release locks. A forced release writes its own journal entry.
 import { z } from 'zod';
-import { name, taskId } from '../base/names.js';
+import { agentName, name, taskId } from '../base/names.js';
 import { fromCursor, pageQuery, toCursor } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import { lock, lockName } from '../features/locks/contract.js';
@@ -17,7 +17,7 @@ const reason = z
   .max(500)
   .meta({ description: 'The reason for the forced release. The holder sees it, and the journal records it.' });
 const freed = gives('FreedLocks', z.strictObject({ locks: z.array(z.string()) }));
-const agent = name.meta({ description: 'The agent, or the name of the client.' });
+const agent = agentName.meta({ description: 'The agent, or the name of the client.' });
 const task = taskId.meta({ description: 'The task whose handler requested the locks.' });
 
 export const listLocks = storeQuery({

@@ -93,7 +93,8 @@ export interface Caller {
 }
 
 /** Whether the caller is an agent. The journal records only changes made by people. */
-export const isAgent = ({ client, actor }: Caller): boolean => client.identity !== actor;
+export const isAgent = ({ client, actor, origin }: Caller): boolean =>
+  origin?.isAgent !== false && client.identity !== actor;
 
 type Definition<P, I, Out, Source> = Omit<OperationInfo<Given<P, I>>, 'params' | 'input'> & {
   readonly params?: P;

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { httpAgentsOf } from '../agent/http/agents.js';
 import { InvalidInput } from '../base/errors/errors.js';
-import { name, taskId } from '../base/names.js';
+import { agentName, name, taskId } from '../base/names.js';
 import { flag, fromCursor, many, pageByKey, pageQuery, toCursor } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Change } from '../features/journaled.js';
@@ -40,7 +40,7 @@ const match = gives('AgentMatch', agentMatch);
 const beat = gives(
   'Heartbeat',
   z.strictObject({
-    agent_id: name,
+    agent_id: agentName,
     next_within_ms: z.int().meta({
       description: 'Send the next heartbeat within this time. After three times as long, the agent counts as offline.',
     }),
@@ -67,7 +67,7 @@ const heartbeat = takes(
 const health = gives(
   'AgentHealth',
   z.strictObject({
-    agent_id: name,
+    agent_id: agentName,
     status: agentStatus,
     health_status: healthStatus,
     draining: z.boolean(),
@@ -76,7 +76,7 @@ const health = gives(
     last_heartbeat: z.string(),
   }),
 );
-const params = z.strictObject({ agent_id: name });
+const params = z.strictObject({ agent_id: agentName });
 const tag = z.string().min(1).max(64);
 
 const changed = (action: string, id: string): Change => ({

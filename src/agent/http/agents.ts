@@ -7,7 +7,7 @@ import { inBackground } from '../../base/async/service.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { RetryAdvice } from '../../base/errors/retry-advice.js';
 import { agentOf, OVER_HTTP } from '../../base/instances.js';
-import { name as nameSchema } from '../../base/names.js';
+import { agentName } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Artifact, ArtifactOptions } from '../../features/artifacts/contract.js';
 import { writeArtifact } from '../../features/artifacts/write.js';
@@ -308,7 +308,7 @@ export class HttpAgents {
    */
   async #renewLease(id: string, own?: string): Promise<AgentRecord> {
     const { agents } = this.#instance.ports;
-    const record = await agents.find(validate(nameSchema, id, 'The agent id'));
+    const record = await agents.find(validate(agentName, id, 'The agent id'));
     // An SDK agent renews its own lease. Renewing it here could make a dead agent appear alive.
     if (record === undefined || record.kind === 'full') throw AgentNotFound(id);
     if (own !== undefined && own !== record.instance) throw AgentReplaced(id);

@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { httpAgentsOf } from '../../agent/http/agents.js';
-import { name, taskId } from '../../base/names.js';
+import { agentName, taskId } from '../../base/names.js';
 import { artifact, artifactName, mediaType } from '../../features/artifacts/contract.js';
 import { ArtifactTooLarge } from '../../features/artifacts/errors.js';
 import { blobRef } from '../../features/blobs/contract.js';
@@ -59,7 +59,7 @@ export const uploadArtifact = route({
   summary: 'Store an artifact for a claimed task',
   description: 'It replaces an artifact of the same name. Repeating the request returns the same reference.',
   role: 'agent',
-  params: z.strictObject({ agent_id: name, task_id: taskId, name: artifactName }),
+  params: z.strictObject({ agent_id: agentName, task_id: taskId, name: artifactName }),
   query: z.strictObject({
     token: z.coerce.number().int().min(0).meta({ description: 'The token from the claim.' }),
     instance,

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { httpAgentsOf } from '../../agent/http/agents.js';
 import { json } from '../../base/json/value.js';
-import { name, runId, taskId } from '../../base/names.js';
+import { agentName, name, runId, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
 import { allowedCapabilities } from '../../features/access/rules.js';
 import { task } from '../../features/tasks/contract.js';
@@ -71,7 +71,7 @@ export const claimTasks = route({
   description:
     'Returns the most urgent tasks first, or an empty list if the wait times out. An open claim request also counts as a heartbeat.',
   role: 'agent',
-  params: z.strictObject({ agent_id: name }),
+  params: z.strictObject({ agent_id: agentName }),
   body: claimRequest,
   ofAgent: ({ params }) => params.agent_id,
   responses: { 200: { description: 'The claimed tasks.', schema: claimed } },

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { json } from '../../base/json/value.js';
-import { name } from '../../base/names.js';
+import { agentName, name } from '../../base/names.js';
 import { priorityInput } from '../../base/priority.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
 import { responseEvent } from '../../features/requests/contract.js';
@@ -15,7 +15,7 @@ import { type Call, ok, type Route, route } from '../route.js';
 const agentRequest = takes(
   'AgentRequest',
   z.strictObject({
-    target: name.meta({
+    target: agentName.meta({
       description:
         "An agent id, a capability, or 'any' for any agent that offers the action. `strategy` chooses among several agents.",
     }),

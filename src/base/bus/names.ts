@@ -1,6 +1,5 @@
 // Exchange names, queue names and routing keys. No other file builds them.
 
-import { BUS_ONLY } from '../instances.js';
 import { PRIORITIES, type PriorityClass } from '../priority.js';
 import { LADDER_LEVELS, ladderPath } from './delay-ladder.js';
 
@@ -72,9 +71,12 @@ export const broadcastAddress = (prefix: string) => ({
 });
 /** The routing key that programs without the SDK use for requests (docs/integrations/protocol.md). */
 export const requestKey = (instance: string): string => `request.${instance}`;
-/** The keys to try for an instance, in this order: processes of earlier versions do not bind the first. */
+/**
+ * The keys to try for an instance, in this order: processes of earlier versions do not bind the first. A bare key must
+ * be a plain name, since the broker's permissions allow no other.
+ */
 export const requestKeys = (instance: string): readonly string[] =>
-  instance.startsWith(BUS_ONLY) ? [requestKey(instance)] : [instanceKey(instance), requestKey(instance)];
+  /[:/]/.test(instance) ? [requestKey(instance)] : [instanceKey(instance), requestKey(instance)];
 export const eventKey = (event: string): string => `event.${event}`;
 /** The key on the dead-letter exchange for a message that cannot be read. `where`: the kind of queue it came from. */
 export const malformedKey = (where: string): string => `malformed.${where}`;

@@ -1,7 +1,7 @@
 // The roles and identity of HTTP callers. Used by authentication, by routes to declare the role they need, and by the
 // journal.
 import { z } from 'zod';
-import { name } from '../../base/names.js';
+import { agentName, name } from '../../base/names.js';
 import { MAX_CAPABILITIES } from '../registry/contract.js';
 
 /**
@@ -66,7 +66,7 @@ export const caller = z.strictObject({
     description: 'key: with an API key. token: with a token. local: without credentials, from the same machine.',
   }),
   role,
-  agent: name.optional().meta({ description: 'The one agent that the caller may act for.' }),
+  agent: agentName.optional().meta({ description: 'The one agent that the caller may act for.' }),
   capabilities: z.array(name).readonly().optional().meta({
     description: 'The capabilities that this agent may offer. Absent if it may offer any.',
   }),

@@ -1,7 +1,7 @@
 // API keys in Redis: a hash with one record per key. A record is replaced as a whole, by compare-and-set.
 import type { Redis } from 'ioredis';
 import { z } from 'zod';
-import { name } from '../../base/names.js';
+import { agentName } from '../../base/names.js';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
@@ -16,7 +16,7 @@ const keyRecord = z.strictObject({
   label: z.string(),
   role,
   /** The one agent that its holder may act for. */
-  agent: name.optional(),
+  agent: agentName.optional(),
   /** The capabilities that this agent may offer. */
   capabilities: bound.optional(),
   digest: z.string(),

@@ -1,7 +1,7 @@
 // Verifies the signature, issuer, audience and validity period of OpenID Connect tokens (JWT), and extracts the
 // principal.
 import type { TokenError } from 'fast-jwt';
-import { NAME_PATTERN } from '../../base/names.js';
+import { AGENT_PATTERN } from '../../base/names.js';
 import { loadError } from '../../base/process/packages.js';
 import { ANY, type Principal, ROLES, type Role } from './contract.js';
 import { Unauthenticated } from './errors.js';
@@ -126,7 +126,7 @@ export class Tokens {
     if (typeof sub !== 'string' || sub === '' || sub.length > MAX_SUBJECT)
       throw Unauthenticated(`the token's subject is not a string of 1 to ${MAX_SUBJECT} characters`);
     const agent = at(claims, this.#rules.agentClaim);
-    const isAgent = typeof agent === 'string' && NAME_PATTERN.test(agent);
+    const isAgent = typeof agent === 'string' && AGENT_PATTERN.test(agent);
     return {
       id: sub,
       kind: 'token',

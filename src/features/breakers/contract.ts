@@ -1,6 +1,6 @@
 // The options of a circuit breaker. Omitted options default to the configured settings.
 import { z } from 'zod';
-import { LIMIT_PATTERN, show } from '../../base/names.js';
+import { AGENT_PATTERN, LIMIT_PATTERN, show } from '../../base/names.js';
 
 export const breakerLimits = z.strictObject({
   windowMs: z.int().min(100).max(3_600_000).optional(),
@@ -35,8 +35,9 @@ export type BreakerRecord = Readonly<z.infer<typeof breakerRecord>>;
  * 'tenant:deploy:acme' (for one tenant).
  */
 const part = '[a-z0-9][a-z0-9_-]{0,62}';
+const ofAgent = `${part}@${AGENT_PATTERN.source.slice(1, -1)}`;
 const ofTenant = `tenant:${part}(\\.${part})?:${LIMIT_PATTERN.source.slice(1, -1)}`;
-export const breakerName = z.string().regex(new RegExp(`^(${part}|capability:${part}|${part}@${part}|${ofTenant})$`), {
+export const breakerName = z.string().regex(new RegExp(`^(${part}|capability:${part}|${ofAgent}|${ofTenant})$`), {
   error: ({ input }) =>
     `${show(input)} is not a breaker's name: use '<name>', 'capability:<name>', '<capability>@<agent>' or 'tenant:<capability>:<tenant>'`,
 });

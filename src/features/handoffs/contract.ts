@@ -1,7 +1,7 @@
 // Schemas of handoffs, in which an agent transfers a running task to another capability or agent.
 import { z } from 'zod';
 import { json } from '../../base/json/value.js';
-import { identity, name, show, TASK_ID_PATTERN, taskId } from '../../base/names.js';
+import { agentName, identity, name, show, TASK_ID_PATTERN, taskId } from '../../base/names.js';
 
 export const MAX_REASON = 2000;
 const HANDOFF_ID = /^(.+):(\d{1,9})$/;
@@ -21,7 +21,9 @@ export const handoffId = z.string().refine((id) => readHandoffId(id) !== undefin
 const reason = z.string().trim().min(1).max(MAX_REASON);
 const terms = {
   capability: name.meta({ description: 'The capability that takes over the task.' }),
-  agent: name.optional().meta({ description: 'The receiving agent. Default: any agent that offers the capability.' }),
+  agent: agentName
+    .optional()
+    .meta({ description: 'The receiving agent. Default: any agent that offers the capability.' }),
   reason: reason.meta({ description: 'The reason for the handoff, shown to the receiver.' }),
   context: json.optional().meta({ description: 'JSON context for the receiving agent.' }),
 };

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { retryPolicy } from '../../base/async/retry.js';
 import { json } from '../../base/json/value.js';
-import { name } from '../../base/names.js';
+import { agentName, name } from '../../base/names.js';
 import { breakerRecord } from '../breakers/contract.js';
 
 export const capabilityRecord = z.looseObject({
@@ -38,7 +38,7 @@ export const MAX_CAPABILITIES = 256;
 
 /** An agent's description of itself when it joins; the registry adds further fields. */
 export const agentCard = z.looseObject({
-  agent_id: name,
+  agent_id: agentName,
   agent_name: z.string().min(1).max(200),
   version: z.string().min(1).max(64).optional().meta({
     description: 'The version of the agent program. Versions are compared when a capability starts to fail.',

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { retryPolicy } from '../../base/async/retry.js';
 import { json } from '../../base/json/value.js';
-import { limitKey, limitKeyWithWeight, name } from '../../base/names.js';
+import { agentName, limitKey, limitKeyWithWeight, name } from '../../base/names.js';
 import { priorityInput } from '../../base/priority.js';
 import { constraints, limitKeys, lockNames, orderKey, rootFields } from '../tasks/contract.js';
 
@@ -30,7 +30,7 @@ export const scheduledTask = z.strictObject({
   parameters: json.optional().meta({ description: "The handler's input." }),
   priority: priorityInput.optional(),
   constraints: constraints.optional(),
-  assigned_to: name.optional().meta({ description: 'The only agent that may run the task.' }),
+  assigned_to: agentName.optional().meta({ description: 'The only agent that may run the task.' }),
   route: z.enum(['queue', 'least-connections']).optional(),
   limits: limitKeys.optional(),
   locks: lockNames.optional(),

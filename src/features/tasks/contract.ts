@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { retryPolicy } from '../../base/async/retry.js';
 import { errorRecord } from '../../base/errors/schema.js';
 import { json } from '../../base/json/value.js';
-import { limitKey, limitKeyWithWeight, name, runId, taskId } from '../../base/names.js';
+import { agentName, limitKey, limitKeyWithWeight, name, runId, taskId } from '../../base/names.js';
 import { priorityInput } from '../../base/priority.js';
 import { timestamp } from '../../base/time/timestamp.js';
 import { budgetFields } from '../budgets/contract.js';
@@ -164,7 +164,7 @@ const taskFields = {
     .optional()
     .meta({ description: 'The input of the handler. It must match the schema of the capability.' }),
   constraints: constraints.optional(),
-  assigned_to: name.optional().meta({ description: 'The only agent that may run the task.' }),
+  assigned_to: agentName.optional().meta({ description: 'The only agent that may run the task.' }),
   route: z.enum(['queue', 'least-connections']).optional().meta({
     description:
       'queue (default): any free agent takes the task; least-connections: the task is sent to the least loaded free agent.',

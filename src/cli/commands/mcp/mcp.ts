@@ -2,7 +2,7 @@
 // stdout is reserved for the protocol.
 
 import { InvalidConfig, InvalidInput } from '../../../base/errors/errors.js';
-import { name } from '../../../base/names.js';
+import { agentName } from '../../../base/names.js';
 import { loadConfig } from '../../../base/process/config.js';
 import { systemNames } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -21,7 +21,7 @@ export async function mcp(output: Output, _words: readonly (string | undefined)[
   const { AGENT_ID, SWARM_BACKEND: backend = 'redis', MUSTER_MCP_NAMES, MUSTER_MCP_OPERATIONS } = loadConfig();
   if (backend !== 'redis' && backend !== 'memory')
     throw InvalidConfig(`SWARM_BACKEND: ${quote(backend)} is neither redis nor memory`);
-  const agentId = AGENT_ID === undefined ? `mcp-${systemNames.name(6)}` : validate(name, AGENT_ID, 'AGENT_ID');
+  const agentId = AGENT_ID === undefined ? `mcp-${systemNames.name(6)}` : validate(agentName, AGENT_ID, 'AGENT_ID');
   const port = portOf(options);
   const spelling = text(options, 'names') ?? MUSTER_MCP_NAMES;
   const names = SPELLINGS.find((one) => one === spelling);

@@ -3,13 +3,13 @@ import { z } from 'zod';
 import { adviceFields } from '../../../base/errors/reported-advice.js';
 import { errorRecord } from '../../../base/errors/schema.js';
 import { json } from '../../../base/json/value.js';
-import { name, runId, taskId } from '../../../base/names.js';
+import { agentName, runId, taskId } from '../../../base/names.js';
 import { agentCard } from '../../registry/contract.js';
 import { taskMessage } from '../contract.js';
 
 const ofTask = {
   task_id: taskId,
-  agent_id: name,
+  agent_id: agentName,
   attempt: z.int().min(1).optional().meta({
     description:
       'The x-muster-attempt header of the task message, or 1 if absent. Lets the manager ignore a late report from an earlier attempt.',
@@ -21,13 +21,13 @@ export const report = z.discriminatedUnion('type', [
   z.looseObject({ type: z.literal('agent.register'), agent: agentCard }),
   z.looseObject({
     type: z.literal('agent.heartbeat'),
-    agent_id: name,
+    agent_id: agentName,
     in_flight: z.int().min(0).optional(),
     holding: z.array(taskId).max(10_000).optional().meta({
       description: 'The tasks that the agent is running. With reply_to, the response lists those it has lost.',
     }),
   }),
-  z.looseObject({ type: z.literal('agent.leave'), agent_id: name }),
+  z.looseObject({ type: z.literal('agent.leave'), agent_id: agentName }),
   z.looseObject({
     type: z.literal('task.started'),
     ...ofTask,
