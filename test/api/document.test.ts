@@ -270,6 +270,8 @@ describe('every operation', () => {
     await call('runResult', { path: { run_id: labelled.id }, query: { wait: 20 } });
     const listed = await call('listRuns', { query: { status: 'completed', label: 'team=core' } });
     expect(listed.body.items).toMatchObject([{ id: labelled.id, total: 1, done: 1, labels: { team: 'core' } }]);
+    const searched = await call('listExecutions', { query: { state: 'completed', label: 'team=core', since: '1h' } });
+    expect(searched.body.items).toMatchObject([{ id: labelled.id, name: 'mill', run: { total: 1, done: 1 } }]);
     const { body: newest } = await call('listRuns', { query: { alone: 'false', limit: 1 } });
     expect(newest.items).toMatchObject([{ id: labelled.id, duration_ms: expect.any(Number) }]);
     const { body: before } = await call('listRuns', { query: { alone: 'false', limit: 1, cursor: newest.next } });
@@ -650,6 +652,7 @@ describe('every operation', () => {
     const { body: rest } = await call('listMessages', { path, query: { limit: 1, cursor: page.next } });
     expect(rest).toMatchObject({ items: [{ ...answer, read_by: [{ by: me }] }] });
     expect((await call('closeThread', { path })).body).toMatchObject({ status: 'closed', sent: 2 });
+    expect((await call('showThread', { path })).body).toMatchObject({ id: thread.id, status: 'closed' });
     const { body: found } = await call('listThreads', { query: { agent: 'ann', task: 'r.a', status: 'closed' } });
     expect(found.items).toMatchObject([{ id: thread.id }]);
   });
@@ -1106,7 +1109,7 @@ describe('every error', () => {
     await fleet.client.instance.ports.votes.cast(late.vote_id, 'ann', { choice: 'no' });
     await meets(url, 'castBallot', 'VOTE_OVER', { path: late, body: yes });
 
-    for (const id of ['closeThread', 'listMessages']) await meets(url, id, 'THREAD_NOT_FOUND', never);
+    for (const id of ['showThread', 'closeThread', 'listMessages']) await meets(url, id, 'THREAD_NOT_FOUND', never);
     const { body: thread } = await call('openThread', { body: { subject: 'The mill', with: ['ann'] } });
     const message = { thread: thread.id, text: 'Is it on?' };
     const { body: sent } = await call('sendMessage', { body: message });

@@ -1,0 +1,71 @@
+// One page of a filtered list, with the links to other pages. It reports "no match" only after a complete search.
+import type { ComponentChildren } from 'preact';
+import { get } from '../api.js';
+import { WithData } from '../components.js';
+import { useLoad } from '../load.js';
+import { address } from '../router.js';
+import type { Page } from '../types.js';
+import { type Filter, withTimes } from './filters.js';
+
+const PAGE_SIZE = 50;
+/** The API searches a limited range per request. After this many, the user is asked to continue. */
+const MAX_REQUESTS = 10;
+
+async function readPage<T>(url: string): Promise<Page<T>> {
+  const [path = '', search] = url.split('?');
+  const query = withTimes(new URLSearchParams(search), Date.now());
+  const items: T[] = [];
+  for (let requests = 1; ; requests++) {
+    query.set('limit', String(PAGE_SIZE - items.length));
+    const { items: more, next } = await get<Page<T>>(`${path}?${query}`);
+    items.push(...more);
+    if (next === undefined || items.length >= PAGE_SIZE || requests === MAX_REQUESTS) return { items, next };
+    query.set('cursor', next);
+  }
+}
+
+interface ResultsProps<T> {
+  /** The API path, without a query. */
+  readonly path: string;
+  readonly filters: readonly Filter[];
+  readonly urlOf: (cursor?: string) => string;
+  /** Shown if nothing matches. */
+  readonly none: ComponentChildren;
+  readonly children: (items: readonly T[]) => ComponentChildren;
+}
+
+export function Results<T>({ path, filters, urlOf, none, children }: ResultsProps<T>) {
+  const cursor = address.value.query.get('cursor');
+  const query = new URLSearchParams([...filters, ...(cursor === null ? [] : [['cursor', cursor]])] as string[][]);
+  const page = useLoad<Page<T>>(`${path}?${query}`, readPage);
+  if (page.data === undefined && page.problem === undefined) return <p class="empty soft">Searching…</p>;
+  return (
+    <WithData of={page}>
+      {({ items, next }) => (
+        <>
+          {items.length > 0 && children(items)}
+          {items.length === 0 && next === undefined && (
+            <div class="empty">{cursor === null ? none : <p>Nothing older matches.</p>}</div>
+          )}
+          {items.length < PAGE_SIZE && next !== undefined && (
+            <p class={items.length === 0 ? 'empty' : 'soft'}>
+              {items.length === 0 && 'No match so far. '}Older items have not been searched yet.
+            </p>
+          )}
+          <p class="actions left">
+            {cursor !== null && (
+              <a class="button" href={urlOf()}>
+                Newest
+              </a>
+            )}
+            {next !== undefined && (
+              <a class="button" href={urlOf(next)} onClick={() => scrollTo(0, 0)}>
+                Older
+              </a>
+            )}
+          </p>
+        </>
+      )}
+    </WithData>
+  );
+}
