@@ -3,8 +3,8 @@ import { z } from 'zod';
 import { taskId } from '../base/names.js';
 import { flag } from '../base/paging.js';
 import { gives } from '../base/validation/named-schemas.js';
-import { type LogLine, logLevel, logLine } from '../features/output/logs/contract.js';
-import { readLogs } from '../features/output/logs/read.js';
+import { logLevel, logLine } from '../features/output/logs/contract.js';
+import { readLogPage } from '../features/output/pages.js';
 import { operation } from './operation.js';
 
 export const logQuery = {
@@ -35,15 +35,7 @@ const listLogs = operation({
   ),
   answer: 'The lines.',
   errors: ['TASK_NOT_FOUND'],
-  async run({ client, signal }, { task_id: id, after, tree, level, limit, tail }) {
-    const items: LogLine[] = [];
-    const page = (more: boolean) => ({ items, next: items.at(-1)?.cursor ?? after, more });
-    for await (const line of readLogs(client.instance, id, { after, tree, level, signal })) {
-      if (items.length === limit && tail !== true) return page(true);
-      if (items.push(line) > limit) items.shift();
-    }
-    return page(false);
-  },
+  run: ({ client, signal }, { task_id: id, ...query }) => readLogPage(client.instance, id, { ...query, signal }),
 });
 
 export const operations = [listLogs];

@@ -3,14 +3,11 @@ import { z } from 'zod';
 import { taskId } from '../base/names.js';
 import { flag } from '../base/paging.js';
 import { gives } from '../base/validation/named-schemas.js';
-import { type StreamEntry, streamEntry } from '../features/output/contract.js';
-import { readStream } from '../features/output/stream.js';
+import { streamEntry } from '../features/output/contract.js';
+import { readChunkPage } from '../features/output/pages.js';
 import { TOKEN_MS, tokenMs } from '../features/output/web/contract.js';
 import { streamToken } from '../features/output/web/serve.js';
 import { operation } from './operation.js';
-
-/** A page ends after the entry that takes it past this many characters. */
-const PAGE_SIZE = 1_048_576;
 
 export const streamQuery = {
   after: z
@@ -50,17 +47,7 @@ const listChunks = operation({
   ),
   answer: 'The chunks and resets after the cursor, and the end if the task has ended.',
   errors: ['TASK_NOT_FOUND', 'OUTPUT_GONE'],
-  async run({ client }, { task_id: id, after, tree, limit }) {
-    const items: StreamEntry[] = [];
-    const page = (more: boolean) => ({ items, next: items.at(-1)?.cursor ?? after, more });
-    let size = 0;
-    for await (const entry of readStream(client.instance, id, { after, tree, follow: false })) {
-      if (items.length === limit || size > PAGE_SIZE) return page(true);
-      items.push(entry);
-      size += JSON.stringify(entry).length;
-    }
-    return page(false);
-  },
+  run: ({ client }, { task_id: id, ...query }) => readChunkPage(client.instance, id, query),
 });
 
 const createStreamToken = operation({

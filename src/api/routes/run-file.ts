@@ -13,7 +13,7 @@ export const exportRun: Route = route({
   tag: 'runs',
   summary: 'Export a run as a self-contained HTML file',
   description:
-    'The file shows when each task waited and ran, with inputs, results and errors. It includes details for up to 1,000 tasks, failed tasks first.',
+    'The file shows the timeline and graph of the whole tree. It has the inputs, results, errors, logs and output of up to 2,000 tasks and steps, or 50 MB, failures first.',
   role: 'viewer',
   params: z.strictObject({ run_id: runId }),
   responses: { 200: { description: 'The file.', content: 'text/html; charset=utf-8' } },

@@ -1,11 +1,10 @@
 // The stream of a task or tree: its chunks, resets and end.
-import type { Instance } from '../instance.js';
 import type { ChunkEntry, StreamEntry } from './contract.js';
-import { type OutputItem, type ReadOptions, readOutput } from './reader.js';
+import { type OutputItem, type OutputSource, type ReadOptions, readOutput } from './reader.js';
 
 /** Yields pages of entries, none of them empty. Rejects like readOutput(). */
 export async function* readStreamPages(
-  instance: Instance,
+  instance: OutputSource,
   id: string,
   options: ReadOptions = {},
 ): AsyncGenerator<readonly StreamEntry[], void> {
@@ -40,7 +39,7 @@ export async function* readStreamPages(
 }
 
 export async function* readStream(
-  instance: Instance,
+  instance: OutputSource,
   id: string,
   options: ReadOptions = {},
 ): AsyncGenerator<StreamEntry, void> {

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import type { Amounts } from '../../../src/features/budgets/contract.js';
 import type { BudgetStore } from '../../../src/features/budgets/store.js';
 import { CostSums, type LabelFilter } from '../../../src/features/costs/report.js';
-import { type Charge, type CostRow, DAY_MS, dayOf, ROWS_PER_STAGE, STAGES } from '../../../src/features/costs/rules.js';
+import { type Charge, type CostRow, DAY_MS, dayOf, isInSteps, ROWS_PER_STAGE, STAGES } from '../../../src/features/costs/rules.js';
 import type { CostStore } from '../../../src/features/costs/store.js';
 
 export interface CostWorld {
@@ -46,7 +46,10 @@ const KEYS: Readonly<Record<string, (charge: Charge) => string | null>> = {
   task: ({ task }) => task,
   capability: ({ capability }) => capability,
   day: ({ at }) => new Date(at).toISOString().slice(0, 10),
-  step: ({ step }) => (step?.startsWith('sum ') ? 'sum' : (step ?? null)),
+  step({ step, innerStep }) {
+    const names = [step?.startsWith('sum ') ? 'sum' : step, innerStep?.startsWith('model ') ? 'model' : innerStep];
+    return names.filter((name) => name !== undefined).join(' / ') || null;
+  },
   model: ({ model }) => model ?? null,
   'label:customer': ({ labels }) => labels?.customer ?? null,
 };
@@ -57,6 +60,7 @@ const anyCharge = fc.record({
   key: fc.constantFrom('x', 'y', 'z'),
   capability: fc.constantFrom('ask', 'plan'),
   step: optional('sum 1', 'sum 22', 'plan/"ü"\n', '*'),
+  innerStep: optional('model 1', 'model 1.2', 'load "ü"'),
   labels: optional<Record<string, string>>({ customer: 'Acme' }, { plan: 'a=b', customer: '' }, { step: 'x' }, {}),
   model: optional('gpt-5', 'a/b:c'),
   saved: optional<Amounts>({ usd: 0.25 }, { constructor: 2, tokens: 7 }),
@@ -114,8 +118,10 @@ export function testCostStore(make: () => Promise<CostWorld>): void {
         [task, sumOf(ofRoot.filter((charge) => charge.task === task))],
       ]);
       const days = (await Promise.all([start, start + DAY_MS].map((at) => world.costs.ofDay(dayOf(at))))).flat();
-      const tree = await world.costs.ofRoot(root);
+      const ofTasks = await world.costs.ofRoot(root);
+      const ofSteps = [...ofTasks.filter((row) => !isInSteps(row)), ...(await world.costs.ofSteps(root))];
       for (const [by, keyOf] of Object.entries(KEYS)) {
+        const tree = by === 'step' ? ofSteps : ofTasks;
         for (const [rows, all] of by === 'task'
           ? [[tree, ofRoot] as const]
           : [[tree, ofRoot] as const, [days, charges] as const]) {

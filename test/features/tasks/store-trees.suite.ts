@@ -4,7 +4,7 @@ import type { TaskStore } from '../../../src/features/tasks/store.js';
 import type { PageFilter, TreeCursor, TreeTask } from '../../../src/features/tasks/store-types.js';
 import { eachTask } from '../../../src/features/tasks/views/list.js';
 import { Chance } from '../../support/task-commands.js';
-import { aContext, aTask, CANCEL, RETENTION, type Stage } from '../../support/task-stage.js';
+import { aContext, aRunOf, aTask, CANCEL, DIE, ERROR, RETENTION, retry, type Stage } from '../../support/task-stage.js';
 
 export async function wholeTree(store: TaskStore, root: string, limit = 1000): Promise<TreeTask[]> {
   const found: TreeTask[] = [];
@@ -129,6 +129,23 @@ export function testTrees(stage: () => Stage): void {
       expect(await store.find('c')).toMatchObject({ ...shown, root: 'm' });
       expect(await wholeTree(store, 'm')).toMatchObject([
         { id: 'c', status: 'ready', path: ['m', 'a', 'b'], step: 'summarize 3', detached: true, detachedAncestor: 'a' },
+      ]);
+    });
+
+    it('gives the times of attempts, the dependencies and the errors of the tasks of a tree', async () => {
+      const { store, world } = stage();
+      const start = world.now();
+      await stage().submitTasks('r', [...aRunOf('r', ['a', 'b', 'c after a b']), aTask('r.d', { notBefore: start + 500 })]);
+      world.pass(5);
+      await stage().run('r.a', DIE);
+      await stage().run('r.b', retry(60_000));
+      const { tasks } = await store.treeTasks('r', { limit: 10, withDetails: true });
+      const failed = { readyAt: start, failures: 1, past: [{ attempt: 1, began: start + 5, at: start + 5 }], error: ERROR };
+      expect(tasks.map(({ details }) => details)).toMatchObject([
+        failed,
+        failed,
+        { after: ['a', 'b'], failures: 0, past: [], error: { code: 'DEPENDENCY_FAILED' } },
+        { after: [], gate: 'schedule', error: undefined },
       ]);
     });
 

@@ -60,6 +60,16 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
     expect(await store.write('w', { creates: { ...creates, ifExists: 'refuse' } })).toEqual({ outcome: 'exists' });
   });
 
+  it('finds those of many ids that exist', async () => {
+    const ids = Array.from({ length: 350 }, (_, i) => `many-${i}`);
+    const stored = [ids[0]!, ids[349]!];
+    for (const id of stored) await store.write(id, writing({}));
+    const found = (await store.findMany(ids)).toSorted((a, b) => (a.id < b.id ? -1 : 1));
+    expect(found).toEqual(await Promise.all(stored.map((id) => store.find(id))));
+    expect(await store.findMany([])).toEqual([]);
+    for (const id of stored) await store.delete(id);
+  });
+
   it('rejects an older attempt, and writes each batch of an attempt once', async () => {
     await store.write('fenced', writing({ token: 5 }));
     await store.write('fenced', { token: 5, batch: 1, entries: ['1'] });
