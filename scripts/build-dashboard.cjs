@@ -40,7 +40,7 @@ function buildDashboard(folder) {
     .map(({ path }) => `<link rel="modulepreload" href="${url(path)}">\n`);
   buildSync({
     ...OPTIONS,
-    entryPoints: { page: join(src, 'main.tsx') },
+    entryPoints: { page: join(src, 'exported.tsx') },
     outdir: join(folder, 'export'),
     loader: { '.woff2': 'empty' },
   });

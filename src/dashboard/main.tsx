@@ -23,7 +23,6 @@ import { Now } from './now.js';
 import './base.css';
 import { formatTime, Question } from './components.js';
 import { address, at, followLinks, go } from './router.js';
-import { saved } from './saved.js';
 import { Sessions, VoteScreen } from './sessions.js';
 import { Submit } from './submit.js';
 import { Thread } from './threads/thread.js';
@@ -121,12 +120,6 @@ const CONNECTION_LABELS: Readonly<Record<Connection, string>> = {
 };
 
 function Bar({ place }: { readonly place: string }) {
-  if (saved !== undefined)
-    return (
-      <header>
-        <span class="brand">Muster</span> Saved on {formatTime(saved.savedAt)}
-      </header>
-    );
   return (
     <header>
       <a class="brand" href={at([])}>
@@ -247,5 +240,5 @@ function ShortcutsDialog() {
 }
 
 followLinks();
-if (saved === undefined) connect();
+connect();
 render(<Dashboard />, document.body);

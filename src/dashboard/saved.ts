@@ -1,4 +1,4 @@
-// A run can be exported as one HTML file: the dashboard with embedded API responses. See src/api/run-file.ts.
+// An execution can be exported as one HTML file: its screen with embedded API responses. See src/api/run-file.ts.
 
 interface Saved {
   readonly run: string;

@@ -19,6 +19,13 @@ const MIN_MEMBERS = 10;
 /** 'resize 12' -> 'resize' */
 const stemOf = ({ node }: Item): string => node.name.replace(/[\s#:._/[(-]*\d+[\])]?$/, '');
 
+export function nameOfFold(members: readonly Item[]): string {
+  const first = members[0]!;
+  const stem = stemOf(first);
+  const isShared = stem.length > 2 && members.every((each) => stemOf(each) === stem);
+  return isShared ? stem : (first.node.capability ?? (stem || first.node.kind));
+}
+
 /**
  * Similar siblings are folded if they are adjacent or overlap in time. Alternating steps, such as those of an agent's
  * loop, keep their order. A fold takes the place of its first member.
@@ -43,9 +50,7 @@ export function folded(siblings: readonly Item[]): readonly (Item | Fold)[] {
     const { members, to } = groups[i]!;
     if (members.length < MIN_MEMBERS) return [item];
     if (members[0] !== item) return [];
-    const stem = stemOf(item);
-    const isShared = stem.length > 2 && members.every((each) => stemOf(each) === stem);
-    const name = isShared ? stem : (item.node.capability ?? (stem || item.node.kind));
+    const name = nameOfFold(members);
     const from = members.reduce((min, each) => Math.min(min, each.from), to);
     return [{ id: `*${item.node.id}`, name, members, from, to, cost: sum(members.map(({ cost }) => cost)) }];
   });

@@ -66,7 +66,9 @@ function curveThrough(points: readonly Point[], isAcross: boolean): string {
     const last = points[i - 1];
     if (last === undefined) return `M${x} ${y}`;
     const [middleX, middleY] = [(last.x + x) / 2, (last.y + y) / 2];
-    return isAcross ? `C${middleX} ${last.y} ${middleX} ${y} ${x} ${y}` : `C${last.x} ${middleY} ${x} ${middleY} ${x} ${y}`;
+    return isAcross
+      ? `C${middleX} ${last.y} ${middleX} ${y} ${x} ${y}`
+      : `C${last.x} ${middleY} ${x} ${middleY} ${x} ${y}`;
   });
   return parts.join('');
 }

@@ -71,7 +71,9 @@ function levelsOf(siblings: readonly Item[]): ReadonlyMap<string, number> {
     for (const id of after) dependents.get(id)!.push(node.id);
     open.set(node.id, after.length);
   }
-  const levels = new Map([...open].flatMap(([id, count]) => (count === 0 ? [[id, 0] as const] : [])) as [string, number][]);
+  const levels = new Map(
+    [...open].flatMap(([id, count]) => (count === 0 ? [[id, 0] as const] : [])) as [string, number][],
+  );
   // Breadth first, so the last dependency of a task to be visited has the highest level.
   for (const [id, level] of levels)
     for (const dependent of dependents.get(id)!)

@@ -28,7 +28,10 @@ const DIRECTIONS: Readonly<Record<string, Point>> = {
 export function DependencyGraph({ execution, tree, selected }: GraphProps) {
   const scope = scopeOf(tree, selected);
   const [unfolded, setUnfolded] = useState<GraphOptions['unfolded']>(new Map());
-  const graph = useMemo(() => graphOf(scope?.children ?? tree.roots, { selected, unfolded }), [tree, selected, unfolded]);
+  const graph = useMemo(
+    () => graphOf(scope?.children ?? tree.roots, { selected, unfolded }),
+    [tree, selected, unfolded],
+  );
   const { boxes, edges, isInferred, hidden } = graph;
   const canvas = useRef<HTMLDivElement>(null);
   const { width, height } = useSize(canvas);
@@ -85,8 +88,21 @@ export function DependencyGraph({ execution, tree, selected }: GraphProps) {
         <div class="graph-room" style={{ minWidth: layout.width * scale, minHeight: layout.height * scale }}>
           <div style={{ width: layout.width * scale, height: layout.height * scale }}>
             <div class="graph-sheet" style={{ width: layout.width, height: layout.height, scale: `${scale}` }}>
-              <svg class={isInferred ? 'inferred' : undefined} width={layout.width} height={layout.height} aria-hidden="true">
-                <marker id="graph-arrow" viewBox="0 0 6 6" refY="3" markerWidth="6" markerHeight="6" markerUnits="userSpaceOnUse" orient="auto">
+              <svg
+                class={isInferred ? 'inferred' : undefined}
+                width={layout.width}
+                height={layout.height}
+                aria-hidden="true"
+              >
+                <marker
+                  id="graph-arrow"
+                  viewBox="0 0 6 6"
+                  refY="3"
+                  markerWidth="6"
+                  markerHeight="6"
+                  markerUnits="userSpaceOnUse"
+                  orient="auto"
+                >
                   <path d="M0 0L6 3 0 6z" />
                 </marker>
                 {edges.map((edge, i) => (
@@ -107,7 +123,9 @@ export function DependencyGraph({ execution, tree, selected }: GraphProps) {
                     unit={mainUnit(execution.total.cost)}
                     isSelected={box.id === selected?.node.id}
                     isTabStop={box.id === tabStop}
-                    onUnfold={() => setUnfolded(new Map(unfolded).set(box.id, (unfolded.get(box.id) ?? 0) + UNFOLDED_PER_CLICK))}
+                    onUnfold={() =>
+                      setUnfolded(new Map(unfolded).set(box.id, (unfolded.get(box.id) ?? 0) + UNFOLDED_PER_CLICK))
+                    }
                   />
                 ))}
               </ul>
@@ -124,12 +142,22 @@ function reveal(canvas: HTMLElement, box: HTMLElement | undefined): void {
   if (box === undefined) return;
   const [outer, inner] = [canvas.getBoundingClientRect(), box.getBoundingClientRect()];
   const offset = (start: 'left' | 'top', end: 'right' | 'bottom'): number =>
-    inner[start] >= outer[start] && inner[end] <= outer[end] ? 0 : (inner[start] + inner[end] - outer[start] - outer[end]) / 2;
+    inner[start] >= outer[start] && inner[end] <= outer[end]
+      ? 0
+      : (inner[start] + inner[end] - outer[start] - outer[end]) / 2;
   canvas.scrollBy(offset('left', 'right'), offset('top', 'bottom'));
 }
 
 /** The levels above the graph. Each links to the graph of its own children. */
-function Path({ name, scope, isRun }: { readonly name: string; readonly scope: Item | undefined; readonly isRun: boolean }) {
+function Path({
+  name,
+  scope,
+  isRun,
+}: {
+  readonly name: string;
+  readonly scope: Item | undefined;
+  readonly isRun: boolean;
+}) {
   const path = scope === undefined ? [] : pathTo(scope);
   const names = [...(isRun || scope === undefined ? [name] : []), ...path.map(({ node }) => node.name)];
   const targets = isRun ? path : path.slice(1);

@@ -4,10 +4,10 @@ import { WithData } from '../components.js';
 import { Panel } from '../panel/panel.js';
 import { address } from '../router.js';
 import './execution.css';
-import { Explorer } from './explorer.js';
 import { defaultItem, selectedItem } from './selection.js';
 import { Summary } from './summary.js';
 import { type LoadedExecution, useExecution } from './use-execution.js';
+import { Views } from './views.js';
 
 export function ExecutionScreen() {
   const id = address.value.path[1] ?? '';
@@ -45,7 +45,7 @@ function Loaded({
   return (
     <div class="execution">
       <Summary execution={execution} tree={tree} reload={reload} />
-      <Explorer execution={execution} tree={tree} selected={selected} />
+      <Views execution={execution} tree={tree} selected={selected} />
       <div class="execution-details" ref={details}>
         <Panel task={task} step={selected?.node.step} execution={execution} node={selected?.node} />
       </div>

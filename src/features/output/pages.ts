@@ -14,13 +14,21 @@ export interface OutputPage<Item> {
   readonly more: boolean;
 }
 
-const pageOf = <Item extends { readonly cursor: string }>(items: Item[], after: string | undefined, more: boolean): OutputPage<Item> => ({ items, next: items.at(-1)?.cursor ?? after, more });
+const pageOf = <Item extends { readonly cursor: string }>(
+  items: Item[],
+  after: string | undefined,
+  more: boolean,
+): OutputPage<Item> => ({ items, next: items.at(-1)?.cursor ?? after, more });
 
 /** `tail`: the last lines instead of the first. */
 export async function readLogPage(
   source: OutputSource,
   id: string,
-  { limit, tail, ...options }: Omit<LogOptions, 'follow'> & { readonly limit: number; readonly tail?: boolean | undefined },
+  {
+    limit,
+    tail,
+    ...options
+  }: Omit<LogOptions, 'follow'> & { readonly limit: number; readonly tail?: boolean | undefined },
 ): Promise<OutputPage<LogLine>> {
   const items: LogLine[] = [];
   for await (const line of readLogs(source, id, options)) {

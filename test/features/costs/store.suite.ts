@@ -3,7 +3,15 @@ import fc from 'fast-check';
 import type { Amounts } from '../../../src/features/budgets/contract.js';
 import type { BudgetStore } from '../../../src/features/budgets/store.js';
 import { CostSums, type LabelFilter } from '../../../src/features/costs/report.js';
-import { type Charge, type CostRow, DAY_MS, dayOf, isInSteps, ROWS_PER_STAGE, STAGES } from '../../../src/features/costs/rules.js';
+import {
+  type Charge,
+  type CostRow,
+  DAY_MS,
+  dayOf,
+  isInSteps,
+  ROWS_PER_STAGE,
+  STAGES,
+} from '../../../src/features/costs/rules.js';
 import type { CostStore } from '../../../src/features/costs/store.js';
 
 export interface CostWorld {

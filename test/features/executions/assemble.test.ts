@@ -18,7 +18,15 @@ const error = fc.record({ code: fc.constant('E'), message: fc.constantFrom('one'
 const is = <const T>(value: T) => fc.constant(value);
 
 const entry: fc.Arbitrary<unknown> = fc.oneof(
-  fc.record({ kind, name, at: maybe(time), ms: fc.nat(200), task: maybe(taskId), within: maybe(name), error: maybe(error) }),
+  fc.record({
+    kind,
+    name,
+    at: maybe(time),
+    ms: fc.nat(200),
+    task: maybe(taskId),
+    within: maybe(name),
+    error: maybe(error),
+  }),
   fc.record({ kind: is('wait'), step: name, for: kind, at: time, target: taskId }),
   fc.record({ kind: is('retry'), step: name, attempts: is(1), at: time, until: time }),
   fc.record({ kind: fc.constantFrom('repeat', 'undo'), names: fc.array(name, { maxLength: 2 }) }),
@@ -39,7 +47,10 @@ const anyTask = fc.record({
     suspendedAt: maybe(time),
     gate: maybe(is('limit')),
     awaitsBudget: fc.boolean(),
-    after: fc.array(fc.nat(12).map((n) => `t${n}`), { maxLength: 2 }),
+    after: fc.array(
+      fc.nat(12).map((n) => `t${n}`),
+      { maxLength: 2 },
+    ),
     failures: fc.nat(3),
     past: fc.array(fc.record({ attempt: fc.nat(3), began: maybe(time), at: time }), { maxLength: 3 }),
     error: maybe(error),
@@ -58,11 +69,21 @@ const anySnapshot = fc
     const histories = drawn.flatMap(({ entries, doing, submittedAt }, i) => {
       const log = new StepLog();
       for (const [each, at] of entries ?? []) log.add(each as Entry, at);
-      return entries ? [[`r.t${i}`, { workflow: { doing, startedAt: submittedAt + 3 }, steps: log.steps }] as const] : [];
+      return entries
+        ? [[`r.t${i}`, { workflow: { doing, startedAt: submittedAt + 3 }, steps: log.steps }] as const]
+        : [];
     });
-    const rows = charges.map(({ usd, ...charge }) => ({ ...charge, day: '', capability: 'c', dimensions: [], used: { usd } }));
+    const rows = charges.map(({ usd, ...charge }) => ({
+      ...charge,
+      day: '',
+      capability: 'c',
+      dimensions: [],
+      used: { usd },
+    }));
     return {
-      tasks: drawn.map((task, i) => ({ ...task, id: `r.t${i}`, capability: 'c', path: task.parent ? [task.parent] : [] }) as TreeTask),
+      tasks: drawn.map(
+        (task, i) => ({ ...task, id: `r.t${i}`, capability: 'c', path: task.parent ? [task.parent] : [] }) as TreeTask,
+      ),
       histories: new Map(histories),
       taskCosts: rows.map((row) => (row.innerStep === undefined ? row : { ...row, dimensions: [IN_STEPS] })),
       stepCosts: rows.flatMap(({ innerStep, ...row }) => (innerStep === undefined ? [] : [{ ...row, innerStep }])),
@@ -96,7 +117,8 @@ it('gives each node ordered, disjoint segments within the execution', () => {
       expect(segments.length > 0).toBe(state !== 'expired');
       const times = [0, ...segments.flatMap(({ from, to }) => [from, to]), total.duration_ms];
       expect(times).toEqual(times.toSorted((a, b) => a - b));
-      for (const { kind, from, to } of segments) for (let ms = from; kind === 'running' && ms < to; ms++) running.add(ms);
+      for (const { kind, from, to } of segments)
+        for (let ms = from; kind === 'running' && ms < to; ms++) running.add(ms);
     }
     expect(total.running_ms).toBe(running.size);
   });
@@ -119,9 +141,12 @@ it('keeps the requested task, a failure and their ancestors when it omits nodes'
     const depth = assemble(snapshot, { wanted, limit: 1 }).nodes.length;
     const { nodes, omitted } = assemble(snapshot, { wanted, limit: depth + 1 });
     const ids = nodes.map(({ id }) => id);
-    expect(ids).toEqual(expect.arrayContaining([wanted, ...nodes.flatMap(({ parent, after = [] }) => [parent ?? wanted, ...after])]));
+    expect(ids).toEqual(
+      expect.arrayContaining([wanted, ...nodes.flatMap(({ parent, after = [] }) => [parent ?? wanted, ...after])]),
+    );
     expect(nodes.length + (omitted?.nodes ?? 0)).toBe(all.length);
-    const isCause = ({ state, error }: ExecutionNode) => (state === 'dead' || state === 'retrying') && error?.origin === true;
+    const isCause = ({ state, error }: ExecutionNode) =>
+      (state === 'dead' || state === 'retrying') && error?.origin === true;
     expect(nodes.some(isCause)).toBe(all.some(isCause));
   });
 });

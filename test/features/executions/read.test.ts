@@ -23,7 +23,10 @@ const order = workflow(capability('order', ONCE), async (_, flow) => {
     if (++tries === 1) throw new Error('busy');
   };
   await flow.step('book', book, { retry: { base_ms: 5 }, undo: () => undefined });
-  await flow.all('fee', [['charge', 1], ['charge', 2]]);
+  await flow.all('fee', [
+    ['charge', 1],
+    ['charge', 2],
+  ]);
   await flow.task('payment', 'pay', null);
 });
 let finishCode = (): void => undefined;
@@ -48,7 +51,11 @@ afterAll(async () => {
 
 const read = async (id: string): Promise<Execution> =>
   execution.parse((await http.ask(`GET /api/v1/tasks/${id}/execution`)).body);
-const ended = (id: string) => eventually(() => read(id), ({ live }) => !live);
+const ended = (id: string) =>
+  eventually(
+    () => read(id),
+    ({ live }) => !live,
+  );
 const named = ({ nodes }: Execution, name: string) => nodes.find((node) => node.name === name);
 
 function outline({ nodes }: Execution): string[] {
@@ -78,25 +85,42 @@ it('shows steps and tasks as one tree, with the origin of a failure and the cost
   expect(named(found, 'order')!.error!.message).toMatch(/^refused: password=\[\w+\]$/);
   const attemptsOf = (name: string) =>
     named(found, name)!.segments.flatMap(({ attempt, failed = false }) => (attempt ? [[attempt, failed]] : []));
-  expect(attemptsOf('book')).toEqual([[1, true], [2, false]]);
-  expect(attemptsOf('card')).toEqual([[1, true], [2, true]]);
+  expect(attemptsOf('book')).toEqual([
+    [1, true],
+    [2, false],
+  ]);
+  expect(attemptsOf('card')).toEqual([
+    [1, true],
+    [2, true],
+  ]);
   expect(named(found, 'book')!.undone).toBe(true);
   expect(named(found, 'payment')!.segments).toContainEqual(expect.objectContaining({ reason: 'sleep' }));
   expect(await read(named(found, 'card')!.id)).toEqual(found);
 
-  const bySteps = [['book', 2], ['card', 0.5], ['fee', 0.5]].map(([key, usd]) => ({ key, cost: { usd } }));
+  const bySteps = [
+    ['book', 2],
+    ['card', 0.5],
+    ['fee', 0.5],
+  ].map(([key, usd]) => ({ key, cost: { usd } }));
   expect((await client.costs({ root: id, by: 'step' })).items).toEqual(bySteps);
   expect((await client.costs({ label: { team: 'a' }, by: 'step' })).items).toEqual(bySteps);
 });
 
 it('follows a workflow while it runs, and keeps the ids of its nodes', async () => {
   const { id } = await client.submit('release', null);
-  const until = (name: string, state: string) => eventually(() => read(id), (found) => named(found, name)?.state === state);
+  const until = (name: string, state: string) =>
+    eventually(
+      () => read(id),
+      (found) => named(found, name)?.state === state,
+    );
   const building = await until('build', 'running');
   expect(building).toMatchObject({ state: 'running', live: true });
   finishCode();
   await until('ship', 'suspended');
-  await eventually(() => read(id), (found) => named(found, 'release')!.segments.at(-1)!.reason === 'approval');
+  await eventually(
+    () => read(id),
+    (found) => named(found, 'release')!.segments.at(-1)!.reason === 'approval',
+  );
   await client.cancel(id);
   const found = await ended(id);
   expect(found.state).toBe('cancelled');

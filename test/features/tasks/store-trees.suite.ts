@@ -135,12 +135,20 @@ export function testTrees(stage: () => Stage): void {
     it('gives the times of attempts, the dependencies and the errors of the tasks of a tree', async () => {
       const { store, world } = stage();
       const start = world.now();
-      await stage().submitTasks('r', [...aRunOf('r', ['a', 'b', 'c after a b']), aTask('r.d', { notBefore: start + 500 })]);
+      await stage().submitTasks('r', [
+        ...aRunOf('r', ['a', 'b', 'c after a b']),
+        aTask('r.d', { notBefore: start + 500 }),
+      ]);
       world.pass(5);
       await stage().run('r.a', DIE);
       await stage().run('r.b', retry(60_000));
       const { tasks } = await store.treeTasks('r', { limit: 10, withDetails: true });
-      const failed = { readyAt: start, failures: 1, past: [{ attempt: 1, began: start + 5, at: start + 5 }], error: ERROR };
+      const failed = {
+        readyAt: start,
+        failures: 1,
+        past: [{ attempt: 1, began: start + 5, at: start + 5 }],
+        error: ERROR,
+      };
       expect(tasks.map(({ details }) => details)).toMatchObject([
         failed,
         failed,
