@@ -1,10 +1,10 @@
 // One box of the dependency graph: a task, a step, or the folded part of a fan-out.
 import type { ExecutionNode } from '../../features/executions/contract.js';
 import { Mark } from '../components.js';
-import { count, duration } from '../format.js';
+import { costText, count, duration } from '../format.js';
 import { BOX, type Point } from './graph-layout.js';
 import type { Box } from './graph-model.js';
-import { amountIn, amountWithUnit } from './highlights.js';
+import { amountIn } from './highlights.js';
 import { KindIcon } from './kind-icon.js';
 import { select } from './links.js';
 import { countsText, statusOf } from './status.js';
@@ -80,5 +80,5 @@ function factsOf(item: Item, unit: string | undefined): string {
   if (isFailure(item) && node.error !== undefined) return `failed: ${node.error.message}`;
   if (!hasBegun(item)) return node.state === 'dead' ? 'did not run' : statusOf(node)[1];
   const amount = unit === undefined ? 0 : amountIn(cost, unit);
-  return [statusOf(node)[1], duration(to - from), ...(amount > 0 ? [amountWithUnit(amount, unit!)] : [])].join(' · ');
+  return [statusOf(node)[1], duration(to - from), ...(amount > 0 ? [costText({ [unit!]: amount })] : [])].join(' · ');
 }

@@ -8,7 +8,7 @@ const MAX_SCALE = 2;
 const LEGIBLE = 0.8;
 
 /** `fit`: the scale at which the whole content is visible. */
-export function usePanZoom(element: RefObject<HTMLElement>, fit: number) {
+export function usePanZoom(element: RefObject<HTMLElement | null>, fit: number) {
   const [chosen, setChosen] = useState<number | 'fit'>();
   const scale = chosen === 'fit' ? fit : (chosen ?? Math.max(fit, LEGIBLE));
   const nextScroll = useRef<Point | undefined>(undefined);

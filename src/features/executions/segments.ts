@@ -28,7 +28,7 @@ class Track {
 
   constructor(from: number, to: number, startMs: number) {
     this.#startMs = startMs;
-    this.#at = Math.max(0, Math.round(from - startMs));
+    this.#at = Math.max(0, Math.round(Math.min(from, to) - startMs));
     this.#end = Math.max(this.#at, Math.round(to - startMs));
   }
 
@@ -56,8 +56,8 @@ class Track {
 }
 
 /** A replayed task may still have the finish time of its death. */
-export const endOf = ({ status, finishedAt }: TreeTask, nowMs: number): number =>
-  isFinal(status) && finishedAt !== undefined ? finishedAt : nowMs;
+export const endOf = ({ status, submittedAt, finishedAt }: TreeTask, nowMs: number): number =>
+  Math.max(submittedAt, isFinal(status) && finishedAt !== undefined ? finishedAt : nowMs);
 
 /** Whether the latest attempt has started, and is not among the failed ones. */
 const hasOwnAttempt = ({ attempt, startedAt }: TreeTask, { past }: TreeTaskDetails): boolean =>
@@ -132,7 +132,7 @@ export function stepSegments(step: StepRecord, since: number | undefined, end: n
   const isOpen = since !== undefined && (since <= end || runs.length === 0);
   const attempts = step.attempts + (isOpen ? 1 : 0);
   const numbered = (number: number): number | undefined => (attempts > 1 ? number : undefined);
-  const track = new Track(runs[0]?.from ?? Math.min(since ?? end, end), end, span.startMs);
+  const track = new Track(runs[0]?.from ?? since ?? end, end, span.startMs);
   for (const [i, { from, to, isFailed, retryAt }] of runs.entries()) {
     track.skipTo(from);
     track.until(to, what, numbered(step.attempts - runs.length + i + 1), isFailed);
