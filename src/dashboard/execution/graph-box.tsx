@@ -2,13 +2,13 @@
 import type { ExecutionNode } from '../../features/executions/contract.js';
 import { Mark } from '../components.js';
 import { costText, count, duration } from '../format.js';
-import { BOX, type Point } from './graph-layout.js';
+import { BOX, type Point, sized } from './graph-layout.js';
 import type { Box } from './graph-model.js';
 import { amountIn } from './highlights.js';
 import { KindIcon } from './kind-icon.js';
 import { select } from './links.js';
 import { countsText, statusOf } from './status.js';
-import { hasBegun, type Item, isFailure } from './tree.js';
+import { hasBegun, type Item, isFailure, sum } from './tree.js';
 
 interface BoxProps {
   readonly box: Box;
@@ -29,12 +29,12 @@ export function GraphBox({ box, place, after, unit, isSelected, isTabStop, onUnf
   const item = members.length === 1 ? members[0] : undefined;
   const marks = new Set(members.map(({ node }) => statusOf(node)[0]));
   const mark = URGENCY.find((each) => marks.has(each)) ?? 'wait';
-  const facts = item === undefined ? countsText(statesOf(members)) : factsOf(item, unit);
+  const facts = item === undefined ? factsOfFold(members, unit) : factsOf(item, unit);
   const inner = item?.children.find(({ node }) => node.state === 'dead') ?? item?.children[0];
   return (
     <li
-      class={`graph-box ${mark}${item === undefined ? ' fold' : ''}`}
-      style={{ left: place.x, top: place.y, width: BOX.width, height: BOX.height }}
+      class={`graph-box ${mark}${item === undefined ? ' fold' : ''}${members.some(isFailure) ? ' origin' : ''}`}
+      style={{ left: `${place.x}px`, top: `${place.y}px`, ...sized(BOX) }}
     >
       <button
         type="button"
@@ -69,16 +69,18 @@ export function GraphBox({ box, place, after, unit, isSelected, isTabStop, onUnf
   );
 }
 
-function statesOf(members: readonly Item[]): Partial<Record<ExecutionNode['state'], number>> {
+const costIn = (cost: Item['cost'], unit = ''): string[] =>
+  amountIn(cost, unit) > 0 ? [costText({ [unit]: amountIn(cost, unit) })] : [];
+
+function factsOfFold(members: readonly Item[], unit: string | undefined): string {
   const states: Partial<Record<ExecutionNode['state'], number>> = {};
   for (const { node } of members) states[node.state] = (states[node.state] ?? 0) + 1;
-  return states;
+  return [countsText(states), ...costIn(sum(members.map(({ cost }) => cost)), unit)].join(' · ');
 }
 
 function factsOf(item: Item, unit: string | undefined): string {
   const { node, from, to, cost } = item;
   if (isFailure(item) && node.error !== undefined) return `failed: ${node.error.message}`;
   if (!hasBegun(item)) return node.state === 'dead' ? 'did not run' : statusOf(node)[1];
-  const amount = unit === undefined ? 0 : amountIn(cost, unit);
-  return [statusOf(node)[1], duration(to - from), ...(amount > 0 ? [costText({ [unit!]: amount })] : [])].join(' · ');
+  return [statusOf(node)[1], duration(to - from), ...costIn(cost, unit)].join(' · ');
 }

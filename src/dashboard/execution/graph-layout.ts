@@ -24,6 +24,12 @@ export const BOX: Size = { width: 208, height: 52 };
 const MARGIN = 20;
 const ARROW = 6;
 
+/** The CSS for a size. */
+export const sized = ({ width, height }: Size, scale = 1) => ({
+  width: `${width * scale}px`,
+  height: `${height * scale}px`,
+});
+
 /** The scale at which the whole layout is visible, at most 1. */
 export const fitting = (laid: Size, room: Size): number =>
   Math.min(1, room.width / laid.width, room.height / laid.height);
@@ -42,8 +48,9 @@ function layoutTowards({ boxes, edges }: Graph, rankdir: 'LR' | 'TB'): Layout {
   graph.setGraph({ rankdir, nodesep: 14, edgesep: 8, ranksep: isAcross ? 48 : 32, marginx: MARGIN, marginy: MARGIN });
   // The library keeps nodes in plain objects, so users' names are not safe as keys.
   const keys = new Map(boxes.map(({ id }, i) => [id, `n${i}`]));
-  for (const key of keys.values()) graph.setNode(key, { ...BOX });
-  for (const [from, to] of edges) graph.setEdge(keys.get(from)!, keys.get(to)!, {});
+  // The library places later nodes and edges first.
+  for (const key of [...keys.values()].reverse()) graph.setNode(key, { ...BOX });
+  for (const [from, to] of edges.toReversed()) graph.setEdge(keys.get(from)!, keys.get(to)!, {});
   layout(graph);
   const centreOf = (id: string): Point => graph.node(keys.get(id)!) as Point;
   const shifted = ({ x, y }: Point, side: number, gap: number): Point =>

@@ -3,7 +3,7 @@ import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { count } from '../format.js';
 import './graph.css';
 import { GraphBox } from './graph-box.js';
-import { fitting, layoutOf, neighbourOf, type Point } from './graph-layout.js';
+import { fitting, layoutOf, neighbourOf, type Point, sized } from './graph-layout.js';
 import { type GraphOptions, graphOf, scopeOf } from './graph-model.js';
 import { usePanZoom } from './graph-pan-zoom.js';
 import { mainUnit } from './highlights.js';
@@ -85,9 +85,9 @@ export function DependencyGraph({ execution, tree, selected }: GraphProps) {
         </span>
       </div>
       <div class="graph" ref={canvas} {...gestures}>
-        <div class="graph-room" style={{ minWidth: layout.width * scale, minHeight: layout.height * scale }}>
-          <div style={{ width: layout.width * scale, height: layout.height * scale }}>
-            <div class="graph-sheet" style={{ width: layout.width, height: layout.height, scale: `${scale}` }}>
+        <div class="graph-room">
+          <div style={sized(layout, scale)}>
+            <div class="graph-sheet" style={{ ...sized(layout), scale: `${scale}` }}>
               <svg
                 class={isInferred ? 'inferred' : undefined}
                 width={layout.width}
