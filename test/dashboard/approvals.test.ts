@@ -81,7 +81,7 @@ describeInBrowser('the approvals inbox', () => {
     });
     const ann = await agent('ann', [clean]).start(client);
     const first = await client.submit('deploy', {}, { requiresApproval: true });
-    const task = await client.submit(clean, {});
+    const task = await client.submit('clean', {});
     const { page } = await visit(browser, `${http.api.url}/ui/approvals?item=${first.id}`);
     await page.getByRole('button', { name: 'Approve' }).waitFor();
     await client.approve(first);

@@ -14,15 +14,15 @@ const fetchPage = capability('fetch').handle(() => {
   const cause = Object.assign(new Error(`refused ${MARKUP}`), { code: 'ECONNREFUSED' });
   throw Object.assign(new Error('no source', { cause }), { retryable: false });
 });
-const research = workflow('research', (_, flow) => flow.task('read source', fetchPage, {}));
+const research = workflow('research', (_, flow) => flow.task('read source', 'fetch', {}));
 const report = workflow('report', (_, flow) => flow.task('gather facts', research, {}));
 const write = capability('write').handle(async (_, context) => {
   await context.artifact('draft.html', MARKUP, { type: 'text/html' });
   await context.spend({ usd: 1.5 });
 });
 const digest = workflow('digest', async (_, flow) => [
-  await flow.task('one', write, {}),
-  await flow.task('two', write, {}),
+  await flow.task('one', 'write', {}),
+  await flow.task('two', 'write', {}),
 ]);
 const model = scripted(({ results }) => (results.length === 0 ? [['refund', { usd: 25 }]] : `Done ${MARKUP}`));
 const support = workflow('support', async (_, flow) => {

@@ -125,7 +125,10 @@ describe('over HTTP', () => {
 
   it('lists the request of a spent budget', async () => {
     const pay = capability('pay').handle((_, context) => context.spend({ usd: 1 }));
-    const both = workflow('both', async (_, flow) => [await flow.task('a', pay, {}), await flow.task('b', pay, {})]);
+    const both = workflow('both', async (_, flow) => [
+      await flow.task('a', 'pay', {}),
+      await flow.task('b', 'pay', {}),
+    ]);
     const ann = await agent('ann', [pay, both]).start(client);
     await client.submit(both, {}, { budget: { usd: 1 }, onBudgetSpent: 'ask' });
     const { items } = await eventually(

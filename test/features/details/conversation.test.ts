@@ -85,7 +85,7 @@ it('shows the steps of a plain handler under their own names', async () => {
   const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
   const ask = capability('ask').handle((_, context) => context.approval('refund', { question: 'Refund?' }));
   const ann = await agent('ann', [ask]).start(client);
-  const { id } = await client.submit(ask, {});
+  const { id } = await client.submit('ask', {});
   await eventually(() => client.approve(id, { note: 'fine' }), Boolean);
   await client.result(id);
   const stores = storeReader(client.instance);
