@@ -1,6 +1,7 @@
 // Implements context.once(): runs a side effect once across the attempts of a task, and stores its result with the
 // task.
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { untilStored } from '../../base/async/retry-call.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { exceeds } from '../../base/json/encode.js';
@@ -33,18 +34,28 @@ export interface EffectsDeps {
   readonly onLost: (why: Error) => void;
 }
 
+/** The effects whose code is calling, as `<task id>/<key>`. */
+const enclosing = new AsyncLocalStorage<readonly string[]>();
+
 export class Effects {
   readonly #deps: EffectsDeps;
   /** The calls in progress in this attempt. Concurrent calls with the same key share one execution. */
   readonly #running = new Map<string, Promise<unknown>>();
+  readonly #abandoned = new Set<string>();
 
   constructor(deps: EffectsDeps) {
     this.#deps = deps;
   }
 
-  /** Whether an effect is in progress. */
+  /** Whether an effect is in progress that the attempt has to finish. */
   get isBusy(): boolean {
-    return this.#running.size > 0;
+    for (const key of this.#running.keys()) if (!this.#abandoned.has(`${this.#deps.id}/${key}`)) return true;
+    return false;
+  }
+
+  /** The calling code waits for the end of the attempt, so the attempt must not wait for the effects around that code. */
+  abandonEnclosing(): void {
+    for (const effect of enclosing.getStore() ?? []) this.#abandoned.add(effect);
   }
 
   /** The JSON stored under a key, or undefined if there is none. */
@@ -72,7 +83,8 @@ export class Effects {
         `Task '${id}' has reached its limit of recorded effects, so '${key}' was not run`,
         TOO_MANY_EFFECTS_HINT,
       );
-    const value = await act(`${id}/${key}`);
+    const idempotencyKey = `${id}/${key}`;
+    const value = await enclosing.run([...(enclosing.getStore() ?? []), idempotencyKey], act, idempotencyKey);
     const result = encode(value, `What once('${key}') of task '${id}' returned`);
     const stored = exceeds(result, MAX_BYTES) ? await this.#shrink(key, value, result) : result;
     const after = await this.#callStore(key, stored);

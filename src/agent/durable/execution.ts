@@ -324,6 +324,7 @@ export class Execution implements Engine {
   /** Waits for something that only the next attempt can see. A step whose code is calling runs again in that attempt. */
   suspendFor(wait: OutsideWait): Promise<never> {
     this.#outside.add(wait);
+    this.#host.effects.abandonEnclosing();
     const halted = this.#halt();
     this.#suspender.update();
     return this.#workflow === undefined ? this.interrupted : halted;
@@ -449,7 +450,7 @@ export class Execution implements Engine {
     return ended;
   }
 
-  /** Stops the calling code for good. If it is the code of a step, the failing attempt must not wait for it. */
+  /** Stops the calling code permanently. If it is the code of a step, the failing attempt must not wait for it. */
   #halt(): Promise<never> {
     const within = this.#enclosingStep();
     if (within !== undefined) this.#nested.abandon(within);

@@ -1,7 +1,7 @@
 // Who can answer a handoff, and what happens to an unanswered handoff, in memory and on real servers.
 import { httpAgentsOf } from '../../../src/agent/http/agents.js';
 import type { Client } from '../../../src/client/client.js';
-import { agent, capability, connect } from '../../../src/index.js';
+import { agent, type Context, capability, connect, workflow } from '../../../src/index.js';
 import { eventually } from '../../support/eventually.js';
 import { world } from '../../support/world.js';
 
@@ -45,6 +45,27 @@ describe.each(['memory', 'servers'])('in %s', (mode) => {
     await expect(agents.ann!.client.handoffs.decline(handoff.id)).rejects.toMatchObject({ code: 'NOT_ASKED' });
     await agents.ben!.client.handoffs.decline(handoff.id, 'busy');
     expect(await client.result(task)).toEqual({ accepted: false, by: 'ben', reason: 'busy' });
+  });
+
+  it.each(['handler', 'workflow'])('a %s can hand off from inside once(), after its other effects', async (kind) => {
+    const finished = jest.fn();
+    const act = (context: Pick<Context, 'once' | 'handOff' | 'id'>) =>
+      Promise.all([
+        context.once('outer', () => context.once('inner', () => context.handOff('audit', { reason: 'login' }))),
+        context.once('other', () =>
+          eventually(
+            () => client.handoffs.list(context.id),
+            (found) => found.length > 0,
+          ).then(() => void finished()),
+        ),
+      ]);
+    const triage =
+      kind === 'handler'
+        ? capability('triage').handle((_, context) => act(context))
+        : workflow('triage', (_, flow) => act(flow.context));
+    agents.cy = await agent('cy', triage).start(client);
+    expect(await client.result(await client.submit('triage'))).toBe('audited');
+    expect(finished).toHaveBeenCalledTimes(1);
   });
 
   it('a context that is too large for a message stays with the handoff', async () => {
