@@ -25,7 +25,6 @@ export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly 
         <div class="letter">
           <Input letter={found} path={path} reload={letter.reload} text={text} setText={setText} />
           <ErrorBox error={found.error} />
-          {found.history.length > 1 && <Attempts attempts={found.history} />}
           <p class="actions left">
             <Action
               label="Replay only this one"
@@ -38,6 +37,7 @@ export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly 
             />
             {found.task !== undefined && <TaskLink id={found.task} />}
           </p>
+          {found.history.length > 1 && <Attempts attempts={found.history} />}
           <Command>{`muster dlq show ${found.id}`}</Command>
         </div>
       )}

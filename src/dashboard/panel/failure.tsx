@@ -23,7 +23,7 @@ export function Failure({ error, cause }: FailureProps) {
         Caused by <a href={linkTo(cause)}>{cause.name}</a>
       </h3>
       <Message error={cause.error} />
-      {error !== undefined && <Folded error={error} />}
+      {error !== undefined && <Folded label={`Passed on as ${error.code}`} error={error} />}
     </Box>
   );
 }
@@ -34,7 +34,7 @@ export function ErrorBox({ error }: { readonly error: ShownError }) {
     <Box>
       <Message error={innermost} />
       {around.map((each, i) => (
-        <Folded key={i} error={each} />
+        <Folded key={i} label={`Passed on as: ${each.message}`} error={each} />
       ))}
       {innermost.stack !== undefined && (
         <details>
@@ -58,9 +58,9 @@ const Message = ({ error: { code, message } }: { readonly error: ShownError }) =
   </p>
 );
 
-const Folded = ({ error }: { readonly error: ShownError }) => (
+const Folded = ({ label, error }: { readonly label: string; readonly error: ShownError }) => (
   <details>
-    <summary>Passed on as: {error.message}</summary>
+    <summary>{label}</summary>
     <pre>{[describeError(error), error.stack].join('\n\n').trim()}</pre>
   </details>
 );
