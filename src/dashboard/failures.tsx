@@ -1,4 +1,5 @@
 // Permanently failed tasks, grouped by error: inspect one, fix its input, and replay the group.
+import { withoutStepIds } from '../features/tasks/rules/error-line.js';
 import { useRef } from 'preact/hooks';
 import type { DeadLetter, DeadLetterGroup, LetterChange } from '../features/dead-letters/contract.js';
 import { DeadLetterPanel } from './dead-letter.js';
@@ -122,7 +123,7 @@ function Group({ group, letter, reload }: GroupProps) {
   return (
     <div class="group">
       <h2>{group.code}</h2>
-      <p class="quoted">{group.message}</p>
+      <p class="quoted">{withoutStepIds(group.message)}</p>
       <dl class="facts">
         <dt>Capability</dt>
         <dd>

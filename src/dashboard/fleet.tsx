@@ -54,7 +54,7 @@ function AutonomyShare() {
   if (data === undefined || data.tasks.share === null) return null;
   return (
     <>
-      Of {count(data.tasks.ended, 'task')} in the last 7 days, {Math.floor(data.tasks.share * 1000) / 10} % finished
+      Of {count(data.tasks.ended, 'task')} in the last 7 days, {Math.floor(data.tasks.share * 1000) / 10}&nbsp;% finished
       without intervention.
     </>
   );
@@ -161,7 +161,7 @@ function Queues({ breakers }: { readonly breakers: readonly Breaker[] }) {
     <List
       title="Capabilities"
       of={queues}
-      wide={[3]}
+      wide={[3, 4]}
       head={['Capability', 'State', ['Agents', 'right'], ['Waiting, P0 to P3', 'right'], '']}
       row={({ capability, paused, agents, classes }) => (
         <tr key={capability}>
@@ -220,7 +220,7 @@ function Breakers({ breakers }: { readonly breakers: Loaded<Page<Breaker>> }) {
     <List
       title="Open circuit breakers"
       of={breakers}
-      wide={[3]}
+      wide={[3, 4]}
       head={['Breaker', 'State', 'Cause', 'Next probe', '']}
       row={({ breaker, state, reason, error, tried_in_ms: inMs }) => (
         <tr key={breaker}>

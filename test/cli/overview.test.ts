@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { capability } from '../../src/agent/capability.js';
 import { keysFor } from '../../src/features/catalog.js';
 import type { Need } from '../../src/features/overview/contract.js';
+import { setPaused } from '../../src/features/tasks/views/queues.js';
 import { TASK } from '../../src/features/tasks/keys.js';
 import { aCard } from '../features/registry/store-world.js';
 import { eventually } from '../support/eventually.js';
@@ -57,6 +58,22 @@ it('reports a healthy fleet, and then problems with the commands that fix them',
   for (const words of commands) expect(await muster(words, env)).toMatchObject({ code: 0 });
   await w.client.result(asks);
   await w.client.result(waits);
+});
+
+it('searches executions', async () => {
+  const task = await w.client.submit('burn', {}, { labels: { customer: 'Acme Inc' } });
+  await w.client.outcome(task);
+  const terms = ['it burned', 'state:failed', 'state:cancelled', 'label:customer=Acme Inc', 'since:1h'];
+  expect((await json(['search', ...terms], env)).document.items).toMatchObject([{ id: task.id, name: 'burn' }]);
+  expect((await muster(['search', task.id], env)).out).toMatch(/burn +failed .* customer=Acme Inc +it burned/);
+  expect(await muster(['search', 'state:broken'], env)).toMatchObject({ code: 2 });
+});
+
+it('names the API key that paused a capability by its label', async () => {
+  const record = JSON.stringify({ id: 'k1', label: 'Release bot' });
+  await w.redis.hset(keysFor(w.prefix).accessKeys, 'k1', record);
+  await setPaused(w.client.instance, 'sift', true, { by: 'key:k1' });
+  expect((await muster(['status'], env)).out).toContain('Release bot paused it.');
 });
 
 it('counts finished tasks per minute', async () => {

@@ -44,8 +44,8 @@ it('does not count the time that a task waits as part of its attempt', () => {
 });
 
 it('shortens costs and digests', () => {
-  const costs = [{}, { usd: 1.5, tokens: 9 }, { usd: 0.001234 }, { usd: 0, tokens: 1200 }] as Record<string, number>[];
-  expect(costs.map(costOf)).toEqual(['', '$1.50', '$0.0012', '1,200 tokens']);
+  const costs = [{}, { usd: 1.5, tokens: 9 }, { usd: 0.001234 }, { tokens: 1200 }] as Record<string, number>[];
+  expect(costs.map(costOf)).toEqual(['', '$1.50', '$0.00123', '1,200 tokens']);
   expect(shortId(`key-${'ab'.repeat(20)}.first`)).toBe('key-abababab….first');
 });
 

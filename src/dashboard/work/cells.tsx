@@ -1,4 +1,5 @@
 // Table cells that several lists share.
+import { withoutStepIds } from '../../features/tasks/rules/error-line.js';
 import { Mark } from '../components.js';
 import type { Mark as MarkKind } from '../format.js';
 import { at } from '../router.js';
@@ -12,7 +13,7 @@ export const NameCell = ({ id, name, error }: { id: string; name: string; error?
     </a>
     {error !== undefined && (
       <p class="quoted" title={error}>
-        {error}
+        {withoutStepIds(error)}
       </p>
     )}
   </th>

@@ -1,7 +1,7 @@
 // What the rows of the Work screen say about executions and tasks. Pure functions.
 import type { ListedExecution } from '../../features/search/contract.js';
 import type { Task } from '../../features/tasks/contract.js';
-import { count, type Mark, markOf } from '../format.js';
+import { costText, count, type Mark, markOf } from '../format.js';
 
 const ENDS = { completed: 'done', failed: 'dead', cancelled: 'off' } as const;
 
@@ -15,26 +15,19 @@ export function stateOfExecution({ state, task }: ListedExecution): readonly [Ma
   return waitsForTasks ? ['run', 'running'] : ['hold', 'waiting'];
 }
 
-/** Such as '297 completed, 3 failed', or '12 subtasks'. */
-export function progressOf({ state, run, descendants }: ListedExecution): string {
+/** Such as '297 of 300 completed, 3 dead or cancelled', or '12 subtasks'. */
+export function progressOf({ run, descendants }: ListedExecution): string {
   const parts = descendants === 0 ? [] : [count(descendants, 'subtask')];
   if (run === undefined) return parts.join();
   const { total, done, failed } = run;
   const completed = `${(done - failed).toLocaleString('en')} of ${total.toLocaleString('en')} completed`;
   // The store counts dead and cancelled tasks together.
-  const ended = failed === 0 || state !== 'running' ? [] : [`${failed.toLocaleString('en')} did not`];
+  const ended = failed === 0 ? [] : [`${failed.toLocaleString('en')} dead or cancelled`];
   return [completed, ...ended, ...parts].join(', ');
 }
 
 /** Money if any was spent, and otherwise all units. */
-export function costOf(cost: ListedExecution['cost']): string {
-  const { usd } = cost;
-  if (usd !== undefined && usd > 0) return `$${usd >= 0.1 ? usd.toFixed(2) : Number(usd.toPrecision(2))}`;
-  return Object.entries(cost)
-    .filter(([, amount]) => amount > 0)
-    .map(([unit, amount]) => `${amount.toLocaleString('en')} ${unit}`)
-    .join(', ');
-}
+export const costOf = (cost: ListedExecution['cost']): string => costText(cost.usd ? { usd: cost.usd } : cost);
 
 /** The span of the latest attempt. undefined while the task waits, since the end of that attempt is not recorded. */
 export function lastAttemptOf(task: Task): { readonly from: string; readonly to?: string } | undefined {

@@ -9,6 +9,7 @@ import { type AgentRecord, busySlots } from '../registry/contract.js';
 import type { Pause } from '../registry/store.js';
 import type { PendingAction } from '../sessions/pending.js';
 import { labelsText } from '../tasks/labels.js';
+import { withoutStepIds } from '../tasks/rules/error-line.js';
 import { count, list, shorten } from '../tasks/rules/why-snapshot.js';
 import type { WaitingForApproval } from '../tasks/store-types.js';
 import { addTo, nothing, typicalMs } from '../throughput/rules.js';
@@ -250,7 +251,7 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet)
   return {
     kind: 'failures',
     title: `${died}: ${group.code}`,
-    detail: shorten(group.message),
+    detail: shorten(withoutStepIds(group.message)),
     ...(group.isOfTasks ? { note } : {}),
     since: group.firstAt,
     last_at: lastAt,

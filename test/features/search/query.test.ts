@@ -38,14 +38,19 @@ it('reads ages and times, and nothing else', () => {
     expect(timeOf(typed, now)).toBeUndefined();
 });
 
-it('lists a workflow once, with the cost of its steps, and finds a step by name among the tasks', async () => {
+it('lists a workflow once, with the cost or error of its steps', async () => {
   const draft = capability('draft').handle((_, { spend }) => spend({ usd: 0.25 }).then(() => 'text'));
   const article = workflow('article', async (_, flow) => {
     await flow.task('first version', 'draft', {});
     await flow.task('second version', 'draft', {});
   });
+  const burn = capability('burn').handle(() => {
+    throw Object.assign(new Error('it burned'), { retryable: false });
+  });
+  const inner = workflow('inner', (_, flow) => flow.task('heat', 'burn', {}));
+  const outer = workflow('outer', (_, flow) => flow.task('bake', 'inner', {}));
   const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
-  const [http, ann] = await Promise.all([serving(client), agent('ann', [draft, article]).start(client)]);
+  const [http, ann] = await Promise.all([serving(client), agent('ann', [draft, article, burn, inner, outer]).start(client)]);
   try {
     const task = await client.submit('article', {}, { labels: { team: 'web' } });
     await client.result(task);
@@ -58,6 +63,10 @@ it('lists a workflow once, with the cost of its steps, and finds a step by name 
     expect(await found('workflows?status=completed')).toHaveLength(1);
     expect(await found('workflows?status=failed')).toEqual([]);
     expect((await http.ask('GET /api/v1/executions?since=yesterday')).body.detail).toContain('an age such as 15m');
+    await client.outcome(await client.submit('outer', {}));
+    expect(await found('executions?text=burned')).toMatchObject([
+      { name: 'outer', state: 'failed', error: "Step 'bake' failed: Step 'heat' failed: it burned" },
+    ]);
   } finally {
     await Promise.all([http.stop(), ann.stop()]);
     await client.close();
