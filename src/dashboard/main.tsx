@@ -5,6 +5,7 @@ import type { CallerInfo } from '../features/access/contract.js';
 import { caller, get, key, signIn, signInReason, signOut } from './api.js';
 import { ApprovalCount } from './approvals/count.js';
 import { Approvals } from './approvals/inbox.js';
+import { ExecutionScreen } from './execution/screen.js';
 import { Failures } from './failures.js';
 import { Fleet } from './fleet.js';
 import { KEYS, listenToKeys } from './keys.js';
@@ -22,7 +23,6 @@ import { Now } from './now.js';
 import './base.css';
 import { formatTime, Question } from './components.js';
 import { address, at, followLinks, go } from './router.js';
-import { Run } from './run.js';
 import { saved } from './saved.js';
 import { Sessions, VoteScreen } from './sessions.js';
 import { Submit } from './submit.js';
@@ -62,7 +62,7 @@ const SCREENS: Readonly<Record<string, Screen>> = {
   sessions: { title: 'Sessions', show: Sessions, subscription: { pattern: GROUP } },
   threads: { title: 'Threads', show: Thread, subscription: { pattern: THREADS }, under: 'sessions', list: Threads },
   votes: { title: 'Vote', show: VoteScreen, subscription: { pattern: ['vote.*'] }, under: 'sessions', list: Sessions },
-  runs: { title: 'Run', show: Run, subscription: { pattern: WORK }, under: 'work', list: Work },
+  runs: { title: 'Execution', show: ExecutionScreen, subscription: { pattern: WORK }, under: 'work', list: Work },
   submit: { title: 'New task', show: Submit, subscription: { pattern: ['agent.*'] }, under: 'work' },
 };
 const NAV_ITEMS = Object.entries(SCREENS).filter(([, { under }]) => under === undefined);
