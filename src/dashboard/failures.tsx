@@ -1,7 +1,8 @@
 // Permanently failed tasks, grouped by error: inspect one, fix its input, and replay the group.
-import { withoutStepIds } from '../features/tasks/rules/error-line.js';
+
 import { useRef } from 'preact/hooks';
 import type { DeadLetter, DeadLetterGroup, LetterChange } from '../features/dead-letters/contract.js';
+import { withoutStepIds } from '../features/tasks/rules/error-line.js';
 import { DeadLetterPanel } from './dead-letter.js';
 import './failures.css';
 import { Ago, WithData } from './components.js';

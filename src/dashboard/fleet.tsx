@@ -54,8 +54,8 @@ function AutonomyShare() {
   if (data === undefined || data.tasks.share === null) return null;
   return (
     <>
-      Of {count(data.tasks.ended, 'task')} in the last 7 days, {Math.floor(data.tasks.share * 1000) / 10}&nbsp;% finished
-      without intervention.
+      Of {count(data.tasks.ended, 'task')} in the last 7 days, {Math.floor(data.tasks.share * 1000) / 10}&nbsp;%
+      finished without intervention.
     </>
   );
 }

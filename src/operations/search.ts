@@ -5,7 +5,7 @@ import { fromCursor, many, pageQuery, toCursor } from '../base/paging.js';
 import { gives, page } from '../base/validation/named-schemas.js';
 import { executionState, listedExecution } from '../features/search/contract.js';
 import { listExecutions as list } from '../features/search/executions.js';
-import { TIME_HINT, timeOf } from '../features/search/query.js';
+import { TIME_HINT, timeOf } from '../features/search/rules.js';
 import { readLabels } from '../features/tasks/labels.js';
 import { storeQuery } from './operation.js';
 import { placeOfRun } from './tasks.js';

@@ -2,8 +2,8 @@
 import { agent, type Client, capability, connect, workflow } from 'muster';
 import type { Browser, Page } from 'playwright-core';
 import { aCard } from '../features/registry/store-world.js';
-import { eventually } from '../support/eventually.js';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../support/browser.js';
+import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 
 const MARKUP = '<img src=x onerror=alert(1)>';
@@ -76,7 +76,10 @@ describeInBrowser('the lists of the dashboard', () => {
   it('shows an open breaker beside its capability, and folds offline agents', async () => {
     const { agents } = client.instance.ports;
     await agents.join(aCard('bob'), 'bob-aaaaaa', 'full', 1);
-    await eventually(() => agents.find('bob'), (bob) => bob?.status === 'offline');
+    await eventually(
+      () => agents.find('bob'),
+      (bob) => bob?.status === 'offline',
+    );
     await http.ask('POST /api/v1/breakers/capability:charge/open', { body: { reason: 'the bank is down' } });
     const { page } = await open('fleet');
     await page.getByRole('row', { name: /^charge breaker open/ }).waitFor();

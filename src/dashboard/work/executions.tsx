@@ -1,6 +1,6 @@
 // The list of executions: the tasks, runs and workflows that no handler submitted.
 import type { ListedExecution } from '../../features/search/contract.js';
-import { EXECUTION_STATES } from '../../features/search/query.js';
+import { EXECUTION_STATES } from '../../features/search/rules.js';
 import { Ago, Elapsed, Table } from '../components.js';
 import { at } from '../router.js';
 import { NameCell, StateCell } from './cells.js';

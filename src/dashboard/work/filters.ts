@@ -1,5 +1,5 @@
 // The filters of the Work screen, as they are kept in the URL and sent to the API. Pure functions.
-import { EXECUTION_STATES, parseSearch, timeOf } from '../../features/search/query.js';
+import { EXECUTION_STATES, parseSearch, timeOf } from '../../features/search/rules.js';
 import { TASK_STATES } from '../format.js';
 
 export type List = 'executions' | 'tasks' | 'workflows';

@@ -2,11 +2,11 @@
 import { z } from 'zod';
 import { taskId } from '../../base/names.js';
 import { taskState } from '../tasks/contract.js';
-import { EXECUTION_STATES } from './query.js';
 
-export const executionState = z.enum(EXECUTION_STATES).meta({
+export const executionState = z.enum(['running', 'completed', 'failed', 'cancelled']).meta({
   description: 'running: the root has not ended; it may be queued or waiting. failed: a task of the root is dead.',
 });
+export type ExecutionState = z.infer<typeof executionState>;
 
 export const listedExecution = z.strictObject({
   id: taskId,

@@ -1,9 +1,8 @@
 // Lists executions, newest first. The work for one page is bounded, however much is stored.
 import { hasLabels } from '../tasks/records.js';
 import type { PageFilter, RunCursor, TaskCursor } from '../tasks/store-types.js';
-import type { ListedExecution } from './contract.js';
+import type { ExecutionState, ListedExecution } from './contract.js';
 import { describeRoot, type SearchStores } from './describe.js';
-import type { ExecutionState } from './query.js';
 
 /** `capability` and `text` must match one of the root's own tasks. */
 export interface ExecutionFilter extends Pick<PageFilter, 'labels' | 'since' | 'until' | 'limit' | 'text'> {

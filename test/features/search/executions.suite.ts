@@ -1,6 +1,7 @@
 // The list of executions on every TaskStore, compared with a plain filter over what was submitted.
+import type { ExecutionState } from '../../../src/features/search/contract.js';
 import { type ExecutionFilter, listExecutions } from '../../../src/features/search/executions.js';
-import { EXECUTION_STATES, type ExecutionState } from '../../../src/features/search/query.js';
+import { EXECUTION_STATES } from '../../../src/features/search/rules.js';
 
 import type { TaskCursor } from '../../../src/features/tasks/store-types.js';
 import { inTurns } from '../../support/in-turns.js';

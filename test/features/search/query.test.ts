@@ -1,6 +1,6 @@
 // The search syntax, and `muster search`'s operation on a fleet in memory.
 import { agent, capability, connect, workflow } from 'muster';
-import { parseSearch, timeOf } from '../../../src/features/search/query.js';
+import { parseSearch, timeOf } from '../../../src/features/search/rules.js';
 import { serving } from '../../support/http.js';
 
 it.each([
@@ -50,7 +50,10 @@ it('lists a workflow once, with the cost or error of its steps', async () => {
   const inner = workflow('inner', (_, flow) => flow.task('heat', 'burn', {}));
   const outer = workflow('outer', (_, flow) => flow.task('bake', 'inner', {}));
   const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
-  const [http, ann] = await Promise.all([serving(client), agent('ann', [draft, article, burn, inner, outer]).start(client)]);
+  const [http, ann] = await Promise.all([
+    serving(client),
+    agent('ann', [draft, article, burn, inner, outer]).start(client),
+  ]);
   try {
     const task = await client.submit('article', {}, { labels: { team: 'web' } });
     await client.result(task);

@@ -1,6 +1,6 @@
 // `muster search`: lists the executions that match, newest first.
 import type { ListedExecution } from '../../../features/search/contract.js';
-import { parseSearch } from '../../../features/search/query.js';
+import { parseSearch } from '../../../features/search/rules.js';
 import { labelsText } from '../../../features/tasks/labels.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { checked } from '../../../operations/operation.js';

@@ -1,8 +1,8 @@
 // The search syntax of the dashboard and of `muster search`: 'timeout state:failed label:team=a since:1h'.
-// Pure functions without imports, because the dashboard uses them too.
+// Pure functions that import only types, because the dashboard uses them too.
+import type { ExecutionState } from './contract.js';
 
-export const EXECUTION_STATES = ['running', 'completed', 'failed', 'cancelled'] as const;
-export type ExecutionState = (typeof EXECUTION_STATES)[number];
+export const EXECUTION_STATES: readonly ExecutionState[] = ['running', 'completed', 'failed', 'cancelled'];
 
 const FIELDS = ['state', 'label', 'capability', 'agent', 'since', 'until'] as const;
 export type SearchField = (typeof FIELDS)[number] | 'text';
