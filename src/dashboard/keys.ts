@@ -2,10 +2,13 @@
 
 export const KEYS: readonly (readonly [string, string])[] = [
   ['1 to 5', 'go to a screen'],
-  ['/', 'find a task or run'],
+  ['/', 'search by id, text or filters'],
   ['j, k', 'next and previous row; Enter opens it'],
   ['a, x', 'focus Approve or Refuse; Enter presses it'],
   ['r', 'focus the replay controls'],
+  ['f', "in an execution's tree: next failure"],
+  ['+, -, 0', "in an execution's tree: zoom in, out and back"],
+  ['z', "in an execution's tree: zoom to the row"],
   ['Esc', 'back to the list'],
   ['?', 'show these shortcuts'],
 ];

@@ -85,6 +85,8 @@ export interface Caller {
   readonly client: Client;
   /** The name in journal entries. */
   readonly actor: string;
+  /** The label of the caller's API key. */
+  readonly label?: string | undefined;
   /** The origin of the tasks that the operation submits. */
   readonly origin?: Origin;
   readonly idempotencyKey?: string;
@@ -93,7 +95,8 @@ export interface Caller {
 }
 
 /** Whether the caller is an agent. The journal records only changes made by people. */
-export const isAgent = ({ client, actor }: Caller): boolean => client.identity !== actor;
+export const isAgent = ({ client, actor, origin }: Caller): boolean =>
+  origin?.isAgent !== false && client.identity !== actor;
 
 type Definition<P, I, Out, Source> = Omit<OperationInfo<Given<P, I>>, 'params' | 'input'> & {
   readonly params?: P;

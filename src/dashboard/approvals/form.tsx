@@ -66,6 +66,7 @@ function Controls({ request, onDecided }: Props) {
   };
   return (
     <div class="schema">
+      {request.kind === 'budget' && <p class="soft">To set other totals, enter them here.</p>}
       {fields !== undefined && <Fields form={form} fields={fields} typed={typed} set={setTyped} />}
       {fields === undefined && schema !== undefined && (
         <label>
@@ -79,7 +80,7 @@ function Controls({ request, onDecided }: Props) {
           ref={commentField}
           rows={1}
           maxLength={1000}
-          placeholder="Required for refusing"
+          placeholder="A note, an answer, or the reason for refusing"
           value={comment}
           onInput={(event) => setComment(event.currentTarget.value)}
         />

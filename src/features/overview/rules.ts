@@ -4,9 +4,12 @@ import { similarNames } from '../../base/validation/closest.js';
 import { tenantOf } from '../breakers/contract.js';
 import { capabilityOf } from '../breakers/rules.js';
 import type { BreakerChange } from '../breakers/store.js';
+import type { LockState } from '../locks/store.js';
 import { type AgentRecord, busySlots } from '../registry/contract.js';
 import type { Pause } from '../registry/store.js';
+import type { PendingAction } from '../sessions/pending.js';
 import { labelsText } from '../tasks/labels.js';
+import { withoutStepIds } from '../tasks/rules/error-line.js';
 import { count, list, shorten } from '../tasks/rules/why-snapshot.js';
 import type { WaitingForApproval } from '../tasks/store-types.js';
 import { addTo, nothing, typicalMs } from '../throughput/rules.js';
@@ -14,7 +17,10 @@ import { ALL, type Counts } from '../throughput/store.js';
 import type { StoredTrigger } from '../triggers/store.js';
 import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
+import { lockWaitNeeds } from './lock-waits.js';
 import type { ServerProblem } from './server-rules.js';
+import { sessionActionNeed } from './session-actions.js';
+import { shellQuote } from './shell-quote.js';
 import { type Stall, stallsOf } from './stalls.js';
 
 /** The minutes of history per capability, including the current minute. */
@@ -66,6 +72,9 @@ export interface Fleet {
   readonly running: ReadonlyMap<string, number>;
   readonly paused: ReadonlyMap<string, Pause>;
   readonly breakers: readonly BreakerChange[];
+  readonly locks: readonly LockState[];
+  /** The labels of the API keys that paused a capability or opened a breaker, by actor: 'key:<id>'. */
+  readonly keyLabels: ReadonlyMap<string, string>;
   readonly failures: readonly FailureGroup[];
   /** The counts in `failures` are lower bounds. */
   readonly failuresAreMore: boolean;
@@ -74,6 +83,7 @@ export interface Fleet {
   /** The oldest pending approvals. `approvalCount` is the total. */
   readonly approvals: readonly (WaitingForApproval & { readonly path?: string })[];
   readonly approvalCount: number;
+  readonly actions: readonly PendingAction[];
   readonly votes: readonly WaitingVote[];
   readonly stopped: readonly StoredTrigger[];
   /** The throughput of the last MINUTES minutes, by capability. */
@@ -130,9 +140,11 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   stalled: 2,
   server_degraded: 2,
   breaker_open: 2,
+  lock_wait: 2,
   trigger_stopped: 1,
   paused: 3,
   approval: 4,
+  session_action: 4,
   vote: 4,
 };
 
@@ -165,8 +177,10 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...stallsOf(fleet).map((stall) => stalledNeed(stall, fleet)),
     ...fleet.servers.map(degradedNeed),
     ...breakerNeeds(fleet),
+    ...lockWaitNeeds(fleet.locks, fleet.nowMs),
     ...[...fleet.paused].map(([capability, pause]) => pausedNeed(capability, pause, fleet)),
     ...fleet.approvals.map(approvalNeed),
+    ...fleet.actions.map(sessionActionNeed),
     ...fleet.votes.map(voteNeed),
   ]);
 }
@@ -237,7 +251,7 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet)
   return {
     kind: 'failures',
     title: `${died}: ${group.code}`,
-    detail: shorten(group.message),
+    detail: shorten(withoutStepIds(group.message)),
     ...(group.isOfTasks ? { note } : {}),
     since: group.firstAt,
     last_at: lastAt,
@@ -282,7 +296,7 @@ function waitText({ tasks, isMore }: Waiting): string {
 const andWait = (waiting: Waiting | undefined): string =>
   waiting === undefined || waiting.tasks === 0 ? '' : `, ${waitText(waiting)}`;
 
-function breakerNeeds({ breakers, waiting }: Fleet): Need[] {
+function breakerNeeds({ breakers, waiting, keyLabels }: Fleet): Need[] {
   return breakers.flatMap(({ name, state }): Need[] => {
     if (state === undefined || state.state === 'closed') return [];
     const ofTenant = tenantOf(name);
@@ -305,9 +319,9 @@ function breakerNeeds({ breakers, waiting }: Fleet): Need[] {
         ...(cause === undefined ? {} : { detail: cause }),
         note:
           state.tryAt === undefined && state.state === 'open'
-            ? `${state.by} opened it. It stays open until an operator closes it.`
+            ? `${keyLabels.get(state.by) ?? state.by} opened it. It stays open until an operator closes it.`
             : 'It closes automatically when a probe succeeds.',
-        since: iso(state.since),
+        since: iso(state.openedAt ?? state.since),
         count: waits?.tasks ?? 0,
         ...(waits?.isMore === true ? { count_is_more: true } : {}),
         ...(capability === undefined ? {} : { capability }),
@@ -319,13 +333,13 @@ function breakerNeeds({ breakers, waiting }: Fleet): Need[] {
   });
 }
 
-function pausedNeed(capability: string, { by, reason, since }: Pause, { waiting }: Fleet): Need {
+function pausedNeed(capability: string, { by, reason, since }: Pause, { waiting, keyLabels }: Fleet): Need {
   const waits = waiting.get(capability);
   return {
     kind: 'paused',
     title: `${capability} is paused${andWait(waits)}`,
     ...(reason === undefined ? {} : { detail: reason }),
-    ...(by === undefined ? {} : { note: `${by} paused it.` }),
+    ...(by === undefined ? {} : { note: `${keyLabels.get(by) ?? by} paused it.` }),
     ...(since === undefined ? {} : { since: iso(since) }),
     count: waits?.tasks ?? 0,
     ...(waits?.isMore === true ? { count_is_more: true } : {}),
@@ -359,10 +373,6 @@ function approvalNeed(waiting: Fleet['approvals'][number]): Need {
     command: `muster task approve ${task}${key === undefined ? '' : ` --key ${shellQuote(key)}`}`,
   };
 }
-
-/** Quotes a string as a single shell word. */
-const shellQuote = (text: string): string =>
-  /^[\w.:/-]+$/.test(text) && !text.startsWith('-') ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
 function voteNeed({ id, question, people, openedAt, closesAt }: WaitingVote): Need {
   return {

@@ -117,6 +117,7 @@ function joinCostStores(stores: readonly CostStore[]): CostStore {
   const router = new PartitionRouter(stores);
   return {
     ofTasks: async (root, tasks) => router.of(root).ofTasks(root, tasks),
+    ofSteps: async (root) => router.of(root).ofSteps(root),
     ofRoot: async (root) => router.of(root).ofRoot(root),
     ofDay: async (day) => (await router.all((store) => store.ofDay(day))).flat(),
   };
@@ -143,6 +144,7 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
   const router = new PartitionRouter(stores);
   return {
     server: () => router.first.server(),
+    keyLabel: (id) => router.first.keyLabel(id),
     async countReady(skip, limit) {
       const answers = await router.all((store) => store.countReady(skip, limit));
       return {

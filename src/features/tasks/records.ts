@@ -9,7 +9,15 @@ import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskStat
 import type { RUN, TASK } from './keys.js';
 import { type Lineage, pathOf } from './lineage.js';
 import { isConfirmed } from './rules/outbox.js';
-import type { Overdue, PageFilter, RunCursor, RunFilter, TreeTask } from './store-types.js';
+import type {
+  Overdue,
+  PageFilter,
+  PastAttemptTimes,
+  RunCursor,
+  RunFilter,
+  TreeTask,
+  TreeTaskDetails,
+} from './store-types.js';
 
 type TaskFields = Values<typeof TASK>;
 
@@ -122,6 +130,36 @@ export function toTreeTask(id: string, fields: TaskFields): TreeTask {
   };
 }
 
+/** `outcome` is needed only for a dead or cancelled task. */
+export function toTreeDetails(
+  fields: TaskFields,
+  after: readonly string[],
+  past: readonly PastAttemptTimes[],
+  outcome: string | undefined,
+): TreeTaskDetails {
+  const { state } = fields;
+  const ended = (state === 'dead' || state === 'cancelled') && outcome !== undefined;
+  const lastError = state === 'retrying' ? (fields.error as Task['error']) : undefined;
+  return {
+    readyAt: fields.ready_at,
+    suspendedAt: fields.suspended_at,
+    gate: gateOf(fields),
+    awaitsBudget: state === 'suspended' && fields.awaits_budget === true,
+    after,
+    failures: (fields.failed_attempts ?? 0) + (fields.lost_attempts ?? 0),
+    past,
+    error: ended ? (JSON.parse(outcome) as TaskOutcome).error : lastError,
+  };
+}
+
+function gateOf({ approval, suspensions, not_before, locks, limit }: TaskFields): TreeTaskDetails['gate'] {
+  // The field is also set once the handler has asked for an approval.
+  if (approval !== undefined && suspensions === undefined) return 'approval';
+  if (not_before !== undefined) return 'schedule';
+  if (locks !== undefined) return 'lock';
+  return limit === undefined ? undefined : 'limit';
+}
+
 /** The hash fields of a task's lineage, except its labels. */
 export function lineageFields({ parent, ancestors, step, detached, detached_ancestor, budgeted }: Lineage = {}) {
   return {
@@ -176,11 +214,24 @@ export function isWantedTask(task: Task, filter: Omit<PageFilter, 'limit'>, erro
     (agent === undefined || (task.agent !== undefined && [task.agent, agentOf(task.agent)].includes(agent))) &&
     (filter.root === undefined || rootOfTask(task) === filter.root) &&
     (filter.parent === undefined || task.parent === filter.parent) &&
+    (filter.roots !== true || isOfRoot(task)) &&
     hasLabels(task.labels, filter.labels) &&
     submittedAt >= since &&
     submittedAt <= until &&
-    (text === undefined || hasText([task.id, task.capability, error ?? ''], text))
+    (text === undefined || hasText(searchedStrings(task, error), text))
   );
+}
+
+/** Whether the task is a root, or was submitted with a run that is one. */
+export const isOfRoot = (task: Pick<Task, 'id' | 'root' | 'parent'>): boolean =>
+  task.parent === undefined && rootOfTask(task) === splitTaskId(task.id).run;
+
+/** The strings that the filter `text` searches. */
+export function searchedStrings(
+  { id, capability, step = '', labels = {} }: Pick<Task, 'id' | 'capability' | 'step' | 'labels'>,
+  error = '',
+): string[] {
+  return [id, capability, step, error, ...Object.values(labels)];
 }
 
 /** Whether any of the strings contains `text`, ignoring case. */

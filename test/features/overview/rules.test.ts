@@ -1,4 +1,5 @@
 // The fleet overview: wording, order, size limits and suggested commands.
+import { opened, probed, probing } from '../../../src/features/breakers/rules.js';
 import { type Fleet, overviewOf } from '../../../src/features/overview/rules.js';
 import type { AgentRecord } from '../../../src/features/registry/contract.js';
 import { counts } from '../throughput/store.suite.js';
@@ -16,6 +17,9 @@ const QUIET: Fleet = {
   running: new Map(),
   paused: new Map(),
   breakers: [],
+  locks: [],
+  keyLabels: new Map(),
+  actions: [],
   failures: [],
   failuresAreMore: false,
   successes: new Map(),
@@ -243,4 +247,39 @@ describe('tasks that wait despite free slots', () => {
     ['the agent drains', ann({ draining: true })],
     ["the agent's breaker is open", ann({ open_breakers: ['greet'] })],
   ])('are not reported if %s', (_, change) => expect(stalls(change)).toEqual([]));
+});
+
+it('reports a lock once a caller has waited for a minute', () => {
+  const party = { lock: 'env:my site', mode: 'exclusive', instance: 'ann' } as const;
+  const needsAfter = (ms: number) => {
+    const holders = [{ ...party, task: 'deploy', token: 1, since: 0 }];
+    const locks = [
+      { lock: party.lock, holders, waiting: 1, line: [{ ...party, since: QUIET.nowMs - ms }] },
+      { lock: 'env:uncontended', holders, waiting: 0, line: [] },
+    ];
+    return overviewOf({ ...QUIET, locks }).needs;
+  };
+  expect(needsAfter(59_999)).toEqual([]);
+  expect(needsAfter(60_000)).toMatchObject([
+    { kind: 'lock_wait', note: 'It is held by ann.', task: 'deploy', command: "muster lock show 'env:my site'" },
+  ]);
+});
+
+it('names an API key by its label', () => {
+  const paused = new Map([['build', { by: 'key:k1' }]]);
+  const { needs } = overviewOf({ ...QUIET, paused, keyLabels: new Map([['key:k1', 'Release bot']]) });
+  expect(needs).toMatchObject([{ note: 'Release bot paused it.' }]);
+});
+
+it("does not restart a breaker's age with each probe", () => {
+  const rules = { windowMs: 1000, volume: 1, percent: 50, openMs: 1000, maxOpenMs: 1000 };
+  let state = opened(undefined, 0, { by: 'ann', rules, random: 0.5 });
+  for (const now of [10_000, 20_000]) {
+    const { state: probe } = probing(state, now, 'ann', 1000);
+    state = probed(probe, now + 1, 'ann', 'failed', { random: 0.5 })!.state;
+    for (const each of [probe, state])
+      expect(overviewOf({ ...QUIET, breakers: [{ name: 'openai', now, state: each }] }).needs).toMatchObject([
+        { since: new Date(0).toISOString() },
+      ]);
+  }
 });

@@ -1,0 +1,28 @@
+// Table cells that several lists share.
+import { withoutStepIds } from '../../features/tasks/rules/error-line.js';
+import { Mark } from '../components.js';
+import type { Mark as MarkKind } from '../format.js';
+import { at } from '../router.js';
+import { shortId } from './rows.js';
+
+/** The link that opens a row, with its id and error. */
+export const NameCell = ({ id, name, error }: { id: string; name: string; error?: string | undefined }) => (
+  <th scope="row" class="name">
+    <a href={at(['runs', id])} title={id} data-row>
+      <span>{name}</span> <span class="mono soft">{shortId(id)}</span>
+    </a>
+    {error !== undefined && (
+      <p class="quoted" title={error}>
+        {withoutStepIds(error)}
+      </p>
+    )}
+  </th>
+);
+
+export const StateCell = ({ state: [mark, word] }: { readonly state: readonly [MarkKind, string] }) => (
+  <td class="status">
+    <span>
+      <Mark kind={mark} /> {word}
+    </span>
+  </td>
+);
