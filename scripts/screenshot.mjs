@@ -29,14 +29,14 @@ const researcher = await agent('researcher', [briefing, research], { concurrency
 const browser = await chromium.launch({ executablePath: process.argv[2] ?? '/usr/bin/chromium' });
 try {
   const page = await browser.newPage({ viewport: { width: 1440, height: 860 } });
-  const { id } = await client.submit(briefing, {}, { budget: { usd: 0.05 }, labels: { team: 'docs' } });
+  const { id } = await client.submit(briefing, {}, { budget: { usd: 0.25 }, labels: { team: 'docs' } });
   await page.goto(`${api.url}/ui/runs/${id}`);
   const reviews = page.getByRole('treeitem', { name: /^review/ });
-  await reviews.nth(2).waitFor({ timeout: 120_000 });
+  await reviews.nth(2).waitFor({ timeout: 60_000 });
   for (const task of (await client.tasks({ capability: 'research' })).slice(1))
     while (!(await client.approve(task.id))) await page.waitForTimeout(50);
   await page.getByText('2 completed').waitFor();
-  await page.getByRole('definition').getByRole('link', { name: /model/ }).first().click();
+  await page.getByRole('definition').getByRole('link').first().click();
   await page.waitForTimeout(1000);
   await page.screenshot({ path: fileURLToPath(new URL('../docs/images/dashboard.png', import.meta.url)) });
 } finally {

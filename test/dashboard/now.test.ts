@@ -64,9 +64,9 @@ describeInBrowser('the Now screen', () => {
 
     const another = await fleet.client.submit('ship');
     await page.goto(`${http.api.url}/ui/runs/${another.id}`);
-    await page.getByRole('button', { name: 'Answer…' }).click();
-    await page.getByLabel('Ship 3 files?').fill('all of them');
-    await page.getByRole('button', { name: 'Approve with this answer' }).click();
+    const form = page.getByRole('region', { name: 'Ship 3 files?' });
+    await form.getByLabel('Comment').fill('all of them');
+    await form.getByRole('button', { name: 'Approve' }).click();
     expect(await fleet.client.result(another)).toBe(true);
   });
 
