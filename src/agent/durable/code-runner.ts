@@ -70,11 +70,12 @@ export class CodeRunner {
     const { host, history, activity, now } = this.#deps;
     const { name } = step;
     const retry = history.progress.retries.get(name);
-    const at = retry?.at ?? now();
+    const at = retry?.at ?? step.beganAt ?? now();
     activity.began(name, at);
-    if (retry !== undefined && retry.until > now()) return this.#deps.at(retry.until, () => this.start(step));
+    if (retry !== undefined && retry.until > now() && step.beganAt === undefined)
+      return this.#deps.at(retry.until, () => this.start(step));
     if (this.running.size === 0) this.#isOutrun = false;
-    if (step.undo !== undefined) {
+    if (step.undo !== undefined && step.beganAt === undefined) {
       await this.#deps.beforeUndoable();
       // If the workflow ends while the code runs, compensation must know that the step may have taken effect.
       const target = host.client.instance.id;
@@ -146,7 +147,7 @@ export class CodeRunner {
         await this.#deps.beforeRetry(name);
         const until = Math.ceil(now() + next.delayMs);
         await history.append([{ kind: 'retry', step: name, ...next.tries, at: beganAt, until }]);
-        return this.#deps.at(until, () => this.start(step));
+        return this.#deps.at(until, () => this.start({ ...step, beganAt: undefined }));
       }
     }
     const emitted = run?.hasChunks && end.error === undefined ? ({ emitted: true } as const) : undefined;

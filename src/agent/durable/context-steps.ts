@@ -212,7 +212,7 @@ export function submission(
   return (idempotencyKey) => client.submit(named as never, given, { ...how, idempotencyKey });
 }
 
-const taskFailure = (outcome: TaskOutcome, step?: string): StepEnd => failedWith(failureOfOutcome(outcome, step));
+export const taskFailure = (outcome: TaskOutcome, step?: string): StepEnd => failedWith(failureOfOutcome(outcome, step));
 
 export function checkInputs(inputs: readonly unknown[]): void {
   if (!Array.isArray(inputs) || inputs.length > MAX_SUBTASKS)

@@ -8,6 +8,7 @@ import type { ObservedTask } from '../../features/tasks/store-types.js';
 import type { StepKind } from '../../features/workflows/contract.js';
 import { FailureIsFinal, WorkflowChanged } from '../../features/workflows/errors.js';
 import {
+  byPlace,
   isInternal,
   type Numbered,
   type Progress,
@@ -36,7 +37,7 @@ import { canOutrun, repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { ReplayTracker } from './replay-tracker.js';
 import { defersTask } from './run-code.js';
 import { Sequencer } from './sequencer.js';
-import { type CodeStep, type Engine, isWork, type Step, type StepEnd, type UpdateStep, type WaitStep } from './step.js';
+import { type CodeStep, type Engine, isWork, runningSince, type Step, type StepEnd, type UpdateStep, type WaitStep } from './step.js';
 import { traceWaits } from './step-spans.js';
 import { type OutsideWait, Suspender } from './suspender.js';
 import { TaskView } from './task-view.js';
@@ -65,6 +66,16 @@ export interface Rules {
   blocks(wait: string, around: readonly string[]): boolean;
 }
 
+/** What an HTTP agent reports about the steps of code that has thrown. */
+export interface ReportedFailures {
+  /** The steps that the code has begun, or at least those that failed or are open. */
+  readonly begun: readonly string[];
+  /** The steps whose errors the code has thrown. */
+  readonly causes: readonly string[];
+  /** The causes that have a retry policy. */
+  readonly retried: readonly string[];
+}
+
 /** A history that an attempt has taken over. */
 export interface Opened {
   readonly history: History;
@@ -73,11 +84,13 @@ export interface Opened {
   readonly beganAt: number;
 }
 
-export async function openHistory(host: Host, isWorkflow: boolean): Promise<Opened> {
+/** `isFirst`: false if an earlier turn of this attempt has opened the history. */
+export async function openHistory(host: Host, isWorkflow: boolean, isFirst = true): Promise<Opened> {
   const beganAt = host.client.instance.ports.clock.monotonic();
   const view = new TaskView(host);
   const task: ObservedTask = await view.observe();
   const history = await History.open(host, task, isWorkflow);
+  if (!isFirst) return { history, view, beganAt };
   if (isWorkflow && task.hasLostAgents) await creditLostProgress(host, view, history);
   await reinstateLostFailure(host, view, history);
   await dropCancelledWaits(host, view, history);
@@ -288,6 +301,25 @@ export class Execution implements Engine {
     this.#deliveries.skipUnasked();
   }
 
+  /** For a turn: the code has received the completions up to this one, `agoMs` ago. */
+  continueAfter(last: Numbered<StepEntry>, agoMs: number): void {
+    for (const step of this.progress.steps.values()) if (byPlace(step, last) < 0) this.#time.onDelivered(step);
+    this.#lastDelivered = last;
+    this.#time.onDelivered(last, agoMs);
+    this.#overtaking.onDelivered(last);
+  }
+
+  /**
+   * Ends a turn. No further completion is chosen, since the code has to react first. Resolves when the steps that it
+   * has begun have started.
+   */
+  async endTurn(): Promise<void> {
+    this.#sequencer.dropFinished();
+    this.end();
+    await settled(this.#starting);
+    await this.#sequencer.idle;
+  }
+
   /** Resolves when the code has received the end of every step that it has begun and that has already ended. */
   async caughtUp(): Promise<void> {
     do {
@@ -368,7 +400,7 @@ export class Execution implements Engine {
    * The code has thrown. Failed steps that it has not acted on run again in the next attempt. Resolves to the error
    * with which the attempt fails.
    */
-  async threw(thrown: unknown): Promise<unknown> {
+  async threw(thrown: unknown, reported?: ReportedFailures): Promise<unknown> {
     const { error } = this.#aborted ?? { error: thrown };
     this.end();
     if (this.#host.signal.aborted) return error;
@@ -376,8 +408,10 @@ export class Execution implements Engine {
     await this.#code.drain();
     if (this.#host.signal.aborted) return error;
     const { progress } = this.#history;
-    const causes = this.#failures.stepsIn(error);
-    const failed = [...this.#asked.keys()].filter((name) => progress.steps.get(name)?.error !== undefined);
+    const hasFailed = (name: string): boolean => progress.steps.get(name)?.error !== undefined;
+    // A report that is repeated finds its failures dropped.
+    const causes = reported?.causes.filter(hasFailed) ?? this.#failures.stepsIn(error);
+    const failed = [...(reported?.begun ?? this.#asked.keys())].filter(hasFailed);
     // A failure may have become final in a write that is still in progress.
     if (failed.length > 0) await this.#history.append([]);
     const isWorkflow = this.#workflow !== undefined;
@@ -394,12 +428,15 @@ export class Execution implements Engine {
     if (
       final !== undefined &&
       ((await this.#view.call(() => this.#host.client.instance.ports.tasks.find(this.#host.id)))?.deaths ?? 0) > 0
-    )
-      return FailureIsFinal(this.#host.id, final, errorMessage(this.#failures.errorOf(final)), { cause: error });
-    const hasOwnRetries = (name: string): boolean =>
-      (this.#asked.get(name)!.step as CodeStep<unknown>).retry !== undefined;
+    ) {
+      const why = errorMessage(this.#failures.errorOf(final) ?? progress.steps.get(final)?.error);
+      return FailureIsFinal(this.#host.id, final, why, { cause: error });
+    }
+    const retried =
+      reported?.retried ??
+      causes.filter((name) => (this.#asked.get(name)!.step as CodeStep<unknown>).retry !== undefined);
     // Another attempt would fail in the same way, or multiply the retries of the step.
-    if (final !== undefined || (causes.some(hasOwnRetries) && !defersTask(error))) return withoutRetry(error);
+    if (final !== undefined || (retried.length > 0 && !defersTask(error))) return withoutRetry(error);
     return error;
   }
 
@@ -431,7 +468,8 @@ export class Execution implements Engine {
     else if (wait !== undefined && isCurrent && step.kind !== 'step' && step.kind !== 'update')
       this.#resume(step, wait);
     // A pause lets a running step finish.
-    else if (this.#history.workflow.isPaused && within === undefined) this.#deferWhilePaused(step);
+    else if (this.#history.workflow.isPaused && within === undefined && runningSince(step) === undefined)
+      this.#deferWhilePaused(step);
     else this.#start(step);
     return ended;
   }
@@ -481,8 +519,8 @@ export class Execution implements Engine {
   #start(step: Step): void {
     this.#replay?.onStarted(step.name);
     this.#measureReplay();
-    this.#overtaking.onBegan(step.name);
-    if (isWork(step)) this.#time.onWorkBegan(this.now());
+    this.#overtaking.onBegan(step.name, runningSince(step));
+    if (isWork(step)) this.#time.onWorkBegan(runningSince(step) ?? this.now());
     const start = (): Promise<void> => {
       const refusal = step.refusal?.();
       if (refusal !== undefined) return this.#finish(step, this.#failure(step.name, refusal), this.now());
@@ -679,7 +717,8 @@ export class Execution implements Engine {
   }
 
   #suspend(end: Suspension): void {
-    this.#history.keep();
+    // A turn may still write, and offers its history when it closes it.
+    if (this.#host.turn === undefined) this.#history.keep();
     this.#host.suspend(end);
   }
 

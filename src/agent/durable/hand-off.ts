@@ -23,6 +23,8 @@ export interface HandOffOptions {
 }
 
 type Declined = { readonly accepted: false; readonly by?: string; readonly reason?: string };
+/** What the task is suspended for after a request. */
+type Pending = { readonly target: string; readonly until: number | undefined };
 
 export class HandOffs {
   readonly #host: Host;
@@ -38,24 +40,28 @@ export class HandOffs {
   /** Resolves only if the handoff is declined. Otherwise the attempt ends. */
   async handOff(to: string | Named, options: HandOffOptions = { reason: '' }): Promise<Declined> {
     const release = this.#execution.hold();
-    const answer = await this.#request(to, options).finally(release);
+    const countCall = (receiver: string): number =>
+      this.#calls.set(receiver, (this.#calls.get(receiver) ?? 0) + 1).get(receiver)!;
+    const answer = await requestHandOff(this.#host, to, options, this.#execution.now(), countCall).finally(release);
     return 'target' in answer ? this.#execution.suspendFor(answer) : answer;
   }
+}
 
-  async #request(
-    to: string | Named,
-    { ask = false, expiresMs = 300_000, ...about }: HandOffOptions,
-  ): Promise<Declined | { readonly target: string; readonly until: number | undefined }> {
-    const host = this.#host;
+/** `now`: by the clock of the task store. `countCall`: the number of this call among those for the same receiver. */
+export async function requestHandOff(
+  host: Host,
+  to: string | Named,
+  { ask = false, expiresMs = 300_000, ...about }: HandOffOptions,
+  now: number,
+  countCall: (receiver: string) => number,
+): Promise<Declined | Pending> {
     host.signal.throwIfAborted();
     checkExpiry('The time to wait for an answer', expiresMs);
     const terms = validate(handoffTerms, { ...about, capability: (to as Named)?.name ?? to }, 'The handoff');
     const { handoffs } = host.client;
-    const now = this.#execution.now();
     const before = (await handoffs.list(host.id)).filter(({ status }) => status === 'accepted').length;
     const receiver = `${before} ${terms.capability} ${terms.agent ?? ''}`;
-    const count = (this.#calls.get(receiver) ?? 0) + 1;
-    this.#calls.set(receiver, count);
+    const count = countCall(receiver);
     const asked = await host.effects.once(
       `#hand:${shortKey(count === 1 ? receiver : `${receiver} ${count}`)}`,
       async () => {
@@ -73,5 +79,4 @@ export class HandOffs {
     }
     const isOver = asked.until !== undefined && asked.until <= now;
     return isOver ? { accepted: false, reason: 'nobody answered in time' } : { target, until: asked.until };
-  }
 }

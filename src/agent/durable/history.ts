@@ -17,6 +17,8 @@ import { throughOutages } from './outage.js';
 
 const READ_BATCH = 5000;
 const WRITE_BATCH = 500;
+/** The range of batch numbers that belongs to one turn of an attempt. */
+const BATCHES_PER_TURN = 1_000_000;
 
 type Fields = NonNullable<Change['set']>;
 
@@ -51,6 +53,7 @@ export class History {
   readonly #token: number | undefined;
   readonly #jobs: Job[] = [];
   #isWorking = false;
+  #isClosed = false;
   #batch = 0;
   #lastEntry = '';
   /** The size of the values in `progress` that are in the blob store, which `workflow.bytes` does not count. */
@@ -69,12 +72,14 @@ export class History {
     const { instance } = client;
     const creates = { type: capability, hasTask: true, ifExists: 'write', isHidden: !isWorkflow } as const;
     let wasDead = false;
+    let batch = (host.turn ?? 0) * BATCHES_PER_TURN;
+    const fence = () => (host.turn === undefined ? { token } : { token, batch: ++batch });
     const opened = await throughOutages(instance, signal, async () => {
-      const taken = await writeOwn(instance, id, task, { creates, token });
+      const taken = await writeOwn(instance, id, task, { creates, ...fence() });
       if (taken.outcome !== 'written' || taken.workflow.status === 'running') return taken;
       wasDead = taken.workflow.status === 'failed';
       if (!isCancelledByCaller(taken.workflow))
-        return writeOwn(instance, id, task, { creates, token, set: { status: 'running', ended: null } });
+        return writeOwn(instance, id, task, { creates, ...fence(), set: { status: 'running', ended: null } });
       // Redis has lost the cancellation.
       await instance.taskCommands.cancel(id);
       throw lose(host);
@@ -82,6 +87,7 @@ export class History {
     if (opened.outcome !== 'written') throw lose(host);
     const history = new History(host, opened.workflow, token);
     history.wasDead = wasDead;
+    history.#batch = batch;
     await history.#useCache();
     await history.#readNew();
     return history;
@@ -137,8 +143,17 @@ export class History {
     HistoryCache.of(this.#host.client.instance).put(id, cached);
   }
 
+  /** Ends a turn: finishes the pending writes, and offers the history to the next turn. Later calls never resolve. */
+  async close(): Promise<void> {
+    const idle = this.#enqueue({ alone: async () => undefined });
+    this.#isClosed = true;
+    await idle;
+    this.keep();
+  }
+
   #enqueue(job: Append | { readonly alone: () => Promise<void> }): Promise<void> {
     return new Promise((resolve, reject) => {
+      if (this.#isClosed) return;
       this.#jobs.push({ resolve, reject, ...job });
       if (this.#isWorking) return;
       this.#isWorking = true;

@@ -3,6 +3,7 @@
 import type { Await } from '../../base/waiting.js';
 import type { Client } from '../../client/client.js';
 import type { StepRun } from '../../features/output/segments.js';
+import type { TaskMessage } from '../../features/tasks/contract.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { Log } from '../attempt/context.js';
 import type { Effects } from '../attempt/effects.js';
@@ -22,9 +23,14 @@ export interface Host {
   readonly id: string;
   readonly token: number;
   readonly attempt: number;
+  /**
+   * Set if the code runs in an HTTP agent. Each of its requests is a turn with an execution of its own, and a higher
+   * number fences the earlier turns.
+   */
+  readonly turn?: number | undefined;
   readonly agent: string;
   readonly capability: string;
-  readonly message: { readonly budgeted?: boolean | undefined };
+  readonly message: Pick<TaskMessage, 'budgeted' | 'priority' | 'retry'>;
   /** The trace context of the task's submission. */
   readonly traceparent: string;
   readonly client: Client;

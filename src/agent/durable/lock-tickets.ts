@@ -201,6 +201,11 @@ export class LockTickets {
     inBackground(emitter, 'release a lock', releasing);
   }
 
+  /** Resolves when the pending releases are stored. */
+  async released(): Promise<void> {
+    await Promise.all(this.#releases);
+  }
+
   /** The code has ended or was interrupted. */
   stop(): void {
     this.#isStopped = true;

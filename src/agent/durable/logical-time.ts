@@ -17,13 +17,13 @@ export class LogicalTime {
     this.#progress = progress;
   }
 
-  onDelivered({ at, number }: Numbered<StepEntry>): void {
+  onDelivered({ at, number }: Numbered<StepEntry>, agoMs = 0): void {
     this.#latest = Math.max(this.#latest, at ?? 0);
     // A step that kept its result through a compensation may follow one that was repeated since.
     const isKept = number < this.#progress.undoneAt;
     // Format 1 has no times.
     this.#delivered =
-      at === undefined ? undefined : { at: isKept ? this.#latest : at, monotonic: this.#clock.monotonic() };
+      at === undefined ? undefined : { at: isKept ? this.#latest : at, monotonic: this.#clock.monotonic() - agoMs };
     this.#workBeganAt = 0;
   }
 

@@ -46,10 +46,11 @@ export class Overtaking {
     if (place < this.#delivered) await history.append([{ kind: 'overtake', place: this.#delivered }]);
   }
 
-  onBegan(name: string): void {
+  /** `since`: set if its code is already running. */
+  onBegan(name: string, since?: number): void {
     const { waits, retries } = this.#deps.history.progress;
     if (this.#repeated.has(name))
-      this.#repeated.set(name, (retries.get(name) ?? waits.get(name))?.at ?? this.#deps.now());
+      this.#repeated.set(name, (retries.get(name) ?? waits.get(name))?.at ?? since ?? this.#deps.now());
   }
 
   onDelivered(step: Numbered<StepEntry>): void {

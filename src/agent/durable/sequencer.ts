@@ -93,6 +93,12 @@ export class Sequencer {
     this.#finished.clear();
   }
 
+  /** Forgets the finished code that waits for its position. An HTTP agent reports it again in its next turn. */
+  dropFinished(): void {
+    for (const { done } of this.#finished) done!(Promise.resolve());
+    this.#finished.clear();
+  }
+
   async #run(): Promise<void> {
     try {
       while (this.#isDue && !this.#isStopped) {

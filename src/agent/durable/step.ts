@@ -27,6 +27,8 @@ export interface CodeStep<T> extends BaseStep<T> {
   readonly kind: 'step';
   act(idempotencyKey: string): unknown;
   readonly retry?: RetryPolicy | undefined;
+  /** Set if an earlier turn of this attempt has started the code: when the step began. */
+  readonly beganAt?: number | undefined;
   /** The step begins while an error propagates, and does not make that failure final. */
   readonly passesErrorOn?: true;
 }
@@ -116,6 +118,9 @@ export function beginExposed<T>(engine: Engine, make: () => Step<T>): Promise<T>
     return engine.expose(Promise.reject(error), []);
   }
 }
+
+/** When the code of a step began, if it is already running in an HTTP agent. */
+export const runningSince = (step: Step): number | undefined => (step.kind === 'step' ? step.beganAt : undefined);
 
 /** Whether the step needs code, an agent or a person to start. */
 export const isWork = ({ kind }: Step): boolean => kind !== 'sleep' && kind !== 'event' && kind !== 'update';

@@ -6,10 +6,12 @@ import { versionOf } from '../../features/workflows/rules.js';
 import type { Attempt } from '../attempt/attempt.js';
 import { Execution, type Opened, openHistory } from '../durable/execution.js';
 import type { History } from '../durable/history.js';
+import type { Host } from '../durable/host.js';
 import { LockSections } from '../durable/lock-sections.js';
 import { LockTickets, withoutDeadlockRetry } from '../durable/lock-tickets.js';
 import { RunningFlow } from './running-flow.js';
 import { undoSteps } from './undo.js';
+import { undoCode } from './undo-code.js';
 import { awaitUndoTask, submitUndoTask } from './undo-task.js';
 import { FIRST_VERSION, type Versions, type WorkflowCode } from './workflow.js';
 
@@ -19,18 +21,14 @@ const REDELIVERY_DELAY_MS = 1000;
 export async function runTask(versions: Versions, input: unknown, attempt: Attempt): Promise<unknown> {
   const codeOf = (history: History): WorkflowCode => codeFor(versions, history, attempt);
   const undone = undoneBy(input);
-  if (undone !== undefined) return undoSteps(undone, attempt, codeOf);
+  if (undone !== undefined) return undoSteps(undone, attempt.steps.host, undoCode(attempt, codeOf));
 
   const { host } = attempt.steps;
   const opened = await openHistory(host, true);
   const { history } = opened;
   await awaitUndoTask(attempt, history);
   const code = codeOf(history);
-  // A workflow that was recovered has a first attempt again.
-  if (attempt.attempt === 1 && history.workflow.codeVersion === undefined) {
-    const started = { workflow: attempt.id, workflow_type: attempt.capability, agent: attempt.agent };
-    attempt.client.instance.emitter.emit('workflow.started', started);
-  }
+  announceWorkflow(attempt, history);
   const tickets = new LockTickets(host, attempt.lockHolder, opened);
   try {
     await tickets.resume();
@@ -71,13 +69,24 @@ async function runCode(
   }
 }
 
-function codeFor(versions: Versions, { workflow, progress }: History, { agent, capability }: Attempt): WorkflowCode {
+export function announceWorkflow({ id, capability, agent, attempt, client }: Host, history: History): void {
+  // A workflow that was recovered has a first attempt again.
+  if (attempt === 1 && history.workflow.codeVersion === undefined)
+    client.instance.emitter.emit('workflow.started', { workflow: id, workflow_type: capability, agent });
+}
+
+/** The version that continues a history. `versions`: the current one first. Throws VERSION_UNAVAILABLE. */
+export function codeFor<Code extends { readonly version: string }>(
+  versions: readonly Code[],
+  { workflow, progress }: History,
+  { agent, capability }: Host,
+): Code {
   // Format 1 records no version. The steps of a handler that handed the task over have times, and belong to no version.
   const hasBegun = (): boolean =>
     capability === workflow.type &&
     (progress.begun.size + Object.keys(workflow.doing).length > 0 ||
       [...progress.steps.values()].some(({ at }) => at === undefined));
-  const version = versionOf(workflow, capability) ?? (hasBegun() ? FIRST_VERSION : versions[0].version);
+  const version = versionOf(workflow, capability) ?? (hasBegun() ? FIRST_VERSION : versions[0]!.version);
   const code = versions.find((each) => each.version === version);
   if (code !== undefined) return code;
   throw VersionUnavailable(capability, version, agent, { details: { retry_after_ms: REDELIVERY_DELAY_MS } });

@@ -4,10 +4,11 @@
 import { errorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
+import { toPriority } from '../../base/priority.js';
 import { isFinalState } from '../../features/tasks/rules/states.js';
 import { UndoFailed } from '../../features/workflows/errors.js';
-import type { Attempt } from '../attempt/attempt.js';
 import type { History } from '../durable/history.js';
+import type { Host } from '../durable/host.js';
 import { throughOutages } from '../durable/outage.js';
 
 /** The id of the workflow's compensation task, which exists once a step with `undo` has begun. */
@@ -26,14 +27,15 @@ function undoTaskId(workflow: string, number: number): string {
   return joinTaskId(run, `${of === '' ? '' : `${of}-`}undo-${number}`);
 }
 
-export async function submitUndoTask(attempt: Attempt, history: History): Promise<void> {
+export async function submitUndoTask(attempt: Host, history: History): Promise<void> {
   if (history.workflow.undo !== undefined) return;
   const undo = undoTaskOf(history);
   await submit(attempt, splitTaskId(undo).key);
   await history.append([], { undo });
 }
 
-async function submit({ id, capability, priority, client, signal, message }: Attempt, key: string): Promise<void> {
+async function submit({ id, capability, client, signal, message }: Host, key: string): Promise<void> {
+  const priority = toPriority(message.priority);
   const options = { after: [id], onFailure: 'continue', key, step: 'undo', priority, retry: message.retry } as const;
   try {
     await throughOutages(client.instance, signal, () => client.submit(capability, { $undo: id }, options));
@@ -44,14 +46,14 @@ async function submit({ id, capability, priority, client, signal, message }: Att
 }
 
 /** A workflow that failed and was replayed continues only after its steps have been undone. Suspends it until then. */
-export async function awaitUndoTask(attempt: Attempt, history: History): Promise<void> {
+export async function awaitUndoTask(attempt: Host, history: History): Promise<void> {
   const { id, client, signal } = attempt;
   const { undo } = history.workflow;
   if (undo === undefined) return;
   const status = (await throughOutages(client.instance, signal, () => client.instance.ports.tasks.find(undo)))?.status;
   if (status === 'blocked') return;
   if (status !== undefined && !isFinalState(status))
-    throw attempt.steps.host.suspend({ kind: 'suspended', for: [undo] });
+    throw attempt.suspend({ kind: 'suspended', for: [undo] });
   if (status !== undefined && status !== 'completed') throw UndoFailed(id, undo);
   await history.refresh();
   // The task completed before a finished attempt recorded its id. Later steps need a new compensation task.

@@ -11,19 +11,16 @@ import { CannotUndo, UndoIncomplete } from '../../features/workflows/errors.js';
 import type { StepEntry, WaitEntry } from '../../features/workflows/history.js';
 import { recordEnd } from '../../features/workflows/outside.js';
 import { keyOfStep } from '../../features/workflows/rules.js';
-import type { Attempt } from '../attempt/attempt.js';
 import { failedWith } from '../durable/failures.js';
 import { History } from '../durable/history.js';
+import type { Host } from '../durable/host.js';
 import { throughOutages } from '../durable/outage.js';
-import { defersTask, runWithRetries } from '../durable/run-code.js';
-import type { CodeStep, Step, StepEnd } from '../durable/step.js';
+import { defersTask, type Ran } from '../durable/run-code.js';
+import type { StepEnd } from '../durable/step.js';
 import { encodePartially, encodeValue } from '../durable/values.js';
 import { taskEnd } from '../durable/waits.js';
-import { undoContext } from './undo-context.js';
 import { tasksBeforeUndo } from './undo-order.js';
-import { findSteps } from './undo-replay.js';
 import { hasUndone, undoTaskOf } from './undo-task.js';
-import type { WorkflowCode } from './workflow.js';
 
 /** How long after the end of the workflow a running step may delay the compensation of earlier steps. */
 const IN_ORDER_MS = 60_000;
@@ -41,15 +38,30 @@ interface Pending {
   readonly task?: string;
 }
 
+/** The code of a step with `undo`. Both functions include their retries. */
+export interface Undoable {
+  /** Runs the code of the step again. */
+  run(idempotencyKey: string): Promise<Ran<unknown>>;
+  /** Takes effect once, even if the compensation task runs again. */
+  undo(entry: StepEntry): Promise<Ran<unknown>>;
+}
+
+/** Resolves to those of the named steps that the code of the workflow still has. `task`: the workflow's task. */
+export type FindUndoable = (
+  names: readonly string[],
+  history: History,
+  task: Task,
+) => Promise<ReadonlyMap<string, Undoable>>;
+
 export async function undoSteps(
   id: string,
-  attempt: Attempt,
-  codeOf: (history: History) => WorkflowCode,
+  attempt: Host,
+  code: FindUndoable,
 ): Promise<{ readonly undone: readonly string[] }> {
   const { client, signal } = attempt;
   // After this, the workflow's agent begins no further step, even if it has missed the cancellation.
   await throughOutages(client.instance, signal, () => recordEnd(client.instance, id));
-  const history = await History.of(attempt.steps.host, id);
+  const history = await History.of(attempt, id);
   const task = await throughOutages(client.instance, signal, () => client.instance.ports.tasks.find(id));
   // An earlier attempt finished the work but was lost before it could complete the task, or Redis has lost that
   // attempt.
@@ -71,7 +83,7 @@ export async function undoSteps(
     await history.append([], { undo: '' });
     return { undone: [] };
   }
-  const undone = await new Compensation(attempt, history, task, () => codeOf(history)).run();
+  const undone = await new Compensation(attempt, history, task, code).run();
   // Written even without names: if the workflow is replayed and fails again, the next compensation task needs a new
   // key.
   await history.append([{ kind: 'undo', names: undone, keepsPlaces: true }], { undo: '' });
@@ -79,17 +91,17 @@ export async function undoSteps(
 }
 
 class Compensation {
-  readonly #attempt: Attempt;
+  readonly #attempt: Host;
   readonly #history: History;
   readonly #task: Task;
-  readonly #code: () => WorkflowCode;
+  readonly #code: FindUndoable;
   readonly #undone: string[] = [];
   /** Steps whose `undo` failed. */
   readonly #failed = new Map<string, unknown>();
   /** Steps that the code no longer has. */
   readonly #missing = new Set<string>();
 
-  constructor(attempt: Attempt, history: History, task: Task, code: () => WorkflowCode) {
+  constructor(attempt: Host, history: History, task: Task, code: FindUndoable) {
     this.#attempt = attempt;
     this.#history = history;
     this.#task = task;
@@ -169,12 +181,10 @@ class Compensation {
     const name = wait.step;
     await this.#history.refresh();
     if (!this.#history.progress.waits.has(name)) return;
-    const step = (await this.#find([name])).get(name) as CodeStep<unknown> | undefined;
+    const step = (await this.#find([name])).get(name);
     if (step === undefined) return void this.#missing.add(name);
     const key = keyOfStep(this.#task.id, name, this.#history.progress.effectNumber(name));
-    const ran = await runWithRetries(this.#attempt, step.retry, async () =>
-      this.#attempt.calls.replaying(this.#task.id, key, () => step.act(key)),
-    );
+    const ran = await step.run(key);
     this.#attempt.signal.throwIfAborted();
     // The step's code begins a step of `context`, which cannot run here. Whether it took effect is unknown, so it is
     // reported.
@@ -203,19 +213,12 @@ class Compensation {
     }
   }
 
-  /** Retries in place, so that a brief failure does not change the order. */
-  async #undo(step: Step, entry: StepEntry): Promise<void> {
-    const attempt = this.#attempt;
-    const ran = await runWithRetries(attempt, { ...attempt.offered, ...attempt.message.retry }, () =>
-      attempt.once(`undo ${step.name}`, async () => {
-        await step.undo!(step.read(entry) as never, undoContext(attempt, step.name));
-        return null;
-      }),
-    );
-    attempt.signal.throwIfAborted();
-    if ('value' in ran) this.#undone.push(step.name);
+  async #undo(step: Undoable, entry: StepEntry): Promise<void> {
+    const ran = await step.undo(entry);
+    this.#attempt.signal.throwIfAborted();
+    if ('value' in ran) this.#undone.push(entry.name);
     else if (defersTask(ran.error)) throw ran.error;
-    else this.#failed.set(step.name, ran.error);
+    else this.#failed.set(entry.name, ran.error);
   }
 
   async #result(): Promise<string[]> {
@@ -234,15 +237,8 @@ class Compensation {
     throw error;
   }
 
-  async #find(names: readonly string[]): Promise<ReadonlyMap<string, Step>> {
-    if (names.length === 0) return new Map();
-    const { id, parameters: input = {} } = await this.#load(this.#task);
-    const code = this.#code();
-    const run: typeof code.run = (...args) => this.#attempt.calls.replaying(id, undefined, () => code.run(...args));
-    return findSteps(
-      { id, input, code: { ...code, run }, progress: this.#history.progress, context: this.#attempt },
-      names,
-    );
+  #find(names: readonly string[]): Promise<ReadonlyMap<string, Undoable>> {
+    return names.length === 0 ? Promise.resolve(new Map()) : this.#code(names, this.#history, this.#task);
   }
 
   #load<T extends object>(record: T): Promise<T> {

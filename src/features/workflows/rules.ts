@@ -58,8 +58,9 @@ export function applyChange(
   if (owner !== undefined && owner !== old.owner) return { answer: { outcome: 'foreign' } };
   if (token !== undefined && token < old.token) return { answer: { outcome: 'stale' } };
   const lastBatch = token !== undefined && token > old.token ? 0 : (before?.batch ?? 0);
+  if (batch !== undefined && batch < lastBatch) return { answer: { outcome: 'stale' } };
   // Checked before the version, since the first call may have changed the version and lost its response.
-  if (batch !== undefined && batch <= lastBatch) return { answer: { outcome: 'written', workflow: old } };
+  if (batch === lastBatch) return { answer: { outcome: 'written', workflow: old } };
   if (isRepeated) return { answer: { outcome: 'repeated' } };
   if (change.unlessCompleted === true && old.status === 'completed') return { answer: { outcome: 'completed' } };
   if (version !== undefined && version !== old.version) return { answer: { outcome: 'changed' } };

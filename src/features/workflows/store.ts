@@ -119,7 +119,8 @@ export interface Change {
    */
   readonly token?: number;
   /**
-   * With `token`: a sequence number from 1. Each batch is written once, so that it can be resent after a lost response.
+   * With `token`: an increasing number from 1. The last batch can be resent after a lost response, and is written once.
+   * An earlier batch is stale.
    */
   readonly batch?: number;
   /** Makes the current attempt stale. */

@@ -47,8 +47,9 @@ local function write(given)
   local new_token = tonumber(token) or old_token
   if new_token < old_token then return { 'stale' } end
   if new_token > old_token then last_batch = 0 end
+  if batch ~= '' and tonumber(batch) < last_batch then return { 'stale' } end
   -- Checked before the version, since the first call may have changed the version and lost its response.
-  if batch ~= '' and tonumber(batch) <= last_batch then return written(key) end
+  if batch ~= '' and tonumber(batch) == last_batch then return written(key) end
   if once ~= '' and redis.call('SISMEMBER', once_key(id), once) == 1 then return { 'repeated' } end
   if unless_completed == '1' and workflow.status == 'completed' then return { 'completed' } end
   if version ~= '' and tonumber(version) ~= tonumber(workflow.version or 0) then return { 'changed' } end

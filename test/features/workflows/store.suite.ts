@@ -65,6 +65,7 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
     await store.write('fenced', { token: 5, batch: 1, entries: ['1'] });
     expect(await store.write('fenced', { token: 5, batch: 1, entries: ['1'] })).toMatchObject({ outcome: 'written' });
     await store.write('fenced', { token: 5, batch: 2, entries: ['2'] });
+    expect(await store.write('fenced', { token: 5, batch: 1, entries: ['x'] })).toEqual({ outcome: 'stale' });
     expect(await store.write('fenced', { token: 4, batch: 9, entries: ['x'] })).toEqual({ outcome: 'stale' });
     await store.write('fenced', writing({ token: 6 }));
     expect(await store.write('fenced', { token: 5, batch: 3, entries: ['x'] })).toEqual({ outcome: 'stale' });

@@ -1,0 +1,34 @@
+// Runs the code that compensation needs, in the process of an SDK agent.
+import type { Attempt } from '../attempt/attempt.js';
+import type { History } from '../durable/history.js';
+import { runWithRetries } from '../durable/run-code.js';
+import type { CodeStep, Step } from '../durable/step.js';
+import type { FindUndoable, Undoable } from './undo.js';
+import { undoContext } from './undo-context.js';
+import { findSteps } from './undo-replay.js';
+import type { WorkflowCode } from './workflow.js';
+
+export function undoCode(attempt: Attempt, codeOf: (history: History) => WorkflowCode): FindUndoable {
+  return async (names, history, task) => {
+    const { id, parameters: input = {} } = await attempt.client.instance.values.loadThroughOutages(task, attempt.signal);
+    const code = codeOf(history);
+    const run: typeof code.run = (...args) => attempt.calls.replaying(id, undefined, () => code.run(...args));
+    const steps = await findSteps({ id, input, code: { ...code, run }, progress: history.progress, context: attempt }, names);
+    return new Map([...steps].map(([name, step]) => [name, undoable(attempt, id, step)]));
+  };
+}
+
+function undoable(attempt: Attempt, workflow: string, step: Step): Undoable {
+  const { act, retry } = step as CodeStep<unknown>;
+  return {
+    run: (key) => runWithRetries(attempt, retry, async () => attempt.calls.replaying(workflow, key, () => act(key))),
+    // Retries in place, so that a brief failure does not change the order.
+    undo: (entry) =>
+      runWithRetries(attempt, { ...attempt.offered, ...attempt.message.retry }, () =>
+        attempt.once(`undo ${step.name}`, async () => {
+          await step.undo!(step.read(entry) as never, undoContext(attempt, step.name));
+          return null;
+        }),
+      ),
+  };
+}
