@@ -309,9 +309,8 @@ export class Client {
     const spec = toSpec(named.name, input, options);
     const { step } = this.#calls;
     spec.step ??= step;
-    // In the stream of a tree, what a handler has emitted precedes the chunks of the tasks that it then submits.
-    const chunksStored = this.#calls.chunksStored?.();
-    if (chunksStored !== undefined) await chunksStored;
+    const storing = this.#calls.storeOutput?.();
+    if (storing !== undefined) await storing;
     const submit = () =>
       submitTask(this.#instance, spec, this.#origin, { idempotencyKey, after: after?.map(String), parent });
     if (idempotencyKey === undefined || spec.unique?.debounce_ms === undefined || step !== undefined)
@@ -331,8 +330,8 @@ export class Client {
     this.#checkOpen();
     checkJson(spec, 'The run');
     const checked = validateRunSpec(spec);
-    const chunksStored = this.#calls.chunksStored?.();
-    if (chunksStored !== undefined) await chunksStored;
+    const storing = this.#calls.storeOutput?.();
+    if (storing !== undefined) await storing;
     const { taskCommands: manager, ports, config } = this.#instance;
     const origin =
       checked.parent === undefined ? this.#origin : await originOfParent(ports.tasks, checked.parent, this.#origin);
@@ -459,7 +458,7 @@ export class Client {
    * false if the task was not waiting for it.
    */
   async approve(task: TaskHandle | string, options: ApproveOptions = {}): Promise<boolean> {
-    checkOptions('approve', options, { key: true, note: true, by: true, data: true, question: true });
+    checkOptions('approve', options, { key: true, note: true, by: true, data: true, question: true, risk: true });
     const { taskCommands: manager, ports } = this.#instance;
     const id = String(task);
     const approve = (): Promise<boolean> => manager.approve(id, { by: this.identity, ...options });
