@@ -1,0 +1,154 @@
+// Turns the commands of an HTTP agent into the steps that the SDK's `flow` and `context` would begin.
+import { z } from 'zod';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { compileSchema } from '../../../base/json/schema.js';
+import { checkAcquireOptions } from '../../../features/locks/client.js';
+import { submitTask } from '../../../features/tasks/client.js';
+import { isInternal } from '../../../features/workflows/history.js';
+import { checkedState } from '../../../features/workflows/state.js';
+import { taskFailure } from '../../durable/context-steps.js';
+import type { Execution } from '../../durable/execution.js';
+import type { Acquired, LockTickets } from '../../durable/lock-tickets.js';
+import type { LockStep, Step } from '../../durable/step.js';
+import { decisionStep, sleepStep, taskEnd } from '../../durable/waits.js';
+import { isUnlock } from './completions.js';
+import type { Command } from './contract.js';
+import type { RemoteHost } from './host.js';
+import type { RemoteCode } from './remote-code.js';
+
+type Of<Kind> = Extract<Command, { readonly kind: Kind }>;
+
+const msOf = (seconds: number | undefined): number | undefined => (seconds === undefined ? undefined : seconds * 1000);
+/** The agent gets the entry of the history, not the value of the step. */
+const read = (): undefined => undefined;
+
+export interface CommandDeps {
+  readonly host: RemoteHost;
+  readonly execution: Execution;
+  readonly code: RemoteCode;
+  /** Set if the task is a workflow. */
+  readonly tickets: LockTickets | undefined;
+}
+
+export class Commands {
+  readonly #deps: CommandDeps;
+  readonly #groups = new Map<string, object>();
+
+  constructor(deps: CommandDeps) {
+    this.#deps = deps;
+  }
+
+  /** Returns the function that begins the step. Its promise settles on delivery. Throws INVALID_INPUT. */
+  prepare(command: Command): () => Promise<unknown> {
+    const { execution, tickets } = this.#deps;
+    const { kind, name } = command;
+    if (tickets === undefined && (['lock', 'unlock', 'update'].includes(kind) || ('undo' in command && command.undo)))
+      throw InvalidInput(`Step '${name}'`, "only a workflow can have locks, state and 'undo' in its steps");
+    if (name.startsWith('#lock ') !== (kind === 'lock') || isUnlock(name) !== (kind === 'unlock'))
+      throw InvalidInput(`Step '${name}'`, "name the steps of a section '#lock <id>' and '#unlock <id>', and no others");
+    const held = command.locks.map((lock) => this.#ticketOf(lock));
+    const lost = (): unknown => held.map((ticket) => tickets?.holding(ticket)?.signal).find((each) => each?.aborted)?.reason;
+    // Code that is running cannot be refused any more.
+    const refusal = kind === 'step' && command.ticket !== undefined ? undefined : lost;
+    if (kind === 'unlock') return this.#unlock(command);
+    if (kind !== 'lock') {
+      const step = { ...this.#stepOf(command), refusal };
+      return () => execution.begin(step);
+    }
+    const { lock, mode, wait_seconds, hold_seconds } = command;
+    const options = checkAcquireOptions(lock, { mode, waitMs: msOf(wait_seconds), ttlMs: msOf(hold_seconds) });
+    const step = { kind, name, refusal, read: ({ output }) => output as Acquired } as LockStep<Acquired>;
+    return () => tickets!.acquire(execution, step, { ...options, within: held });
+  }
+
+  /** Releases the locks of sections that an error has ended. Call only if the code has continued after them. */
+  releaseFailed(): void {
+    const { execution, tickets } = this.#deps;
+    if (tickets === undefined || !execution.progress.hasLocks) return;
+    for (const { name, error } of execution.progress.steps.values())
+      if (isUnlock(name) && error !== undefined) tickets.release(this.#ticketOf(lockStepOf(name)));
+  }
+
+  #stepOf(command: Exclude<Command, Of<'lock' | 'unlock'>>): Step {
+    const { host, code } = this.#deps;
+    const { name } = command;
+    switch (command.kind) {
+      case 'step':
+        return { kind: 'step', name, read, retry: command.retry, ...undoOf(command), ...code.of(command) };
+      case 'task':
+        return this.#task(command);
+      case 'sleep': {
+        const time = typeof command.until === 'number' ? command.until * 1000 : new Date(command.until);
+        return sleepStep(name, name, time, host.client.instance.ports.clock.now());
+      }
+      case 'event':
+        return { kind: 'event', name, read, inbox: command.inbox, limit: msOf(command.expires_seconds) };
+      case 'approval': {
+        const { key, question, risk, schema, expires_seconds } = command;
+        const options = { question, risk, schema: schema && checkedBy(schema), expiresMs: msOf(expires_seconds) };
+        return { ...decisionStep(name, key, options), read };
+      }
+      case 'vote': {
+        const { question, timeout_ms: timeoutMs, ...options } = command.vote;
+        const create = (idempotencyKey: string) => host.client.votes.open(question, { ...options, timeoutMs, idempotencyKey });
+        return { kind: 'vote', name, read, target: { create } };
+      }
+      case 'update':
+        return { kind: 'update', name, read, change: (state) => checkedState({ ...state, ...command.state }) };
+    }
+  }
+
+  #task(command: Of<'task'>): Step {
+    const { id, client, origin } = this.#deps.host;
+    const { name, task, group, undo } = command;
+    const create = (idempotencyKey: string) => submitTask(client.instance, task, origin, { idempotencyKey });
+    if (group !== undefined && !this.#groups.has(group)) this.#groups.set(group, {});
+    const step = { kind: 'task', name, read, group: this.#groups.get(group ?? ''), ...undoOf(command) } as const;
+    // As context.subtask(): the step keeps its task when the handler is retried.
+    if (isInternal(name))
+      return {
+        ...step,
+        target: { key: `${id}/${name}`, create },
+        end: (outcome) => taskEnd(outcome, undefined, (failed) => taskFailure(failed, task.step)),
+      };
+    return {
+      ...step,
+      target: { create },
+      end: (outcome) => ({ ...taskEnd(outcome, undefined), ...(undo && outcome.status === 'completed' && { undo }) }),
+    };
+  }
+
+  /** As in durable/lock-sections.ts: a failed section keeps its lock, since the next attempt may continue it. */
+  #unlock({ name, failed }: Of<'unlock'>): () => Promise<unknown> {
+    const { execution, tickets } = this.#deps;
+    const ticket = this.#ticketOf(lockStepOf(name));
+    const signal = tickets!.holding(ticket)?.signal;
+    const act = (): void => {
+      if (failed) throw new Error('The section under the lock ended with an error.');
+      signal?.throwIfAborted();
+    };
+    return () =>
+      execution.begin({ kind: 'step', name, read, act }).finally(() => {
+        if (!failed || signal?.aborted) tickets!.release(ticket);
+      });
+  }
+
+  #ticketOf(lockStep: string): string {
+    const { kind, output } = this.#deps.execution.progress.steps.get(lockStep) ?? {};
+    if (kind === 'lock' && output !== undefined) return (output as Acquired).ticket;
+    throw InvalidInput(`Step '${lockStep}'`, 'it is not a lock that this workflow has acquired');
+  }
+}
+
+const lockStepOf = (unlockStep: string): string => `#${unlockStep.slice('#un'.length)}`;
+
+/** The engine only checks that there is a function. The agent calls its own. */
+const undoOf = ({ undo }: Of<'step' | 'task'>): Pick<Step, 'undo'> => (undo ? { undo: () => undefined } : {});
+
+function checkedBy(schema: Record<string, unknown>): z.ZodType {
+  const check = compileSchema(JSON.stringify(schema));
+  return z
+    .unknown()
+    .refine((data) => check(data ?? null).length === 0)
+    .meta(schema);
+}

@@ -1,0 +1,58 @@
+// Translates between the history of a task, and the completions and failures that HTTP agents see.
+import { errorRecord, propertyOf } from '../../../base/errors/record.js';
+import { reportedAdvice } from '../../../base/errors/reported-advice.js';
+import { adviceOf } from '../../../base/errors/retry-advice.js';
+import type { Json } from '../../../base/json/value.js';
+import { byPlace, type Numbered, type Progress, placeOf, type StepEntry } from '../../../features/workflows/history.js';
+import { errorOf } from '../../durable/failures.js';
+import { ErrorClasses } from '../../durable/values.js';
+import type { Completion, Failure, StepError } from './contract.js';
+
+/** The limits of the completions in one response. The agent gets the others when its code asks for them. */
+const MAX_COMPLETIONS = 1000;
+const MAX_CHARS = 4 * 1024 * 1024;
+
+export const isUnlock = (name: string): boolean => name.startsWith('#unlock ');
+
+/** The error that an SDK agent's code would have thrown. */
+export function thrownBy(failure: Failure): Error {
+  const { message, ...error } = failure.error;
+  return Object.assign(new Error(message), { stack: undefined }, error, reportedAdvice(failure), { data: failure.data });
+}
+
+export function stepError(error: unknown): StepError {
+  const { code, message } = errorRecord(error);
+  const [details, data] = [propertyOf(error, 'details'), propertyOf(error, 'data')] as (Json | undefined)[];
+  return { code, message, retryable: adviceOf(error, 0).retryable, details, data };
+}
+
+export function completionOf(entry: StepEntry): Completion {
+  const { name, state, decision } = entry;
+  const kind = isUnlock(name) ? 'unlock' : entry.kind;
+  if (entry.error !== undefined) return { name, kind, error: stepError(errorOf(entry, new ErrorClasses())) };
+  return { name, kind, output: (decision ?? state ?? entry.output) as Json | undefined };
+}
+
+/** The completions that a replay of the code reaches, in the order in which it gets them. */
+export function completionsAfter(progress: Progress, last?: Numbered<StepEntry>): Numbered<StepEntry>[] {
+  const isLater = (step: Numbered<StepEntry>): boolean => last === undefined || byPlace(step, last) > 0;
+  return [...progress.steps.values()].filter((step) => step.within === undefined && isLater(step)).sort(byPlace);
+}
+
+/**
+ * The completions after `last` that the agent may pass to its code without asking. They end before an approval, which
+ * counts only if the code still asks the same question, and before the place of a step that runs again.
+ */
+export function replayable(progress: Progress, last?: Numbered<StepEntry>): { completions: Completion[]; isAll: boolean } {
+  let barrier = Number.POSITIVE_INFINITY;
+  for (const { place } of progress.places.values()) barrier = Math.min(barrier, place);
+  const completions: Completion[] = [];
+  let chars = 0;
+  for (const step of completionsAfter(progress, last)) {
+    if (step.kind === 'approval' || placeOf(step) > barrier || completions.length === MAX_COMPLETIONS || chars > MAX_CHARS)
+      return { completions, isAll: false };
+    completions.push(completionOf(step));
+    chars += JSON.stringify(completions.at(-1)).length;
+  }
+  return { completions, isAll: progress.places.size === 0 };
+}

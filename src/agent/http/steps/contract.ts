@@ -1,0 +1,216 @@
+// The bodies with which HTTP agents run durable steps. See docs/integrations/http-workflows.md.
+import { z } from 'zod';
+import { retryPolicy } from '../../../base/async/retry.js';
+import { adviceFields } from '../../../base/errors/reported-advice.js';
+import { innerErrors } from '../../../base/errors/schema.js';
+import { json } from '../../../base/json/value.js';
+import { name } from '../../../base/names.js';
+import { lockMode, lockName } from '../../../features/locks/contract.js';
+import { risk, singleTaskSpec } from '../../../features/tasks/contract.js';
+import { voteSpec } from '../../../features/votes/contract.js';
+
+/** The maximum number of steps that are open concurrently. Every turn lists all of them. */
+const MAX_OPEN_STEPS = 2000;
+const MAX_WAIT_SECONDS = 366 * 86_400;
+
+const stepName = z.string().min(1).max(200);
+const names = z.array(stepName).default([]);
+const expiry = z.number().min(0).max(MAX_WAIT_SECONDS);
+const expires_seconds = expiry.optional().meta({ description: 'The wait ends after this time. Default: no limit.' });
+const undo = z.boolean().optional().meta({ description: 'True if the workflow can compensate for this step.' });
+const versions = z.array(name).min(1).max(100).meta({
+  description: 'The versions of the workflow code that the agent has, the current one first.',
+});
+
+const failure = z.strictObject({
+  error: z.strictObject({
+    code: z.string().min(1).max(64),
+    message: z.string().max(2000),
+    stack: z.string().max(4000).optional(),
+    ...innerErrors,
+  }),
+  data: json.optional().meta({ description: 'Returned with the error, so that the agent can rebuild its exception.' }),
+  retryable: z.boolean().default(true),
+  ...adviceFields,
+});
+export type Failure = z.output<typeof failure>;
+
+const outcome = z.union([failure, z.strictObject({ output: json })]);
+export type Outcome = z.output<typeof outcome>;
+
+const common = z.strictObject({
+  name: stepName.meta({ description: "Unique in the task. The timeline hides names that begin with '#'." }),
+  is_new: z.boolean().optional().meta({ description: 'True if the code began the step after it got `received`.' }),
+  locks: names.meta({ description: 'The lock steps whose sections enclose this step, the outermost first.' }),
+});
+const kind = <Kind extends string, Shape extends z.ZodRawShape>(which: Kind, shape: Shape) =>
+  common.extend({ kind: z.literal(which), ...shape });
+
+const command = z.discriminatedUnion('kind', [
+  kind('step', {
+    retry: retryPolicy.optional(),
+    undo,
+    ticket: z.string().regex(/^\d{1,15}:\d{1,9}$/).optional().meta({ description: 'From `run`, once the code has started.' }),
+    outcome: outcome.optional().meta({ description: 'With `ticket`: how that run of the code ended.' }),
+  }),
+  kind('task', {
+    task: singleTaskSpec.omit({ key: true, after: true, on_failure: true, unique: true, budget: true, on_budget_spent: true }),
+    group: stepName.optional().meta({ description: 'The code awaits the tasks of one group together.' }),
+    undo,
+  }),
+  kind('sleep', {
+    until: z.union([expiry, z.iso.datetime({ offset: true })]).meta({ description: 'A number of seconds, or a time.' }),
+  }),
+  kind('event', {
+    inbox: z.string().min(1).max(90).optional().meta({
+      description: 'Wait for the next message of this inbox, instead of the event that has the name of the step.',
+    }),
+    expires_seconds,
+  }),
+  kind('approval', {
+    key: z.string().min(1).max(100).meta({ description: 'The key by which approvers refer to the approval.' }),
+    question: z.string().optional(),
+    risk: risk.optional(),
+    schema: z.record(z.string(), json).optional().meta({ description: 'A JSON Schema for the data of the approver.' }),
+    expires_seconds,
+  }),
+  kind('vote', { vote: voteSpec }),
+  kind('update', { state: z.record(z.string(), json).meta({ description: "Replaces these fields of the workflow's state." }) }),
+  kind('lock', {
+    lock: lockName,
+    mode: lockMode.default('exclusive'),
+    wait_seconds: expiry.optional(),
+    hold_seconds: expiry.optional(),
+  }),
+  kind('unlock', {
+    failed: z.boolean().default(false).meta({ description: 'True if an error is ending the section.' }),
+  }),
+]);
+export type Command = z.output<typeof command>;
+
+export const turnFields = {
+  turn: z.int().min(1).max(1_000_000_000).meta({
+    description: 'Increases with every request of this attempt, also with a repeated one. It ends all earlier turns.',
+  }),
+  versions: versions.optional(),
+  steps: z.array(command).max(MAX_OPEN_STEPS).default([]).meta({
+    description: 'All steps that the code has begun and whose completion it has not received, in the order in which they began.',
+  }),
+  received: z
+    .strictObject({ name: stepName, seconds_ago: z.number().min(0) })
+    .optional()
+    .meta({ description: 'The last completion that the code has received.' }),
+  caught: names.meta({ description: 'Failed steps that the code awaited before it began another step. They become final.' }),
+  mode: z.enum(['poll', 'wait', 'suspend']).default('poll').meta({
+    description: "wait: respond when there is news, or the task is idle. suspend: the same, but suspend an idle task.",
+  }),
+  end: z
+    .discriminatedUnion('as', [
+      z.strictObject({ as: z.literal('returned') }),
+      z.strictObject({
+        as: z.literal('threw'),
+        failure,
+        failed: names.meta({ description: 'The steps whose errors the code has received.' }),
+        causes: names.meta({ description: 'The steps whose errors it has thrown.' }),
+        retried: names.meta({ description: 'The causes that have a retry policy.' }),
+      }),
+    ])
+    .optional()
+    .meta({ description: 'The code has ended. Afterwards, report the result or the failure as for any task.' }),
+};
+export type TurnRequest = z.output<z.ZodObject<typeof turnFields>>;
+
+const stepError = z.strictObject({
+  code: z.string(),
+  message: z.string(),
+  retryable: z.boolean(),
+  details: json.optional(),
+  data: json.optional(),
+});
+export type StepError = z.output<typeof stepError>;
+
+const completion = z.strictObject({
+  name: z.string(),
+  kind: z.string(),
+  output: json.optional().meta({ description: 'Absent if the step failed, has no result, or its wait expired.' }),
+  error: stepError.optional(),
+});
+export type Completion = z.output<typeof completion>;
+
+const ended = z.enum(['suspended', 'handed_back', 'failed']).optional().meta({
+  description: 'The attempt has ended in this way. Stop the code, and report nothing more.',
+});
+export type Ended = { readonly ended: NonNullable<z.output<typeof ended>> };
+
+export const turnResponse = z.strictObject({
+  ended,
+  version: z.string().optional().meta({ description: 'The version of the workflow code to run.' }),
+  completions: z.array(completion).optional().meta({
+    description: 'Pass them to the code one at a time. Discard the rest at the first that the code does not ask for.',
+  }),
+  waiting: z.array(z.string()).optional().meta({ description: 'Open steps that the code is expected to reach after them.' }),
+  run: z
+    .array(z.strictObject({ name: z.string(), ticket: z.string(), idempotency_key: z.string() }))
+    .optional()
+    .meta({ description: 'Start the code of these steps.' }),
+  idle: z.boolean().optional().meta({ description: "The code only waits. Continue with the mode 'suspend'." }),
+  error: stepError.optional().meta({ description: "After 'threw': the code, message and retryability to report." }),
+});
+export type TurnResponse = z.output<typeof turnResponse>;
+
+export const undoFields = {
+  workflow: z.string().min(1).max(200).meta({ description: "The value of `$undo` in the task's parameters." }),
+  versions,
+  steps: z
+    .array(z.strictObject({ name: stepName, retry: retryPolicy.optional() }))
+    .optional()
+    .meta({ description: 'The steps with `undo` that the replay has reached. Omit it in the first request.' }),
+  outcomes: z
+    .array(z.strictObject({ action: z.enum(['run', 'undo']), name: stepName, outcome }))
+    .default([])
+    .meta({ description: 'The outcomes of all calls so far, in order.' }),
+};
+export type UndoRequest = z.output<z.ZodObject<typeof undoFields>>;
+
+export const undoResponse = z.strictObject({
+  ended,
+  replay: z
+    .strictObject({ version: z.string(), input: json, completions: z.array(completion) })
+    .optional()
+    .meta({ description: 'Replay the workflow without starting any step, to find its `undo` functions.' }),
+  call: z
+    .strictObject({
+      action: z.enum(['run', 'undo']),
+      name: z.string(),
+      idempotency_key: z.string(),
+      output: json.optional(),
+      after_seconds: z.number(),
+    })
+    .optional()
+    .meta({ description: 'After the delay, run the code of this step again, or call its `undo` with `output`.' }),
+  undone: z.array(z.string()).optional().meta({ description: 'Compensation is finished. Complete the task with this field.' }),
+});
+export type UndoResponse = z.output<typeof undoResponse>;
+
+export const onceFields = {
+  key: z.string().min(1).max(128).regex(/^[^#]/, "Keys that begin with '#' are reserved"),
+  output: json.optional().meta({ description: 'The result to record. Omit it to look up the key.' }),
+  is_alone: z.boolean().default(true).meta({
+    description: 'False while other effects are running. A spent budget then does not suspend the task.',
+  }),
+};
+export type OnceRequest = z.output<z.ZodObject<typeof onceFields>>;
+
+export const onceResponse = z.strictObject({
+  ended,
+  output: json.optional().meta({ description: 'The recorded result.' }),
+  idempotency_key: z.string().optional().meta({ description: 'Set if no result is recorded: run the effect.' }),
+});
+export type OnceResponse = z.output<typeof onceResponse>;
+
+export const handOffResponse = z.strictObject({
+  ended,
+  by: z.string().optional().meta({ description: 'The agent that declined. Absent if the request expired.' }),
+  reason: z.string().optional(),
+});
+export type HandOffResponse = z.output<typeof handOffResponse>;

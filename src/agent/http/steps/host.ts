@@ -1,0 +1,181 @@
+// An attempt of an HTTP agent, as the step engine sees it during one request.
+import { inBackground } from '../../../base/async/service.js';
+import { MusterError } from '../../../base/errors/muster-error.js';
+import type { Await } from '../../../base/waiting.js';
+import type { Client } from '../../../client/client.js';
+import { asks, isSpent } from '../../../features/budgets/rules.js';
+import { failureOf } from '../../../features/tasks/attempts/settle.js';
+import { awaitAnswer } from '../../../features/tasks/budget/question.js';
+import type { Origin } from '../../../features/tasks/commands.js';
+import type { Task, TaskMessage } from '../../../features/tasks/contract.js';
+import { LeaseLost, Suspended } from '../../../features/tasks/errors.js';
+import { originBelow, placeOf } from '../../../features/tasks/lineage.js';
+import type { AttemptEnd } from '../../../features/tasks/rules/verdict.js';
+import { createHandlerLog } from '../../../telemetry/handler-log.js';
+import type { Log } from '../../attempt/context.js';
+import { Effects } from '../../attempt/effects.js';
+import { RecordedCalls } from '../../attempt/recorded-calls.js';
+import type { Host, Suspension, WorkGuard } from '../../durable/host.js';
+import { isOutage } from '../../durable/outage.js';
+import { type AttemptRef, httpAgentsOf } from '../agents.js';
+import type { Ended } from './contract.js';
+
+/** The request that a host serves. */
+export interface HostRequest {
+  readonly client: Client;
+  readonly attempt: AttemptRef;
+  readonly origin?: Origin | undefined;
+  /** Aborts when the agent disconnects. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export class RemoteHost implements Host {
+  readonly id: string;
+  readonly token: number;
+  readonly attempt: number;
+  readonly agent: string;
+  readonly capability: string;
+  readonly traceparent: string;
+  readonly root: string;
+  readonly task: Task;
+  readonly message: TaskMessage;
+  /** The origin of its subtasks. */
+  readonly origin: Origin;
+  readonly client: Client;
+  readonly effects: Effects;
+  readonly calls: RecordedCalls;
+  readonly waitsWithClient = false;
+  turn: number | undefined;
+  workGuard: WorkGuard | undefined;
+  /** Receives the wish of the engine to suspend the task. */
+  onSuspend: ((end: Suspension) => void) | undefined;
+  readonly #ref: AttemptRef;
+  readonly #abort = new AbortController();
+  readonly #stopping = new AbortController();
+  #end: Suspension | { readonly kind: 'handed_back' } | 'lost' | undefined;
+
+  /** Rejects with LEASE_LOST. */
+  static async open(request: HostRequest): Promise<RemoteHost> {
+    const { instance } = request.client;
+    const [{ task }, body] = await Promise.all([
+      httpAgentsOf(instance).held(request.attempt),
+      instance.ports.tasks.body(request.attempt.task),
+    ]);
+    if (body === undefined) throw LeaseLost(task.id);
+    return new RemoteHost(request, task, JSON.parse(body) as TaskMessage);
+  }
+
+  private constructor({ client, attempt, origin }: HostRequest, task: Task, message: TaskMessage) {
+    const { id, traceparent = '', root = task.run } = task;
+    const { token } = attempt;
+    this.#ref = attempt;
+    this.id = id;
+    this.token = token;
+    this.attempt = task.attempt;
+    this.agent = attempt.agent;
+    this.capability = task.capability;
+    this.traceparent = traceparent;
+    this.root = root;
+    this.task = task;
+    this.message = message;
+    this.origin = { ...origin, ...originBelow(id, { message, traceparent, root, hops: placeOf(id, message).hops }) };
+    this.client = client.onBehalfOf(this.origin);
+    const { ports, emitter, values } = client.instance;
+    const shared = { id, token, tasks: ports.tasks, clock: ports.clock, emitter, isOver: () => this.signal.aborted };
+    this.calls = new RecordedCalls({ ...shared, suspension: () => undefined });
+    this.effects = new Effects({ ...shared, root, values, signal: () => this.signal, onLost: (why) => this.abandon(why) });
+  }
+
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  get stopping(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  get timeoutMs(): number | undefined {
+    const seconds = this.message.constraints?.timeout;
+    return seconds === undefined ? undefined : seconds * 1000;
+  }
+
+  get log(): Log {
+    const { config, ports } = this.client.instance;
+    const fields = { component: 'handler', agent_id: this.agent, task_id: this.id };
+    return createHandlerLog(config.MUSTER_LOG_LEVEL, fields, ports.logSink);
+  }
+
+  /** The agent manages its slots. */
+  readonly lend: Await = (_, wait, signal) => wait(signal);
+
+  // The agent stores its chunks with requests of its own.
+  readonly emitting: Host['emitting'] = async (_, code) => code();
+  retainChunks(): void {}
+  expectChunks(): void {}
+  reachChunks(): void {}
+
+  /** The engine no longer keeps short waits in memory. */
+  stopLingering(): void {
+    this.#stopping.abort();
+  }
+
+  suspend(end: Suspension): Error {
+    const why = Suspended(this.id, end.for.join(', ') || 'its time');
+    if (this.onSuspend === undefined) this.#stop(end, why);
+    else this.onSuspend(end);
+    return why;
+  }
+
+  abandon(why: Error): void {
+    this.#stop('lost', why);
+  }
+
+  handBack(why: Error): void {
+    this.#stop({ kind: 'handed_back' }, why);
+  }
+
+  #stop(end: Suspension | { readonly kind: 'handed_back' } | 'lost', why: Error): void {
+    this.#end ??= end;
+    this.#abort.abort(why);
+  }
+
+  resetFailureCount(): void {
+    const { ports, emitter } = this.client.instance;
+    inBackground(emitter, 'reset the count of failures', ports.tasks.resetFailureCount(this.id, this.token));
+  }
+
+  /** Whether new work must wait, because the budget of the tree is spent and asks for more. */
+  async isOverBudget(): Promise<boolean> {
+    if (this.message.budgeted !== true) return false;
+    const budget = await this.client.instance.ports.budgets.find(this.root);
+    return budget !== undefined && asks(budget) && isSpent(budget);
+  }
+
+  /** Asks for a larger budget. undefined: it was raised in the meantime. */
+  async askForBudget(): Promise<Suspension | undefined> {
+    const { instance } = this.client;
+    const budget = await instance.ports.budgets.find(this.root);
+    return budget && isSpent(budget) ? awaitAnswer(instance, this, budget) : undefined;
+  }
+
+  /**
+   * Runs the work of the request, and settles the attempt if the engine has ended it. An error of the engine fails the
+   * attempt, as it does in an SDK agent. Rejects with LEASE_LOST, or with an outage.
+   */
+  async serve<T>(work: () => Promise<T>): Promise<T | Ended> {
+    const [result] = await Promise.allSettled([work()]);
+    const end = this.#end;
+    // Stops the retries of calls that outlive the request.
+    this.#abort.abort(LeaseLost(this.id));
+    if (end === 'lost') throw LeaseLost(this.id);
+    if (end !== undefined) return this.#settle(end);
+    if (result.status === 'fulfilled') return result.value;
+    if (!(result.reason instanceof MusterError) || isOutage(result.reason)) throw result.reason;
+    return this.#settle(failureOf(result.reason, this.client.instance.ports.clock.now()));
+  }
+
+  async #settle(end: AttemptEnd): Promise<Ended> {
+    await httpAgentsOf(this.client.instance).settle(this.#ref, end);
+    return { ended: end.kind as Ended['ended'] };
+  }
+}

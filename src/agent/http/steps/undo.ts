@@ -1,0 +1,78 @@
+// Compensation for the workflows of HTTP agents. Each request runs the compensation of the SDK from its start, with the
+// outcomes that the agent has reported, until it needs more of the agent's code.
+import type { RetryPolicy } from '../../../base/async/retry.js';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import type { Json } from '../../../base/json/value.js';
+import { undoneBy } from '../../../features/tasks/rules/of-workflow.js';
+import { planRetry, type Ran, type Tries } from '../../durable/run-code.js';
+import { codeFor } from '../../workflow/run.js';
+import { type FindUndoable, type Undoable, undoSteps } from '../../workflow/undo.js';
+import { completionOf, completionsAfter, thrownBy } from './completions.js';
+import type { UndoRequest, UndoResponse } from './contract.js';
+import { type HostRequest, RemoteHost } from './host.js';
+
+type Call = Omit<NonNullable<UndoResponse['call']>, 'after_seconds'>;
+
+/** Ends a request, because the agent has to run code. */
+class NeedsAgent extends Error {
+  readonly response: UndoResponse;
+
+  constructor(response: UndoResponse) {
+    super('The compensation needs the code of the agent');
+    this.response = response;
+  }
+}
+
+export async function continueUndo(from: HostRequest, request: UndoRequest): Promise<UndoResponse> {
+  const host = await RemoteHost.open(from);
+  if (undoneBy(host.message.parameters) !== request.workflow)
+    throw InvalidInput('The request', `task '${host.id}' does not compensate for workflow '${request.workflow}'`);
+  return host.serve(async () => {
+    try {
+      return { undone: [...(await undoSteps(request.workflow, host, remoteCode(host, request))).undone] };
+    } catch (error) {
+      if (error instanceof NeedsAgent) return error.response;
+      throw error;
+    }
+  });
+}
+
+function remoteCode(host: RemoteHost, request: UndoRequest): FindUndoable {
+  return async (_, history, task) => {
+    if (request.steps !== undefined)
+      return new Map(request.steps.map(({ name, retry }) => [name, undoable(host, request, name, retry)]));
+    const versions = request.versions.map((version) => ({ version }));
+    const { parameters = {} } = await host.client.instance.values.loadThroughOutages(task, host.signal);
+    const completions = completionsAfter(history.progress).map(completionOf);
+    throw new NeedsAgent({ replay: { version: codeFor(versions, history, host).version, input: parameters as Json, completions } });
+  };
+}
+
+function undoable(host: RemoteHost, request: UndoRequest, name: string, retry: RetryPolicy | undefined): Undoable {
+  return {
+    run: (key) => outcomeOf(host, request, { action: 'run', name, idempotency_key: key }, retry),
+    async undo(entry) {
+      const key = `undo ${name}`;
+      if ((await host.effects.recall(key)) !== undefined) return { attempts: 1, value: null };
+      const offered = (await host.client.instance.agents()).offered(host.agent, host.capability)?.retry;
+      const call = { action: 'undo', name, idempotency_key: `${host.id}/${key}`, output: entry.output as Json } as const;
+      const ran = await outcomeOf(host, request, call, { ...offered, ...host.message.retry });
+      if ('value' in ran) await host.effects.once(key, () => null);
+      return ran;
+    },
+  };
+}
+
+/** The final outcome of a call. Asks the agent to make the call if it has none yet, or if the policy allows a retry. */
+async function outcomeOf(host: RemoteHost, { outcomes }: UndoRequest, call: Call, policy: RetryPolicy | undefined): Promise<Ran<unknown>> {
+  let next: { readonly delayMs: number; readonly tries: Tries } | undefined = { delayMs: 0, tries: { attempts: 0 } };
+  for (const { action, name, outcome } of outcomes) {
+    if (action !== call.action || name !== call.name) continue;
+    const attempts = next.tries.attempts + 1;
+    if (!('error' in outcome)) return { attempts, value: outcome.output };
+    const error = thrownBy(outcome);
+    next = await planRetry(host.client.instance, error, policy, next.tries);
+    if (next === undefined) return { attempts, error };
+  }
+  throw new NeedsAgent({ call: { ...call, after_seconds: next.delayMs / 1000 } });
+}

@@ -1,0 +1,103 @@
+// The operations with which HTTP agents run durable steps; see docs/integrations/http-workflows.md.
+import { z } from 'zod';
+import {
+  handOffResponse,
+  onceFields,
+  onceResponse,
+  turnFields,
+  turnResponse,
+  undoFields,
+  undoResponse,
+} from '../agent/http/steps/contract.js';
+import type { HostRequest } from '../agent/http/steps/host.js';
+import { name, taskId } from '../base/names.js';
+import { gives, takes } from '../base/validation/named-schemas.js';
+import { handoffTerms } from '../features/handoffs/contract.js';
+import { VALUE_ERRORS } from '../features/values/errors.js';
+import { instance, token } from './http-agents.js';
+import { type Caller, operation } from './operation.js';
+
+const params = z.strictObject({ agent_id: name, task_id: taskId });
+const fence = z.strictObject({ token, instance });
+type Given = z.output<typeof params> & z.output<typeof fence>;
+
+const ofAttempt = {
+  role: 'agent',
+  params,
+  carriesValues: true,
+  errors: ['TASK_NOT_FOUND', 'LEASE_LOST'],
+  ofAgent: ({ agent_id: agent }: Given): string => agent,
+} as const;
+
+const requestOf = ({ client, origin, signal }: Caller, given: Given): HostRequest => ({
+  client,
+  origin,
+  signal,
+  attempt: { agent: given.agent_id, task: given.task_id, token: given.token, instance: given.instance },
+});
+
+// The engine is loaded on first use, since most API processes never need it.
+const turns = () => require('../agent/http/steps/turn.js') as typeof import('../agent/http/steps/turn.js');
+const compensation = () => require('../agent/http/steps/undo.js') as typeof import('../agent/http/steps/undo.js');
+const effects = () => require('../agent/http/steps/effects.js') as typeof import('../agent/http/steps/effects.js');
+
+const takeTurn = operation({
+  ...ofAttempt,
+  id: 'takeTurn',
+  path: 'POST /agents/{agent_id}/tasks/{task_id}/steps',
+  summary: 'Begin, report and wait for the durable steps of an attempt',
+  description: 'The first request of an attempt has no steps. A workflow sends `versions` in every request.',
+  input: takes('Turn', fence.extend(turnFields)),
+  output: gives('TurnResult', turnResponse),
+  answer: 'What the code must do next.',
+  run: (caller, given) => turns().takeTurn(requestOf(caller, given), given),
+});
+
+const continueUndo = operation({
+  ...ofAttempt,
+  id: 'continueUndo',
+  path: 'POST /agents/{agent_id}/tasks/{task_id}/undo',
+  summary: 'Get the next action of a task that compensates for a workflow',
+  input: takes('UndoReport', fence.extend(undoFields)),
+  output: gives('UndoAction', undoResponse),
+  answer: 'What the code must do next.',
+  run: (caller, given) => compensation().continueUndo(requestOf(caller, given), given),
+});
+
+const recordEffect = operation({
+  ...ofAttempt,
+  id: 'recordEffect',
+  path: 'POST /agents/{agent_id}/tasks/{task_id}/once',
+  summary: 'Look up or record the result of a side effect',
+  input: takes('Effect', fence.extend(onceFields)),
+  output: gives('RecordedEffect', onceResponse),
+  answer: 'The first result that was recorded under the key, if any.',
+  errors: [...ofAttempt.errors, 'NOT_SUPPORTED', ...VALUE_ERRORS],
+  run: (caller, given) => effects().once(requestOf(caller, given), given),
+});
+
+const handOffAttempt = operation({
+  ...ofAttempt,
+  id: 'handOffAttempt',
+  path: 'POST /agents/{agent_id}/tasks/{task_id}/hand-off',
+  summary: 'Hand off a task, or learn that its handoff was declined',
+  description: 'A handler that runs again repeats the request, and gets the response to the first one.',
+  input: takes(
+    'DurableHandoff',
+    fence.extend({
+      ...handoffTerms.shape,
+      ask: z.boolean().default(false).meta({ description: 'True if the receiver must accept the handoff.' }),
+      expires_seconds: z.number().positive().max(366 * 86_400).default(300),
+      call: z.int().min(1).default(1).meta({ description: "Counts the attempt's handoffs to this receiver." }),
+    }),
+  ),
+  output: gives('DurableHandoffResult', handOffResponse),
+  answer: 'The attempt has ended, or the handoff was declined.',
+  run(caller, given) {
+    const { capability, agent, reason, context, ask, expires_seconds, call } = given;
+    const options = { agent, reason, context, ask, expiresMs: expires_seconds * 1000 };
+    return effects().handOff(requestOf(caller, given), capability, options, call);
+  },
+});
+
+export const operations = [takeTurn, continueUndo, recordEffect, handOffAttempt];
