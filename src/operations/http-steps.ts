@@ -87,7 +87,11 @@ const handOffAttempt = operation({
     fence.extend({
       ...handoffTerms.shape,
       ask: z.boolean().default(false).meta({ description: 'True if the receiver must accept the handoff.' }),
-      expires_seconds: z.number().positive().max(366 * 86_400).default(300),
+      expires_seconds: z
+        .number()
+        .positive()
+        .max(366 * 86_400)
+        .default(300),
       call: z.int().min(1).default(1).meta({ description: "Counts the attempt's handoffs to this receiver." }),
     }),
   ),

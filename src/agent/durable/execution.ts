@@ -37,7 +37,16 @@ import { canOutrun, repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { ReplayTracker } from './replay-tracker.js';
 import { defersTask } from './run-code.js';
 import { Sequencer } from './sequencer.js';
-import { type CodeStep, type Engine, isWork, runningSince, type Step, type StepEnd, type UpdateStep, type WaitStep } from './step.js';
+import {
+  type CodeStep,
+  type Engine,
+  isWork,
+  runningSince,
+  type Step,
+  type StepEnd,
+  type UpdateStep,
+  type WaitStep,
+} from './step.js';
 import { traceWaits } from './step-spans.js';
 import { type OutsideWait, Suspender } from './suspender.js';
 import { TaskView } from './task-view.js';
@@ -353,11 +362,12 @@ export class Execution implements Engine {
     this.#suspender.update();
   }
 
-  /** Waits for something that only the next attempt can see. */
+  /** Waits for something that only the next attempt can see. A step whose code is calling runs again in that attempt. */
   suspendFor(wait: OutsideWait): Promise<never> {
     this.#outside.add(wait);
+    const halted = this.#halt();
     this.#suspender.update();
-    return this.#workflow === undefined ? this.interrupted : never();
+    return this.#workflow === undefined ? this.interrupted : halted;
   }
 
   /**

@@ -60,7 +60,9 @@ export async function requestHandOff(
     const terms = validate(handoffTerms, { ...about, capability: (to as Named)?.name ?? to }, 'The handoff');
     const { handoffs } = host.client;
     const before = (await handoffs.list(host.id)).filter(({ status }) => status === 'accepted').length;
-    const receiver = `${before} ${terms.capability} ${terms.agent ?? ''}`;
+    // A replay skips the code of finished steps, so each step counts its own calls.
+    const within = host.calls.step === undefined ? '' : ` in ${host.calls.step}`;
+    const receiver = `${before} ${terms.capability} ${terms.agent ?? ''}${within}`;
     const count = countCall(receiver);
     const asked = await host.effects.once(
       `#hand:${shortKey(count === 1 ? receiver : `${receiver} ${count}`)}`,

@@ -10,10 +10,16 @@ import type { WorkflowCode } from './workflow.js';
 
 export function undoCode(attempt: Attempt, codeOf: (history: History) => WorkflowCode): FindUndoable {
   return async (names, history, task) => {
-    const { id, parameters: input = {} } = await attempt.client.instance.values.loadThroughOutages(task, attempt.signal);
+    const { id, parameters: input = {} } = await attempt.client.instance.values.loadThroughOutages(
+      task,
+      attempt.signal,
+    );
     const code = codeOf(history);
     const run: typeof code.run = (...args) => attempt.calls.replaying(id, undefined, () => code.run(...args));
-    const steps = await findSteps({ id, input, code: { ...code, run }, progress: history.progress, context: attempt }, names);
+    const steps = await findSteps(
+      { id, input, code: { ...code, run }, progress: history.progress, context: attempt },
+      names,
+    );
     return new Map([...steps].map(([name, step]) => [name, undoable(attempt, id, step)]));
   };
 }

@@ -52,8 +52,7 @@ export async function awaitUndoTask(attempt: Host, history: History): Promise<vo
   if (undo === undefined) return;
   const status = (await throughOutages(client.instance, signal, () => client.instance.ports.tasks.find(undo)))?.status;
   if (status === 'blocked') return;
-  if (status !== undefined && !isFinalState(status))
-    throw attempt.suspend({ kind: 'suspended', for: [undo] });
+  if (status !== undefined && !isFinalState(status)) throw attempt.suspend({ kind: 'suspended', for: [undo] });
   if (status !== undefined && status !== 'completed') throw UndoFailed(id, undo);
   await history.refresh();
   // The task completed before a finished attempt recorded its id. Later steps need a new compensation task.

@@ -45,9 +45,13 @@ export class Commands {
     if (tickets === undefined && (['lock', 'unlock', 'update'].includes(kind) || ('undo' in command && command.undo)))
       throw InvalidInput(`Step '${name}'`, "only a workflow can have locks, state and 'undo' in its steps");
     if (name.startsWith('#lock ') !== (kind === 'lock') || isUnlock(name) !== (kind === 'unlock'))
-      throw InvalidInput(`Step '${name}'`, "name the steps of a section '#lock <id>' and '#unlock <id>', and no others");
+      throw InvalidInput(
+        `Step '${name}'`,
+        "name the steps of a section '#lock <id>' and '#unlock <id>', and no others",
+      );
     const held = command.locks.map((lock) => this.#ticketOf(lock));
-    const lost = (): unknown => held.map((ticket) => tickets?.holding(ticket)?.signal).find((each) => each?.aborted)?.reason;
+    const lost = (): unknown =>
+      held.map((ticket) => tickets?.holding(ticket)?.signal).find((each) => each?.aborted)?.reason;
     // Code that is running cannot be refused any more.
     const refusal = kind === 'step' && command.ticket !== undefined ? undefined : lost;
     if (kind === 'unlock') return this.#unlock(command);
@@ -90,7 +94,8 @@ export class Commands {
       }
       case 'vote': {
         const { question, timeout_ms: timeoutMs, ...options } = command.vote;
-        const create = (idempotencyKey: string) => host.client.votes.open(question, { ...options, timeoutMs, idempotencyKey });
+        const create = (idempotencyKey: string) =>
+          host.client.votes.open(question, { ...options, timeoutMs, idempotencyKey });
         return { kind: 'vote', name, read, target: { create } };
       }
       case 'update':

@@ -17,7 +17,9 @@ export const isUnlock = (name: string): boolean => name.startsWith('#unlock ');
 /** The error that an SDK agent's code would have thrown. */
 export function thrownBy(failure: Failure): Error {
   const { message, ...error } = failure.error;
-  return Object.assign(new Error(message), { stack: undefined }, error, reportedAdvice(failure), { data: failure.data });
+  return Object.assign(new Error(message), { stack: undefined }, error, reportedAdvice(failure), {
+    data: failure.data,
+  });
 }
 
 export function stepError(error: unknown): StepError {
@@ -43,13 +45,21 @@ export function completionsAfter(progress: Progress, last?: Numbered<StepEntry>)
  * The completions after `last` that the agent may pass to its code without asking. They end before an approval, which
  * counts only if the code still asks the same question, and before the place of a step that runs again.
  */
-export function replayable(progress: Progress, last?: Numbered<StepEntry>): { completions: Completion[]; isAll: boolean } {
+export function replayable(
+  progress: Progress,
+  last?: Numbered<StepEntry>,
+): { completions: Completion[]; isAll: boolean } {
   let barrier = Number.POSITIVE_INFINITY;
   for (const { place } of progress.places.values()) barrier = Math.min(barrier, place);
   const completions: Completion[] = [];
   let chars = 0;
   for (const step of completionsAfter(progress, last)) {
-    if (step.kind === 'approval' || placeOf(step) > barrier || completions.length === MAX_COMPLETIONS || chars > MAX_CHARS)
+    if (
+      step.kind === 'approval' ||
+      placeOf(step) > barrier ||
+      completions.length === MAX_COMPLETIONS ||
+      chars > MAX_CHARS
+    )
       return { completions, isAll: false };
     completions.push(completionOf(step));
     chars += JSON.stringify(completions.at(-1)).length;

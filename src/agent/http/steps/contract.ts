@@ -50,11 +50,22 @@ const command = z.discriminatedUnion('kind', [
   kind('step', {
     retry: retryPolicy.optional(),
     undo,
-    ticket: z.string().regex(/^\d{1,15}:\d{1,9}$/).optional().meta({ description: 'From `run`, once the code has started.' }),
+    ticket: z
+      .string()
+      .regex(/^\d{1,15}:\d{1,9}$/)
+      .optional()
+      .meta({ description: 'From `run`, once the code has started.' }),
     outcome: outcome.optional().meta({ description: 'With `ticket`: how that run of the code ended.' }),
   }),
   kind('task', {
-    task: singleTaskSpec.omit({ key: true, after: true, on_failure: true, unique: true, budget: true, on_budget_spent: true }),
+    task: singleTaskSpec.omit({
+      key: true,
+      after: true,
+      on_failure: true,
+      unique: true,
+      budget: true,
+      on_budget_spent: true,
+    }),
     group: stepName.optional().meta({ description: 'The code awaits the tasks of one group together.' }),
     undo,
   }),
@@ -75,7 +86,9 @@ const command = z.discriminatedUnion('kind', [
     expires_seconds,
   }),
   kind('vote', { vote: voteSpec }),
-  kind('update', { state: z.record(z.string(), json).meta({ description: "Replaces these fields of the workflow's state." }) }),
+  kind('update', {
+    state: z.record(z.string(), json).meta({ description: "Replaces these fields of the workflow's state." }),
+  }),
   kind('lock', {
     lock: lockName,
     mode: lockMode.default('exclusive'),
@@ -94,15 +107,18 @@ export const turnFields = {
   }),
   versions: versions.optional(),
   steps: z.array(command).max(MAX_OPEN_STEPS).default([]).meta({
-    description: 'All steps that the code has begun and whose completion it has not received, in the order in which they began.',
+    description:
+      'All steps that the code has begun and whose completion it has not received, in the order in which they began.',
   }),
   received: z
     .strictObject({ name: stepName, seconds_ago: z.number().min(0) })
     .optional()
     .meta({ description: 'The last completion that the code has received.' }),
-  caught: names.meta({ description: 'Failed steps that the code awaited before it began another step. They become final.' }),
+  caught: names.meta({
+    description: 'Failed steps that the code awaited before it began another step. They become final.',
+  }),
   mode: z.enum(['poll', 'wait', 'suspend']).default('poll').meta({
-    description: "wait: respond when there is news, or the task is idle. suspend: the same, but suspend an idle task.",
+    description: 'wait: respond when there is news, or the task is idle. suspend: the same, but suspend an idle task.',
   }),
   end: z
     .discriminatedUnion('as', [
@@ -148,7 +164,10 @@ export const turnResponse = z.strictObject({
   completions: z.array(completion).optional().meta({
     description: 'Pass them to the code one at a time. Discard the rest at the first that the code does not ask for.',
   }),
-  waiting: z.array(z.string()).optional().meta({ description: 'Open steps that the code is expected to reach after them.' }),
+  waiting: z
+    .array(z.string())
+    .optional()
+    .meta({ description: 'Open steps that the code is expected to reach after them.' }),
   run: z
     .array(z.strictObject({ name: z.string(), ticket: z.string(), idempotency_key: z.string() }))
     .optional()
@@ -188,7 +207,10 @@ export const undoResponse = z.strictObject({
     })
     .optional()
     .meta({ description: 'After the delay, run the code of this step again, or call its `undo` with `output`.' }),
-  undone: z.array(z.string()).optional().meta({ description: 'Compensation is finished. Complete the task with this field.' }),
+  undone: z
+    .array(z.string())
+    .optional()
+    .meta({ description: 'Compensation is finished. Complete the task with this field.' }),
 });
 export type UndoResponse = z.output<typeof undoResponse>;
 

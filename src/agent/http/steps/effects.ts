@@ -17,7 +17,7 @@ export async function once(from: HostRequest, { key, output, is_alone: isAlone }
     return output;
   };
   try {
-    return { output: await host.effects.once<unknown>(key, act) as Json };
+    return { output: (await host.effects.once<unknown>(key, act)) as Json };
   } catch (error) {
     if (!(error instanceof NotRecorded)) throw error;
     return host.serve(async () => {
@@ -32,7 +32,12 @@ export async function once(from: HostRequest, { key, output, is_alone: isAlone }
  * Resolves to the refusal, or ends the attempt. `call`: counts the calls for this receiver in the attempt, from 1.
  * Rejects with LEASE_LOST.
  */
-export async function handOff(from: HostRequest, to: string, options: HandOffOptions, call: number): Promise<HandOffResponse> {
+export async function handOff(
+  from: HostRequest,
+  to: string,
+  options: HandOffOptions,
+  call: number,
+): Promise<HandOffResponse> {
   const host = await RemoteHost.open(from);
   return host.serve(async () => {
     const last = (await host.client.handoffs.list(host.id)).at(-1);

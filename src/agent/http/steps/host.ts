@@ -83,7 +83,13 @@ export class RemoteHost implements Host {
     const { ports, emitter, values } = client.instance;
     const shared = { id, token, tasks: ports.tasks, clock: ports.clock, emitter, isOver: () => this.signal.aborted };
     this.calls = new RecordedCalls({ ...shared, suspension: () => undefined });
-    this.effects = new Effects({ ...shared, root, values, signal: () => this.signal, onLost: (why) => this.abandon(why) });
+    this.effects = new Effects({
+      ...shared,
+      root,
+      values,
+      signal: () => this.signal,
+      onLost: (why) => this.abandon(why),
+    });
   }
 
   get signal(): AbortSignal {

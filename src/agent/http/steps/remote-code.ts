@@ -44,7 +44,9 @@ export class RemoteCode implements WorkGuard {
       this.#onChange();
       return new Promise(() => undefined);
     };
-    const beganAt = this.hasStarted(command) ? Math.min(Number.parseInt(ticket!, 10), this.#execution.now()) : undefined;
+    const beganAt = this.hasStarted(command)
+      ? Math.min(Number.parseInt(ticket!, 10), this.#execution.now())
+      : undefined;
     return { act, beganAt };
   }
 

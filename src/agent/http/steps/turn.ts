@@ -29,11 +29,22 @@ export async function takeTurn(from: HostRequest, request: TurnRequest): Promise
   return host.serve(async () => {
     const opened = await openHistory(host, versions !== undefined, isFirst);
     const { history } = opened;
-    const holder = new AttemptHolder(host.id, toClass(toPriority(host.message.priority)), host.token, host.message.locks);
+    const holder = new AttemptHolder(
+      host.id,
+      toClass(toPriority(host.message.priority)),
+      host.token,
+      host.message.locks,
+    );
     const tickets = versions && new LockTickets(host, holder, opened);
     try {
       if (isFirst && versions !== undefined) await awaitUndoTask(host, history);
-      const version = versions && codeFor(versions.map((each) => ({ version: each })), history, host).version;
+      const version =
+        versions &&
+        codeFor(
+          versions.map((each) => ({ version: each })),
+          history,
+          host,
+        ).version;
       if (isFirst && versions !== undefined) announceWorkflow(host, history);
       await tickets?.resume();
       if (isFirst) return { version, ...replayFrom(opened, request) };
@@ -68,7 +79,12 @@ class Turn {
   #suspension: Suspension | undefined;
   #onChange: () => void = () => undefined;
 
-  constructor(host: RemoteHost, opened: Opened, request: TurnRequest, workflow?: { readonly tickets: LockTickets; readonly version: string }) {
+  constructor(
+    host: RemoteHost,
+    opened: Opened,
+    request: TurnRequest,
+    workflow?: { readonly tickets: LockTickets; readonly version: string },
+  ) {
     this.#host = host;
     this.#opened = opened;
     this.#request = request;
@@ -114,19 +130,23 @@ class Turn {
   async #continue(disconnected: AbortSignal | undefined): Promise<TurnResponse> {
     const { steps, mode } = this.#request;
     const [execution, code] = [this.#execution, this.#code];
-    const unstarted = steps.filter((step) => step.kind === 'step' && !code.hasStarted(step) && !execution.progress.steps.has(step.name));
+    const unstarted = steps.filter(
+      (step) => step.kind === 'step' && !code.hasStarted(step) && !execution.progress.steps.has(step.name),
+    );
     const withheld = new Set(unstarted.length > 0 && (await this.#host.isOverBudget()) ? unstarted : []);
     if (!steps.some((step) => step.kind === 'unlock' && step.failed)) this.#commands.releaseFailed();
     this.#begin(steps.filter((step) => !withheld.has(step)));
     await this.#catchUp();
     const hasNews = (): boolean => this.#delivered !== undefined || code.toRun.length > 0;
     const needsBudget = withheld.size > 0 && code.running === 0;
-    if (mode !== 'poll' && !needsBudget) await this.#wait(() => hasNews() || this.#suspension !== undefined, disconnected);
+    if (mode !== 'poll' && !needsBudget)
+      await this.#wait(() => hasNews() || this.#suspension !== undefined, disconnected);
     // Shows the steps as running.
     if (code.toRun.length > 0) await this.#opened.history.append([]);
     await execution.endTurn();
     await Promise.race([execution.interrupted, undefined]);
-    if (this.#delivered !== undefined) return { run: code.toRun, ...replayFrom(this.#opened, this.#request, this.#delivered) };
+    if (this.#delivered !== undefined)
+      return { run: code.toRun, ...replayFrom(this.#opened, this.#request, this.#delivered) };
     if (hasNews()) return { run: code.toRun };
     if (mode !== 'suspend') return { idle: needsBudget || this.#suspension !== undefined };
     this.#suspend(needsBudget ? await this.#host.askForBudget() : this.#suspension);
@@ -152,7 +172,11 @@ class Turn {
         : !progress.waits.has(step.name) && !progress.steps.has(step.name) && !progress.isRepeated(step.name);
     this.#begin(steps.filter(counts));
     const begun = [...new Set([...end.failed, ...steps.map(({ name }) => name)])];
-    const error = await this.#execution.threw(thrownBy(end.failure), { begun, causes: end.causes, retried: end.retried });
+    const error = await this.#execution.threw(thrownBy(end.failure), {
+      begun,
+      causes: end.causes,
+      retried: end.retried,
+    });
     return { error: stepError(this.#tickets?.isUsed ? withoutDeadlockRetry(error) : error) };
   }
 

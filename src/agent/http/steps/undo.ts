@@ -44,7 +44,9 @@ function remoteCode(host: RemoteHost, request: UndoRequest): FindUndoable {
     const versions = request.versions.map((version) => ({ version }));
     const { parameters = {} } = await host.client.instance.values.loadThroughOutages(task, host.signal);
     const completions = completionsAfter(history.progress).map(completionOf);
-    throw new NeedsAgent({ replay: { version: codeFor(versions, history, host).version, input: parameters as Json, completions } });
+    throw new NeedsAgent({
+      replay: { version: codeFor(versions, history, host).version, input: parameters as Json, completions },
+    });
   };
 }
 
@@ -55,7 +57,12 @@ function undoable(host: RemoteHost, request: UndoRequest, name: string, retry: R
       const key = `undo ${name}`;
       if ((await host.effects.recall(key)) !== undefined) return { attempts: 1, value: null };
       const offered = (await host.client.instance.agents()).offered(host.agent, host.capability)?.retry;
-      const call = { action: 'undo', name, idempotency_key: `${host.id}/${key}`, output: entry.output as Json } as const;
+      const call = {
+        action: 'undo',
+        name,
+        idempotency_key: `${host.id}/${key}`,
+        output: entry.output as Json,
+      } as const;
       const ran = await outcomeOf(host, request, call, { ...offered, ...host.message.retry });
       if ('value' in ran) await host.effects.once(key, () => null);
       return ran;
@@ -64,7 +71,12 @@ function undoable(host: RemoteHost, request: UndoRequest, name: string, retry: R
 }
 
 /** The final outcome of a call. Asks the agent to make the call if it has none yet, or if the policy allows a retry. */
-async function outcomeOf(host: RemoteHost, { outcomes }: UndoRequest, call: Call, policy: RetryPolicy | undefined): Promise<Ran<unknown>> {
+async function outcomeOf(
+  host: RemoteHost,
+  { outcomes }: UndoRequest,
+  call: Call,
+  policy: RetryPolicy | undefined,
+): Promise<Ran<unknown>> {
   let next: { readonly delayMs: number; readonly tries: Tries } | undefined = { delayMs: 0, tries: { attempts: 0 } };
   for (const { action, name, outcome } of outcomes) {
     if (action !== call.action || name !== call.name) continue;
