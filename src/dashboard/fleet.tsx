@@ -1,5 +1,6 @@
 // The fleet screen: agents, pauses, breakers, limits, locks, schedules and the journal of manual changes.
 import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
 import type { Autonomy } from '../features/autonomy/contract.js';
 import type { Breaker } from '../features/breakers/contract.js';
 import type { Limit } from '../features/limits/contract.js';
@@ -10,13 +11,14 @@ import type { listJournal } from '../operations/journal.js';
 import type { listQueues } from '../operations/queues.js';
 import { API_UNREACHABLE, caller, get } from './api.js';
 import { Action, Ago, ask, CloseBreaker, formatTime, Mark, post, Table } from './components.js';
-import { count, duration } from './format.js';
+import { count, duration, type Mark as MarkKind } from './format.js';
 import { type Loaded, useLoad } from './load.js';
 import { at } from './router.js';
 import type { Page, ResponseOf } from './types.js';
 
 export function Fleet() {
   const agents = useLoad<Page<AgentRecord>>('/agents?limit=200&schemas=false');
+  const breakers = useLoad<Page<Breaker>>('/api/v1/breakers?limit=200');
   const online = agents.data?.items.filter(({ status }) => status !== 'offline') ?? [];
   const slots = online.reduce((sum, { capacity }) => sum + capacity, 0);
   const busy = online.reduce((sum, agent) => sum + Math.min(agent.in_flight, agent.capacity), 0);
@@ -28,9 +30,9 @@ export function Fleet() {
           {busy} of {count(slots, 'slot')} busy. <AutonomyShare />
         </p>
       )}
+      <Breakers breakers={breakers} />
       <Agents agents={agents} />
-      <Queues />
-      <Breakers />
+      <Queues breakers={breakers.data?.items ?? []} />
       <Limits />
       <Locks />
       <Schedules />
@@ -66,10 +68,12 @@ interface ListProps<T> {
   /** The message for an empty list. If undefined, the whole section is omitted. */
   readonly none?: string;
   readonly row: (item: T) => ComponentChildren;
+  /** Shown below the table. */
+  readonly children?: ComponentChildren;
 }
 
 /** A section with a table. If the API rejects the request, as it does for some roles, the section shows the reason. */
-function List<T>({ title, of, head, wide, none, row }: ListProps<T>) {
+function List<T>({ title, of, head, wide, none, row, children }: ListProps<T>) {
   const items = of.data?.items ?? [];
   // The banner at the top already reports an unreachable API.
   const problem = of.data !== undefined && of.problem?.code === API_UNREACHABLE ? undefined : of.problem;
@@ -86,7 +90,8 @@ function List<T>({ title, of, head, wide, none, row }: ListProps<T>) {
           {items.map(row)}
         </Table>
       )}
-      {of.data?.next !== undefined && <p class="soft">Only the first {items.length} are shown.</p>}
+      {of.data?.next !== undefined && <p class="soft">The list is incomplete; the command line shows all.</p>}
+      {children}
     </section>
   );
 }
@@ -95,11 +100,15 @@ const path = (...names: readonly string[]): string => names.map(encodeURICompone
 
 function Agents({ agents }: { readonly agents: Loaded<Page<AgentRecord>> }) {
   const change = (id: string, what: string) => () => post(`/api/v1/agents/${path(id, what)}`).then(agents.reload);
+  const [showsOffline, setShowsOffline] = useState(false);
+  const all = agents.data?.items ?? [];
+  const offline = all.filter(({ status }) => status === 'offline');
+  const items = [...all.filter(({ status }) => status !== 'offline'), ...(showsOffline ? offline : [])];
   return (
     <List
       title="Agents"
-      of={agents}
-      none="No agent has registered yet."
+      of={{ ...agents, data: agents.data && { ...agents.data, items } }}
+      none={all.length === 0 ? 'No agent has registered yet.' : 'No agent is online.'}
       wide={[4, 5]}
       head={['Agent', 'State', ['Slots busy', 'right'], 'Capabilities', 'Heartbeat', '']}
       row={({ agent_id: id, instance, status, draining, capacity, in_flight, capabilities, last_heartbeat }) => (
@@ -129,11 +138,19 @@ function Agents({ agents }: { readonly agents: Loaded<Page<AgentRecord>> }) {
           </td>
         </tr>
       )}
-    />
+    >
+      {offline.length > 0 && (
+        <p class="actions left">
+          <button type="button" aria-expanded={showsOffline} onClick={() => setShowsOffline(!showsOffline)}>
+            {showsOffline ? 'Hide' : 'Show'} {count(offline.length, 'offline agent')}
+          </button>
+        </p>
+      )}
+    </List>
   );
 }
 
-function Queues() {
+function Queues({ breakers }: { readonly breakers: readonly Breaker[] }) {
   const queues = useLoad<ResponseOf<typeof listQueues>>('/api/v1/queues?limit=200');
   const pause = async (capability: string): Promise<void> => {
     const reason = await ask(`Reason for pausing ${capability}`);
@@ -154,8 +171,7 @@ function Queues() {
             </a>
           </th>
           <td>
-            <Mark kind={paused ? 'hold' : agents === 0 ? 'alert' : 'done'} />{' '}
-            {paused ? 'paused' : agents === 0 ? 'no agent' : 'active'}
+            <QueueState queue={{ capability, paused, agents }} breakers={breakers} />
           </td>
           <td class="right">{agents}</td>
           <td class="right">
@@ -174,8 +190,32 @@ function Queues() {
   );
 }
 
-function Breakers() {
-  const breakers = useLoad<Page<Breaker>>('/api/v1/breakers?limit=200');
+function QueueState({
+  queue: { capability, paused, agents },
+  breakers,
+}: {
+  readonly queue: { readonly capability: string; readonly paused: boolean; readonly agents: number };
+  readonly breakers: readonly Breaker[];
+}) {
+  const open = breakers.filter(({ state }) => state !== 'closed').map(({ breaker }) => breaker);
+  const some = open.filter((name) => name.startsWith(`${capability}@`) || name.startsWith(`tenant:${capability}:`));
+  const [mark, word]: [MarkKind, string] = paused
+    ? ['hold', 'paused']
+    : open.includes(`capability:${capability}`)
+      ? ['alert', 'breaker open']
+      : agents === 0
+        ? ['alert', 'no agent']
+        : some.length > 0
+          ? ['alert', `${count(some.length, 'breaker')} open`]
+          : ['done', 'active'];
+  return (
+    <>
+      <Mark kind={mark} /> {word}
+    </>
+  );
+}
+
+function Breakers({ breakers }: { readonly breakers: Loaded<Page<Breaker>> }) {
   return (
     <List
       title="Open circuit breakers"

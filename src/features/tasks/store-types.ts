@@ -559,8 +559,10 @@ export interface PageFilter extends TaskFilter {
   readonly until?: number | undefined;
   /** The agent or instance that runs the task, or ran it last. */
   readonly agent?: string | undefined;
-  /** A case-insensitive substring of the id, capability or error message. */
+  /** A case-insensitive substring of the id, capability, step name, label values or error message. */
   readonly text?: string | undefined;
+  /** If true, excludes the tasks that handlers submitted. */
+  readonly roots?: boolean;
   /** The root of the task. The tasks of the root run itself also match. */
   readonly root?: string | undefined;
   /** Has no index: also set `root`, if it is known. */
@@ -589,9 +591,34 @@ export interface TreeTask {
   /** The start of its latest attempt. */
   readonly startedAt?: number;
   readonly finishedAt?: number;
+  /** Set if the query has `withDetails`. */
+  readonly details?: TreeTaskDetails;
+}
+/** What places a task on a timeline. */
+export interface TreeTaskDetails {
+  /** When it last became ready. */
+  readonly readyAt: number | undefined;
+  readonly suspendedAt: number | undefined;
+  /** What may delay its first attempt, besides its dependencies. */
+  readonly gate: 'approval' | 'schedule' | 'lock' | 'limit' | undefined;
+  readonly awaitsBudget: boolean;
+  /** The keys of its first 1,000 dependencies. */
+  readonly after: readonly string[];
+  /** The number of its failed and lost attempts. */
+  readonly failures: number;
+  /** The last 20 of them. */
+  readonly past: readonly PastAttemptTimes[];
+  /** Set if it is dead, cancelled or retrying. */
+  readonly error: Task['error'];
+}
+export interface PastAttemptTimes {
+  readonly attempt: number;
+  readonly began?: number | undefined;
+  readonly at: number;
 }
 export interface TreeQuery {
   readonly limit: number;
+  readonly withDetails?: boolean | undefined;
   /** The previous page's `next`. */
   readonly from?: TreeCursor | undefined;
 }
@@ -608,6 +635,11 @@ export interface RunFilter {
   readonly labels?: Readonly<Record<string, string | null>>;
   /** If false, excludes standalone tasks. By default each is listed as a run of one task. */
   readonly alone?: boolean;
+  /** If true, excludes the runs and tasks that handlers submitted. */
+  readonly roots?: boolean;
+  /** Inclusive bounds on the submission time, in Unix ms. */
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
   readonly limit: number;
 }
 /** The position of a run in the list of all runs. */
