@@ -42,6 +42,15 @@ const output = takes(
         'Numbers the requests of this attempt, from 1. Send them one at a time: a number that is not above the last one is ignored as a repeat.',
     }),
     chunks: z.array(json).max(1000).default([]).meta({ description: "Appended to the task's stream." }),
+    step: z
+      .strictObject({
+        kind: z.enum(['step', 'once']),
+        name: z.string().min(1).max(200),
+        run: z.int().min(1).max(1_000_000_000).meta({ description: 'Numbers the runs of steps in this attempt.' }),
+        state: z.enum(['running', 'done', 'failed']).default('running'),
+      })
+      .optional()
+      .meta({ description: "The step that emitted the chunks. They outlast the attempt once its state is 'done'." }),
     logs: z
       .array(
         z.strictObject({

@@ -104,6 +104,9 @@ const BARE_ERRORS = [
   'agent/durable/lock-sections.ts',
   // The copy of an error that a step threw.
   'agent/durable/values.ts',
+  // The same two, for the steps of HTTP agents.
+  'agent/http/steps/commands.ts',
+  'agent/http/steps/completions.ts',
   // A broken invariant of the model: a bug in the model itself.
   'features/tasks/memory/moves.ts',
   // Failures of other programs, shown in a terminal or stored in a task's record.

@@ -55,30 +55,30 @@ export async function requestHandOff(
   now: number,
   countCall: (receiver: string) => number,
 ): Promise<Declined | Pending> {
-    host.signal.throwIfAborted();
-    checkExpiry('The time to wait for an answer', expiresMs);
-    const terms = validate(handoffTerms, { ...about, capability: (to as Named)?.name ?? to }, 'The handoff');
-    const { handoffs } = host.client;
-    const before = (await handoffs.list(host.id)).filter(({ status }) => status === 'accepted').length;
-    // A replay skips the code of finished steps, so each step counts its own calls.
-    const within = host.calls.step === undefined ? '' : ` in ${host.calls.step}`;
-    const receiver = `${before} ${terms.capability} ${terms.agent ?? ''}${within}`;
-    const count = countCall(receiver);
-    const asked = await host.effects.once(
-      `#hand:${shortKey(count === 1 ? receiver : `${receiver} ${count}`)}`,
-      async () => {
-        const number = ask ? (await handoffs.ask(host, terms)).number : await handoffs.give(host, terms);
-        return { number, until: ask ? now + expiresMs : undefined };
-      },
-    );
-    if (host.message.budgeted === true) await host.effects.once(handoffKeyOf(host.token, asked.number), () => true);
-    const target = `#handoff:${asked.number}`;
-    const answer = await host.effects.recall(target);
-    if (answer !== undefined) {
-      const { accepted, by, reason } = JSON.parse(answer) as { accepted: boolean; by: string; reason?: string };
-      // Once it is accepted, this attempt only has to end.
-      return accepted ? { target, until: undefined } : { accepted, by, reason };
-    }
-    const isOver = asked.until !== undefined && asked.until <= now;
-    return isOver ? { accepted: false, reason: 'nobody answered in time' } : { target, until: asked.until };
+  host.signal.throwIfAborted();
+  checkExpiry('The time to wait for an answer', expiresMs);
+  const terms = validate(handoffTerms, { ...about, capability: (to as Named)?.name ?? to }, 'The handoff');
+  const { handoffs } = host.client;
+  const before = (await handoffs.list(host.id)).filter(({ status }) => status === 'accepted').length;
+  // A replay skips the code of finished steps, so each step counts its own calls.
+  const within = host.calls.step === undefined ? '' : ` in ${host.calls.step}`;
+  const receiver = `${before} ${terms.capability} ${terms.agent ?? ''}${within}`;
+  const count = countCall(receiver);
+  const asked = await host.effects.once(
+    `#hand:${shortKey(count === 1 ? receiver : `${receiver} ${count}`)}`,
+    async () => {
+      const number = ask ? (await handoffs.ask(host, terms)).number : await handoffs.give(host, terms);
+      return { number, until: ask ? now + expiresMs : undefined };
+    },
+  );
+  if (host.message.budgeted === true) await host.effects.once(handoffKeyOf(host.token, asked.number), () => true);
+  const target = `#handoff:${asked.number}`;
+  const answer = await host.effects.recall(target);
+  if (answer !== undefined) {
+    const { accepted, by, reason } = JSON.parse(answer) as { accepted: boolean; by: string; reason?: string };
+    // Once it is accepted, this attempt only has to end.
+    return accepted ? { target, until: undefined } : { accepted, by, reason };
+  }
+  const isOver = asked.until !== undefined && asked.until <= now;
+  return isOver ? { accepted: false, reason: 'nobody answered in time' } : { target, until: asked.until };
 }

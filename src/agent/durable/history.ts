@@ -72,7 +72,8 @@ export class History {
     const { instance } = client;
     const creates = { type: capability, hasTask: true, ifExists: 'write', isHidden: !isWorkflow } as const;
     let wasDead = false;
-    let batch = (host.turn ?? 0) * BATCHES_PER_TURN;
+    // A request that is delivered twice has one turn number. The random part keeps its writes from passing as repeats.
+    let batch = host.turn === undefined ? 0 : Math.floor((host.turn + instance.ports.random() / 2) * BATCHES_PER_TURN);
     const fence = () => (host.turn === undefined ? { token } : { token, batch: ++batch });
     const opened = await throughOutages(instance, signal, async () => {
       const taken = await writeOwn(instance, id, task, { creates, ...fence() });

@@ -1,5 +1,5 @@
-// Stores the chunks and log lines of HTTP agents. The agent numbers its batches, so this process keeps no state. All
-// chunks of an attempt form one segment.
+// Stores the chunks and log lines of HTTP agents. The agent numbers its batches, so this process keeps no state. The
+// chunks of each run of a step form one segment, and all others of the attempt form another.
 
 import { redact, redactText } from '../../base/telemetry/redact.js';
 import type { Instance } from '../../features/instance.js';
@@ -9,15 +9,24 @@ import { OutputTooLarge } from '../../features/output/errors.js';
 import type { LogLevel } from '../../features/output/logs/contract.js';
 import { encodeLine, isAtLeast } from '../../features/output/logs/rules.js';
 import { segmentId } from '../../features/output/segments.js';
-import type { Author, Change, Channel, Items } from '../../features/output/store.js';
+import type { Author, Change, Channel, Items, Segment } from '../../features/output/store.js';
 import { RECORD_BYTES } from '../../features/output/writer.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { LockingAttempt } from './locks.js';
+
+/** The run of a step or of once() that has emitted the chunks. `run` numbers such runs within the attempt. */
+interface HttpStepRun {
+  readonly kind: 'step' | 'once';
+  readonly name: string;
+  readonly run: number;
+  readonly state: 'running' | 'done' | 'failed';
+}
 
 export interface HttpOutput {
   /** Increases within the attempt, from 1. */
   readonly batch: number;
   readonly chunks: readonly unknown[];
+  readonly step?: HttpStepRun | undefined;
   readonly logs: readonly {
     readonly level: LogLevel;
     readonly message: string;
@@ -30,7 +39,7 @@ export async function writeOutput(
   { ports, config }: Instance,
   { task, token }: LockingAttempt,
   agent: string,
-  { batch, chunks, logs }: HttpOutput,
+  { batch, chunks, step, logs }: HttpOutput,
 ): Promise<void> {
   const author: Author = { id: task.id, token, attempt: task.attempt };
   const maxBytes = config.MUSTER_STREAM_MAX_BYTES;
@@ -53,8 +62,20 @@ export async function writeOutput(
     .map(({ level, message, fields = {} }) => ({
       items: [encodeLine({ at, agent, level, message: redactText(message), fields: redact(fields) as object })],
     }));
-  await write('chunks', recordsOf(chunks, author));
+  const records = recordsOf(chunks, author);
+  await write('chunks', step ? ofStep(records, step, author, await ports.output.segments(task.id)) : records);
   await write('logs', lines);
+}
+
+/** A run replaces the earlier runs of its step. Later attempts keep its chunks once it is done. */
+function ofStep(records: readonly Items[], run: HttpStepRun, { token }: Author, stored: readonly Segment[]): Change[] {
+  const [scope, segment] = [`${run.kind} ${run.name}`, segmentId(token, 1 + run.run)];
+  const isVoid = (each: Segment): boolean =>
+    each.note?.scope === scope && (run.state === 'failed' || each.segment !== segment);
+  const discard = stored.filter(isVoid).map((each) => each.segment);
+  const own = run.state === 'failed' ? [] : records.length > 0 ? records : [{ items: [] }];
+  const note = { scope, ...(run.state === 'done' && { done: true as const }) };
+  return [{ discard }, ...own.map(({ items }) => ({ items, segment, step: run.name, note }))];
 }
 
 function recordsOf(chunks: readonly unknown[], { id, token }: Author): Items[] {

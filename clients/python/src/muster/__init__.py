@@ -3,9 +3,24 @@
 from ._agent import Agent
 from ._client import AsyncClient, Client
 from ._context import Context, Reservation, SyncContext, SyncReservation
+from ._durable import Declined
+from ._flow import Flow
+from ._locks import Lock
 from ._options import Retry, TaskOptions
 from ._stream import Chunk, Discard
-from .errors import MusterError, NonRetryable, RateLimited, RetryLater, Suspended, TaskCancelled, TaskFailed
+from ._waits import Decision
+from .errors import (
+    LockHeld,
+    MusterError,
+    NonRetryable,
+    RateLimited,
+    RetryLater,
+    StepFailed,
+    Suspended,
+    TaskCancelled,
+    TaskFailed,
+    WaitTimeout,
+)
 
 __all__ = [
     "Agent",
@@ -13,17 +28,24 @@ __all__ = [
     "Chunk",
     "Client",
     "Context",
+    "Decision",
+    "Declined",
     "Discard",
+    "Flow",
+    "Lock",
+    "LockHeld",
     "MusterError",
     "NonRetryable",
     "RateLimited",
     "Reservation",
     "Retry",
     "RetryLater",
+    "StepFailed",
     "Suspended",
     "SyncContext",
     "SyncReservation",
     "TaskCancelled",
     "TaskFailed",
     "TaskOptions",
+    "WaitTimeout",
 ]

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 from ._attempt import Attempt
 from ._blocking import LoopThread, cancel, wait_on
 from ._context import Context, SyncContext
+from ._flow import Workflow
 from ._heartbeat import keep_alive
 from ._json import present
 from ._logs import TaskLogHandler
@@ -34,6 +35,18 @@ Service = Callable[[Session], Coroutine[Any, Any, None]]
 """Runs beside the agent's tasks, and is cancelled when the agent starts to drain. An exception stops the agent."""
 
 _STARTUP_RETRY = 30
+
+
+def _record(signature: Signature, description: str | None, tags: Sequence[str], retry: Retry | None) -> dict[str, Any]:
+    """A capability in the agent's card."""
+    return present(
+        name=signature.name,
+        description=description or (inspect.getdoc(signature.function) or "")[:1000],
+        parameters=signature.input.json,
+        result=signature.output.json,
+        tags=list(tags),
+        retry=retry and retry.to_json(),
+    )
 
 
 class Agent:
@@ -104,17 +117,51 @@ class Agent:
             async def invoke(attempt: Attempt) -> Any:
                 context = Context(attempt)
                 given = context if signature.is_async else SyncContext(context)
-                return await signature.call(attempt.task["parameters"], given)
+                return await context._steps.run(signature.call(attempt.task["parameters"], given))
 
-            record = present(
-                name=signature.name,
-                description=description or (inspect.getdoc(function) or "")[:1000],
-                parameters=signature.input.json,
-                result=signature.output.json,
-                tags=list(tags),
-                retry=retry and retry.to_json(),
-            )
+            record = _record(signature, description, tags, retry)
             self._offer(Offer(record, invoke, None if timeout is None else seconds(timeout)))
+            return function
+
+        return register
+
+    @overload
+    def workflow(self, name: F, /) -> F: ...
+    @overload
+    def workflow(
+        self,
+        name: str | None = None,
+        /,
+        *,
+        description: str | None = None,
+        retry: Retry | None = None,
+        tags: Sequence[str] = (),
+        version: str = "1",
+        previous: Mapping[str, Callable[..., Any]] | None = None,
+    ) -> Callable[[F], F]: ...
+    def workflow(
+        self,
+        name: Any = None,
+        /,
+        *,
+        description: str | None = None,
+        retry: Retry | None = None,
+        tags: Sequence[str] = (),
+        version: str = "1",
+        previous: Mapping[str, Callable[..., Any]] | None = None,
+    ) -> Any:
+        """Offers an `async def` as a workflow. It takes a Flow, and is otherwise like a capability.
+
+        A workflow finishes on the `version` that started it. `previous` has the functions of earlier versions.
+        """
+        if callable(name):
+            return self.workflow()(name)
+        if version in (previous or {}):
+            raise ValueError(f"Version '{version}' is also in `previous`. Next: give the new code another version.")
+
+        def register(function: F) -> F:
+            workflow = Workflow(name or function.__name__, {version: function, **(previous or {})})
+            self._offer(Offer(_record(workflow.signature, description, [*tags, "workflow"], retry), workflow.invoke))
             return function
 
         return register

@@ -14,6 +14,10 @@ from .errors import LeaseLost, Suspended, TaskTimeout
 current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("muster.attempt", default=None)
 
 
+class Failed(BaseException):
+    """The reason of an attempt that the SDK has failed. Its argument is the error."""
+
+
 class Attempt:
     def __init__(self, session: Session, task: Mapping[str, Any]) -> None:
         self.session = session
@@ -29,6 +33,8 @@ class Attempt:
         """Completes with the reason if the attempt ends before its handler does."""
         self.stopped = threading.Event()
         """Like `aborted`, for threads. It is set even while the event loop is blocked."""
+        self.is_replaying = False
+        """Whether the code of a workflow is repeating what an earlier attempt has logged."""
         self._timer: asyncio.TimerHandle | None = None
 
     def abort(self, reason: BaseException) -> None:
@@ -36,6 +42,10 @@ class Attempt:
         if not self.aborted.done():
             self.aborted.set_result(reason)
             self.stopped.set()
+
+    def fail(self, error: Exception) -> None:
+        """Fails the attempt with an error that its handler cannot catch."""
+        self.abort(Failed(error))
 
     def lose(self) -> None:
         """Aborts an attempt that the API has already ended. May be called from any thread."""

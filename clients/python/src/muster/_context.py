@@ -12,7 +12,9 @@ from typing import Any
 from ._attempt import Attempt
 from ._blocking import Blocking, blocking
 from ._client import AsyncClient, Client
+from ._durable import Durable, SyncDurable
 from ._json import present
+from ._steps import Steps
 from ._time import Duration, seconds
 from ._tracing import current_traceparent
 from ._transport import Content, segment
@@ -82,8 +84,12 @@ class SyncReservation(Blocking[Reservation]):
     settle = blocking(Reservation.settle)
 
 
-class Context(TaskInfo):
+class Context(TaskInfo, Durable):
     """The context of an `async def` handler. A handler whose attempt has ended gets asyncio.CancelledError."""
+
+    def __init__(self, attempt: Attempt, steps: Steps | None = None) -> None:
+        super().__init__(attempt)
+        self._steps = steps or Steps(attempt)
 
     @property
     def client(self) -> AsyncClient:
@@ -149,12 +155,13 @@ async def _read(path: os.PathLike[str]) -> AsyncIterator[bytes]:
             yield block
 
 
-class SyncContext(TaskInfo, Blocking[Context]):
+class SyncContext(TaskInfo, SyncDurable, Blocking[Context]):
     """The context of a `def` handler, with the methods of Context. They raise once the attempt has ended."""
 
     def __init__(self, context: Context) -> None:
         TaskInfo.__init__(self, context._attempt)
         Blocking.__init__(self, context, context._attempt.loop)
+        self._durable = context
 
     @property
     def client(self) -> Client:

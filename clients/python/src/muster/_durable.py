@@ -11,7 +11,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, overload
 
 from . import _waits
-from ._blocking import Blocking, wait_on
+from ._blocking import wait_on
 from ._json import present
 from ._locks import Lock, attempt_lock, workflow_lock
 from ._options import TaskOptions
@@ -42,17 +42,7 @@ class Durable:
     Each call has a key of up to 100 characters. A call with a key that has finished returns the recorded result.
     """
 
-    _opened: Steps | None = None
-
-    def _open(self) -> Steps:
-        raise NotImplementedError
-
-    @property
-    def _steps(self) -> Steps:
-        """Created on first use, since most handlers have no steps."""
-        if self._opened is None:
-            self._opened = self._open()
-        return self._opened
+    _steps: Steps
 
     @property
     def idempotency_key(self) -> str:
@@ -147,7 +137,9 @@ class Durable:
         call = _count(steps.counts, "handoff", capability, agent)
         with steps.hold():
             await steps.attempt.output.flush()
-            answer = await steps.call("hand-off", {**terms, "ask": ask, "expires_seconds": seconds(timeout), "call": call})
+            answer = await steps.call(
+                "hand-off", {**terms, "ask": ask, "expires_seconds": seconds(timeout), "call": call}
+            )
         return Declined(answer.get("by"), answer.get("reason"))
 
 
@@ -168,17 +160,16 @@ def _waiting(
     """Like blocking(). A thread cannot be cancelled, so the call raises once the attempt has ended."""
 
     def call(self: SyncDurable, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return self._until_ended(method(self._inner, *args, **kwargs))
+        return self._until_ended(method(self._durable, *args, **kwargs))
 
     call.__doc__ = method.__doc__
     return call
 
 
-D = TypeVar("D", bound=Durable)
-
-
-class SyncDurable(Blocking[Any]):
+class SyncDurable:
     """The methods of Durable in a synchronous handler. They raise Suspended when the task is suspended."""
+
+    _durable: Durable
 
     subtask = _waiting(Durable.subtask)
     subtasks = _waiting(Durable.subtasks)
@@ -189,30 +180,30 @@ class SyncDurable(Blocking[Any]):
     @property
     def idempotency_key(self) -> str:
         """See Context.idempotency_key."""
-        return str(self._inner.idempotency_key)
+        return self._durable.idempotency_key
 
     def once(self, key: str, function: Callable[..., T], /, *args: Any) -> T:
         """See Context.once()."""
-        result: T = self._until_ended(self._inner.once(key, function, *args))
-        return result
+        return self._until_ended(self._durable.once(key, function, *args))
 
     @contextmanager
     def lock(self, name: str, *, shared: bool = False, timeout: Duration | None = None) -> Iterator[Lock]:
         """See Context.lock()."""
 
         async def enter() -> tuple[AbstractAsyncContextManager[Lock], Lock]:
-            section = self._inner.lock(name, shared=shared, timeout=timeout)
+            section = self._durable.lock(name, shared=shared, timeout=timeout)
             return section, await section.__aenter__()
 
         section, held = self._until_ended(enter())
         try:
             yield held
         finally:
-            self._wait(section.__aexit__(None, None, None))
+            wait_on(self._durable._steps.attempt.loop, section.__aexit__(None, None, None))
 
     def _until_ended(self, call: Coroutine[Any, Any, T]) -> T:
+        attempt = self._durable._steps.attempt
+
         async def race() -> T:
-            attempt = self._inner._steps.attempt
             task = asyncio.create_task(call)
             await asyncio.wait([task, attempt.aborted], return_when=asyncio.FIRST_COMPLETED)
             if not task.done():
@@ -220,4 +211,4 @@ class SyncDurable(Blocking[Any]):
                 attempt.check()
             return task.result()
 
-        return wait_on(self._loop, race())
+        return wait_on(attempt.loop, race())

@@ -12,6 +12,9 @@ _MAX_RETRY_AFTER = 86_400
 
 def failure_of(error: BaseException) -> dict[str, Any]:
     """The fields `error`, `retryable` and the retry advice, as the API expects them."""
+    # The copy of a step's exception has lost its response.
+    if advice := vars(error).get("_muster_advice"):
+        return {"error": error_record(error), **advice}
     # The exceptions of httpx, requests and the model providers' SDKs have the response.
     response = getattr(error, "response", None)
     status = getattr(response, "status_code", None)

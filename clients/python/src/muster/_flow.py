@@ -39,9 +39,9 @@ class Flow:
     def __init__(self, steps: Steps, id: str) -> None:
         self.id = id
         """The id of the workflow, which is also that of its task."""
-        self.context = Context(steps.attempt)
+        self.context = Context(steps.attempt, steps)
         """The context of the attempt, with `log`, `emit`, `spend` and `idempotency_key`."""
-        self.context._opened = self._steps = steps
+        self._steps = steps
         self.lock = self.context.lock
         """Holds a lock during an `async with` block, even while the workflow is suspended. See Context.lock()."""
         self._names: set[str] = set()
@@ -139,7 +139,9 @@ class Flow:
             raise InvalidInput(f"An earlier receive() from inbox '{inbox}' is still waiting. Next: await that one.")
         # The step of a cancelled call is still open, and takes the next message.
         number += state == "ended"
-        command = present(kind="event", name=f"{inbox} #{number}", inbox=inbox, expires_seconds=optional_seconds(timeout))
+        command = present(
+            kind="event", name=f"{inbox} #{number}", inbox=inbox, expires_seconds=optional_seconds(timeout)
+        )
         self._receives[inbox] = (number, "waiting")
         try:
             completion = await self._steps.begin(command)

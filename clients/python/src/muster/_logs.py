@@ -21,6 +21,8 @@ class TaskLogHandler(logging.Handler):
         attempt = current_attempt.get()
         if attempt is None or attempt.session is not self._session or record.name == "muster":
             return
+        if attempt.is_replaying:
+            return
         try:
             fields = {name: _field(value) for name, value in vars(record).items() if name not in _STANDARD_FIELDS}
             message = self.format(record)[:_MAX_CHARACTERS]

@@ -3,10 +3,12 @@
 import asyncio
 import json
 from collections import deque
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from contextlib import asynccontextmanager
+from contextvars import ContextVar
 from typing import Any
 
-from ._json import dumps
+from ._json import dumps, present
 from ._transport import log
 from .errors import LeaseLost, MusterError
 
@@ -16,11 +18,17 @@ _BATCH_ITEMS = {"chunks": 1000, "logs": 250}
 _MAX_BUFFERED = 2000
 
 
+_Run = dict[str, Any]
+"""One run of the code of a step, as the API expects it."""
+_current_run: ContextVar[_Run | None] = ContextVar("muster.run", default=None)
+
+
 class Output:
     def __init__(self, write: Callable[[Mapping[str, Any]], Awaitable[None]]) -> None:
         self._write = write
-        self._buffers: dict[str, deque[str]] = {"chunks": deque(), "logs": deque()}
+        self._buffers: dict[str, deque[tuple[str, _Run | None]]] = {"chunks": deque(), "logs": deque()}
         self._batch = 0
+        self._runs = 0
         self._sending: asyncio.Task[None] | None = None
         self._is_due = asyncio.Event()
         self._error: MusterError | None = None
@@ -29,7 +37,27 @@ class Output:
         """Waits only while the buffer is full. Raises the error of an earlier batch."""
         if self._error is not None or len(self._buffers["chunks"]) >= _MAX_BUFFERED:
             await self.flush()
-        self._add("chunks", dumps(chunk, "The chunk"))
+        text, run = dumps(chunk, "The chunk"), _current_run.get()
+        if run is not None and "run" not in run:
+            self._runs += 1
+            run["run"] = self._runs
+        self._add("chunks", text, run)
+
+    @asynccontextmanager
+    async def step(self, name: str, kind: str) -> AsyncIterator[None]:
+        """The chunks of the block are discarded if it raises. Otherwise they are stored, and later attempts keep them."""
+        run: _Run = {"name": name, "kind": kind}
+        token = _current_run.set(run)
+        state = "failed"
+        try:
+            yield
+            state = "done"
+        finally:
+            _current_run.reset(token)
+            if "run" in run:
+                self._add("chunks", "", {**run, "state": state})
+        if "run" in run:
+            await self.flush()
 
     def log(self, line: str) -> None:
         """Adds a line in JSON. Logging never waits, so lines are dropped while the buffer is full."""
@@ -44,8 +72,8 @@ class Output:
         if self._error is not None:
             raise self._error
 
-    def _add(self, kind: str, item: str) -> None:
-        self._buffers[kind].append(item)
+    def _add(self, kind: str, item: str, run: _Run | None = None) -> None:
+        self._buffers[kind].append((item, run))
         if self._sending is None:
             self._sending = asyncio.create_task(self._send())
 
@@ -62,15 +90,20 @@ class Output:
             self._is_due.clear()
             self._sending = None
 
-    async def _send_batch(self, kind: str, buffer: deque[str]) -> None:
+    async def _send_batch(self, kind: str, buffer: deque[tuple[str, _Run | None]]) -> None:
         items: list[Any] = []
         size = 0
-        while buffer and len(items) < _BATCH_ITEMS[kind] and (size == 0 or size + len(buffer[0]) <= _BATCH_BYTES):
-            size += len(buffer[0])
-            items.append(json.loads(buffer.popleft()))
+        run = buffer[0][1]
+        while buffer and buffer[0][1] is run and len(items) < _BATCH_ITEMS[kind]:
+            if size > 0 and size + len(buffer[0][0]) > _BATCH_BYTES:
+                break
+            # An empty item marks the end of a run.
+            if text := buffer.popleft()[0]:
+                size += len(text)
+                items.append(json.loads(text))
         self._batch += 1
         try:
-            await self._write({"batch": self._batch, kind: items})
+            await self._write({"batch": self._batch, kind: items, **present(step=run)})
         except MusterError as error:
             buffer.clear()
             if kind == "chunks":

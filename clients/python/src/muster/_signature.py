@@ -35,7 +35,7 @@ class Signature:
             hint = hints.get(parameter.name)
             if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
                 raise TypeError(f"The handler of '{name}' takes {parameter}. Next: take one dict parameter instead.")
-            if hint is wanted or (hint is None and parameter.name == "context"):
+            if hint is wanted or (hint is None and parameter.name == context.__name__.lower()):
                 self._context = parameter.name
             elif hint is other:
                 kind = "an async" if self.is_async else "a synchronous"

@@ -27,13 +27,15 @@ class Code:
     function: Callable[..., Any]
     args: Sequence[Any] = ()
     timeout: float | None = None
+    has_result: bool = True
 
     async def run(self, attempt: Attempt, key: str, scope: str = "step") -> Any:
         """Returns the result as JSON. The chunks that the function emits count only if it returns."""
         token = idempotency_key.set(key)
         try:
             async with attempt.output.step(self.name, scope):
-                return json.loads(dumps(await self._call_in_time(), f"The result of step '{self.name}'"))
+                result = await self._call_in_time()
+                return json.loads(dumps(result, f"The result of step '{self.name}'")) if self.has_result else None
         finally:
             idempotency_key.reset(token)
 

@@ -5,7 +5,7 @@ The API decides everything else. Each request is a turn that lists the open step
 
 import asyncio
 import contextvars
-from collections import deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -53,6 +53,10 @@ class Steps:
         self.attempt = attempt
         self.versions = versions
         self.begun: dict[str, Step] = {}
+        self.counts: Counter[object] = Counter()
+        """Numbers the calls that have no key."""
+        self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        """Concurrent calls of once() with one key run it once."""
         self._open: dict[str, Step] = {}
         self._expected: deque[Json] = deque()
         self._expected_waits: set[str] = set()
@@ -123,6 +127,10 @@ class Steps:
         finally:
             self._holds -= 1
             self._news.set()
+
+    @property
+    def is_running(self) -> bool:
+        return not self._is_over and not self.attempt.aborted.done()
 
     @property
     def is_held(self) -> bool:
@@ -305,7 +313,7 @@ class Steps:
             if self.attempt.loop.time() >= give_up_at:
                 self._gap = 0
                 return False
-            await asyncio.sleep(0.005)
+            await asyncio.sleep(0.002)
             await self._quiescent()
         return True
 

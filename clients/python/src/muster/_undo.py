@@ -26,7 +26,9 @@ class Compensation(Steps):
             else:
                 call = answer["call"]
                 await asyncio.sleep(call["after_seconds"])
-                report["outcomes"].append({"action": call["action"], "name": call["name"], "outcome": await self._call(call)})
+                report["outcomes"].append(
+                    {"action": call["action"], "name": call["name"], "outcome": await self._call(call)}
+                )
         return {"undone": answer["undone"]}
 
     async def _call(self, call: Json) -> Json:

@@ -46,10 +46,16 @@ def snapshot(value: object, name: str) -> Any:
 def task_command(name: str, label: str, capability: str, input: object, options: TaskOptions) -> Json:
     if refused := options.keys() & {"budget", "on_budget_spent", "parent"}:
         raise InvalidInput(f"Step '{label}' cannot have the option '{min(refused)}': its task belongs to this tree.")
-    return {"kind": "task", "name": name, "task": snapshot({**task_body(capability, input, options), "step": label}, label)}
+    return {
+        "kind": "task",
+        "name": name,
+        "task": snapshot({**task_body(capability, input, options), "step": label}, label),
+    }
 
 
-def undo_of(name: str, undo: Callable[[Any], object] | None, read: Callable[[Any], Any]) -> Callable[[Any], Code] | None:
+def undo_of(
+    name: str, undo: Callable[[Any], object] | None, read: Callable[[Any], Any]
+) -> Callable[[Any], Code] | None:
     """The result of `undo` is ignored, so it need not be JSON."""
     if undo is None:
         return None

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ._attempt import Attempt, current_attempt
+from ._attempt import Attempt, Failed, current_attempt
 from ._blocking import cancel
 from ._failure import error_record, failure_of
 from ._results import Results
@@ -178,6 +178,8 @@ class Worker:
 
 def _end_after(reason: BaseException) -> _End | None:
     """What to report for an aborted attempt. None: the API has already ended it."""
+    if isinstance(reason, Failed):
+        return {"end": "fail", **failure_of(reason.args[0])}
     if isinstance(reason, TaskTimeout):
         return {"end": "timeout", "error": error_record(reason)}
     return {"end": "release"} if isinstance(reason, Stopping) else None

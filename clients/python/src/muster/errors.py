@@ -67,6 +67,19 @@ class TaskCancelled(MusterError):
     code = "TASK_CANCELLED"
 
 
+class StepFailed(MusterError):
+    """The task of a workflow's step is dead or cancelled. `details` has the `step` and the id of the `task`."""
+
+    code = "STEP_FAILED"
+
+
+class LockHeld(MusterError):
+    """The lock did not become free in time."""
+
+    code = "LOCK_HELD"
+    retryable = True
+
+
 class TaskNotFound(MusterError):
     """No task has this id, or its retention period has passed."""
 

@@ -103,7 +103,7 @@ export type Command = z.output<typeof command>;
 
 export const turnFields = {
   turn: z.int().min(1).max(1_000_000_000).meta({
-    description: 'Increases with every request of this attempt, also with a repeated one. It ends all earlier turns.',
+    description: 'Increases with every request of this attempt. It ends all earlier turns.',
   }),
   versions: versions.optional(),
   steps: z.array(command).max(MAX_OPEN_STEPS).default([]).meta({
@@ -160,6 +160,7 @@ export type Ended = { readonly ended: NonNullable<z.output<typeof ended>> };
 
 export const turnResponse = z.strictObject({
   ended,
+  stale: z.boolean().optional().meta({ description: 'Another turn has intervened. Repeat the request as a new turn.' }),
   version: z.string().optional().meta({ description: 'The version of the workflow code to run.' }),
   completions: z.array(completion).optional().meta({
     description: 'Pass them to the code one at a time. Discard the rest at the first that the code does not ask for.',

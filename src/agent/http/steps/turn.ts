@@ -2,6 +2,7 @@
 // the code has to react. Nothing is kept between turns. See docs/internals/adr/0021-steps-over-http-are-turns.md.
 import { Memoized } from '../../../base/async/memoized.js';
 import { onAbort } from '../../../base/async/on-abort.js';
+import { propertyOf } from '../../../base/errors/record.js';
 import { toClass, toPriority } from '../../../base/priority.js';
 import { AttemptHolder } from '../../attempt/lock-holder.js';
 import { Execution, type Opened, openHistory } from '../../durable/execution.js';
@@ -10,6 +11,7 @@ import { LockTickets, withoutDeadlockRetry } from '../../durable/lock-tickets.js
 import { ErrorClasses } from '../../durable/values.js';
 import { announceWorkflow, codeFor } from '../../workflow/run.js';
 import { awaitUndoTask, submitUndoTask } from '../../workflow/undo-task.js';
+import { httpAgentsOf } from '../agents.js';
 import { Commands } from './commands.js';
 import { completionOf, replayable, stepError, thrownBy } from './completions.js';
 import type { Command, TurnRequest, TurnResponse } from './contract.js';
@@ -19,9 +21,24 @@ import { RemoteCode } from './remote-code.js';
 /** Well below the idle timeouts of proxies. */
 const MAX_WAIT_MS = 20_000;
 
-/** Rejects with LEASE_LOST, also if a later turn has begun. */
+/** Rejects with LEASE_LOST. */
 export async function takeTurn(from: HostRequest, request: TurnRequest): Promise<TurnResponse> {
   const host = await RemoteHost.open(from);
+  try {
+    return await serveTurn(host, request, from.signal);
+  } catch (error) {
+    if (propertyOf(error, 'code') !== 'LEASE_LOST') throw error;
+    // If the agent still holds the attempt, only this turn has lost the history.
+    await httpAgentsOf(from.client.instance).held(from.attempt);
+    return { stale: true };
+  }
+}
+
+function serveTurn(
+  host: RemoteHost,
+  request: TurnRequest,
+  disconnected: AbortSignal | undefined,
+): Promise<TurnResponse> {
   host.turn = request.turn;
   if (request.mode === 'suspend') host.stopLingering();
   const { versions, steps, received, end } = request;
@@ -48,7 +65,7 @@ export async function takeTurn(from: HostRequest, request: TurnRequest): Promise
       if (isFirst && versions !== undefined) announceWorkflow(host, history);
       await tickets?.resume();
       if (isFirst) return { version, ...replayFrom(opened, request) };
-      return await new Turn(host, opened, request, tickets && { tickets, version: version! }).run(from.signal);
+      return await new Turn(host, opened, request, tickets && { tickets, version: version! }).run(disconnected);
     } finally {
       tickets?.stop();
       await history.close();
@@ -154,12 +171,12 @@ class Turn {
   }
 
   async #returned(): Promise<TurnResponse> {
-    this.#begin(this.#request.steps);
+    this.#begin(this.#request.steps.filter((step) => step.kind !== 'step' || this.#hasOutcome(step)));
     await this.#execution.completed();
     await Promise.race([this.#execution.interrupted, undefined]);
     // The workflow is paused, and has begun work that must still start.
     this.#suspend(this.#suspension);
-    return { run: this.#code.toRun };
+    return {};
   }
 
   async #threw(end: Extract<TurnRequest['end'], { as: 'threw' }>): Promise<TurnResponse> {
@@ -168,7 +185,7 @@ class Turn {
     // Results are stored and new waits begin. Code that has not finished runs again in the next attempt.
     const counts = (step: Command): boolean =>
       step.kind === 'step'
-        ? step.outcome !== undefined && this.#code.hasStarted(step)
+        ? this.#hasOutcome(step)
         : !progress.waits.has(step.name) && !progress.steps.has(step.name) && !progress.isRepeated(step.name);
     this.#begin(steps.filter(counts));
     const begun = [...new Set([...end.failed, ...steps.map(({ name }) => name)])];
@@ -178,6 +195,10 @@ class Turn {
       retried: end.retried,
     });
     return { error: stepError(this.#tickets?.isUsed ? withoutDeadlockRetry(error) : error) };
+  }
+
+  #hasOutcome(step: Extract<Command, { kind: 'step' }>): boolean {
+    return step.outcome !== undefined && this.#code.hasStarted(step);
   }
 
   /** Begins the steps in one tick, so that no completion is recorded before the engine knows all of them. */

@@ -1,0 +1,96 @@
+// An installation with two APIs behind an unreliable proxy, and one killable agent that interprets programs.
+import { spawn } from 'node:child_process';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { capability, workflow } from '../../../src/index.js';
+import { eventually } from '../../support/eventually.js';
+import { type Caller, serving } from '../../support/http.js';
+import { type World, world } from '../../support/world.js';
+import { PythonProcess, startAgent } from '../support.js';
+
+export type Language = 'TypeScript' | 'Python';
+
+/** The proxy loses the response to one in this many durable calls. */
+const LOSE_EVERY = 7;
+
+export class Stage {
+  readonly world: World;
+  readonly #language: Language;
+  readonly #apis: readonly Caller[];
+  readonly #agents: PythonProcess[] = [];
+  #calls = 0;
+  readonly #proxy = createServer((incoming, outgoing) => {
+    const isDurable = /\/(steps|once|undo|hand-off)$/.test(incoming.url!);
+    const number = isDurable ? ++this.#calls : 1;
+    const { method, headers } = incoming;
+    const sent = request(this.#apis[number % 2]!.api.url + incoming.url, { method, headers }, (response) => {
+      if (number % LOSE_EVERY === 0) outgoing.destroy();
+      else response.pipe(outgoing.writeHead(response.statusCode!, response.headers));
+    });
+    incoming.pipe(sent.on('error', () => outgoing.destroy()));
+    outgoing.on('close', () => outgoing.writableFinished || sent.destroy());
+  });
+
+  private constructor(language: Language, w: World, apis: readonly Caller[]) {
+    this.#language = language;
+    this.world = w;
+    this.#apis = apis;
+  }
+
+  static async open(language: Language): Promise<Stage> {
+    const w = await world({ settings: { MUSTER_API_RATE: 100_000 } });
+    await w.manager();
+    await w.join('helper', [
+      capability('echo').handle((input) => input),
+      workflow('relay', async (input, flow) => {
+        await flow.step('pay', () => flow.context.spend({ usd: 1 }));
+        return flow.task('inner', 'program', input);
+      }),
+    ], { capacity: 50 });
+    w.note('interpreter', ['program', 'handler']);
+    const stage = new Stage(language, w, [await serving(await w.connect('one')), await serving(await w.connect('two'))]);
+    await new Promise<void>((resolve) => stage.#proxy.listen(0, '127.0.0.1', resolve));
+    await stage.restart();
+    return stage;
+  }
+
+  async kill(): Promise<void> {
+    await this.#agents.at(-1)?.kill();
+  }
+
+  /** Kills the agent, and starts another with its id. */
+  async restart(env: Record<string, string> = {}): Promise<void> {
+    await this.kill();
+    if (this.#language === 'Python') {
+      const api = `http://127.0.0.1:${(this.#proxy.address() as AddressInfo).port}`;
+      this.#agents.push(await startAgent('interpreter.py', { api, env }));
+      return;
+    }
+    const args = [join(__dirname, 'interpreter.mjs'), JSON.stringify(this.world.settings)];
+    this.#agents.push(new PythonProcess(spawn(process.execPath, args, { env: { ...process.env, ...env } })));
+    await this.#agents.at(-1)!.printed('is running');
+  }
+
+  /** What the code of a task has reported in all agents, in order. */
+  reported<T = string>(task: { readonly id: string }, what: 'run' | 'key' | 'undo' | 'order'): T[] {
+    const lines = this.#agents.flatMap(({ stdout }) => stdout.split('\n').slice(0, -1));
+    const reports = lines.filter((line) => line.includes(task.id)).map((line) => JSON.parse(line));
+    return reports.filter((each) => each.id === task.id && each.what === what).map(({ value }) => value);
+  }
+
+  async hasReported(task: { readonly id: string }, what: 'run' | 'undo', values: readonly string[]): Promise<void> {
+    expect(await eventually(() => this.reported(task, what), ({ length }) => length >= values.length)).toEqual(values);
+  }
+
+  async reaches({ id }: { readonly id: string }, status: string): Promise<void> {
+    await eventually(() => this.world.client.task(id), (task) => task?.status === status);
+  }
+
+  async close(): Promise<void> {
+    await this.kill();
+    this.#proxy.close().closeAllConnections();
+    await Promise.all(this.#apis.map((api) => api.stop()));
+    await this.world.close();
+  }
+}
