@@ -164,6 +164,10 @@ describe('objects of an agent', () => {
     claimTasks: { holding: [] },
     takeLock: { token: 1, lock: 'env:a' },
     releaseLock: { token: 1, lock: 'env:a' },
+    takeTurn: { token: 1, turn: 1 },
+    continueUndo: { token: 1, workflow: 'never', versions: ['1'] },
+    recordEffect: { token: 1, key: 'a' },
+    handOffAttempt: { token: 1, capability: 'mill', reason: 'busy' },
   };
 
   it.each(ROUTES.filter(({ ofAgent }) => ofAgent !== undefined).map((route) => [route.id, route] as const))(

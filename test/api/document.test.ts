@@ -408,9 +408,18 @@ describe('every operation', () => {
     expect(raised.body).toMatchObject({ status: 'available' });
     expect((await say('releaseTask', await claim())).status).toBe(204);
     const failing = await claim();
+    const steps = [{ kind: 'sleep', name: '#rest', until: 0 }];
+    expect((await say('takeTurn', failing, { turn: 1, steps, mode: 'wait' })).body.completions).toHaveLength(1);
+    expect((await say('recordEffect', failing, { key: 'dye', output: 'red' })).body).toEqual({ output: 'red' });
     const error = { code: 'TORN', message: 'the thread is torn' };
     expect((await say('failTask', failing, { error, retryable: false })).status).toBe(204);
     expect((await say('completeTask', failing)).body.code).toBe('LEASE_LOST');
+    await call('submitTask', { body: { capability: 'weave', parameters: { $undo: 'never' } } });
+    const undoing = await say('continueUndo', await claim(), { workflow: 'never', versions: ['1'] });
+    expect(undoing.body).toEqual({ ended: 'failed' });
+    await call('submitTask', { body: { capability: 'weave' } });
+    const handedOff = await say('handOffAttempt', await claim(), { capability: 'mill', reason: 'busy' });
+    expect(handedOff.body).toEqual({ ended: 'suspended' });
     const replaced = await call('beatAgent', { path, body: { instance: 'http:earlier-000000' } });
     expect([replaced.status, replaced.body.code]).toEqual([409, 'AGENT_REPLACED']);
     expect((await call('removeAgent', { path })).status).toBe(204);
@@ -879,6 +888,10 @@ describe('every error', () => {
     releaseTask: { token: 1 },
     takeLock: { token: 1, lock: 'env:test' },
     releaseLock: { token: 1, lock: 'env:test' },
+    takeTurn: { token: 1, turn: 1 },
+    continueUndo: { token: 1, workflow: 'never', versions: ['1'] },
+    recordEffect: { token: 1, key: 'a' },
+    handOffAttempt: { token: 1, capability: 'mill', reason: 'busy' },
     reportSpending: { token: 1, used: { usd: 1 } },
     reserveBudget: { token: 1, key: 'a', amounts: { usd: 1 } },
     settleReservation: { token: 1, key: 'a', used: { usd: 1 } },

@@ -250,7 +250,7 @@ export class HttpAgents {
 
   /** Ends an attempt whose time limit the agent has enforced. Rejects with LEASE_LOST. */
   async timeOut(attempt: AttemptRef, error: unknown): Promise<void> {
-    await this.#settle(attempt, { kind: 'timed_out', error: failedWith(error, { retryable: true }).error });
+    await this.settle(attempt, { kind: 'timed_out', error: failedWith(error, { retryable: true }).error });
   }
 
   /** Returns the task to its queue. The attempt does not count. Rejects with LEASE_LOST. */

@@ -115,7 +115,8 @@ export class HttpBudgets {
       if (!asks(budget)) throw spentError(root, budget, wanted);
       const end = await awaitAnswer(this.#instance, { id: task.id, token, root }, budget, wanted);
       if (end === undefined) continue;
-      await this.#end(attempt, end);
+      const history = await this.#instance.ports.workflows.find(task.id);
+      await this.#end(attempt, { ...end, keepsLocks: history !== undefined && history.isHidden !== true });
       throw Suspended(task.id, `a larger budget for '${root}'`);
     }
   }

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { traceIdOf } from '../../../src/base/telemetry/tracing.js';
 import type { SubmitOptions } from '../../../src/client/client.js';
 import { capability } from '../../../src/index.js';
+import { chunksOf, entriesOf } from '../../features/output/reading.js';
 import { eventually } from '../../support/eventually.js';
 import { all, attempt, event, generatePrograms, lock, type Program, race, resultOf, seq, sleep, step, task } from './program.js';
 import { Stage } from './stage.js';
@@ -59,9 +60,7 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
       expect(await result(each)).toEqual(['a', 'b', 'c']);
       await stage.hasReported(each, 'run', ['a', 'b', 'b', 'c']);
       expect(new Set(stage.reported(each, 'key').slice(1, 3)).size).toBe(1);
-      const chunks: unknown[] = [];
-      for await (const chunk of client().stream(each.id)) chunks.push(chunk);
-      expect(chunks).toEqual(['a', 'b']);
+      expect(chunksOf(await entriesOf(client(), each.id))).toEqual(['a', 'b']);
     }
   });
 

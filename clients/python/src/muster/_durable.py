@@ -46,7 +46,7 @@ class Durable:
 
     @property
     def idempotency_key(self) -> str:
-        """Inside once() or a step: a key that is the same if the code runs again. Pass it to services that accept one."""
+        """Inside once() or a step: a key for other services, which is the same if the code runs again."""
         if (key := idempotency_key.get()) is None:
             raise not_supported("Only the code of a step or of once() has an idempotency key", "use context.id")
         return key
@@ -205,7 +205,8 @@ class SyncDurable:
 
         async def race() -> T:
             task = asyncio.create_task(call)
-            await asyncio.wait([task, attempt.aborted], return_when=asyncio.FIRST_COMPLETED)
+            waits: list[asyncio.Future[Any]] = [task, attempt.aborted]
+            await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
             if not task.done():
                 task.cancel()
                 attempt.check()

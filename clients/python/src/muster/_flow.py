@@ -101,7 +101,7 @@ class Flow:
         undo: Callable[[Any], object] | None = None,
         **options: Unpack[TaskOptions],
     ) -> Any:
-        """Submits a task, and returns its result as the type `returns`. Raises StepFailed if it is dead or cancelled."""
+        """Submits a task, and returns its result as the type `returns`. Raises StepFailed."""
         read = reader(returns, name)
         command = task_command(self._unique(name), name, capability, input, options)
         return read(self._steps.output_of(await self._steps.begin(command, None, undo_of(name, undo, read))))

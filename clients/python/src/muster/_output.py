@@ -45,7 +45,7 @@ class Output:
 
     @asynccontextmanager
     async def step(self, name: str, kind: str) -> AsyncIterator[None]:
-        """The chunks of the block are discarded if it raises. Otherwise they are stored, and later attempts keep them."""
+        """The chunks of the block are discarded if it raises. Otherwise later attempts keep them."""
         run: _Run = {"name": name, "kind": kind}
         token = _current_run.set(run)
         state = "failed"

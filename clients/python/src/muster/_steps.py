@@ -210,7 +210,8 @@ class Steps:
 
     async def _advance(self, is_idle: bool) -> bool:
         """Takes the next turn. Returns whether the API has found the task idle."""
-        if is_idle:
+        # In the stream of a tree, what the code has emitted precedes the chunks of the tasks that it then submits.
+        if is_idle or (self._news.is_set() and any("task" in step.command for step in self._open.values())):
             await self.attempt.output.flush()
         if self._news.is_set():
             self._news.clear()

@@ -82,7 +82,7 @@ export class RemoteHost implements Host {
     this.client = client.onBehalfOf(this.origin);
     const { ports, emitter, values } = client.instance;
     const shared = { id, token, tasks: ports.tasks, clock: ports.clock, emitter, isOver: () => this.signal.aborted };
-    this.calls = new RecordedCalls({ ...shared, suspension: () => undefined });
+    this.calls = new RecordedCalls({ ...shared, suspension: () => undefined, storeOutput: () => undefined });
     this.effects = new Effects({
       ...shared,
       root,

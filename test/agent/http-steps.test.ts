@@ -1,0 +1,79 @@
+// The turns of HTTP agents: what repeated, outdated and invalid requests do. test/python/durable covers the steps.
+import type { Client } from '../../src/client/client.js';
+import { connect } from '../../src/client/connect.js';
+import { type Caller, serving } from '../support/http.js';
+import { type Held, HttpAgent } from '../support/http-agent.js';
+
+let client: Client;
+let http: Caller;
+let ann: HttpAgent;
+let held: Held;
+beforeEach(async () => {
+  client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+  http = await serving(client);
+  ann = new HttpAgent(http.api.url, 'ann');
+  await ann.register(['ship']);
+  await client.submit('ship');
+  held = await ann.one();
+});
+afterEach(async () => {
+  await http.stop();
+  await client.close();
+});
+
+const post = async (verb: string, body: object, agent = 'ann') =>
+  (await ann.post(`/agents/${agent}/tasks/${held.id}/${verb}`, { token: held.token, ...body })).body;
+const turn = (number: number, more: object = {}) => post('steps', { turn: number, versions: ['1'], ...more });
+const book = { kind: 'step', name: 'book' };
+const failure = { error: { code: 'FULL', message: 'No server is free' } };
+
+it('runs a step, suspends for an event, and returns the history to the next attempt', async () => {
+  expect(await turn(1)).toEqual({ version: '1', completions: [], waiting: [] });
+  const [{ ticket }] = (await turn(2, { steps: [book] })).run;
+  const completion = { name: 'book', kind: 'step', output: 7 };
+  expect((await turn(3, { steps: [{ ...book, ticket, outcome: { output: 7 } }] })).completions).toEqual([completion]);
+  const waiting = { steps: [{ kind: 'event', name: 'paid' }], received: { name: 'book', seconds_ago: 0 } };
+  expect(await turn(4, { ...waiting, mode: 'suspend' })).toEqual({ ended: 'suspended' });
+  expect(await turn(5, waiting)).toMatchObject({ code: 'LEASE_LOST' });
+  ann.holding.clear();
+  await client.workflows.send(held.id, 'paid', 'visa');
+  held = await ann.one();
+  expect(await turn(1)).toEqual({ version: '1', completions: [completion], waiting: ['paid'] });
+  expect((await turn(2, waiting)).completions).toEqual([{ name: 'paid', kind: 'event', output: 'visa' }]);
+});
+
+it('a turn that arrives after a later one changes nothing', async () => {
+  await turn(2);
+  expect(await turn(1, { steps: [{ kind: 'update', name: 'late', state: { a: 1 } }] })).toEqual({ stale: true });
+  expect(await client.workflows.steps(held.id)).toEqual([]);
+});
+
+it('counts a failure once, however often it is reported', async () => {
+  const retried = { ...book, retry: { max_attempts: 2, base_ms: 1 } };
+  const [{ ticket, idempotency_key }] = (await turn(1, { steps: [retried] })).run;
+  const report = { steps: [{ ...retried, ticket, outcome: failure }], mode: 'wait' };
+  await turn(2, report);
+  const { run } = await turn(3, report);
+  expect(run).toMatchObject([{ idempotency_key }]);
+  const last = await turn(4, { steps: [{ ...retried, ticket: run[0].ticket, outcome: failure }] });
+  expect(last.completions).toMatchObject([{ error: { code: 'FULL', retryable: true } }]);
+});
+
+it('a repeated report of a thrown error leaves it retryable', async () => {
+  const [{ ticket }] = (await turn(1, { steps: [book] })).run;
+  await turn(2, { steps: [{ ...book, ticket, outcome: failure }] });
+  const end = { as: 'threw', failure, failed: ['book'], causes: ['book'] };
+  for (const number of [3, 4]) expect((await turn(number, { end })).error).toMatchObject({ retryable: true });
+});
+
+it('keeps the first result of an effect', async () => {
+  expect(await post('once', { key: 'mail' })).toEqual({ idempotency_key: `${held.id}/mail` });
+  for (const output of [null, 'second', undefined]) expect(await post('once', { key: 'mail', output })).toEqual({ output: null });
+  expect(await post('once', { key: '#approval:ship', output: true })).toMatchObject({ code: 'INVALID_INPUT' });
+});
+
+it("refuses another agent, and fails the attempt for a step that only a workflow's history can have", async () => {
+  expect(await post('steps', { turn: 1 }, 'bob')).toMatchObject({ code: 'LEASE_LOST' });
+  expect(await post('steps', { turn: 1, steps: [{ ...book, undo: true }] })).toEqual({ ended: 'failed' });
+  expect(await client.task(held.id)).toMatchObject({ status: 'dead', error: { code: 'INVALID_INPUT' } });
+});

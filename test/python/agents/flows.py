@@ -1,0 +1,146 @@
+"""Workflows and handlers that use what only Python has. With CHANGED=1, some have newer code."""
+
+import asyncio
+import os
+import time
+from dataclasses import dataclass
+from datetime import date
+from typing import Any
+
+from muster import Agent, Flow, LockHeld, Retry, StepFailed, SyncContext, TaskFailed
+
+agent = Agent("flows")
+IS_CHANGED = bool(os.environ.get("CHANGED"))
+
+
+@dataclass
+class Order:
+    due: date
+
+
+class Declined(Exception):
+    def __init__(self, card: str, amount: int) -> None:
+        super().__init__(f"{card} was declined")
+        self.amount = amount
+
+
+def order() -> Order:
+    return Order(date(2030, 1, 2))
+
+
+def charge() -> None:
+    raise Declined("visa", 5)
+
+
+@agent.capability
+def broken() -> None:
+    raise ValueError("no")
+
+
+@agent.workflow
+async def typed(flow: Flow) -> list[Any]:
+    seen: list[Any] = [(await flow.step("order", order)).due.year]
+    try:
+        await flow.step("charge", charge)
+    except Declined as error:
+        seen += [str(error), error.amount]
+    try:
+        await flow.task("task", "broken", retry=Retry(max_attempts=1))
+    except StepFailed as error:
+        seen.append(error.details["step"])
+    try:
+        await flow.step("slow", time.sleep, 5, timeout=0.05)
+    except Exception as error:
+        seen.append(type(error).__name__)
+    flow.context.log.info("before the approval")
+    decision = await flow.approve("when", returns=Order)
+    flow.context.log.info("after the approval")
+    return [*seen, decision.data.due.month, decision.comment]
+
+
+@agent.capability
+def blocking(context: SyncContext) -> list[Any]:
+    first = context.once("first", lambda: context.attempt)
+    try:
+        context.sleep("nap", 1.5)
+    except Exception:
+        return ["caught the suspension"]
+    with context.lock("door") as lock:
+        try:
+            context.subtask("task", "broken", retry=Retry(max_attempts=1))
+        except TaskFailed:
+            return [first, context.attempt > 1, lock.token > 0]
+    return []
+
+
+@agent.workflow
+async def impatient(flow: Flow) -> Any:
+    """Cancels a wait for a lock and a wait for a message."""
+
+    async def section() -> None:
+        async with flow.lock("gate"):
+            await flow.step("never", print, "entered the section")
+
+    losers = [asyncio.create_task(section()), asyncio.create_task(flow.receive("said"))]
+    await flow.sleep("patience", 0.05)
+    for task in losers:
+        task.cancel()
+    await asyncio.wait(losers)
+    try:
+        async with flow.lock("other", timeout=0):
+            return "not refused"
+    except LockHeld:
+        return await flow.receive("said")
+
+
+@agent.workflow
+async def late(flow: Flow) -> Any:
+    """Begins another step before it looks at a failure, so that failure is not final."""
+    flaky = asyncio.create_task(flow.step("flaky", lambda: 1 // (flow.context.attempt - 1)))
+    await flow.sleep("wait", 0.3)
+    await flow.step("other", int)
+    return await flaky > -1
+
+
+@agent.workflow
+async def misuse(how: str, flow: Flow) -> None:
+    async def nested() -> None:
+        await flow.sleep("inner", 1)
+
+    await flow.step("one", nested if how == "nested" else object if how == "result" else int)
+    if how == "twice":
+        await flow.step("one", int)
+    if how == "once":
+        await flow.context.once("effect", int)
+    await flow.task("task", "not a name")
+
+
+@agent.workflow
+async def edited(flow: Flow) -> list[str]:
+    names = ["added", "kept"] if IS_CHANGED else ["removed", "kept"]
+    results = [await flow.step(name, str, f"{name} {'new' if IS_CHANGED else 'old'}") for name in names]
+    await flow.wait_for("go")
+    return results
+
+
+@agent.workflow
+async def retyped(flow: Flow) -> None:
+    await (flow.sleep("one", 0) if IS_CHANGED else flow.step("one", int))
+    await flow.wait_for("go")
+
+
+async def first_version(flow: Flow) -> str:
+    await flow.wait_for("go")
+    return "first"
+
+
+async def second_version() -> str:
+    return "second"
+
+
+if IS_CHANGED:
+    agent.workflow("versioned", version="2", previous={"1": first_version})(second_version)
+else:
+    agent.workflow("versioned")(first_version)
+
+agent.run()
