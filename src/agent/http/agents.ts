@@ -139,7 +139,7 @@ export class HttpAgents {
 
   /** Rejects with LEASE_LOST. */
   async progress(attempt: AttemptRef, fraction: number, note: string | undefined): Promise<void> {
-    const { task, token, holder } = await this.held(attempt);
+    const { task, token, holder } = await this.#held(attempt);
     const { ports, emitter } = this.#instance;
     if (!(await ports.tasks.progress(task.id, token, fraction, note))) throw LeaseLost(task.id);
     await ports.agents.beat(holder, this.#leaseMs);
@@ -148,7 +148,7 @@ export class HttpAgents {
 
   /** Stores chunks and log lines. Safe to repeat. Rejects with LEASE_LOST or OUTPUT_TOO_LARGE. */
   async output(attempt: AttemptRef, output: HttpOutput): Promise<void> {
-    const held = await this.held(attempt);
+    const held = await this.#held(attempt);
     await writeOutput(this.#instance, held, attempt.agent, output);
     await this.#instance.ports.agents.beat(held.holder, this.#leaseMs);
   }
@@ -157,7 +157,7 @@ export class HttpAgents {
   async extend(attempt: AttemptRef, ms: number): Promise<void> {
     if (!(ms > 0 && ms <= MAX_EXTENSION_MS))
       throw InvalidInput('The extension', `${ms} ms is not between 0 and 7 days`);
-    const { task, token, holder } = await this.held(attempt);
+    const { task, token, holder } = await this.#held(attempt);
     const { ports } = this.#instance;
     if (!(await ports.tasks.extend(task.id, token, ms))) throw LeaseLost(task.id);
     await ports.agents.beat(holder, this.#leaseMs);
@@ -165,21 +165,21 @@ export class HttpAgents {
 
   /** The results of the task's completed dependencies, by key. Rejects with LEASE_LOST. */
   async dependencies(attempt: AttemptRef): Promise<Readonly<Record<string, unknown>>> {
-    const { task } = await this.held(attempt);
+    const { task } = await this.#held(attempt);
     const { ports, values } = this.#instance;
     return { ...(await dependenciesOf({ tasks: ports.tasks, values }, task.id)) };
   }
 
   /** Stores an artifact; see writeArtifact. The agent retries after an outage. Rejects with LEASE_LOST. */
   async artifact(attempt: AttemptRef, name: string, content: BlobContent, options: ArtifactOptions): Promise<Artifact> {
-    const { task, token } = await this.held(attempt);
+    const { task, token } = await this.#held(attempt);
     const { id, run, root = run } = task;
     return writeArtifact(this.#instance, { id, token, root, retry: (call) => call() }, name, content, options);
   }
 
   /** Acquires a lock for the attempt; see HttpLocks.take. Rejects with LEASE_LOST, DEADLOCK or LOCK_LOST. */
   async lock(attempt: AttemptRef, options: HttpLockOptions, signal?: AbortSignal): Promise<Held | undefined> {
-    return this.#locks.take(await this.held(attempt), options, signal);
+    return this.#locks.take(await this.#held(attempt), options, signal);
   }
 
   /**
@@ -187,7 +187,7 @@ export class HttpAgents {
    * awaits the lock. Rejects with LEASE_LOST.
    */
   async unlock(attempt: AttemptRef, lock: string): Promise<void> {
-    await this.#locks.release(await this.held(attempt), lock);
+    await this.#locks.release(await this.#held(attempt), lock);
   }
 
   /**
@@ -196,12 +196,12 @@ export class HttpAgents {
    */
   async spend(attempt: AttemptRef, usage: HttpUsage, key?: string): Promise<Amounts> {
     const report = await this.#budgets.record(await this.#ran(attempt), attempt.token, usage, key);
-    return this.#budgets.enforce(await this.held(attempt), report);
+    return this.#budgets.enforce(await this.#held(attempt), report);
   }
 
   /** See HttpBudgets.reserve. Rejects with LEASE_LOST too. */
   async reserve(attempt: AttemptRef, wish: HttpReservation, signal?: AbortSignal): Promise<boolean> {
-    return this.#budgets.reserve(await this.held(attempt), wish, signal);
+    return this.#budgets.reserve(await this.#held(attempt), wish, signal);
   }
 
   /** Also accepted after the attempt has ended. Rejects with LEASE_LOST. */
@@ -223,7 +223,7 @@ export class HttpAgents {
 
   /** Rejects with LEASE_LOST. */
   async releaseReservation(attempt: AttemptRef, key: string): Promise<void> {
-    await this.#budgets.release(await this.held(attempt), key);
+    await this.#budgets.release(await this.#held(attempt), key);
   }
 
   /** Completes the task. Safe to retry if the response was lost. Rejects with LEASE_LOST or PAYLOAD_TOO_LARGE. */
@@ -237,7 +237,7 @@ export class HttpAgents {
     if (task?.status === 'completed' && isHttpInstanceOf(task.agent, attempt.agent)) {
       if ((await this.#instance.ports.tasks.token(attempt.task, task.agent, 'completed')) === attempt.token) return;
     }
-    await this.settle(attempt, { kind: 'returned', output: text });
+    await this.#settle(attempt, { kind: 'returned', output: text });
   }
 
   /**
@@ -245,17 +245,17 @@ export class HttpAgents {
    * with LEASE_LOST.
    */
   async fail(attempt: AttemptRef, error: unknown, advice: RetryAdvice): Promise<void> {
-    await this.settle(attempt, failedWith(error, advice));
+    await this.#settle(attempt, failedWith(error, advice));
   }
 
   /** Ends an attempt whose time limit the agent has enforced. Rejects with LEASE_LOST. */
   async timeOut(attempt: AttemptRef, error: unknown): Promise<void> {
-    await this.settle(attempt, { kind: 'timed_out', error: failedWith(error, { retryable: true }).error });
+    await this.#settle(attempt, { kind: 'timed_out', error: failedWith(error, { retryable: true }).error });
   }
 
   /** Returns the task to its queue. The attempt does not count. Rejects with LEASE_LOST. */
   async release(attempt: AttemptRef): Promise<void> {
-    await this.settle(attempt, { kind: 'handed_back' });
+    await this.#settle(attempt, { kind: 'handed_back' });
   }
 
   /**
@@ -263,18 +263,22 @@ export class HttpAgents {
    * or TOO_MANY_HANDOFFS.
    */
   async askHandoff(attempt: AttemptRef, terms: HandoffTerms, waitMs: number): Promise<HandoffAsked> {
-    const { task, token } = await this.held(attempt);
+    const { task, token } = await this.#held(attempt);
     const asked = await new Handoffs(this.#instance, attempt.agent).ask(
       { id: task.id, token, agent: attempt.agent },
       terms,
     );
-    await this.settle(attempt, { kind: 'suspended', for: [`#handoff:${asked.number}`], afterMs: waitMs });
+    await this.#settle(attempt, { kind: 'suspended', for: [`#handoff:${asked.number}`], afterMs: waitMs });
     return asked;
   }
 
-  /** Ends an attempt. Rejects with LEASE_LOST. */
-  async settle(attempt: AttemptRef, end: AttemptEnd): Promise<void> {
-    const { task, token, holder } = await this.held(attempt);
+  /** For durable steps: the task of an attempt, and a function that ends the attempt. Both reject with LEASE_LOST. */
+  async running(attempt: AttemptRef): Promise<{ readonly task: Task; settle(end: AttemptEnd): Promise<void> }> {
+    return { task: (await this.#held(attempt)).task, settle: (end) => this.#settle(attempt, end) };
+  }
+
+  async #settle(attempt: AttemptRef, end: AttemptEnd): Promise<void> {
+    const { task, token, holder } = await this.#held(attempt);
     // An earlier attempt may have requested a handoff that got no response.
     if (task.attempt > 1) await new Handoffs(this.#instance, attempt.agent).closeExpired(task.id);
     const held = await heldAttempt(this.#instance.ports.tasks, task, holder, { attempt: task.attempt, token });
@@ -286,7 +290,7 @@ export class HttpAgents {
    * Returns the task of an attempt that this agent holds. Checks the agent as well as the token, since a token can be
    * guessed. Throws TASK_NOT_FOUND or LEASE_LOST.
    */
-  async held(attempt: AttemptRef): Promise<LockingAttempt> {
+  async #held(attempt: AttemptRef): Promise<LockingAttempt> {
     const { agent, task: id, token, instance } = attempt;
     const { tasks } = this.#instance.ports;
     const task = await tasks.find(id);

@@ -29,6 +29,8 @@ export interface HostRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
+type Settle = (end: AttemptEnd) => Promise<void>;
+
 export class RemoteHost implements Host {
   readonly id: string;
   readonly token: number;
@@ -49,7 +51,7 @@ export class RemoteHost implements Host {
   workGuard: WorkGuard | undefined;
   /** Receives the wish of the engine to suspend the task. */
   onSuspend: ((end: Suspension) => void) | undefined;
-  readonly #ref: AttemptRef;
+  readonly #settleAttempt: Settle;
   readonly #abort = new AbortController();
   readonly #stopping = new AbortController();
   #end: Suspension | { readonly kind: 'handed_back' } | 'lost' | undefined;
@@ -57,18 +59,18 @@ export class RemoteHost implements Host {
   /** Rejects with LEASE_LOST. */
   static async open(request: HostRequest): Promise<RemoteHost> {
     const { instance } = request.client;
-    const [{ task }, body] = await Promise.all([
-      httpAgentsOf(instance).held(request.attempt),
+    const [{ task, settle }, body] = await Promise.all([
+      httpAgentsOf(instance).running(request.attempt),
       instance.ports.tasks.body(request.attempt.task),
     ]);
     if (body === undefined) throw LeaseLost(task.id);
-    return new RemoteHost(request, task, JSON.parse(body) as TaskMessage);
+    return new RemoteHost(request, task, JSON.parse(body) as TaskMessage, settle);
   }
 
-  private constructor({ client, attempt, origin }: HostRequest, task: Task, message: TaskMessage) {
+  private constructor({ client, attempt, origin }: HostRequest, task: Task, message: TaskMessage, settle: Settle) {
     const { id, traceparent = '', root = task.run } = task;
     const { token } = attempt;
-    this.#ref = attempt;
+    this.#settleAttempt = settle;
     this.id = id;
     this.token = token;
     this.attempt = task.attempt;
@@ -181,7 +183,7 @@ export class RemoteHost implements Host {
   }
 
   async #settle(end: AttemptEnd): Promise<Ended> {
-    await httpAgentsOf(this.client.instance).settle(this.#ref, end);
+    await this.#settleAttempt(end);
     return { ended: end.kind as Ended['ended'] };
   }
 }

@@ -29,7 +29,7 @@ export async function takeTurn(from: HostRequest, request: TurnRequest): Promise
   } catch (error) {
     if (propertyOf(error, 'code') !== 'LEASE_LOST') throw error;
     // If the agent still holds the attempt, only this turn has lost the history.
-    await httpAgentsOf(from.client.instance).held(from.attempt);
+    await httpAgentsOf(from.client.instance).running(from.attempt);
     return { stale: true };
   }
 }
