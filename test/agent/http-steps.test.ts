@@ -12,8 +12,9 @@ beforeEach(async () => {
   client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
   http = await serving(client);
   ann = new HttpAgent(http.api.url, 'ann');
-  await ann.register(['ship']);
-  await client.submit('ship');
+  const parameters = { type: 'object', required: ['pr'] };
+  await ann.register([], { capabilities: [{ name: 'ship', tags: ['workflow'], parameters }] });
+  await client.submit('ship', { pr: 1 });
   held = await ann.one();
 });
 afterEach(async () => {
@@ -64,6 +65,22 @@ it('a repeated report of a thrown error leaves it retryable', async () => {
   await turn(2, { steps: [{ ...book, ticket, outcome: failure }] });
   const end = { as: 'threw', failure, failed: ['book'], causes: ['book'] };
   for (const number of [3, 4]) expect((await turn(number, { end })).error).toMatchObject({ retryable: true });
+});
+
+it('compensates with retries of `undo`, although that task does not match the schema of the workflow', async () => {
+  const workflow = held.id;
+  const undoable = { ...book, undo: true };
+  const [{ ticket }] = (await turn(1, { steps: [undoable] })).run;
+  await turn(2, { steps: [{ ...undoable, ticket, outcome: { output: 7 } }] });
+  await ann.say('fail', held, { ...failure, retryable: false });
+  held = await ann.one();
+  const undo = (more: object) => post('undo', { workflow, versions: ['1'], ...more });
+  expect((await undo({})).replay).toMatchObject({ input: { pr: 1 }, completions: [{ name: 'book' }] });
+  const report = (...outcomes: object[]) =>
+    undo({ steps: [{ name: 'book' }], outcomes: outcomes.map((outcome) => ({ action: 'undo', name: 'book', outcome })) });
+  expect((await report()).call).toMatchObject({ action: 'undo', name: 'book', output: 7, after_seconds: 0 });
+  expect((await report(failure)).call.after_seconds).toBeGreaterThan(0);
+  for (let sent = 0; sent < 2; sent++) expect(await report(failure, { output: null })).toEqual({ undone: ['book'] });
 });
 
 it('keeps the first result of an effect', async () => {

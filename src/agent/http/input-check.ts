@@ -2,6 +2,8 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { type Check, compileSchema } from '../../base/json/schema.js';
 import type { CapabilityRecord } from '../../features/registry/contract.js';
+import { undoneBy } from '../../features/tasks/rules/of-workflow.js';
+import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
 
 /** Throws INVALID_INPUT. */
 export type InputCheck = (capability: string, input: unknown) => void;
@@ -14,7 +16,10 @@ export class InputChecks {
 
   of(capabilities: readonly CapabilityRecord[]): InputCheck {
     return (capability, input) => {
-      const schema = JSON.stringify(capabilities.find(({ name }) => name === capability)?.parameters ?? {});
+      const offered = capabilities.find(({ name }) => name === capability);
+      // The task that compensates for a workflow has an input of its own.
+      if (undoneBy(input) !== undefined && offered?.tags.includes(WORKFLOW_TAG)) return;
+      const schema = JSON.stringify(offered?.parameters ?? {});
       const problems = schema === '{}' ? [] : this.#compile(schema)(input);
       if (problems.length > 0) throw InvalidInput(`The input of '${capability}'`, problems.join('; '));
     };

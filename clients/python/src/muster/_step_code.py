@@ -12,7 +12,7 @@ from typing import Any, get_type_hints
 from ._attempt import Attempt
 from ._blocking import in_thread
 from ._json import dumps
-from ._schema import Schema, schema_of
+from ._schema import schema_of
 from .errors import MusterError, TaskTimeout
 
 idempotency_key: ContextVar[str | None] = ContextVar("muster.idempotency_key", default=None)
@@ -70,16 +70,8 @@ class Code:
 
 def reader(hint: Any, name: str) -> Callable[[Any], Any]:
     """Converts a recorded result to a new value of the type. Raises TypeError if JSON cannot represent the type."""
-    try:
-        schema = _cached_schema(hint)
-    except TypeError:  # Unhashable.
-        schema = schema_of(hint)
+    schema = schema_of(hint)
     return lambda output: schema.parse(json.loads(json.dumps(output)), f"The result of step '{name}'")
-
-
-@functools.lru_cache(maxsize=256)
-def _cached_schema(hint: Any) -> Schema:
-    return schema_of(hint)
 
 
 def not_supported(what: str, instead: str) -> MusterError:
