@@ -77,7 +77,10 @@ it('compensates with retries of `undo`, although that task does not match the sc
   const undo = (more: object) => post('undo', { workflow, versions: ['1'], ...more });
   expect((await undo({})).replay).toMatchObject({ input: { pr: 1 }, completions: [{ name: 'book' }] });
   const report = (...outcomes: object[]) =>
-    undo({ steps: [{ name: 'book' }], outcomes: outcomes.map((outcome) => ({ action: 'undo', name: 'book', outcome })) });
+    undo({
+      steps: [{ name: 'book' }],
+      outcomes: outcomes.map((outcome) => ({ action: 'undo', name: 'book', outcome })),
+    });
   expect((await report()).call).toMatchObject({ action: 'undo', name: 'book', output: 7, after_seconds: 0 });
   expect((await report(failure)).call.after_seconds).toBeGreaterThan(0);
   for (let sent = 0; sent < 2; sent++) expect(await report(failure, { output: null })).toEqual({ undone: ['book'] });
@@ -85,7 +88,8 @@ it('compensates with retries of `undo`, although that task does not match the sc
 
 it('keeps the first result of an effect', async () => {
   expect(await post('once', { key: 'mail' })).toEqual({ idempotency_key: `${held.id}/mail` });
-  for (const output of [null, 'second', undefined]) expect(await post('once', { key: 'mail', output })).toEqual({ output: null });
+  for (const output of [null, 'second', undefined])
+    expect(await post('once', { key: 'mail', output })).toEqual({ output: null });
   expect(await post('once', { key: '#approval:ship', output: true })).toMatchObject({ code: 'INVALID_INPUT' });
 });
 

@@ -65,7 +65,7 @@ def blocking(context: SyncContext) -> list[Any]:
         context.sleep("nap", 1.5)
     except Exception:
         return ["caught the suspension"]
-    with context.lock("door") as lock:
+    with context.lock("env:door") as lock:
         try:
             context.subtask("task", "broken", retry=Retry(max_attempts=1))
         except TaskFailed:
@@ -78,7 +78,7 @@ async def impatient(flow: Flow) -> Any:
     """Cancels a wait for a lock and a wait for a message."""
 
     async def section() -> None:
-        async with flow.lock("gate"):
+        async with flow.lock("env:gate"):
             await flow.step("never", print, "entered the section")
 
     losers = [asyncio.create_task(section()), asyncio.create_task(flow.receive("said"))]
@@ -87,7 +87,7 @@ async def impatient(flow: Flow) -> Any:
         task.cancel()
     await asyncio.wait(losers)
     try:
-        async with flow.lock("other", timeout=0):
+        async with flow.lock("env:other", timeout=0):
             return "not refused"
     except LockHeld:
         return await flow.receive("said")

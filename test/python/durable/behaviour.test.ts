@@ -6,7 +6,20 @@ import type { SubmitOptions } from '../../../src/client/client.js';
 import { capability } from '../../../src/index.js';
 import { chunksOf, entriesOf } from '../../features/output/reading.js';
 import { eventually } from '../../support/eventually.js';
-import { all, attempt, event, generatePrograms, lock, type Program, race, resultOf, seq, sleep, step, task } from './program.js';
+import {
+  all,
+  attempt,
+  event,
+  generatePrograms,
+  lock,
+  type Program,
+  race,
+  resultOf,
+  seq,
+  sleep,
+  step,
+  task,
+} from './program.js';
 import { Stage } from './stage.js';
 
 jest.setTimeout(90_000);
@@ -20,7 +33,8 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
 
   const client = () => stage.world.client;
   const retry = { max_attempts: 2, base_ms: 20 };
-  const start = (program: Program, options?: SubmitOptions) => client().submit('program', program, { retry, ...options });
+  const start = (program: Program, options?: SubmitOptions) =>
+    client().submit('program', program, { retry, ...options });
   const handle = (program: Program) => client().submit('handler', program, { retry });
   const result = (of: { id: string }) => client().result(of.id, { timeoutMs: 60_000 });
   const outcome = (of: { id: string }) => client().outcome(of.id, { timeoutMs: 60_000 });
@@ -28,23 +42,58 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
   it('a workflow records each kind of step, and runs no code twice across suspensions', async () => {
     const { workflows } = client();
     const waits: Program[] = [event('paid'), { op: 'receive', name: 'said' }, { op: 'approval', name: 'ship' }];
-    const flow = await start(seq(step('a'), task('b'), { op: 'map', name: 'c', count: 2 }, { op: 'update', name: 'd' }, ...waits, event('never', 50), step('e')));
+    const flow = await start(
+      seq(
+        step('a'),
+        task('b'),
+        { op: 'map', name: 'c', count: 2 },
+        { op: 'update', name: 'd' },
+        ...waits,
+        event('never', 50),
+        step('e'),
+      ),
+    );
     await stage.reaches(flow, 'suspended');
     expect(await workflows.getState(flow)).toMatchObject({ status: 'running', state: { last: 'd' } });
     await workflows.post(flow, 'said', 'hello');
     await workflows.send(flow, 'paid', 'visa');
     await eventually(() => client().approve(flow, { key: 'ship' }), Boolean);
-    expect(await result(flow)).toEqual(['a', 'b', ['c 1', 'c 2'], { last: 'd' }, 'visa', 'hello', 'approved', 'expired', 'e']);
+    expect(await result(flow)).toEqual([
+      'a',
+      'b',
+      ['c 1', 'c 2'],
+      { last: 'd' },
+      'visa',
+      'hello',
+      'approved',
+      'expired',
+      'e',
+    ]);
     expect(stage.reported(flow, 'run')).toEqual(['a', 'e']);
     const timeline = (await workflows.steps(flow)).map(({ kind, name }) => `${kind} ${name}`);
     expect(timeline.slice(0, 2)).toEqual(['step a', 'task b']);
-    expect(timeline.slice(4)).toEqual(['update d', 'event paid', 'event said #1', 'approval ship', 'event never', 'step e']);
+    expect(timeline.slice(4)).toEqual([
+      'update d',
+      'event paid',
+      'event said #1',
+      'approval ship',
+      'event never',
+      'step e',
+    ]);
     expect(await workflows.getState(flow)).toMatchObject({ status: 'completed' });
   });
 
   it('a handler keeps its effects and subtasks across suspensions', async () => {
-    const handler = await handle(seq(step('a'), all(task('b'), sleep('c', 1500)), { op: 'approval', name: 'd' }, { op: 'map', name: 'e', count: 2 }, lock('door', step('f'))));
-    await eventually(() => client().refuse(handler, { key: 'd' }), Boolean);
+    const handler = await handle(
+      seq(
+        step('a'),
+        all(task('b'), sleep('c', 1500)),
+        { op: 'approval', name: 'd' },
+        { op: 'map', name: 'e', count: 2 },
+        lock('env:door', step('f')),
+      ),
+    );
+    await eventually(() => client().refuse(handler, { key: 'd', reason: 'No' }), Boolean);
     expect(await result(handler)).toEqual(['a', ['b', 'c'], 'refused', ['e 1', 'e 2'], 'f']);
     expect(stage.reported(handler, 'run')).toEqual(['a', 'f']);
     expect(await client().task(handler.id)).toMatchObject({ failed_attempts: 0, suspensions: expect.any(Number) });
@@ -74,7 +123,10 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
     await delay(3000);
     await client().workflows.send(late, 'paid', 'visa');
     await stage.restart();
-    expect([await result(early), await result(late)]).toEqual([['go', 'visa'], ['go', ['first', 'second']]]);
+    expect([await result(early), await result(late)]).toEqual([
+      ['go', 'visa'],
+      ['go', ['first', 'second']],
+    ]);
   });
 
   it('a timer overtakes code that is running', async () => {
@@ -99,7 +151,9 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
   });
 
   it('a dead workflow is undone in reverse order', async () => {
-    const flow = await start(seq(step('a', { undo: true }), task('b', { undo: true }), step('c'), { op: 'throw', name: 'no' }));
+    const flow = await start(
+      seq(step('a', { undo: true }), task('b', { undo: true }), step('c'), { op: 'throw', name: 'no' }),
+    );
     await stage.hasReported(flow, 'undo', ['b', 'a']);
     expect(await result({ id: `${flow.id}.undo-1` })).toEqual({ undone: ['b', 'a'] });
     expect(stage.reported(flow, 'run')).toEqual(['a', 'c']);
@@ -117,16 +171,18 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
   });
 
   it('a workflow holds its lock while it is suspended, and releases it after an error that it catches', async () => {
-    const first = await start(seq(attempt(lock('door', seq(event('go'), step('a', { fails: 99 }))), step('b')), event('end')));
+    const first = await start(
+      seq(attempt(lock('env:door', seq(event('go'), step('a', { fails: 99 }))), step('b')), event('end')),
+    );
     await stage.reaches(first, 'suspended');
-    const second = await start(lock('door', step('c')));
+    const second = await start(lock('env:door', step('c')));
     await stage.reaches(second, 'suspended');
-    expect(await client().locks.get('door')).toMatchObject({ holders: [{ task: first.id }], waiting: 1 });
+    expect(await client().locks.get('env:door')).toMatchObject({ holders: [{ task: first.id }], waiting: 1 });
     await client().workflows.send(first, 'go');
     expect(await result(second)).toBe('c');
     await client().workflows.send(first, 'end', 'end');
     expect(await result(first)).toEqual(['b', 'end']);
-    expect(await client().locks.get('door')).toBeUndefined();
+    expect(await client().locks.get('env:door')).toBeUndefined();
   });
 
   it('a pause stops the next step, and a restore repeats the later ones', async () => {
@@ -135,10 +191,16 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
     await stage.reaches(flow, 'suspended');
     await workflows.pause(flow);
     await workflows.send(flow, 'go', 'go');
-    await eventually(() => client().task(flow.id), (found) => found?.status === 'suspended' && found.attempt > 1);
+    await eventually(
+      () => client().task(flow.id),
+      (found) => found?.status === 'suspended' && found.attempt > 1,
+    );
     expect(stage.reported(flow, 'run')).toEqual(['a']);
     await workflows.resume(flow);
-    await eventually(() => workflows.steps(flow), (steps) => steps.some(({ name }) => name === 'b'));
+    await eventually(
+      () => workflows.steps(flow),
+      (steps) => steps.some(({ name }) => name === 'b'),
+    );
     await workflows.restoreCheckpoint(flow, 'go');
     await stage.hasReported(flow, 'run', ['a', 'b', 'b']);
     await workflows.send(flow, 'end', 'end');
@@ -147,7 +209,10 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
 
   it('a handler hands off its task, or continues if that is declined', async () => {
     expect(await result(await handle({ op: 'handoff', name: 'echo' }))).toEqual({ op: 'handoff', name: 'echo' });
-    const expert = await stage.world.join('expert', capability('expertise').handle(() => 'never'));
+    const expert = await stage.world.join(
+      'expert',
+      capability('expertise').handle(() => 'never'),
+    );
     const asking = await handle(seq(step('a'), { op: 'handoff', name: 'expertise', ask: true }));
     await stage.reaches(asking, 'suspended');
     await expert.client.handoffs.decline(`${asking.id}:1`, 'Busy');
@@ -159,16 +224,23 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
     const spend: Program = { op: 'spend', name: 'spend' };
     const root = await start(seq(spend, task('out', { capability: 'relay', input: spend })), { budget: { usd: 10 } });
     expect(await result(root)).toEqual(['spend', 'spend']);
-    const taskOf = async (id: string, name: string) => (await client().task((await client().workflows.steps(id)).find((each) => each.name === name)!.task!))!;
+    const taskOf = async (id: string, name: string) =>
+      (await client().task((await client().workflows.steps(id)).find((each) => each.name === name)!.task!))!;
     const relay = await taskOf(root.id, 'out');
     const inner = await taskOf(relay.id, 'inner');
-    expect([relay, inner]).toMatchObject([{ root: root.id, parent: root.id }, { root: root.id, parent: relay.id }]);
+    expect([relay, inner]).toMatchObject([
+      { root: root.id, parent: root.id },
+      { root: root.id, parent: relay.id },
+    ]);
     expect(traceIdOf(inner.traceparent)).toBe(traceIdOf((await client().task(root.id))!.traceparent));
     expect((await client().costs({ root })).total).toMatchObject({ usd: 3 });
   });
 
   it('a budget that asks suspends the workflow between two steps', async () => {
-    const flow = await start(seq({ op: 'spend', name: 'spend' }, step('a')), { budget: { usd: 1 }, onBudgetSpent: 'ask' });
+    const flow = await start(seq({ op: 'spend', name: 'spend' }, step('a')), {
+      budget: { usd: 1 },
+      onBudgetSpent: 'ask',
+    });
     await stage.reaches(flow, 'suspended');
     expect(stage.reported(flow, 'run')).toEqual([]);
     await eventually(() => client().approve(flow), Boolean);
@@ -179,12 +251,16 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
     const programs = generatePrograms(16);
     const flows = await Promise.all(programs.map((program) => start(program)));
     const progress = (): number => flows.reduce((sum, flow) => sum + stage.reported(flow, 'order').length, 0);
+    let isOver = false;
+    const results = Promise.all(flows.map(result)).finally(() => {
+      isOver = true;
+    });
     for (let kills = 0; kills < 3; kills++) {
       const before = progress();
-      await eventually(progress, (now) => now > before + 5);
+      await eventually(progress, (now) => now > before + 5 || isOver);
       await stage.restart();
     }
-    expect(await Promise.all(flows.map(result))).toEqual(programs.map(resultOf));
+    expect(await results).toEqual(programs.map(resultOf));
     for (const flow of flows) {
       const orders = stage.reported<string[]>(flow, 'order');
       const longest = orders.reduce((a, b) => (b.length > a.length ? b : a));

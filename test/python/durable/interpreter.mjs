@@ -65,5 +65,5 @@ const offers = [
   workflow('program', (node, flow) => interpret(node, flow.context, flow), { errors: [Broken] }),
   capability('handler').handle((node, context) => interpret(node, context)),
 ];
-await agent('interpreter', offers, { capacity: 50 }).start(client);
+await agent('interpreter', offers, { concurrency: 50 }).start(client);
 console.log('The agent is running');

@@ -3,7 +3,16 @@ import fc from 'fast-check';
 
 export type Program =
   /** `fails`: how often its code throws. `hangs`: its code never returns in an agent that was started with HANG=1. */
-  | { op: 'step'; name: string; ms?: number; fails?: number; attempts?: number; undo?: true; hangs?: true; emits?: true }
+  | {
+      op: 'step';
+      name: string;
+      ms?: number;
+      fails?: number;
+      attempts?: number;
+      undo?: true;
+      hangs?: true;
+      emits?: true;
+    }
   | { op: 'task'; name: string; capability?: string; input?: unknown; undo?: true }
   | { op: 'map'; name: string; count: number }
   | { op: 'sleep'; name: string; ms: number }

@@ -23,7 +23,11 @@ afterAll(async () => {
 });
 
 const LIMIT = { timeoutMs: 30_000 };
-const suspended = ({ id }: { id: string }) => eventually(() => client.task(id), (task) => task?.status === 'suspended');
+const suspended = ({ id }: { id: string }) =>
+  eventually(
+    () => client.task(id),
+    (task) => task?.status === 'suspended',
+  );
 
 it('runs the example of the guide', async () => {
   expect(await runPython([join(ROOT, 'examples/python/workflows.py')], { api: http.api.url })).toBe(
@@ -33,7 +37,10 @@ it('runs the example of the guide', async () => {
 
 it('a replay gets typed results and exceptions, and does not log again', async () => {
   const flow = await client.submit('typed');
-  await eventually(() => client.task(flow.id), (task) => task?.status === 'suspended' && String(task.waiting_for).includes('when'));
+  await eventually(
+    () => client.task(flow.id),
+    (task) => task?.status === 'suspended' && String(task.waiting_for).includes('when'),
+  );
   await expect(client.approve(flow, { data: { due: 5 } })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
   await client.approve(flow, { data: { due: '2030-07-01' }, note: 'fine' });
   expect(await client.result(flow, LIMIT)).toEqual([2030, 'visa was declined', 5, 'task', 'TaskTimeout', 7, 'fine']);
@@ -46,14 +53,17 @@ it('a synchronous handler is suspended, which `except Exception` does not catch'
 });
 
 it('a cancelled wait neither keeps its lock nor loses a message', async () => {
-  const flow = await client.locks.acquire('other', () =>
-    client.locks.acquire('gate', async () => {
+  const flow = await client.locks.acquire('env:other', () =>
+    client.locks.acquire('env:gate', async () => {
       const submitted = await client.submit('impatient');
       await suspended(submitted);
       return submitted;
     }),
   );
-  await eventually(() => client.locks.get('gate'), (lock) => lock === undefined);
+  await eventually(
+    () => client.locks.get('env:gate'),
+    (lock) => lock === undefined,
+  );
   await client.workflows.post(flow, 'said', 'hello');
   expect(await client.result(flow, LIMIT)).toBe('hello');
   expect(python.output).not.toContain('entered the section');
@@ -78,7 +88,9 @@ it.each([
 });
 
 it('running workflows continue on changed code, or on their own version', async () => {
-  const [edited, retyped, versioned] = await Promise.all(['edited', 'retyped', 'versioned'].map((name) => client.submit(name)));
+  const [edited, retyped, versioned] = await Promise.all(
+    ['edited', 'retyped', 'versioned'].map((name) => client.submit(name)),
+  );
   for (const flow of [edited!, retyped!, versioned!]) await suspended(flow);
   await python.stop();
   expect(python.output).not.toMatch(/never retrieved|never awaited|was destroyed/);

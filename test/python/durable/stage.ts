@@ -41,15 +41,22 @@ export class Stage {
   static async open(language: Language): Promise<Stage> {
     const w = await world({ settings: { MUSTER_API_RATE: 100_000 } });
     await w.manager();
-    await w.join('helper', [
-      capability('echo').handle((input) => input),
-      workflow('relay', async (input, flow) => {
-        await flow.step('pay', () => flow.context.spend({ usd: 1 }));
-        return flow.task('inner', 'program', input);
-      }),
-    ], { capacity: 50 });
+    await w.join(
+      'helper',
+      [
+        capability('echo').handle((input) => input),
+        workflow('relay', async (input, flow) => {
+          await flow.step('pay', () => flow.context.spend({ usd: 1 }));
+          return flow.task('inner', 'program', input);
+        }),
+      ],
+      { concurrency: 50 },
+    );
     w.note('interpreter', ['program', 'handler']);
-    const stage = new Stage(language, w, [await serving(await w.connect('one')), await serving(await w.connect('two'))]);
+    const stage = new Stage(language, w, [
+      await serving(await w.connect('one')),
+      await serving(await w.connect('two')),
+    ]);
     await new Promise<void>((resolve) => stage.#proxy.listen(0, '127.0.0.1', resolve));
     await stage.restart();
     return stage;
@@ -80,11 +87,19 @@ export class Stage {
   }
 
   async hasReported(task: { readonly id: string }, what: 'run' | 'undo', values: readonly string[]): Promise<void> {
-    expect(await eventually(() => this.reported(task, what), ({ length }) => length >= values.length)).toEqual(values);
+    expect(
+      await eventually(
+        () => this.reported(task, what),
+        ({ length }) => length >= values.length,
+      ),
+    ).toEqual(values);
   }
 
   async reaches({ id }: { readonly id: string }, status: string): Promise<void> {
-    await eventually(() => this.world.client.task(id), (task) => task?.status === status);
+    await eventually(
+      () => this.world.client.task(id),
+      (task) => task?.status === status,
+    );
   }
 
   async close(): Promise<void> {
