@@ -41,11 +41,17 @@ function interpret(root, context, flow) {
     const undo = node.undo && ((result) => report('undo', result));
     if (op === 'throw') throw new Broken(name);
     if (op === 'sleep') return (flow ?? context).sleep(name, node.ms).then(() => name);
-    if (op === 'approval') return (await (flow ?? context).decision(name, { question: `Do ${name}?`, expiresMs })).outcome;
+    if (op === 'approval')
+      return (await (flow ?? context).decision(name, { question: `Do ${name}?`, expiresMs })).outcome;
     if (op === 'handoff') return (await context.handOff(name, { reason: 'Not mine', ask: node.ask })).reason;
     if (op === 'map') {
       const inputs = Array.from({ length: node.count }, (_, i) => `${name} ${i + 1}`);
-      return flow ? flow.all(name, inputs.map((each) => ['echo', each])) : context.subtasks(name, 'echo', inputs);
+      return flow
+        ? flow.all(
+            name,
+            inputs.map((each) => ['echo', each]),
+          )
+        : context.subtasks(name, 'echo', inputs);
     }
     if (flow === undefined)
       return op === 'step' ? context.once(name, (key) => code(node, key)) : context.subtask(name, capability, input);
@@ -54,7 +60,9 @@ function interpret(root, context, flow) {
     if (op === 'spend') return flow.step(name, () => context.spend({ usd: 1 })).then(() => name);
     if (op === 'task') return flow.task(name, capability, input, { undo });
     if (op === 'update') return flow.update(name, (state) => ({ ...state, last: name }));
-    return (await (op === 'event' ? flow.event(name, { expiresMs }) : flow.inbox(name).receive({ expiresMs }))) ?? 'expired';
+    return (
+      (await (op === 'event' ? flow.event(name, { expiresMs }) : flow.inbox(name).receive({ expiresMs }))) ?? 'expired'
+    );
   }
 
   return run(root);
