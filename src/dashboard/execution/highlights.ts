@@ -10,7 +10,9 @@ export function rootCause({ roots, items }: Tree): Item | undefined {
   while (item !== undefined && !isFailure(item)) {
     const message = item.node.error?.message;
     const dead = item.children.filter(isDead);
-    item = dead.find(({ node }) => node.error?.message === message) ?? dead.at(-1);
+    const same = dead.filter(({ node }) => node.error?.message === message);
+    // The handler has tolerated a failure after which it started other work.
+    item = same.find(({ to }) => to > same.at(-1)!.from) ?? same.at(-1) ?? dead.at(-1);
   }
   return item ?? items.find(isFailure);
 }

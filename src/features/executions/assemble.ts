@@ -3,6 +3,7 @@
 import type { Amounts } from '../budgets/contract.js';
 import { addAmounts, isInSteps, totalOf } from '../costs/rules.js';
 import type { StepCostRow, TaskCostRow } from '../costs/store.js';
+import type { Pattern } from '../patterns/contract.js';
 import { isFinal, type TaskState } from '../tasks/contract.js';
 import type { TreeTask } from '../tasks/store-types.js';
 import { arrange, membersOf } from '../tasks/tree-view/assemble.js';
@@ -10,6 +11,7 @@ import { OMITTED } from '../tasks/tree-view/names.js';
 import { passesOn } from './causes.js';
 import type { Execution, ExecutionNode } from './contract.js';
 import { addCosts, type History, type Steps, stepNodes, type TaskCosts, type Tree, taskNode } from './nodes.js';
+import { linkSteps } from './patterns.js';
 import { endOf, runningMs } from './segments.js';
 
 export const MAX_NODES = 20_000;
@@ -19,6 +21,8 @@ export interface Snapshot {
   readonly tasks: readonly TreeTask[];
   /** By task. */
   readonly histories: ReadonlyMap<string, History>;
+  /** By task that runs one. */
+  readonly patterns: ReadonlyMap<string, Pattern>;
   readonly taskCosts: readonly TaskCostRow[];
   readonly stepCosts: readonly StepCostRow[];
   readonly nowMs: number;
@@ -38,6 +42,14 @@ export function assemble(snapshot: Snapshot, { wanted, limit = MAX_NODES }: Sele
   const endMs = tasks.reduce((last, task) => Math.max(last, endOf(task, nowMs)), startMs);
   const all = depthFirst(nodesOf(snapshot, { tasks: new Map(tasks.map((task) => [task.id, task])), startMs, nowMs }));
   markOrigins(all);
+  for (const [id, pattern] of snapshot.patterns) {
+    linkSteps(
+      pattern,
+      all.filter(({ parent }) => parent === id),
+    );
+    const own = all.find((node) => node.id === id)!;
+    if (own.name === own.capability) own.name = pattern.pattern;
+  }
   const states: Partial<Record<TaskState, number>> = {};
   for (const { status } of tasks) states[status] = (states[status] ?? 0) + 1;
   const total = {

@@ -53,7 +53,7 @@ const node = z.strictObject({
   after: z
     .array(z.string())
     .optional()
-    .meta({ description: 'The ids of the tasks that it depends on, at most 1,000.' }),
+    .meta({ description: 'The ids of the nodes that it depends on in a run or pattern, at most 1,000.' }),
   error: z
     .strictObject({
       code: z.string(),

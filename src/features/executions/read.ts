@@ -1,8 +1,9 @@
 // Reads the execution that a task or run belongs to.
+import { type Pattern, pattern } from '../patterns/contract.js';
+import { RUN_PATTERN } from '../patterns/run.js';
 import type { StoreReader } from '../stores.js';
 import { isFinal, type Run } from '../tasks/contract.js';
 import type { TreeTask } from '../tasks/store-types.js';
-import { ownName } from '../tasks/tree-view/names.js';
 import { readMembers } from '../tasks/tree-view/read.js';
 import { findRoot } from '../tasks/views/list.js';
 import { assemble } from './assemble.js';
@@ -10,6 +11,9 @@ import type { Execution } from './contract.js';
 import { readHistories } from './histories.js';
 
 type Stores = Pick<StoreReader, 'tasks' | 'workflows' | 'costs' | 'now'>;
+
+/** Reading a pattern also reads its input and result, which may be large. */
+const MAX_PATTERNS = 20;
 
 /** undefined: there is no such task or run. The read is not atomic. */
 export async function readExecution(stores: Stores, id: string): Promise<Execution | undefined> {
@@ -25,11 +29,12 @@ export async function readExecution(stores: Stores, id: string): Promise<Executi
   const { tasks } = members;
   if (tasks.length === 0) return undefined;
   const { histories, isTruncated } = await readHistories(stores.workflows, tasks);
-  const assembled = assemble({ tasks, histories, taskCosts, stepCosts, nowMs: await stores.now() }, { wanted: id });
+  const [patterns, nowMs] = await Promise.all([readPatterns(stores, tasks), stores.now()]);
+  const assembled = assemble({ tasks, histories, patterns, taskCosts, stepCosts, nowMs }, { wanted: id });
   const top = tasks.filter((task) => task.parent === undefined);
   return {
     root,
-    name: nameOf(root, top, run),
+    name: (top.length === 1 && assembled.nodes.find((node) => node.id === root)?.name) || nameOfRun(root, top, run),
     state: stateOf(top.length > 0 ? top : tasks, run),
     labels: run?.labels ?? {},
     ...assembled,
@@ -37,10 +42,21 @@ export async function readExecution(stores: Stores, id: string): Promise<Executi
   };
 }
 
+async function readPatterns({ tasks: store }: Stores, tasks: readonly TreeTask[]): Promise<Map<string, Pattern>> {
+  const patterns = new Map<string, Pattern>();
+  const read = async ({ id }: TreeTask): Promise<void> => {
+    const input = (await store.find(id))?.parameters as { pattern?: unknown } | null | undefined;
+    const { data } = pattern.safeParse(input?.pattern);
+    if (data !== undefined) patterns.set(id, data);
+  };
+  await Promise.all(tasks.filter(runsPattern).slice(0, MAX_PATTERNS).map(read));
+  return patterns;
+}
+
+const runsPattern = ({ capability, step }: TreeTask): boolean => capability === RUN_PATTERN && step !== 'undo';
+
 /** The id of a run may be generated, so a run is named by its type or its first capabilities. */
-function nameOf(root: string, top: readonly TreeTask[], run: Run | undefined): string {
-  const [first] = top;
-  if (first?.id === root && top.length === 1) return ownName(first);
+function nameOfRun(root: string, top: readonly TreeTask[], run: Run | undefined): string {
   const names = [...new Set(top.map(({ capability }) => capability))];
   return run?.labels.workflow_type ?? ((names.length > 3 ? [...names.slice(0, 3), '…'] : names).join(', ') || root);
 }

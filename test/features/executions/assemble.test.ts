@@ -85,6 +85,7 @@ const anySnapshot = fc
         (task, i) => ({ ...task, id: `r.t${i}`, capability: 'c', path: task.parent ? [task.parent] : [] }) as TreeTask,
       ),
       histories: new Map(histories),
+      patterns: new Map(),
       taskCosts: rows.map((row) => (row.innerStep === undefined ? row : { ...row, dimensions: [IN_STEPS] })),
       stepCosts: rows.flatMap(({ innerStep, ...row }) => (innerStep === undefined ? [] : [{ ...row, innerStep }])),
       nowMs,

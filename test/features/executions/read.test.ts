@@ -1,5 +1,5 @@
 // The execution of real workflows, handlers and runs, on an in-memory fleet.
-import { agent, type Client, capability, connect, type RunningAgent, workflow } from 'muster';
+import { agent, type Client, capability, connect, patterns, type RunningAgent, workflow } from 'muster';
 import { type Execution, execution } from '../../../src/features/executions/contract.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
@@ -40,7 +40,7 @@ let worker: RunningAgent;
 let http: Caller;
 beforeAll(async () => {
   client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
-  worker = await agent('worker', [charge, pay, order, release], { concurrency: 8 }).start(client);
+  worker = await agent('worker', [charge, pay, order, release, patterns()], { concurrency: 8 }).start(client);
   http = await serving(client);
 });
 afterAll(async () => {
@@ -140,4 +140,29 @@ it('shows the dependencies of a run, and does not blame the tasks that could not
   expect(named(found, 'second')).toMatchObject({ after: [`${id}.first`], segments: [{ reason: 'dependencies' }] });
   for (const unknown of ['none', `${id}.none`])
     expect((await http.ask(`GET /api/v1/tasks/${unknown}/execution`)).body.code).toBe('TASK_NOT_FOUND');
+});
+
+it('gives the steps of a pattern the dependencies that it declares', async () => {
+  const steps = {
+    quote: { task: 'charge' },
+    items: { task: 'charge', each: '${input.items}', after: [] },
+    total: { value: 1, after: ['quote', 'items'] },
+    retry: { repeat: { most: 2, until: '${steps.ask}', steps: { ask: { task: 'charge' } } } },
+    done: { task: 'charge' },
+  };
+  const { id } = await client.submit('run-pattern', {
+    pattern: { pattern: 'billing', input: { items: 'list' }, steps },
+    input: { items: [1, 2] },
+  });
+  const found = await ended(id);
+  expect(found.nodes[0]!.error).toBeUndefined();
+  expect(found.name).toBe('billing');
+  const nameOf = (id: string) => found.nodes.find((node) => node.id === id)!.name;
+  expect(
+    Object.fromEntries(found.nodes.flatMap(({ name, after }) => (after ? [[name, after.map(nameOf).sort()]] : []))),
+  ).toEqual({
+    'retry 1 ask': ['items 1', 'items 2', 'quote'],
+    'retry 2 ask': ['retry 1 ask'],
+    done: ['retry 2 ask'],
+  });
 });
