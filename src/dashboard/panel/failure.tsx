@@ -1,11 +1,12 @@
 // The error of a task or step, with its cause first, and the attempts that failed.
 import type { ComponentChildren } from 'preact';
+import { describeError } from '../../base/errors/describe.js';
 import type { ExecutionNode } from '../../features/executions/contract.js';
 import type { PastAttempt } from '../../features/tasks/contract.js';
 import { Ago } from '../components.js';
+import { linkTo } from '../execution/links.js';
 import { duration } from '../format.js';
 import { causesOf, type ShownError } from './causes.js';
-import { linkTo } from './heading.js';
 import './panel.css';
 
 interface FailureProps {
@@ -33,7 +34,7 @@ export function ErrorBox({ error }: { readonly error: ShownError }) {
     <Box>
       <Message error={innermost} />
       {around.map((each, i) => (
-        <Folded key={i} label={`Passed on as ${each.code}`} error={each} />
+        <Folded key={i} label={`Passed on as: ${each.message}`} error={each} />
       ))}
       {innermost.stack !== undefined && (
         <details>
@@ -53,14 +54,14 @@ const Box = ({ children }: { readonly children: ComponentChildren }) => (
 
 const Message = ({ error: { code, message } }: { readonly error: ShownError }) => (
   <p class="quoted">
-    <strong>{code}</strong> {message}
+    <strong>{code}</strong> {message.startsWith(`${code}: `) ? message.slice(code.length + 2) : message}
   </p>
 );
 
-const Folded = ({ label, error: { message, stack } }: { readonly label: string; readonly error: ShownError }) => (
+const Folded = ({ label, error }: { readonly label: string; readonly error: ShownError }) => (
   <details>
     <summary>{label}</summary>
-    <pre>{stack?.includes(message) ? stack : [message, stack].join('\n').trim()}</pre>
+    <pre>{[describeError(error), error.stack].join('\n\n').trim()}</pre>
   </details>
 );
 

@@ -55,7 +55,8 @@ describe('over HTTP', () => {
   let http: Caller;
   beforeEach(async () => {
     client = await open();
-    http = await serving(client);
+    const principal = { id: 'k1', kind: 'key', label: 'Dora', roles: ['operator'] } as const;
+    http = await serving(client, { authenticator: { authenticate: async () => principal } });
   });
   afterEach(async () => {
     await http.stop();
@@ -101,8 +102,22 @@ describe('over HTTP', () => {
 
     const first = await get('decisions?limit=2');
     expect([...first.items, ...(await get(`decisions?cursor=${first.next}`)).items]).toMatchObject([
-      { outcome: 'approved', name: 'The outage', question: expect.stringContaining('modify db'), comment: 'go' },
-      { outcome: 'refused', name: 'publish', task: id, key: 'press', comment: 'too early' },
+      {
+        outcome: 'approved',
+        by_label: 'Dora',
+        name: 'The outage',
+        question: expect.stringContaining('modify db'),
+        comment: 'go',
+      },
+      {
+        outcome: 'refused',
+        by: 'key:k1',
+        by_label: 'Dora',
+        name: 'publish',
+        task: id,
+        key: 'press',
+        comment: 'too early',
+      },
       { outcome: 'approved', key: 'legal', question: 'Publish?', comment: 'checked' },
     ]);
     await ann.stop();
@@ -110,7 +125,10 @@ describe('over HTTP', () => {
 
   it('lists the request of a spent budget', async () => {
     const pay = capability('pay').handle((_, context) => context.spend({ usd: 1 }));
-    const both = workflow('both', async (_, flow) => [await flow.task('a', pay, {}), await flow.task('b', pay, {})]);
+    const both = workflow('both', async (_, flow) => [
+      await flow.task('a', 'pay', {}),
+      await flow.task('b', 'pay', {}),
+    ]);
     const ann = await agent('ann', [pay, both]).start(client);
     await client.submit(both, {}, { budget: { usd: 1 }, onBudgetSpent: 'ask' });
     const { items } = await eventually(
