@@ -1,0 +1,215 @@
+"""The durable methods of a handler's context: effects, waits, locks and handoffs."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
+from contextlib import AbstractAsyncContextManager, contextmanager
+from dataclasses import dataclass
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, overload
+
+from . import _waits
+from ._blocking import wait_on
+from ._json import present
+from ._locks import Lock, attempt_lock, workflow_lock
+from ._options import TaskOptions
+from ._step_code import Code, idempotency_key, not_supported, reader
+from ._steps import Steps
+from ._time import Duration, seconds
+from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, task_command
+from .errors import InvalidInput
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Declined:
+    """A handoff that was not accepted. `by` is None if the request expired."""
+
+    by: str | None
+    reason: str | None
+
+
+class Durable:
+    """A wait of more than about a second suspends the task, and the handler then runs again from its start.
+
+    Each call has a key of up to 100 characters. A call with a key that has finished returns the recorded result.
+    """
+
+    _steps: Steps
+
+    @property
+    def idempotency_key(self) -> str:
+        """Inside once() or a step: a key for other services, which is the same if the code runs again."""
+        if (key := idempotency_key.get()) is None:
+            raise not_supported("Only the code of a step or of once() has an idempotency key", "use context.id")
+        return key
+
+    @overload
+    async def once(self, key: str, function: Callable[..., Awaitable[T]], /, *args: Any) -> T: ...
+    @overload
+    async def once(self, key: str, function: Callable[..., T], /, *args: Any) -> T: ...
+    async def once(self, key: str, function: Callable[..., Any], /, *args: Any) -> Any:
+        """Calls `function(*args)` and records its result, so that later attempts skip the call."""
+        steps = self._steps
+        if steps.versions is not None:
+            raise not_supported("A workflow cannot call once()", "use flow.step()")
+        code = Code(key, function, args)
+        read = reader(code.result_type(), key)
+        is_alone = not steps.is_held
+        with steps.hold():
+            async with steps.effects[key]:
+                found = await steps.call("once", {"key": key, "is_alone": is_alone})
+                if "output" not in found:
+                    output = await code.run(steps.attempt, found["idempotency_key"], "once")
+                    # The effect has happened, so it is recorded even if the caller is cancelled.
+                    found = await asyncio.shield(steps.call("once", {"key": key, "output": output}))
+        return read(found["output"])
+
+    async def subtask(
+        self, key: str, capability: str, input: object = None, *, returns: Any = Any, **options: Unpack[TaskOptions]
+    ) -> Any:
+        """Submits a task, and returns its result as the type `returns`. Raises TaskFailed or TaskCancelled."""
+        read = reader(returns, key)
+        command = task_command(f"#task:{_checked(key)}", key, capability, input, options)
+        return read(self._steps.output_of(await self._steps.begin(command)))
+
+    async def subtasks(
+        self, key: str, capability: str, inputs: Iterable[object], *, returns: Any = Any, **options: Unpack[TaskOptions]
+    ) -> list[Any]:
+        """Like subtask(), for many inputs concurrently. Returns their results in order."""
+        name = f"#tasks:{_checked(key)}"
+        commands = [task_command(f"{name}/{i}", f"{key} {i + 1}", capability, x, options) for i, x in enumerate(inputs)]
+        return await run_tasks(self._steps, commands, name, returns, MAX_CONCURRENCY)
+
+    async def sleep(self, key: str, until: Duration | datetime) -> None:
+        """Waits for a duration or until a time, at most 366 days."""
+        await _waits.sleep(self._steps, f"#sleep:{_checked(key)}", until)
+
+    async def approve(
+        self,
+        key: str,
+        question: str | None = None,
+        *,
+        risk: float | None = None,
+        timeout: Duration | None = None,
+        returns: Any = None,
+    ) -> Decision:
+        """Waits for a person to decide. With `returns`, the approver must provide data of that type."""
+        name = f"#approval 1:{_checked(key)}"
+        before = self._steps.begun.get(name)
+        if before is not None and (before.command.get("question"), before.command.get("risk")) != (question, risk):
+            raise InvalidInput(f"Approval '{key}' has asked another question. Next: give each question its own key.")
+        return await _waits.approve(self._steps, name, key, question, risk, timeout, returns)
+
+    def lock(
+        self, name: str, *, shared: bool = False, timeout: Duration | None = None
+    ) -> AbstractAsyncContextManager[Lock]:
+        """Holds a fleet-wide lock during an `async with` block. Raises LockHeld if it is not free within `timeout`."""
+        steps, mode = self._steps, "shared" if shared else "exclusive"
+        if steps.versions is None or idempotency_key.get() is not None:
+            return attempt_lock(steps, name, mode, optional_seconds(timeout))
+        return workflow_lock(steps, name, _count(steps.counts, "lock", name), mode, optional_seconds(timeout))
+
+    async def hand_off(
+        self,
+        capability: str,
+        *,
+        reason: str,
+        agent: str | None = None,
+        context: object = None,
+        ask: bool = False,
+        timeout: Duration = 300,
+    ) -> Declined:
+        """Passes the task to another capability, and ends this attempt. With `ask`, it returns if that is declined."""
+        steps = self._steps
+        if steps.versions is not None:
+            raise not_supported("A workflow cannot hand off its task", "use flow.task(), and return its result")
+        if steps.is_held:
+            raise not_supported("A task cannot be handed off while once() is running", "await once() first")
+        terms = present(capability=capability, reason=reason, agent=agent, context=context)
+        call = _count(steps.counts, "handoff", capability, agent)
+        with steps.hold():
+            await steps.attempt.output.flush()
+            answer = await steps.call(
+                "hand-off", {**terms, "ask": ask, "expires_seconds": seconds(timeout), "call": call}
+            )
+        return Declined(answer.get("by"), answer.get("reason"))
+
+
+def _count(counts: Counter[object], *what: object) -> int:
+    counts[what] += 1
+    return counts[what]
+
+
+def _checked(key: str) -> str:
+    if not (isinstance(key, str) and 1 <= len(key) <= 100):
+        raise InvalidInput(f"The key of a step must be a string of 1 to 100 characters, but is {key!r}.")
+    return key
+
+
+def _waiting(
+    method: Callable[Concatenate[Durable, P], Coroutine[Any, Any, T]],
+) -> Callable[Concatenate[SyncDurable, P], T]:
+    """Like blocking(). A thread cannot be cancelled, so the call raises once the attempt has ended."""
+
+    def call(self: SyncDurable, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return self._until_ended(method(self._durable, *args, **kwargs))
+
+    call.__doc__ = method.__doc__
+    return call
+
+
+class SyncDurable:
+    """The methods of Durable in a synchronous handler. They raise Suspended when the task is suspended."""
+
+    _durable: Durable
+
+    subtask = _waiting(Durable.subtask)
+    subtasks = _waiting(Durable.subtasks)
+    sleep = _waiting(Durable.sleep)
+    approve = _waiting(Durable.approve)
+    hand_off = _waiting(Durable.hand_off)
+
+    @property
+    def idempotency_key(self) -> str:
+        """See Context.idempotency_key."""
+        return self._durable.idempotency_key
+
+    def once(self, key: str, function: Callable[..., T], /, *args: Any) -> T:
+        """See Context.once()."""
+        return self._until_ended(self._durable.once(key, function, *args))
+
+    @contextmanager
+    def lock(self, name: str, *, shared: bool = False, timeout: Duration | None = None) -> Iterator[Lock]:
+        """See Context.lock()."""
+
+        async def enter() -> tuple[AbstractAsyncContextManager[Lock], Lock]:
+            section = self._durable.lock(name, shared=shared, timeout=timeout)
+            return section, await section.__aenter__()
+
+        section, held = self._until_ended(enter())
+        try:
+            yield held
+        finally:
+            wait_on(self._durable._steps.attempt.loop, section.__aexit__(None, None, None))
+
+    def _until_ended(self, call: Coroutine[Any, Any, T]) -> T:
+        attempt = self._durable._steps.attempt
+
+        async def race() -> T:
+            task = asyncio.create_task(call)
+            waits: list[asyncio.Future[Any]] = [task, attempt.aborted]
+            await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+            if not task.done():
+                task.cancel()
+                attempt.check()
+            return task.result()
+
+        return wait_on(attempt.loop, race())
