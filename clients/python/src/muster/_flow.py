@@ -1,0 +1,223 @@
+"""Workflows: functions whose steps are recorded, so that they resume after a crash or a long wait."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
+
+from . import _waits
+from ._attempt import Attempt
+from ._context import Context
+from ._json import present
+from ._options import Retry, TaskOptions
+from ._signature import Signature
+from ._step_code import Code, reader
+from ._steps import Json, Steps
+from ._time import Duration, milliseconds
+from ._undo import Compensation
+from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, snapshot, task_command, undo_of
+from .errors import InvalidInput, WaitTimeout
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+T = TypeVar("T")
+
+_MAX_NAME = 90
+
+
+class Flow:
+    """The steps of a workflow. Each has a name that is unique in the workflow, and completes once.
+
+    The function runs again from its start after a crash or a long wait, and finished steps then return their recorded
+    results. Code outside steps must therefore be deterministic, and await only steps. It may use asyncio.gather(),
+    asyncio.wait() and tasks, but no timers of asyncio.
+    """
+
+    def __init__(self, steps: Steps, id: str) -> None:
+        self.id = id
+        """The id of the workflow, which is also that of its task."""
+        self.context = Context(steps.attempt, steps)
+        """The context of the attempt, with `log`, `emit`, `spend` and `idempotency_key`."""
+        self._steps = steps
+        self.lock = self.context.lock
+        """Holds a lock during an `async with` block, even while the workflow is suspended. See Context.lock()."""
+        self._names: set[str] = set()
+        self._receives: dict[str, tuple[int, Literal["waiting", "cancelled", "ended"]]] = {}
+
+    @overload
+    async def step(
+        self,
+        name: str,
+        function: Callable[..., Awaitable[T]],
+        /,
+        *args: Any,
+        retry: Retry | None = None,
+        timeout: Duration | None = None,
+        undo: Callable[[T], object] | None = None,
+    ) -> T: ...
+    @overload
+    async def step(
+        self,
+        name: str,
+        function: Callable[..., T],
+        /,
+        *args: Any,
+        retry: Retry | None = None,
+        timeout: Duration | None = None,
+        undo: Callable[[T], object] | None = None,
+    ) -> T: ...
+    async def step(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        /,
+        *args: Any,
+        retry: Retry | None = None,
+        timeout: Duration | None = None,
+        undo: Callable[[Any], object] | None = None,
+    ) -> Any:
+        """Calls `function(*args)` and records its result, which is converted back by the return annotation.
+
+        A `def` runs in a thread. `retry` retries the function in place, and `timeout` limits each call. `undo` is
+        called with the result if the workflow later fails or is cancelled.
+        """
+        if not callable(function):
+            raise TypeError(f"Step '{name}' needs a function. Next: write flow.step(name, function, *args).")
+        code = Code(name, function, args, optional_seconds(timeout))
+        read = reader(code.result_type(), name)
+        command = present(kind="step", name=self._unique(name), retry=retry and retry.to_json())
+        return read(self._steps.output_of(await self._steps.begin(command, code, undo_of(name, undo, read))))
+
+    async def task(
+        self,
+        name: str,
+        capability: str,
+        input: object = None,
+        *,
+        returns: Any = Any,
+        undo: Callable[[Any], object] | None = None,
+        **options: Unpack[TaskOptions],
+    ) -> Any:
+        """Submits a task, and returns its result as the type `returns`. Raises StepFailed."""
+        read = reader(returns, name)
+        command = task_command(self._unique(name), name, capability, input, options)
+        return read(self._steps.output_of(await self._steps.begin(command, None, undo_of(name, undo, read))))
+
+    async def map(
+        self,
+        name: str,
+        capability: str,
+        inputs: Iterable[object],
+        *,
+        returns: Any = Any,
+        concurrency: int = MAX_CONCURRENCY,
+        **options: Unpack[TaskOptions],
+    ) -> list[Any]:
+        """Runs a task for each input, as the steps '<name> 1', '<name> 2' and so on. Returns the results in order."""
+        named = ((self._unique(f"{name} {number}"), input) for number, input in enumerate(inputs, 1))
+        commands = (task_command(each, each, capability, input, options) for each, input in named)
+        return await run_tasks(self._steps, commands, name, returns, concurrency)
+
+    async def sleep(self, name: str, until: Duration | datetime) -> None:
+        """Waits for a duration or until a time, at most 366 days."""
+        await _waits.sleep(self._steps, self._unique(name), until)
+
+    async def wait_for(self, name: str, *, timeout: Duration | None = None, returns: Any = Any) -> Any:
+        """Waits for the event with this name, and returns its data. Raises WaitTimeout."""
+        read = reader(returns, name)
+        command = present(kind="event", name=self._unique(name), expires_seconds=optional_seconds(timeout))
+        return read(self._data_of(await self._steps.begin(command)))
+
+    async def receive(self, inbox: str, *, timeout: Duration | None = None, returns: Any = Any) -> Any:
+        """Waits for the next message that is posted to this inbox. Raises WaitTimeout."""
+        read = reader(returns, inbox)
+        number, state = self._receives.get(_checked(inbox), (0, "ended"))
+        if state == "waiting":
+            raise InvalidInput(f"An earlier receive() from inbox '{inbox}' is still waiting. Next: await that one.")
+        # The step of a cancelled call is still open, and takes the next message.
+        number += state == "ended"
+        command = present(
+            kind="event", name=f"{inbox} #{number}", inbox=inbox, expires_seconds=optional_seconds(timeout)
+        )
+        self._receives[inbox] = (number, "waiting")
+        try:
+            completion = await self._steps.begin(command)
+        except asyncio.CancelledError:
+            self._receives[inbox] = (number, "cancelled")
+            raise
+        self._receives[inbox] = (number, "ended")
+        if state == "cancelled" and "output" not in completion:
+            return await self.receive(inbox, timeout=timeout, returns=returns)
+        return read(self._data_of(completion))
+
+    async def approve(
+        self,
+        name: str,
+        question: str | None = None,
+        *,
+        risk: float | None = None,
+        timeout: Duration | None = None,
+        returns: Any = None,
+    ) -> Decision:
+        """Waits for a person to decide. With `returns`, the approver must provide data of that type."""
+        return await _waits.approve(self._steps, self._unique(name), name, question, risk, timeout, returns)
+
+    async def vote(
+        self,
+        name: str,
+        question: str,
+        *,
+        voters: Sequence[str],
+        quorum: Literal["majority", "unanimous"] | float = "majority",
+        timeout: Duration = 300,
+    ) -> dict[str, Any]:
+        """Opens a vote, and returns it once it has ended. A number as `quorum` is the fraction that must vote yes."""
+        rule = {"quorum": quorum} if isinstance(quorum, str) else {"quorum": "threshold", "threshold": quorum}
+        vote = {"question": question, "voters": list(voters), "timeout_ms": milliseconds(timeout), **rule}
+        command = {"kind": "vote", "name": self._unique(name), "vote": vote}
+        return dict(self._steps.output_of(await self._steps.begin(command)))
+
+    async def update(self, name: str, /, **fields: object) -> dict[str, Any]:
+        """Sets fields of the state that clients and the dashboard can read. Returns the new state."""
+        command = {"kind": "update", "name": self._unique(name), "state": snapshot(fields, name)}
+        return dict(self._steps.output_of(await self._steps.begin(command)))
+
+    def _data_of(self, completion: Json) -> Any:
+        if completion.keys().isdisjoint({"output", "error"}):
+            raise WaitTimeout(f"The wait for '{completion['name']}' has expired.", retryable=False)
+        return self._steps.output_of(completion)
+
+    def _unique(self, name: str) -> str:
+        if _checked(name) in self._names:
+            raise InvalidInput(f"Two steps are named '{name}'. Next: in a loop, add a number to the name.")
+        self._names.add(name)
+        return name
+
+
+def _checked(name: str) -> str:
+    if not (isinstance(name, str) and 1 <= len(name) <= _MAX_NAME) or name.startswith("#"):
+        raise InvalidInput(f"The name {name!r} must have 1 to {_MAX_NAME} characters, and must not begin with '#'.")
+    return name
+
+
+class Workflow:
+    """The versions of a workflow's function, the current one first."""
+
+    def __init__(self, name: str, functions: Mapping[str, Callable[..., Any]]) -> None:
+        self._versions = {version: Signature(function, name, Flow, Flow) for version, function in functions.items()}
+        if not all(signature.is_async for signature in self._versions.values()):
+            raise TypeError(f"Workflow '{name}' must be an `async def`. Its steps may be synchronous.")
+        self.signature = next(iter(self._versions.values()))
+
+    async def invoke(self, attempt: Attempt) -> Any:
+        input = attempt.task["parameters"]
+        undone = input.get("$undo") if isinstance(input, dict) else None
+        if isinstance(undone, str):
+            replay = Compensation(attempt, list(self._versions))
+            return await replay.undo(undone, lambda version, of: self._versions[version].call(of, Flow(replay, undone)))
+        steps = Steps(attempt, list(self._versions))
+        version = str(await steps.open())
+        return await steps.run(self._versions[version].call(input, Flow(steps, attempt.id)))
