@@ -17,7 +17,9 @@ import { FeedReader } from '../features/events/reader.js';
 import { ENDED, GAP } from '../features/events/rules.js';
 import type { FeedEntry, FeedGap, FeedPlace } from '../features/events/store.js';
 import type { Instance } from '../features/instance.js';
+import { readLoad } from '../features/overview/load.js';
 import { type FeedSelector, feedSelector, type TreeFeedFilter } from '../features/tasks/tree-view/feed-selector.js';
+import { ChartRecorder } from '../features/throughput/charts/recorder.js';
 import { ThroughputCounter } from '../features/throughput/counter.js';
 import { type AuthenticatedCaller, whileAllowed } from './credential-recheck.js';
 
@@ -96,14 +98,25 @@ export async function openLiveEvents(
     emitter,
     rootOf: async (id) => (await ports.tasks.find(id))?.root,
   });
+  const charts = new ChartRecorder({
+    store,
+    clock,
+    names,
+    emitter,
+    readLoad: () => readLoad(ports),
+    labelsOf: async (id) => (await ports.tasks.find(id))?.labels,
+  });
   const onStored: ThroughputCounter['count'] = (events) => {
     counter.count(events);
     autonomy.count(events);
+    charts.count(events);
   };
   const collector = length === 0 ? undefined : new FeedCollector({ bus, feed, clock, emitter, prefix, onStored });
   await collector?.start();
   counter.start();
   autonomy.start();
+  // Without events, samples would make a busy fleet look idle.
+  if (collector !== undefined) charts.start();
   const counts = { sse: 0, websocket: 0 };
   /** The open streams of each stream token. */
   const ofTokens = new Map<string, number>();
@@ -138,7 +151,7 @@ export async function openLiveEvents(
     newest: (select, everyMs, signal) => reader.newest(select, everyMs, signal),
     async stop() {
       await collector?.stop();
-      await Promise.all([counter.stop(), autonomy.stop()]);
+      await Promise.all([counter.stop(), autonomy.stop(), charts.stop()]);
     },
   };
 }

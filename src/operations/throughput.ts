@@ -1,10 +1,13 @@
-// The operation that shows how many tasks ended in each minute.
+// The operations that show the fleet's figures over time.
 import { z } from 'zod';
 import { InvalidInput } from '../base/errors/errors.js';
 import { name } from '../base/names.js';
 import { many } from '../base/paging.js';
 import { timestamp } from '../base/time/timestamp.js';
 import { gives } from '../base/validation/named-schemas.js';
+import { chartRange, charts } from '../features/throughput/charts/contract.js';
+import { RANGES } from '../features/throughput/charts/measures.js';
+import { chartsOf, MAX_GROUPS } from '../features/throughput/charts/report.js';
 import { throughput } from '../features/throughput/contract.js';
 import { throughputOf } from '../features/throughput/rules.js';
 import { KEPT_MS, MINUTE_MS } from '../features/throughput/store.js';
@@ -39,4 +42,37 @@ export const showThroughput = storeQuery({
   },
 });
 
-export const operations = [showThroughput];
+export const showCharts = storeQuery({
+  id: 'showCharts',
+  path: 'GET /api/v1/charts',
+  command: 'charts',
+  role: 'viewer',
+  summary: 'Throughput, failures, latency, queue depth, utilization and cost over an hour, a day or a week',
+  description: 'API processes record the figures. A period in which none was running is null.',
+  input: z.strictObject({
+    range: chartRange.default('hour').meta({ description: 'Its periods last 1 minute, 15 minutes or 2 hours.' }),
+    by: z
+      .string()
+      .regex(/^(capability|label:.{1,64})$/s, "must be 'capability' or 'label:NAME'")
+      .optional()
+      .meta({ description: 'Group by `capability`, or by `label:NAME`.' }),
+    only: many(z.string()).meta({
+      description: `A group to show; repeat the parameter for up to ${MAX_GROUPS}. Default: the largest.`,
+    }),
+  }),
+  output: gives('Charts', charts),
+  answer: 'The figures by period.',
+  errors: [],
+  async run({ throughput: store, now }, query) {
+    const { range, by, only } = query;
+    if (only !== undefined && by === undefined) throw InvalidInput('The query', 'only: it requires `by`');
+    if (only !== undefined && only.length > MAX_GROUPS)
+      throw InvalidInput('The query', `only: at most ${MAX_GROUPS} groups are allowed`);
+    const { periodMs, periods } = RANGES[range];
+    const last = Math.floor((await now()) / periodMs);
+    const first = last - periods + 1;
+    return chartsOf(first, await store.readPeriods(range, first, last), query);
+  },
+});
+
+export const operations = [showThroughput, showCharts];

@@ -108,6 +108,7 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'feedSources',
     'feedSeen',
     'throughput',
+    'chartPeriod',
     'autonomy',
     'helped',
     'riskRules',

@@ -3,7 +3,7 @@ import type { Waiting } from './rules.js';
 import type { OverviewStore, TaskCounts } from './store.js';
 
 /** Scanning a page takes Redis about 2 ms. */
-const PAGE_SIZE = 2000;
+export const PAGE_SIZE = 2000;
 /** The counts are discarded after this long without a call. */
 const STALE_MS = 30_000;
 

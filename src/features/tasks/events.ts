@@ -1,7 +1,7 @@
 // Events of tasks and runs: their data and log lines.
 import { splitTaskId } from '../../base/names.js';
 import { event } from '../../base/telemetry/define-event.js';
-import type { TaskReason } from './contract.js';
+import type { Labels, TaskReason } from './contract.js';
 
 export interface OfTask {
   readonly task: string;
@@ -12,6 +12,7 @@ export interface OfTask {
 export interface InTree {
   readonly root?: string;
   readonly step?: string;
+  readonly labels?: Labels;
 }
 
 /** The fields that place a task in its tree. Like a task record, they omit a root that is the task's own run. */
@@ -19,6 +20,20 @@ export function inTree(id: string, root: string | undefined, step: string | unde
   const isDescendant = root !== undefined && root !== id && root !== splitTaskId(id).run;
   if (step === undefined) return isDescendant ? { root } : undefined;
   return isDescendant ? { root, step } : { step };
+}
+
+/** Keeps an event well below the size at which the feed drops its data. */
+const MAX_EVENT_LABELS = 16;
+
+/** The InTree fields of an attempt's events. */
+export function attemptFields(
+  id: string,
+  root: string | undefined,
+  { step, labels }: { readonly step?: string | undefined; readonly labels?: Labels | undefined },
+): InTree | undefined {
+  const place = inTree(id, root, step);
+  if (labels === undefined) return place;
+  return { ...place, labels: Object.fromEntries(Object.entries(labels).slice(0, MAX_EVENT_LABELS)) };
 }
 
 const nameOfApproval = ({ task, approval }: { readonly task: string; readonly approval?: string }): string =>

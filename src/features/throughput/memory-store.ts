@@ -1,12 +1,16 @@
 // The ThroughputStore in memory.
 import type { Clock } from '../../base/time/clock.js';
+import type { ChartRange } from './charts/contract.js';
+import { addMeasures, expiryOf, type Measures, type Period } from './charts/measures.js';
 import { addOf } from './rules.js';
-import { type CountedMinute, type Counts, KEPT_MS, MINUTE_MS, type ThroughputStore } from './store.js';
+import { type CountedMinute, type CountedPeriod, type Counts, KEPT_MS, MINUTE_MS, type ThroughputStore } from './store.js';
 
 export class MemoryThroughputStore implements ThroughputStore {
   readonly #clock: Pick<Clock, 'now'>;
   /** By minute, then by counter and capability. */
   readonly #minutes = new Map<number, Map<string, { readonly capability: string; readonly counts: Counts }>>();
+  /** By range and period. The series are by counter, then by name. */
+  readonly #periods = new Map<string, { readonly expiresAt: number; readonly counters: Map<string, Period> }>();
 
   constructor(clock: Pick<Clock, 'now'>) {
     this.#clock = clock;
@@ -26,6 +30,23 @@ export class MemoryThroughputStore implements ThroughputStore {
       const sums = new Map<string, Counts>();
       for (const { capability, counts } of this.#minutes.get(first + i)?.values() ?? [])
         addOf(sums, capability, counts);
+      return sums;
+    });
+  }
+
+  async putPeriod({ range, period, counter, series }: CountedPeriod): Promise<void> {
+    const id = `${range} ${period}`;
+    const stored = this.#periods.get(id) ?? { expiresAt: expiryOf(range, period), counters: new Map<string, Period>() };
+    this.#periods.set(id, stored);
+    stored.counters.set(counter, new Map([...(stored.counters.get(counter) ?? []), ...structuredClone([...series])]));
+    for (const [known, { expiresAt }] of this.#periods) if (expiresAt <= this.#clock.now()) this.#periods.delete(known);
+  }
+
+  async readPeriods(range: ChartRange, first: number, last: number): Promise<readonly Period[]> {
+    return Array.from({ length: last - first + 1 }, (_, i) => {
+      const sums = new Map<string, Measures>();
+      for (const series of this.#periods.get(`${range} ${first + i}`)?.counters.values() ?? [])
+        for (const [name, measures] of series) sums.set(name, addMeasures(sums.get(name) ?? {}, measures));
       return sums;
     });
   }

@@ -1,10 +1,12 @@
-// The ThroughputStore on Redis: one hash for each minute.
+// The ThroughputStore on Redis: one hash for each minute, and for each period of a chart.
 import type { Redis } from 'ioredis';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
 import { replies } from '../tasks/redis/reading.js';
+import type { ChartRange } from './charts/contract.js';
+import { addMeasures, expiryOf, type Measures, type Period } from './charts/measures.js';
 import { addOf, fromText, toText } from './rules.js';
-import { type CountedMinute, type Counts, KEPT_MS, type ThroughputStore } from './store.js';
+import { type CountedMinute, type CountedPeriod, type Counts, KEPT_MS, type ThroughputStore } from './store.js';
 
 export class RedisThroughputStore implements ThroughputStore {
   readonly #redis: Redis;
@@ -37,6 +39,34 @@ export class RedisThroughputStore implements ThroughputStore {
       const sums = new Map<string, Counts>();
       for (const [field, text] of Object.entries(stored as Record<string, string>))
         addOf(sums, field.slice(0, field.indexOf(' ')), fromText(text));
+      return sums;
+    });
+  }
+
+  async putPeriod({ range, period, counter, series }: CountedPeriod): Promise<void> {
+    if (series.size === 0) return;
+    const key = this.#keys.chartPeriod(range, String(period));
+    const fields = [...series].flatMap(([name, measures]) => [`${counter} ${name}`, JSON.stringify(measures)]);
+    await this.#call((redis) =>
+      redis
+        .multi()
+        .hset(key, ...fields)
+        .pexpire(key, expiryOf(range, period) - Date.now()),
+    );
+  }
+
+  async readPeriods(range: ChartRange, first: number, last: number): Promise<readonly Period[]> {
+    const answers = await this.#call((redis) => {
+      const pipeline = redis.pipeline();
+      for (let period = first; period <= last; period++) pipeline.hgetall(this.#keys.chartPeriod(range, String(period)));
+      return pipeline;
+    });
+    return answers.map((stored) => {
+      const sums = new Map<string, Measures>();
+      for (const [field, text] of Object.entries(stored as Record<string, string>)) {
+        const name = field.slice(field.indexOf(' ') + 1);
+        sums.set(name, addMeasures(sums.get(name) ?? {}, JSON.parse(text) as Measures));
+      }
       return sums;
     });
   }

@@ -32,9 +32,12 @@ export function addOf(sums: Map<string, Counts>, capability: string, counts: Cou
 }
 
 /** The median duration in ms, or undefined if nothing completed. */
-export function typicalMs({ durations }: Pick<Counts, 'durations'>): number | undefined {
-  const buckets = [...durations].sort(([a], [b]) => a - b);
-  let left = buckets.reduce((sum, [, count]) => sum + count, 0) / 2;
+export const typicalMs = ({ durations }: Pick<Counts, 'durations'>): number | undefined => percentileMs(durations, 50);
+
+/** A percentile of a histogram of buckets and their counts, or undefined if it is empty. */
+export function percentileMs(histogram: Iterable<readonly [number, number]>, percent: number): number | undefined {
+  const buckets = [...histogram].sort(([a], [b]) => a - b);
+  let left = (buckets.reduce((sum, [, count]) => sum + count, 0) * percent) / 100;
   for (const [bucket, count] of buckets) {
     left -= count;
     if (left <= 0) return Math.round(2 ** (bucket / BUCKETS_PER_DOUBLING));

@@ -18,7 +18,7 @@ import type { TaskCommands } from '../commands.js';
 import type { Task, TaskMessage } from '../contract.js';
 import { type DecodedTask, decodeTask, parseBody } from '../dispatch/read-message.js';
 import { IdempotencyConflict } from '../errors.js';
-import { inTree } from '../events.js';
+import { attemptFields } from '../events.js';
 import { placeOf } from '../lineage.js';
 import { prepareForeign } from '../prepare.js';
 import type { TaskStore } from '../store.js';
@@ -277,11 +277,12 @@ export function nextGrantedTask({ task, grant }: NonNullable<SettleAnswer['next'
 export function announceStart(
   emitter: Emitter,
   { id: task, attempt, waitedMs: waited_ms }: Grant,
-  { capability, priority, step }: Pick<TaskMessage, 'capability' | 'priority' | 'step'>,
+  message: Pick<TaskMessage, 'capability' | 'priority' | 'step' | 'labels'>,
   agent: string,
   root: string | undefined,
 ): void {
-  const place = inTree(task, root, step);
+  const { capability, priority } = message;
+  const place = attemptFields(task, root, message);
   emitter.emit('task.started', {
     task,
     capability,

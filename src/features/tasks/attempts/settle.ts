@@ -17,7 +17,7 @@ import type { LimitStore } from '../../limits/store.js';
 import type { Values } from '../../values/values.js';
 import type { TaskCommands } from '../commands.js';
 import type { TaskMessage } from '../contract.js';
-import { inTree } from '../events.js';
+import { attemptFields } from '../events.js';
 import { undoneBy } from '../rules/of-workflow.js';
 import { type AttemptEnd, DEFERRING_CODES, policyOf, verdictOf } from '../rules/verdict.js';
 import type { TaskStore } from '../store.js';
@@ -44,7 +44,7 @@ export interface EndedAttempt {
   /** The instance that ran it, and its agent. */
   readonly holder: string;
   readonly agent: string;
-  readonly message: Pick<TaskMessage, 'retry' | 'tenant' | 'workflow_type' | 'parameters' | 'step'>;
+  readonly message: Pick<TaskMessage, 'retry' | 'tenant' | 'workflow_type' | 'parameters' | 'step' | 'labels'>;
   readonly root?: string | undefined;
   /** The retry policy that the agent declares for the capability. The task's policy takes precedence. */
   readonly offered: RetryPolicy | undefined;
@@ -207,7 +207,7 @@ export async function handBack(
 function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, ended: EndedAttempt): void {
   const { id: task, capability, attempt, agent } = ended;
   const verdict = late === true ? diedLate(decided) : decided;
-  const place = inTree(task, ended.root, ended.message.step);
+  const place = attemptFields(task, ended.root, ended.message);
   switch (verdict.do) {
     case 'complete': {
       const { durationMs: duration_ms, message } = ended;
