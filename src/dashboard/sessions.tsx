@@ -5,6 +5,7 @@ import { Action, Ago, ask, Code, Command, Mark, post, Table, WithData } from './
 import { count, type Mark as MarkKind } from './format.js';
 import { useLoad } from './load.js';
 import { address, at } from './router.js';
+import { SessionTabs } from './threads/tabs.js';
 import type { Page } from './types.js';
 
 const API = '/api/v1/collaboration';
@@ -20,6 +21,7 @@ function AllSessions() {
   return (
     <>
       <h1>Sessions</h1>
+      <SessionTabs current="sessions" />
       <p class="soft">Agents and people share findings and make decisions in sessions.</p>
       <WithData of={sessions}>
         {({ items }) =>
@@ -97,11 +99,20 @@ const ACTION_MARKS: Readonly<Record<Proposed['status'], MarkKind>> = {
   failed: 'dead',
 };
 
+const MAX_SHOWN = 100;
+
+const FirstOf = ({ shown, total }: { readonly shown: number; readonly total: number }) =>
+  shown === MAX_SHOWN && total > shown ? (
+    <p class="soft">
+      The first {shown} of {total.toLocaleString('en')} are shown.
+    </p>
+  ) : null;
+
 function Session({ id }: { readonly id: string }) {
   const path = `${API}/sessions/${encodeURIComponent(id)}`;
   const session = useLoad<SessionRecord>(path);
-  const findings = useLoad<Page<Finding>>(`${path}/findings?limit=100`);
-  const actions = useLoad<Page<Proposed>>(`${path}/actions?limit=100`);
+  const findings = useLoad<Page<Finding>>(`${path}/findings?limit=${MAX_SHOWN}`);
+  const actions = useLoad<Page<Proposed>>(`${path}/actions?limit=${MAX_SHOWN}`);
   return (
     <WithData of={session} title={id}>
       {(found) => (
@@ -119,18 +130,23 @@ function Session({ id }: { readonly id: string }) {
           <div class="split">
             <div>
               <WithData of={actions}>
-                {({ items }) => <Actions of={items} path={path} reload={actions.reload} />}
+                {({ items }) => (
+                  <>
+                    <Actions of={items} path={path} reload={actions.reload} />
+                    <FirstOf shown={items.length} total={found.actions} />
+                  </>
+                )}
               </WithData>
               <h2>Findings</h2>
               <WithData of={findings}>
-                {({ items, next }) => (
+                {({ items }) => (
                   <>
                     <ul class="rows">
                       {items.map((finding) => (
                         <FindingRow key={finding.id} finding={finding} />
                       ))}
                     </ul>
-                    {next !== undefined && <p class="soft">The first {items.length} are shown.</p>}
+                    <FirstOf shown={items.length} total={found.findings} />
                   </>
                 )}
               </WithData>
@@ -209,7 +225,7 @@ function Actions({ of, path, reload }: ActionsProps) {
                 {type} {target}
               </p>
               <p class="soft">
-                {status}, proposed by {by}
+                {status === 'proposed' ? 'awaiting approval' : status}, proposed by {by}
                 {decidedBy !== undefined && `, decided by ${decidedBy}`} {reason ?? error}
               </p>
               {Object.keys(parameters).length > 0 && <pre>{JSON.stringify(parameters, null, 2)}</pre>}

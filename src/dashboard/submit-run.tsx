@@ -1,6 +1,6 @@
 // Submits a multi-task run from JSON, and shows the equivalent command and code.
 import { useState } from 'preact/hooks';
-import { call } from './api.js';
+import { call, thisApi } from './api.js';
 import { Action, Code } from './components.js';
 import { at, go } from './router.js';
 import { jsonOf, runPrograms } from './schema-form.js';
@@ -42,7 +42,7 @@ export function SubmitRun({ capability }: { readonly capability: string }) {
         </p>
       </form>
       <aside class="panel" aria-label="Equivalent request">
-        {Object.entries(runPrograms(location.origin, text)).map(([label, program]) => (
+        {Object.entries(runPrograms(thisApi(), text)).map(([label, program]) => (
           <Code key={label} label={label}>
             {program}
           </Code>

@@ -150,6 +150,7 @@ describe('every operation', () => {
     expect([ended.status, ended.body.output]).toEqual([200, { milled: { of: 1 } }]);
     expect((await call('showTask', { path: { task_id: made.id } })).body.status).toBe('completed');
     expect((await call('whyTask', { path: { task_id: made.id } })).body.reason).toBe('completed');
+    expect((await call('showExecution', { path: { task_id: made.id } })).body.nodes).toMatchObject([{ id: made.id }]);
     expect((await call('showTaskTree', { path: { task_id: made.id } })).body.nodes).toMatchObject([{ id: made.id }]);
 
     const stumble = { capability: 'stumble', retry: { base_ms: 1 } };
@@ -175,6 +176,13 @@ describe('every operation', () => {
     expect(first.items).toMatchObject([{ task: held.id, capability: 'mill', approvals: [] }]);
     const rest = await call('listApprovals', { query: { cursor: first.next } });
     expect(rest.body.items).toMatchObject([{ task: refusable.id }]);
+    const { body: inbox } = await call('listInbox', { query: { limit: 1 } });
+    expect(inbox).toMatchObject({ total: 2, items: [{ id: held.id, name: 'mill', questions: [{ kind: 'start' }] }] });
+    expect((await call('listInbox', { query: { cursor: inbox.next } })).body.items).toMatchObject([
+      { id: refusable.id },
+    ]);
+    const { body: details } = await call('showTaskDetails', { path: { task_id: held.id } });
+    expect(details).toMatchObject({ task: { id: held.id }, questions: inbox.items[0].questions });
     const refusal = { path: { task_id: refusable.id }, body: { reason: 'too dear' } };
     expect((await call('refuseTask', refusal)).body).toMatchObject({ refused: true, status: 'cancelled' });
     expect((await call('refuseTask', refusal)).body).toMatchObject({ refused: false });
@@ -186,6 +194,10 @@ describe('every operation', () => {
     expect((await call('approveTask', approval)).body.approved).toBe(true);
     const { body: noted } = await call('listJournal', { query: { object: held.id } });
     expect(noted.items).toMatchObject([{ action: 'task.approve', reason: 'it is cheap' }]);
+    expect((await call('listDecisions')).body.items).toMatchObject([
+      { task: held.id, outcome: 'approved', comment: 'it is cheap' },
+      { task: refusable.id, outcome: 'refused', comment: 'too dear' },
+    ]);
     expect((await call('listApprovals')).body.items).toEqual([]);
     await call('taskResult', { path: { task_id: held.id }, query: { wait: 20 } });
 
@@ -258,6 +270,8 @@ describe('every operation', () => {
     await call('runResult', { path: { run_id: labelled.id }, query: { wait: 20 } });
     const listed = await call('listRuns', { query: { status: 'completed', label: 'team=core' } });
     expect(listed.body.items).toMatchObject([{ id: labelled.id, total: 1, done: 1, labels: { team: 'core' } }]);
+    const searched = await call('listExecutions', { query: { state: 'completed', label: 'team=core', since: '1h' } });
+    expect(searched.body.items).toMatchObject([{ id: labelled.id, name: 'mill', run: { total: 1, done: 1 } }]);
     const { body: newest } = await call('listRuns', { query: { alone: 'false', limit: 1 } });
     expect(newest.items).toMatchObject([{ id: labelled.id, duration_ms: expect.any(Number) }]);
     const { body: before } = await call('listRuns', { query: { alone: 'false', limit: 1, cursor: newest.next } });
@@ -536,6 +550,8 @@ describe('every operation', () => {
       next: expect.any(String),
     });
     expect((await call('showWorkflowStep', { path: { ...path, number: '1' } })).body).toMatchObject({ output: 1 });
+    const first = { task_id: path.workflow_id, number: '1' };
+    expect((await call('showStepDetails', { path: first })).body).toMatchObject({ step: { output: 1 } });
     const own = { workflow_id: 'move-it' };
     const body = { type: 'migration', state: { table: 1 } };
     expect((await call('createWorkflow', { path: own, body })).body.state).toEqual({ table: 1 });
@@ -636,6 +652,7 @@ describe('every operation', () => {
     const { body: rest } = await call('listMessages', { path, query: { limit: 1, cursor: page.next } });
     expect(rest).toMatchObject({ items: [{ ...answer, read_by: [{ by: me }] }] });
     expect((await call('closeThread', { path })).body).toMatchObject({ status: 'closed', sent: 2 });
+    expect((await call('showThread', { path })).body).toMatchObject({ id: thread.id, status: 'closed' });
     const { body: found } = await call('listThreads', { query: { agent: 'ann', task: 'r.a', status: 'closed' } });
     expect(found.items).toMatchObject([{ id: thread.id }]);
   });
@@ -1092,7 +1109,7 @@ describe('every error', () => {
     await fleet.client.instance.ports.votes.cast(late.vote_id, 'ann', { choice: 'no' });
     await meets(url, 'castBallot', 'VOTE_OVER', { path: late, body: yes });
 
-    for (const id of ['closeThread', 'listMessages']) await meets(url, id, 'THREAD_NOT_FOUND', never);
+    for (const id of ['showThread', 'closeThread', 'listMessages']) await meets(url, id, 'THREAD_NOT_FOUND', never);
     const { body: thread } = await call('openThread', { body: { subject: 'The mill', with: ['ann'] } });
     const message = { thread: thread.id, text: 'Is it on?' };
     const { body: sent } = await call('sendMessage', { body: message });

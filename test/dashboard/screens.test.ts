@@ -134,8 +134,8 @@ describeInBrowser('the dashboard screens', () => {
     await page.getByRole('link', { name: id }).click();
     await page.getByRole('complementary').waitFor();
     await page.keyboard.press('Escape');
-    await page.waitForURL('**/ui/work?capability=greet');
-    for (const address of [`runs/${id}`, 'work?capability=greet', 'work']) {
+    await page.waitForURL('**/ui/work?list=executions&capability=greet');
+    for (const address of [`runs/${id}`, 'work?list=executions&capability=greet', 'work']) {
       await page.goBack();
       await page.waitForURL(`**/ui/${address}`);
     }
@@ -200,7 +200,12 @@ describeInBrowser('the dashboard screens', () => {
     await page.getByRole('button', { name: 'Sign in' }).click();
     await page.getByRole('heading', { name: 'gate awaiting approval' }).waitFor();
     await page.getByText(/^key:.*, viewer/).waitFor();
-    expect(await page.getByRole('button', { name: 'Approve' }).isDisabled()).toBe(true);
+    expect(
+      await page
+        .getByRole('complementary')
+        .getByRole('button', { name: /Approve|Cancel/ })
+        .count(),
+    ).toBe(0);
     await keys.revoke(record.id, 'vic left');
     await page.getByText('the API key is revoked').waitFor();
     await guarded.stop();

@@ -2,6 +2,7 @@
 
 import { agentOf } from '../../base/instances.js';
 import { systemClock } from '../../base/time/clock.js';
+import { pendingActions } from '../sessions/pending.js';
 import type { StoreReader } from '../stores.js';
 import { withPaths } from '../tasks/tree-view/paths.js';
 import { MINUTE_MS } from '../throughput/store.js';
@@ -15,6 +16,8 @@ import { readReserved } from './stalls.js';
 /** Bounds on the open votes, and on their voters, that are checked for missing ballots. */
 const MAX_VOTES = 200;
 const MAX_PEOPLE = 50;
+/** The held locks that are checked for long waits, in the order of their names. */
+const MAX_LOCKS = 500;
 /** How long the server health is cached, since reading it opens connections. */
 const SERVERS_MS = 15_000;
 
@@ -49,6 +52,8 @@ export class FleetReader {
       minutes,
       triggers,
       servers,
+      locks,
+      actions,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -63,6 +68,8 @@ export class FleetReader {
       throughput.read(minute - MINUTES + 1, minute),
       stores.triggers.list(),
       this.#serverProblems(stores),
+      stores.locks.list({}, MAX_LOCKS),
+      pendingActions(stores.sessions),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -78,17 +85,32 @@ export class FleetReader {
       running,
       paused,
       breakers: states,
+      locks,
+      keyLabels: await keyLabelsOf(stores, [...paused.values(), ...states.flatMap(({ state }) => state ?? [])]),
       ...failures,
       servers,
       reserved: await readReserved(overviews, waiting, nowMs),
       successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
       approvals: await withPaths(tasks, asking.tasks, ({ id }) => id),
       approvalCount,
+      actions,
       votes,
       stopped: triggers.filter(({ stoppedAt }) => stoppedAt !== undefined),
       minutes,
     };
   }
+}
+
+async function keyLabelsOf(
+  { overviews }: StoreReader,
+  changes: readonly { readonly by?: string | undefined }[],
+): Promise<Fleet['keyLabels']> {
+  const labels = new Map<string, string>();
+  for (const actor of new Set(changes.map(({ by = '' }) => by))) {
+    const label = actor.startsWith('key:') ? await overviews.keyLabel(actor.slice('key:'.length)) : undefined;
+    if (label !== undefined) labels.set(actor, label);
+  }
+  return labels;
 }
 
 /** Votes that wait for people: voters who are not registered as agents. */
