@@ -77,7 +77,15 @@ export async function save(path: string, name: string): Promise<void> {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }
 
+let prepare: (() => Promise<void> | undefined) | undefined;
+
+/** Each request waits for `hook`, which may replace the key. */
+export function beforeRequests(hook: typeof prepare): void {
+  prepare = hook;
+}
+
 async function send(method: string, path: string, body: unknown): Promise<Response> {
+  await prepare?.();
   const headers = {
     ...(key.value === undefined ? {} : { authorization: `Bearer ${key.value}` }),
     ...(body === undefined ? {} : { 'content-type': 'application/json' }),

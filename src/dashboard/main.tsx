@@ -2,22 +2,14 @@
 import { type ComponentType, render } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { CallerInfo } from '../features/access/contract.js';
-import { caller, get, key, signIn, signInReason, signOut } from './api.js';
+import { caller, get, key, signInReason } from './api.js';
 import { ApprovalCount } from './approvals/count.js';
 import { Approvals } from './approvals/inbox.js';
+import { Charts } from './charts/screen.js';
 import { Failures } from './failures.js';
 import { Fleet } from './fleet.js';
 import { KEYS, listenToKeys } from './keys.js';
-import {
-  type Connection,
-  connect,
-  connection,
-  disconnect,
-  disconnectedAt,
-  reconnect,
-  type Subscription,
-  setSubscription,
-} from './live.js';
+import { type Connection, connection, disconnectedAt, reconnect, type Subscription, setSubscription } from './live.js';
 import { Now } from './now.js';
 import './base.css';
 import { formatTime, Question } from './components.js';
@@ -25,6 +17,8 @@ import { address, at, followLinks, go } from './router.js';
 import { Run } from './run.js';
 import { saved } from './saved.js';
 import { Sessions, VoteScreen } from './sessions.js';
+import { SignIn } from './sign-in/form.js';
+import { endSession, resumeSession } from './sign-in/session.js';
 import { Submit } from './submit.js';
 import { Thread } from './threads/thread.js';
 import { Threads } from './threads/threads.js';
@@ -58,6 +52,7 @@ const SCREENS: Readonly<Record<string, Screen>> = {
     show: Failures,
     subscription: { pattern: ['letter.*', 'task.dead', 'task.redriven'] },
   },
+  charts: { title: 'Charts', show: Charts, subscription: { pattern: ['store.*'] } },
   fleet: { title: 'Fleet', show: Fleet, subscription: { pattern: FLEET } },
   sessions: { title: 'Sessions', show: Sessions, subscription: { pattern: GROUP } },
   threads: { title: 'Threads', show: Thread, subscription: { pattern: THREADS }, under: 'sessions', list: Threads },
@@ -149,18 +144,13 @@ function Bar({ place }: { readonly place: string }) {
       {key.value !== undefined && (
         <span class="soft">
           {caller.value !== undefined && `${caller.value.name}, ${caller.value.role} `}
-          <button type="button" class="small" onClick={leave}>
+          <button type="button" class="small" onClick={endSession}>
             Sign out
           </button>
         </span>
       )}
     </header>
   );
-}
-
-function leave(): void {
-  signOut();
-  disconnect();
 }
 
 /** Stale data stays on screen while the API is unreachable, so this banner shows its age. */
@@ -172,33 +162,6 @@ function DisconnectedBanner() {
       Not up to date since {formatTime(since)}. The Muster API is not responding; the dashboard will reconnect
       automatically.
     </p>
-  );
-}
-
-function SignIn({ reason }: { readonly reason: string }) {
-  const field = useRef<HTMLInputElement>(null);
-  // Browsers honour `autofocus` only once.
-  useEffect(() => field.current?.focus(), []);
-  const submit = (event: SubmitEvent): void => {
-    event.preventDefault();
-    const given = String(new FormData(event.target as HTMLFormElement).get('key')).trim();
-    if (given === '') return;
-    signIn(given);
-    reconnect();
-  };
-  return (
-    <section class="sign-in">
-      <h1>Sign in to Muster</h1>
-      <p>{reason}</p>
-      <form onSubmit={submit}>
-        <label for="key">API key or token</label>
-        <input id="key" name="key" type="password" autocomplete="current-password" ref={field} />
-        <button type="submit" class="main">
-          Sign in
-        </button>
-      </form>
-      <p class="soft">The key is stored only until this tab is closed.</p>
-    </section>
   );
 }
 
@@ -247,5 +210,8 @@ function ShortcutsDialog() {
 }
 
 followLinks();
-if (saved === undefined) connect();
-render(<Dashboard />, document.body);
+// Not a top-level await: the chunk that it loads may import from this one.
+void resumeSession().then(() => {
+  if (saved === undefined) reconnect();
+  render(<Dashboard />, document.body);
+});

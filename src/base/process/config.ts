@@ -280,6 +280,14 @@ export const settings = z.object({
     .optional()
     .meta({ description: 'OpenID Connect issuer, as in the `iss` claim. Unset: API keys only.' }),
   MUSTER_OIDC_AUDIENCE: z.string().min(1).optional().meta({ description: 'Required audience of OIDC tokens.' }),
+  MUSTER_OIDC_CLIENT_ID: z.string().min(1).optional().meta({
+    description: 'The public client with which the dashboard signs users in at the issuer. Unset: users paste a token.',
+  }),
+  MUSTER_OIDC_SCOPE: z
+    .string()
+    .regex(/(^| )openid( |$)/, "must include 'openid'")
+    .default('openid')
+    .meta({ description: 'The scopes that the dashboard requests, separated by spaces.' }),
   MUSTER_OIDC_ROLES_CLAIM: z
     .string()
     .default('roles')
@@ -445,6 +453,7 @@ export function loadConfig(
   }
   for (const name of ['AMQP_URL', 'REDIS_URL', 'MUSTER_MANAGEMENT_URL', 'MUSTER_LLM_URL'] as const)
     refusePlaintext(name, config[name] ?? '', config);
+  if (config.MUSTER_OIDC_CLIENT_ID !== undefined) checkSignIn(config);
   if (config.MUSTER_BLOBS?.startsWith('s3:')) checkS3(config);
   const plain = config.MUSTER_INSECURE === 'allow' ? undefined : plaintextPostgres(config.MUSTER_POSTGRES_URL ?? '');
   if (plain !== undefined)
@@ -454,6 +463,14 @@ export function loadConfig(
     );
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
   return Object.freeze({ ...config, source, file });
+}
+
+/** The issuer's origin becomes part of the dashboard's content security policy. */
+function checkSignIn(config: Config): void {
+  const issuer = config.MUSTER_OIDC_ISSUER ?? '';
+  if (!/^https?:\/\/[\w.-]+(:\d+)?(\/|$)/.test(issuer))
+    throw InvalidConfig('MUSTER_OIDC_CLIENT_ID requires MUSTER_OIDC_ISSUER, as an https:// URL with a host name');
+  refusePlaintext('MUSTER_OIDC_ISSUER', issuer, config);
 }
 
 export const s3Endpoint = (config: Config): string | undefined => config.AWS_ENDPOINT_URL_S3 ?? config.AWS_ENDPOINT_URL;

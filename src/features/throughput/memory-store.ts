@@ -3,7 +3,14 @@ import type { Clock } from '../../base/time/clock.js';
 import type { ChartRange } from './charts/contract.js';
 import { addMeasures, expiryOf, type Measures, type Period } from './charts/measures.js';
 import { addOf } from './rules.js';
-import { type CountedMinute, type CountedPeriod, type Counts, KEPT_MS, MINUTE_MS, type ThroughputStore } from './store.js';
+import {
+  type CountedMinute,
+  type CountedPeriod,
+  type Counts,
+  KEPT_MS,
+  MINUTE_MS,
+  type ThroughputStore,
+} from './store.js';
 
 export class MemoryThroughputStore implements ThroughputStore {
   readonly #clock: Pick<Clock, 'now'>;

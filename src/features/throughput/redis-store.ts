@@ -58,7 +58,8 @@ export class RedisThroughputStore implements ThroughputStore {
   async readPeriods(range: ChartRange, first: number, last: number): Promise<readonly Period[]> {
     const answers = await this.#call((redis) => {
       const pipeline = redis.pipeline();
-      for (let period = first; period <= last; period++) pipeline.hgetall(this.#keys.chartPeriod(range, String(period)));
+      for (let period = first; period <= last; period++)
+        pipeline.hgetall(this.#keys.chartPeriod(range, String(period)));
       return pipeline;
     });
     return answers.map((stored) => {

@@ -1,13 +1,13 @@
 // Records the data of charts, from the event feed and from samples of the load. Runs in API processes, off the task
 // path. Each process overwrites only its own sums, so a repeated write never counts twice.
-import { type Loop, repeat } from '../../../base/async/service.js';
+import { type Loop, repeat, reportFailure } from '../../../base/async/service.js';
 import { NAME_PATTERN } from '../../../base/names.js';
 import { type CountedEvent, EventCounter } from '../../events/counter.js';
 import { type EventData, parseEvent } from '../../events/parse-event.js';
 import type { CounterDeps } from '../counter.js';
 import { bucketOf } from '../rules.js';
 import { KEPT_MS, MINUTE_MS } from '../store.js';
-import { chartRange, type ChartRange } from './contract.js';
+import { type ChartRange, chartRange } from './contract.js';
 import { CAPABILITY, expiryOf, LABEL, MEASURE, type Measures, RANGES } from './measures.js';
 import { type Group, Tally } from './tally.js';
 
@@ -90,6 +90,12 @@ export class ChartRecorder extends EventCounter {
     for (const tally of this.#talliesAt(Date.parse(String(at)))) tally.add(measures, groups);
   }
 
+  async #addDeath(death: EventData): Promise<void> {
+    const { labelsOf, emitter } = this.#deps;
+    const labels = await labelsOf(String(death.task)).catch((error) => reportFailure(emitter, 'charts', error));
+    this.#add({ ...death, labels }, { [MEASURE.dead]: 1 });
+  }
+
   async #sample(): Promise<void> {
     const { total, capabilities } = await this.#deps.readLoad();
     // Idle capabilities come last, so that they do not take the room of busy ones.
@@ -119,11 +125,8 @@ export class ChartRecorder extends EventCounter {
   }
 
   protected async store(): Promise<void> {
-    const { store, clock, labelsOf } = this.#deps;
-    const deaths = this.#unlabelled.slice();
-    const labels = await Promise.all(deaths.map(({ task }) => labelsOf(String(task))));
-    this.#unlabelled.splice(0, deaths.length);
-    for (const [i, death] of deaths.entries()) this.#add({ ...death, labels: labels[i] }, { [MEASURE.dead]: 1 });
+    const { store, clock } = this.#deps;
+    await Promise.all(this.#unlabelled.splice(0).map((death) => this.#addDeath(death)));
     for (const [id, { range, period, counter, tally, changedAt }] of this.#open) {
       if (!tally.isStored) await tally.store((series) => store.putPeriod({ range, period, counter, series }));
       else if (clock.monotonic() - changedAt > EVICT_MS) this.#open.delete(id);
@@ -153,7 +156,9 @@ const READ: Readonly<Record<string, (data: EventData) => Measures | undefined>> 
   'cost.recorded': ({ used }) =>
     Object.fromEntries(
       entriesOf(used).flatMap(([unit, amount]) =>
-        NAME_PATTERN.test(unit) && typeof amount === 'number' && amount > 0 && amount <= 1e12 ? [[MEASURE.cost + unit, amount]] : [],
+        NAME_PATTERN.test(unit) && typeof amount === 'number' && amount > 0 && amount <= 1e12
+          ? [[MEASURE.cost + unit, amount]]
+          : [],
       ),
     ),
 };

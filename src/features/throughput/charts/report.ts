@@ -32,7 +32,9 @@ export function chartsOf(first: number, periods: readonly Period[], { range, by,
   const { periodMs } = RANGES[range];
   const recorded = [...new Set(periods.flatMap((period) => [...period.keys()]))].map(partsOf);
   const names = recorded.flatMap(([dimension, value]) => (dimension === by && value !== undefined ? [value] : []));
-  const labels = recorded.flatMap(([dimension]) => (dimension?.startsWith(LABEL) ? [dimension.slice(LABEL.length)] : []));
+  const labels = recorded.flatMap(([dimension]) =>
+    dimension?.startsWith(LABEL) ? [dimension.slice(LABEL.length)] : [],
+  );
   const totals = periods.map((period) => period.get(TOTAL));
   const columns = new Map(by === undefined ? [] : (only ?? names).map((name) => [name, columnOf(periods, by, name)]));
   const shown = only === undefined ? largest(columns, sumOf(totals)) : [...columns];
