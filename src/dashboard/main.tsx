@@ -6,6 +6,7 @@ import { caller, get, key, signInReason } from './api.js';
 import { ApprovalCount } from './approvals/count.js';
 import { Approvals } from './approvals/inbox.js';
 import { Charts } from './charts/screen.js';
+import { ExecutionScreen } from './execution/screen.js';
 import { Failures } from './failures.js';
 import { Fleet } from './fleet.js';
 import { KEYS, listenToKeys } from './keys.js';
@@ -14,7 +15,6 @@ import { Now } from './now.js';
 import './base.css';
 import { formatTime, Question } from './components.js';
 import { address, at, followLinks, go } from './router.js';
-import { Run } from './run.js';
 import { saved } from './saved.js';
 import { Sessions, VoteScreen } from './sessions.js';
 import { SignIn } from './sign-in/form.js';
@@ -57,7 +57,7 @@ const SCREENS: Readonly<Record<string, Screen>> = {
   sessions: { title: 'Sessions', show: Sessions, subscription: { pattern: GROUP } },
   threads: { title: 'Threads', show: Thread, subscription: { pattern: THREADS }, under: 'sessions', list: Threads },
   votes: { title: 'Vote', show: VoteScreen, subscription: { pattern: ['vote.*'] }, under: 'sessions', list: Sessions },
-  runs: { title: 'Run', show: Run, subscription: { pattern: WORK }, under: 'work', list: Work },
+  runs: { title: 'Execution', show: ExecutionScreen, subscription: { pattern: WORK }, under: 'work', list: Work },
   submit: { title: 'New task', show: Submit, subscription: { pattern: ['agent.*'] }, under: 'work' },
 };
 const NAV_ITEMS = Object.entries(SCREENS).filter(([, { under }]) => under === undefined);
