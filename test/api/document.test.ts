@@ -134,6 +134,17 @@ describe('every operation', () => {
     await call('discardDeadLetters', { body: { select: { ids: [letter] }, reason: 'a test' } });
   });
 
+  it('charts', async () => {
+    await call('submitTask', { body: { capability: 'mill', labels: { shift: 'late' } } });
+    const query = { range: 'day', by: 'label:shift' };
+    const { groups } = await eventually(
+      async () => (await call('showCharts', { query })).body,
+      (seen) => seen.groups[0]?.overall.completed === 1,
+    );
+    expect([groups[0].name, groups[0].points.length]).toEqual(['late', 96]);
+    expect((await call('showCharts', { query: { only: 'mill' } })).body.code).toBe('INVALID_INPUT');
+  });
+
   it('caller identity', async () => {
     const name = fleet.client.identity;
     expect((await call('showCaller')).body).toEqual({ name, kind: 'local', role: 'admin', open: true });

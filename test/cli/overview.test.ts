@@ -70,6 +70,15 @@ it('counts finished tasks per minute', async () => {
   expect(await muster(['throughput', '--since', 'soon'], env)).toMatchObject({ code: 2 });
 });
 
+it('sums the figures of the charts', async () => {
+  await w.client.result(await w.client.submit('mill', {}, { labels: { shift: 'late' } }));
+  await eventually(
+    async () => (await muster(['charts', '--range', 'week', '--by', 'label:shift'], env)).out,
+    (out) => /^late +1 +0 +0 /m.test(out),
+  );
+  expect(await muster(['charts', '--by', 'colour'], env)).toMatchObject({ code: 2 });
+});
+
 it('prints the dashboard URL, and opens it', async () => {
   const ui = `${http.api.url}/ui`;
   expect(await muster(['open', '--print'], env)).toMatchObject({ code: 0, out: `${ui}\n` });

@@ -65,7 +65,7 @@ export function chartsOf({ total, groups, other, period_ms }: Charts, { by, only
     kind: 'bars',
     scale: 'count',
     format: number,
-    headline: number(read(subject.overall)),
+    headline: `${number(read(subject.overall))} in total`,
     lines: linesOf(name, read),
   });
   const latency = (title: string, note: string, field: 'queue_ms' | 'run_ms'): Chart => {
@@ -102,7 +102,7 @@ export function chartsOf({ total, groups, other, period_ms }: Charts, { by, only
     const read = (point: ChartPoint): number => (Object.hasOwn(point.cost, unit) ? point.cost[unit]! : 0);
     const format = unit === 'usd' ? (usd: number) => costText({ usd }) : number;
     const chart = sum(unit === 'usd' ? 'Cost' : `Usage in ${unit}`, 'Reported by handlers,', unit, read);
-    return { ...chart, scale: 'amount', format, headline: format(read(subject.overall)) };
+    return { ...chart, scale: 'amount', format, headline: `${format(read(subject.overall))} in total` };
   };
   const units = Object.keys(subject.overall.cost).sort((a, b) => Number(b === 'usd') - Number(a === 'usd'));
   return [
@@ -113,7 +113,7 @@ export function chartsOf({ total, groups, other, period_ms }: Charts, { by, only
       ...(!isGrouped && {
         lines: [
           lineOf(['Dead', 'c3', subject], (point) => point.dead),
-          lineOf(['Retried', 'c4', subject], (point) => point.retried),
+          lineOf(['Retried', 'c1', subject], (point) => point.retried),
         ],
       }),
     },

@@ -58,7 +58,7 @@ export function draw(
       width: element.clientWidth,
       height: element.clientHeight,
       ms: 1,
-      padding: [10, 14, 0, 0],
+      padding: [10, 20, 0, 0],
       legend: { show: false },
       cursor: { show: false },
       scales: {
@@ -69,11 +69,11 @@ export function draw(
         { ...axis, size: 28, space: 64, grid: { show: false }, values: (_, times) => times.map(tickOf) },
         {
           ...axis,
-          size: 60,
+          size: 56,
           space: 32,
           incrs: STEPS[chart.scale],
           grid: { stroke: colour('line'), width: 1 },
-          values: (_, ticks) => ticks.map((tick) => (tick >= 10_000 && isBars ? compact(tick) : chart.format(tick))),
+          values: (_, ticks) => ticks.map((tick) => valueTickOf(chart, tick)),
         },
       ],
       series: [
@@ -120,13 +120,12 @@ export function draw(
   plot.over.addEventListener('pointerleave', ({ pointerType }) => pointerType === 'touch' || onPoint(undefined));
   const cursor = plot.over.appendChild(document.createElement('div'));
   cursor.className = 'period-cursor';
-  cursor.style.width = `${100 / count}%`;
   const resizes = new ResizeObserver(() => plot.setSize({ width: element.clientWidth, height: element.clientHeight }));
   resizes.observe(element);
   return {
     point(period) {
       cursor.hidden = period === undefined;
-      cursor.style.left = `${((period ?? 0) * 100) / count}%`;
+      cursor.style.left = `${(((period ?? 0) + 0.5) * 100) / count}%`;
     },
     destroy() {
       resizes.disconnect();
@@ -141,7 +140,16 @@ function colourOf(element: HTMLElement, name: string): string {
   return getComputedStyle(element).color;
 }
 
-const compact = (value: number): string => value.toLocaleString('en', { notation: 'compact' });
+const TIME_UNITS = Object.entries({ d: 86_400_000, h: 3_600_000, min: 60_000, s: 1000, ms: 1 });
+
+/** Shorter than the legend's format, to fit beside the plot. */
+function valueTickOf({ scale, format }: Chart, value: number): string {
+  if (value === 0) return '0';
+  if (scale !== 'time')
+    return value >= 10_000 ? value.toLocaleString('en', { notation: 'compact' }) : format(value).replace(/\.00$/, '');
+  const [unit, ms] = TIME_UNITS.find(([, each]) => value >= each && (value * 2) % each === 0) ?? ['ms', 1];
+  return `${value / ms} ${unit}`;
+}
 
 /** Midnight is shown as its day. */
 function tickOf(ms: number): string {

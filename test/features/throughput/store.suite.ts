@@ -1,4 +1,5 @@
 // Contract tests for every ThroughputStore, in memory and on Redis.
+import { RANGES } from '../../../src/features/throughput/charts/measures.js';
 import { bucketOf } from '../../../src/features/throughput/rules.js';
 import type { Counts, ThroughputStore } from '../../../src/features/throughput/store.js';
 
@@ -47,6 +48,32 @@ export function testThroughputStore(make: () => Promise<ThroughputWorld>): void 
         [bucketOf(9000), 1],
       ]),
     });
+  });
+
+  it("overwrites a counter's series of a period, sums counters, and keeps ranges apart", async () => {
+    const period = Math.floor(Date.now() / RANGES.day.periodMs);
+    const put = (counter: string, name: string, c: number) =>
+      store.putPeriod({ range: 'day', period, counter, series: new Map([[name, { c, $usd: c / 4 }]]) });
+    await put('a', 'two words', 1);
+    await put('a', '*', 9);
+    await put('a', 'two words', 2);
+    await put('b', 'two words', 3);
+    expect(await store.readPeriods('day', period - 1, period)).toEqual([
+      new Map(),
+      new Map([
+        ['two words', { c: 5, $usd: 1.25 }],
+        ['*', { c: 9, $usd: 2.25 }],
+      ]),
+    ]);
+    expect(await store.readPeriods('week', period, period)).toEqual([new Map()]);
+  });
+
+  it('drops a period that has left its range', async () => {
+    const put = (period: number) =>
+      store.putPeriod({ range: 'hour', period, counter: 'a', series: new Map([['*', { c: 1 }]]) });
+    for (const age of [62, 50]) await put(minute - age);
+    const periods = await store.readPeriods('hour', minute - 62, minute - 50);
+    expect([periods[0]!.size, periods.at(-1)!.size]).toEqual([0, 1]);
   });
 
   it('counts capabilities separately', async () => {
