@@ -1,6 +1,6 @@
 // A WebSocket signals changes at most once a second. Screens then reload their data from the API.
 import { signal } from '@preact/signals';
-import { key, signInReason } from './api.js';
+import { key, requireSignIn, signInReason } from './api.js';
 
 /** Which events a screen shows. */
 export interface Subscription {
@@ -72,7 +72,7 @@ export function connect(): void {
   };
   opened.onclose = ({ code, reason }) => {
     if (socket !== opened) return;
-    if (code === CLOSED.signedOut) signInReason.value = reason;
+    if (code === CLOSED.signedOut) requireSignIn(reason);
     else if (code === CLOSED.unavailable) poll();
     else scheduleReconnect();
   };

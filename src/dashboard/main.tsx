@@ -15,7 +15,6 @@ import { Now } from './now.js';
 import './base.css';
 import { formatTime, Question } from './components.js';
 import { address, at, followLinks, go } from './router.js';
-import { saved } from './saved.js';
 import { Sessions, VoteScreen } from './sessions.js';
 import { SignIn } from './sign-in/form.js';
 import { endSession, resumeSession } from './sign-in/session.js';
@@ -85,6 +84,8 @@ function Dashboard() {
   }, [key.value, isLive]);
   useEffect(() => {
     document.title = `${screen?.title ?? 'Not found'} · Muster`;
+  }, [screen, id === undefined]);
+  useEffect(() => {
     if (screen !== undefined) setSubscription({ ...screen.subscription, ...(run !== undefined && { run }) });
   }, [screen, run]);
   useEffect(() => {
@@ -116,12 +117,6 @@ const CONNECTION_LABELS: Readonly<Record<Connection, string>> = {
 };
 
 function Bar({ place }: { readonly place: string }) {
-  if (saved !== undefined)
-    return (
-      <header>
-        <span class="brand">Muster</span> Saved on {formatTime(saved.savedAt)}
-      </header>
-    );
   return (
     <header>
       <a class="brand" href={at([])}>
@@ -212,6 +207,6 @@ function ShortcutsDialog() {
 followLinks();
 // Not a top-level await: the chunk that it loads may import from this one.
 void resumeSession().then(() => {
-  if (saved === undefined) reconnect();
+  reconnect();
   render(<Dashboard />, document.body);
 });

@@ -123,7 +123,7 @@ function Grid({ figures, asTable, ...view }: View & { readonly figures: Figures;
     );
   return (
     <>
-      <div class="charts">
+      <div class={asTable ? 'charts as-tables' : 'charts'}>
         {charts.map((chart) => (
           <Figure key={chart.title} chart={chart} periods={periods} asTable={asTable} />
         ))}
