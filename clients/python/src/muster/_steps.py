@@ -1,0 +1,366 @@
+"""The replay loop: passes the completions of steps to the code, one at a time and in the order of the history.
+
+The API decides everything else. Each request is a turn that lists the open steps, and returns what happens next.
+"""
+
+import asyncio
+import contextvars
+from collections import Counter, defaultdict, deque
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Any, TypeVar
+
+from ._attempt import Attempt
+from ._failure import failure_of
+from ._json import present
+from ._step_code import Code, idempotency_key, not_supported
+from ._step_errors import causes_of, rebuilt_error, recorded_failure
+from .errors import MusterError, Suspended
+
+T = TypeVar("T")
+Json = dict[str, Any]
+
+_GAP = 0.5
+"""How long the code may take to reach the next step of the history. After that, it is assumed to have changed."""
+_OUTRUN = 10
+"""How long a failing attempt waits for code that may have lost a race."""
+_MAX_WAIT = 20
+_MAX_SPINS = 1000
+_BLIND_SPINS = 50
+
+_owner: contextvars.ContextVar["Steps | None"] = contextvars.ContextVar("muster.steps", default=None)
+"""Marks the callbacks of the code that is replayed."""
+held_locks: contextvars.ContextVar[tuple[str, ...]] = contextvars.ContextVar("muster.locks", default=())
+
+
+@dataclass
+class Step:
+    command: Json
+    completion: "asyncio.Future[Json]"
+    code: Code | None
+    undo: Callable[[Any], Code] | None
+    received_before: int
+    variables: contextvars.Context = field(default_factory=contextvars.copy_context)
+    running: "asyncio.Task[None] | None" = None
+    raised: BaseException | None = None
+
+
+class Steps:
+    """The durable steps of one attempt. `versions` is set for a workflow."""
+
+    def __init__(self, attempt: Attempt, versions: Sequence[str] | None = None) -> None:
+        self.attempt = attempt
+        self.versions = versions
+        self.begun: dict[str, Step] = {}
+        self.counts: Counter[object] = Counter()
+        """Numbers the calls that have no key."""
+        self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        """Concurrent calls of once() with one key run it once."""
+        self._open: dict[str, Step] = {}
+        self._expected: deque[Json] = deque()
+        self._expected_waits: set[str] = set()
+        self._turn = 0
+        self._received = 0
+        self._last: tuple[str, float] | None = None
+        self._errors: list[tuple[str, Exception]] = []
+        self._raised_in: list[tuple[str, asyncio.Task[Any] | None]] = []
+        self._caught: list[str] = []
+        self._news = asyncio.Event()
+        """A step has begun, or its code has ended, since the last turn."""
+        self._tasks: set[asyncio.Task[Any]] = set()
+        self._driver: asyncio.Task[None] | None = None
+        self._holds = 0
+        self._gap = _GAP
+        self._is_outrun = False
+        self._is_over = False
+
+    def begin(
+        self, command: Json, code: Code | None = None, undo: Callable[[Any], Code] | None = None
+    ) -> Awaitable[Json]:
+        """Begins a step, unless it has begun before. The result is its completion, even if the step has failed."""
+        name = command["name"]
+        self.attempt.check()
+        if idempotency_key.get() is not None and (self.versions is not None or self._is_over):
+            raise not_supported(f"Step '{name}' cannot begin inside another step or its undo", "run them in sequence")
+        if self._is_over:
+            raise not_supported(f"Step '{name}' began after its task had ended", "await the code that begins it")
+        if name not in self.begun:
+            # A section that an error ends is not a reaction to that error.
+            if not command.get("failed"):
+                self._finalize_failures()
+            command = {**command, **present(undo=undo and True), "locks": held_locks.get()}
+            step = Step(command, self.attempt.loop.create_future(), code, undo, self._received)
+            self.begun[name] = self._open[name] = step
+            self._expected_waits.discard(name)
+            self._news.set()
+            self._start()
+        return asyncio.shield(self.begun[name].completion)
+
+    def output_of(self, completion: Mapping[str, Any]) -> Any:
+        """Raises the error of a step that has failed."""
+        if "error" not in completion:
+            return completion.get("output")
+        name = completion["name"]
+        error = rebuilt_error(completion["error"])
+        self._errors.append((name, error))
+        self._raised_in.append((name, asyncio.current_task()))
+        raise error from self.begun[name].raised
+
+    def _finalize_failures(self) -> None:
+        """The code may be reacting to the failures that it has seen, so their steps must never run again."""
+        unseen = []
+        for name, task in self._raised_in:
+            # The flag is set while nothing has retrieved the exception of a task.
+            if getattr(task, "_log_traceback", False):
+                unseen.append((name, task))
+            else:
+                self._caught.append(name)
+        self._raised_in = unseen
+
+    @contextmanager
+    def hold(self) -> Iterator[None]:
+        """Prevents suspension during work that the API cannot see."""
+        self._holds += 1
+        try:
+            yield
+        finally:
+            self._holds -= 1
+            self._news.set()
+
+    @property
+    def is_running(self) -> bool:
+        return not self._is_over and not self.attempt.aborted.done()
+
+    @property
+    def is_held(self) -> bool:
+        return self._holds > 0
+
+    def spawn(self, work: Coroutine[Any, Any, None]) -> "asyncio.Task[None]":
+        """Runs work until it ends, or the attempt does."""
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
+        """Calls an operation that may end the attempt."""
+        answer: Json = await self.attempt.call(verb, body, wait=_MAX_WAIT)
+        if "ended" in answer:
+            self.attempt.abort(Suspended(f"The attempt at task '{self.attempt.id}' has ended: {answer['ended']}."))
+            self.attempt.check()
+        return answer
+
+    async def open(self) -> str | None:
+        """Reads the history, and returns the version of the workflow's code that continues it."""
+        answer = await self._take_turn({})
+        self._accept(answer)
+        self.attempt.is_replaying = self.versions is not None and bool(self._expected or self._expected_waits)
+        return answer.get("version")
+
+    async def run(self, code: Awaitable[T]) -> T:
+        """Runs a handler or a workflow, and records its end."""
+        try:
+            result = await self._own(code)
+        except Exception as error:
+            if self._driver is not None and not self.attempt.aborted.done():
+                await self._threw(error)
+            raise
+        else:
+            if self._driver is not None or self.versions is not None:
+                await self._returned()
+            return result
+        finally:
+            self.close()
+
+    async def _own(self, code: Awaitable[T]) -> T:
+        _owner.set(self)
+        return await code
+
+    def close(self) -> None:
+        self._stop()
+        for task in self._tasks:
+            task.cancel()
+        for step in self._open.values():
+            step.completion.cancel()
+
+    def _stop(self) -> None:
+        self._is_over = True
+        self.attempt.is_replaying = False
+        if self._driver is not None:
+            self._driver.cancel()
+
+    def _start(self) -> None:
+        if self._driver is None:
+            self._driver = self.spawn(self._drive())
+
+    async def _drive(self) -> None:
+        _owner.set(None)
+        try:
+            if self._turn == 0:
+                await self.open()
+            is_idle = False
+            while True:
+                await self._replay()
+                is_idle = await self._advance(is_idle)
+        except Suspended:
+            pass  # call() has aborted the attempt.
+        except Exception as error:
+            self.attempt.fail(error)
+
+    async def _advance(self, is_idle: bool) -> bool:
+        """Takes the next turn. Returns whether the API has found the task idle."""
+        # In the stream of a tree, what the code has emitted precedes the chunks of the tasks that it then submits.
+        if is_idle or (self._news.is_set() and any("task" in step.command for step in self._open.values())):
+            await self.attempt.output.flush()
+        if self._news.is_set():
+            self._news.clear()
+            return self._accept(await self._take_turn(self._report("poll")))
+        if all(step.running for step in self._open.values()):
+            await self._news.wait()
+            return False
+        if is_idle and self.is_held:
+            await self._await_news(1)
+            return False
+        if is_idle:
+            return self._accept(await self._take_turn(self._report("suspend")))
+        # The next turn fences this one, so it can be abandoned as soon as there is something to report.
+        turn = asyncio.create_task(self._take_turn(self._report("wait")))
+        try:
+            await self._await_news(None, turn)
+            return turn.done() and self._accept(turn.result())
+        finally:
+            turn.cancel()
+
+    async def _await_news(self, timeout: float | None, *others: "asyncio.Task[Any]") -> None:
+        news = asyncio.create_task(self._news.wait())
+        try:
+            await asyncio.wait([news, *others], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            news.cancel()
+
+    def _report(self, mode: str, steps: Sequence[Step] | None = None) -> Json:
+        listed = self._open.values() if steps is None else steps
+        commands = [{**step.command, "is_new": step.received_before == self._received} for step in listed]
+        received = self._last and {"name": self._last[0], "seconds_ago": self.attempt.loop.time() - self._last[1]}
+        return present(mode=mode, steps=commands, received=received, caught=list(self._caught))
+
+    async def _take_turn(self, report: Json) -> Json:
+        while True:
+            self._turn += 1
+            answer = await self.call("steps", {**report, **present(turn=self._turn, versions=self.versions)})
+            if not answer.get("stale"):
+                del self._caught[: len(report.get("caught", ()))]
+                return answer
+            await asyncio.sleep(0.01)
+
+    def _accept(self, answer: Json) -> bool:
+        for run in answer.get("run", ()):
+            step = self._open[run["name"]]
+            self._is_outrun = self._is_outrun and bool(self._running())
+            step.command = {**{k: v for k, v in step.command.items() if k != "outcome"}, "ticket": run["ticket"]}
+            step.running = step.variables.run(self.spawn, self._run_code(step, run["idempotency_key"]))
+        self._expected.extend(answer.get("completions", ()))
+        self._expected_waits = set(answer.get("waiting", ())) - self.begun.keys()
+        return bool(answer.get("idle"))
+
+    def _running(self) -> list["asyncio.Task[None]"]:
+        return [step.running for step in self._open.values() if step.running]
+
+    async def _run_code(self, step: Step, key: str) -> None:
+        _owner.set(None)
+        assert step.code is not None
+        try:
+            outcome = {"output": await step.code.run(self.attempt, key)}
+        except BaseException as error:
+            # The error is most likely caused by the end of the attempt.
+            if self.attempt.stopped.is_set() or step.completion.cancelled():
+                return
+            step.raised, outcome = error, recorded_failure(error)
+        step.command = {**step.command, "outcome": outcome}
+        step.running = None
+        self._news.set()
+
+    async def _replay(self) -> None:
+        """Delivers the expected completions, as far as the code asks for them. The API offers the others again."""
+        await self._quiescent()
+        while self._expected and await self._deliver(self._expected.popleft()):
+            pass
+        self._expected.clear()
+        await self._reach(lambda: not self._expected_waits)
+        self.attempt.is_replaying = False
+
+    async def _deliver(self, completion: Json) -> bool:
+        """Returns once the code has reacted. False if the code does not ask for this step."""
+        name = completion["name"]
+        if not await self._reach(lambda: name in self.begun):
+            return False
+        step = self.begun[name]
+        if step.command["kind"] != completion["kind"]:
+            return False
+        if self._open.pop(name, None) is not None:
+            self._received += 1
+            self._last = (name, self.attempt.loop.time())
+            self._is_outrun |= completion["kind"] in ("sleep", "event", "approval") and bool(self._running())
+            self.attempt.is_replaying &= bool(self._expected or self._expected_waits)
+            step.completion.set_result(completion)
+            await self._quiescent()
+        return True
+
+    async def _reach(self, has_arrived: Callable[[], bool]) -> bool:
+        """The code may be awaiting something that is not a step."""
+        give_up_at = self.attempt.loop.time() + self._gap
+        while not has_arrived():
+            if self.attempt.loop.time() >= give_up_at:
+                self._gap = 0
+                return False
+            await asyncio.sleep(0.002)
+            await self._quiescent()
+        return True
+
+    async def _quiescent(self) -> None:
+        """Returns once the code cannot continue. asyncio has no public way to ask that."""
+        ready = getattr(self.attempt.loop, "_ready", None)
+        for _ in range(_BLIND_SPINS if ready is None else _MAX_SPINS):
+            if ready is not None and not any(_is_runnable(handle, self) for handle in ready.copy()):
+                return
+            await asyncio.sleep(0)
+
+    async def _returned(self) -> None:
+        self._stop()
+        # A message that arrived in the meantime may replace the expiry of the last waits for one.
+        receiving = set()
+        for name, step in reversed(self.begun.items()):
+            if "inbox" not in step.command:
+                break
+            receiving.add(name)
+        steps = [step for name, step in self.begun.items() if name in self._open or name in receiving]
+        await self.attempt.output.flush()
+        await self._take_turn({**self._report("poll", steps), "end": {"as": "returned"}})
+
+    async def _threw(self, error: Exception) -> None:
+        """Raises another error if the API decides that the failure has another code, or must not be retried."""
+        self._stop()
+        if running := self._running():
+            await asyncio.wait(running, timeout=_OUTRUN if self._is_outrun else None)
+        thrown = causes_of(error)
+        causes = [name for name, given in self._errors if any(given is each for each in thrown)]
+        failure = failure_of(error)
+        end = {
+            "as": "threw",
+            "failure": failure,
+            "failed": [name for name, step in self.begun.items() if _has_failed(step)],
+            "causes": causes,
+            "retried": [name for name in causes if "retry" in self.begun[name].command],
+        }
+        final = (await self._take_turn({**self._report("poll"), "end": end}))["error"]
+        if (final["code"], final["retryable"]) != (failure["error"]["code"], failure["retryable"]):
+            raise MusterError(final["message"], code=final["code"], retryable=final["retryable"]) from error
+
+
+def _is_runnable(handle: Any, steps: Steps) -> bool:
+    return not handle.cancelled() and handle._context.get(_owner) is steps
+
+
+def _has_failed(step: Step) -> bool:
+    return step.completion.done() and "error" in step.completion.result()
