@@ -85,6 +85,8 @@ export function toMusterError(
     );
   if (typeof code === 'string' && code.startsWith('FST_ERR_') && statusCode !== undefined && statusCode < 500)
     return UnreadableRequest('The request', message ?? code);
+  // Node's error for a client that disconnects while it sends the body.
+  if (code === 'ECONNRESET' && message === 'aborted') return UnreadableRequest('The request', 'its body is incomplete');
   return Internal(what, { cause: error });
 }
 

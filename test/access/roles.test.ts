@@ -161,6 +161,7 @@ describe('objects of an agent', () => {
     settleReservation: { token: 1, key: 'a', used: {} },
     releaseReservation: { token: 1, key: 'a' },
     claimTasks: { holding: [] },
+    endAttempts: { results: [] },
     takeLock: { token: 1, lock: 'env:a' },
     releaseLock: { token: 1, lock: 'env:a' },
   };

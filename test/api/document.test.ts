@@ -397,6 +397,10 @@ describe('every operation', () => {
     const error = { code: 'TORN', message: 'the thread is torn' };
     expect((await say('failTask', failing, { error, retryable: false })).status).toBe(204);
     expect((await say('completeTask', failing)).body.code).toBe('LEASE_LOST');
+    const late = { results: [{ end: 'release', task_id: failing.path.task_id, token: 1 }] };
+    expect((await call('endAttempts', { path, body: late })).body.refused).toMatchObject([{ code: 'LEASE_LOST' }]);
+    const earlier = await call('removeAgent', { path, body: { instance: 'http:earlier-000000' } });
+    expect(earlier.body.code).toBe('AGENT_REPLACED');
     const replaced = await call('beatAgent', { path, body: { instance: 'http:earlier-000000' } });
     expect([replaced.status, replaced.body.code]).toEqual([409, 'AGENT_REPLACED']);
     expect((await call('removeAgent', { path })).status).toBe(204);
@@ -854,6 +858,7 @@ describe('every error', () => {
     askAgent: { target: 'any', action: 'mill' },
     registerAgent: { agent_id: 'never', agent_name: 'Never', capabilities: [] },
     claimTasks: { holding: [] },
+    endAttempts: { results: [] },
     reportProgress: { token: 1, fraction: 1 },
     writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },

@@ -50,6 +50,21 @@ export class DeliveryClaimer {
    * Claims the task of the delivery, or requeues the message. `reserved`: set if the task is the probe of a breaker.
    */
   async claim(delivery: Delivery, reserved?: ProbePermit): Promise<void> {
+    this.#keep(await this.#claim(delivery, reserved));
+  }
+
+  /** Claims concurrently, and keeps the order of the deliveries. */
+  async claimAll(deliveries: readonly Delivery[]): Promise<void> {
+    for (const task of await Promise.all(deliveries.map((delivery) => this.#claim(delivery)))) this.#keep(task);
+  }
+
+  #keep(task: HttpTask | undefined): void {
+    // After a lost response from the store, two messages of one task may both find its grant.
+    const isKnown = this.claimed.some(({ id, token }) => id === task?.id && token === task.token);
+    if (task !== undefined && !isKnown) this.claimed.push(task);
+  }
+
+  async #claim(delivery: Delivery, reserved?: ProbePermit): Promise<HttpTask | undefined> {
     const { openCapabilities, holder, holding, isOver } = this.#deps;
     const { emitter } = this.#instance;
     let permit = reserved;
@@ -80,17 +95,17 @@ export class DeliveryClaimer {
     const claimed = task === undefined ? undefined : await claimTask(this.#instance, task, delivery, claimer);
     if (claimed === undefined) {
       await permit?.release();
-      return;
+      return undefined;
     }
     delivery.ack();
-    await this.#add(claimed, permit);
+    return this.#start(claimed, permit);
   }
 
   /**
-   * Adds the task to the poll's result, or defers it if its capability is paused or a breaker is open. That happens if
+   * Returns the task for the poll's result, or defers it if its capability is paused or a breaker is open. That happens if
    * the task came from the inbox, or the pause or the breaker is new.
    */
-  async #add(task: ClaimedTask, permit: ProbePermit | undefined): Promise<void> {
+  async #start(task: ClaimedTask, permit: ProbePermit | undefined): Promise<HttpTask | undefined> {
     const { emitter } = this.#instance;
     const { agentId, openCapabilities, isPaused } = this.#deps;
     const of = this.capability(task.message.capability, task.message.tenant);
@@ -98,17 +113,21 @@ export class DeliveryClaimer {
     try {
       if (isPaused(of.capability)) {
         await permit?.release();
-        return await openCapabilities.deferPaused(of, task.grant);
+        await openCapabilities.deferPaused(of, task.grant);
+        return undefined;
       }
-      if (permit === undefined && openCapabilities.isBlocked(of)) return await openCapabilities.defer(of, task.grant);
+      if (permit === undefined && openCapabilities.isBlocked(of)) {
+        await openCapabilities.defer(of, task.grant);
+        return undefined;
+      }
     } catch (error) {
       // The store is unavailable. The agent already holds the task, so deliver it.
       reportFailure(emitter, 'put off', error);
     }
     const admitted = await this.#admit(task);
-    if (admitted === undefined) return permit?.release();
-    permit?.use(task.grant);
-    this.claimed.push(admitted);
+    if (admitted === undefined) await permit?.release();
+    else permit?.use(task.grant);
+    return admitted;
   }
 
   /** If Redis is unavailable, the agent keeps the task without receiving it, and its next claim checks again. */

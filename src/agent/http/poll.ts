@@ -7,6 +7,7 @@ import type { Cancel } from '../../base/time/clock.js';
 import type { Instance } from '../../features/instance.js';
 import type { RegistryChange } from '../../features/registry/store.js';
 import type { RoundRobin, Source } from '../intake/round-robin.js';
+import { BatchFetcher } from './batch-fetcher.js';
 import type { HttpBudgets } from './budget.js';
 import { DeliveryClaimer } from './claim-delivery.js';
 import type { HttpTask } from './claimed-task.js';
@@ -45,8 +46,6 @@ export interface HttpPollDeps {
  * claimed tasks.
  */
 export type PollOutcome = 'done' | 'lost' | 'replaced';
-
-const ALL_CLASSES = [true, true, true, true];
 
 export class HttpPoll implements QueueWaiter {
   readonly #claimer: DeliveryClaimer;
@@ -94,9 +93,11 @@ export class HttpPoll implements QueueWaiter {
     try {
       for (const name of await agents.paused()) this.#paused.add(name);
       if (!draining) await this.#claimAvailable();
-      if (this.claimed.length === 0) await this.#wait(cleanUps);
-      // More tasks may have arrived together with the one that ended the wait.
-      if (this.claimed.length > 0) await this.#claimAvailable();
+      if (this.claimed.length === 0) {
+        await this.#wait(cleanUps);
+        // More tasks may have arrived together with the one that ended the wait.
+        if (this.claimed.length > 0) await this.#claimAvailable();
+      }
     } finally {
       for (const one of [signal, replaced]) one.removeEventListener('abort', end);
       for (const cleanUp of cleanUps) cleanUp();
@@ -139,19 +140,20 @@ export class HttpPoll implements QueueWaiter {
   /** Claims up to `max` of the tasks that are queued now. */
   async #claimAvailable(): Promise<void> {
     const { turns, max } = this.#deps;
+    const fetcher = new BatchFetcher(this.#instance.taskQueues, turns);
     while (this.claimed.length < max && !this.#isAbandoned) {
-      let delivery: Delivery | undefined;
+      let deliveries: Delivery[];
       try {
-        delivery = await turns.get(this.#instance.taskQueues, ALL_CLASSES, this.#unavailable());
+        deliveries = await fetcher.next(max - this.claimed.length, this.#unavailable());
         // Only capabilities with an open breaker may have tasks left.
-        if (delivery === undefined) return await this.#claimProbe();
+        if (deliveries.length === 0) return await this.#claimProbe();
       } catch (error) {
         // Tasks that are already claimed must reach the agent, so throw only if there are none.
         if (this.claimed.length === 0) throw error;
+        return;
       }
-      if (delivery === undefined) return;
-      if (this.#isAbandoned) delivery.requeue();
-      else await this.#claimer.claim(delivery);
+      if (this.#isAbandoned) for (const delivery of deliveries) delivery.requeue();
+      else await this.#claimer.claimAll(deliveries);
     }
   }
 

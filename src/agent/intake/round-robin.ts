@@ -1,4 +1,4 @@
-// Reads an agent's queues one message at a time, for HTTP agents and for circuit breaker probes. The class is chosen by
+// Chooses the queue of an agent's next message, for HTTP agents and for circuit breaker probes. The class is chosen by
 // features/tasks/rules/class-order.ts. Within a class, capabilities are served round-robin.
 
 import type { Delivery } from '../../base/bus/port.js';
@@ -13,6 +13,10 @@ export interface Source {
   /** undefined: the agent's inbox. */
   readonly capability: string | undefined;
   readonly priority: PriorityClass;
+}
+
+interface Getter<T> {
+  get(queue: string): Promise<T | undefined>;
 }
 
 export class RoundRobin {
@@ -54,11 +58,7 @@ export class RoundRobin {
    * The next message in class order, and round-robin within a class. A class counts as served only if it had a message.
    * A queue without a leader is skipped. Its error is thrown only if the other queues are empty.
    */
-  async get(
-    queues: Pick<TaskQueues, 'get'>,
-    open: readonly boolean[],
-    paused: ReadonlySet<string>,
-  ): Promise<Delivery | undefined> {
+  async get<T>(queues: Getter<T>, open: readonly boolean[], paused: ReadonlySet<string>): Promise<T | undefined> {
     const waiting = [...open];
     const skipped: MusterError[] = [];
     for (;;) {
@@ -83,11 +83,7 @@ export class RoundRobin {
 }
 
 /** An error that concerns only this queue is added to `skipped`, and the queue counts as empty. */
-function getOrSkip(
-  queues: Pick<TaskQueues, 'get'>,
-  queue: string,
-  skipped: MusterError[],
-): Promise<Delivery | undefined> {
+function getOrSkip<T>(queues: Getter<T>, queue: string, skipped: MusterError[]): Promise<T | undefined> {
   return queues.get(queue).catch((error) => {
     if (!(error instanceof MusterError) || error.details.queue === undefined) throw error;
     skipped.push(error);

@@ -4,7 +4,7 @@ from ._agent import Agent
 from ._client import AsyncClient, Client
 from ._context import Context, Reservation, SyncContext, SyncReservation
 from ._options import Retry, TaskOptions
-from ._stream import Chunk, Discard
+from ._stream import Chunk, Reset
 from .errors import MusterError, NonRetryable, RateLimited, RetryLater, Suspended, TaskCancelled, TaskFailed
 
 __all__ = [
@@ -13,11 +13,11 @@ __all__ = [
     "Chunk",
     "Client",
     "Context",
-    "Discard",
     "MusterError",
     "NonRetryable",
     "RateLimited",
     "Reservation",
+    "Reset",
     "Retry",
     "RetryLater",
     "Suspended",

@@ -3,6 +3,7 @@
 import asyncio
 import contextvars
 import functools
+import os
 import queue
 import threading
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
@@ -21,8 +22,15 @@ class Blocking(Generic[Inner]):
     def __init__(self, inner: Inner, loop: asyncio.AbstractEventLoop) -> None:
         self._inner = inner
         self._loop = loop
+        self._pid = os.getpid()
 
     def _wait(self, call: Coroutine[Any, Any, R]) -> R:
+        # The loop's thread does not exist in a forked process, so the call would wait forever.
+        if os.getpid() != self._pid:
+            call.close()
+            raise RuntimeError(
+                f"This {type(self).__name__} belongs to a parent process. Next: create a Client after the fork."
+            )
         return wait_on(self._loop, call)
 
     def _iterate(self, items: AsyncGenerator[R, None]) -> Iterator[R]:

@@ -13,7 +13,7 @@ from ._json import present
 from ._options import TaskOptions, task_body
 from ._schema import schema_of
 from ._settings import find_endpoint
-from ._stream import Chunk, Discard, read_stream
+from ._stream import Chunk, Reset, read_stream
 from ._time import Duration, seconds
 from ._transport import Transport, segment
 from .errors import TaskCancelled, TaskFailed, WaitTimeout
@@ -36,12 +36,13 @@ class AsyncClient:
     def __init__(self, url: str | None = None, *, api_key: str | None = None, retry_for: Duration = 30) -> None:
         self._transport = Transport(find_endpoint(url, api_key), seconds(retry_for))
         self._parent: str | None = None
+        self._owns_transport = True
 
     @classmethod
     def _within(cls, transport: Transport, parent: str | None) -> Self:
         """A client on an agent's connections, whose submissions join the tree of the task `parent`."""
         client = cls.__new__(cls)
-        client._transport, client._parent = transport, parent
+        client._transport, client._parent, client._owns_transport = transport, parent, False
         return client
 
     async def __aenter__(self) -> Self:
@@ -51,7 +52,8 @@ class AsyncClient:
         await self.close()
 
     async def close(self) -> None:
-        await self._transport.close()
+        if self._owns_transport:
+            await self._transport.close()
 
     async def submit(
         self,
@@ -122,7 +124,7 @@ class AsyncClient:
         """Submits a task and waits for its result."""
         return await self.result(await self.submit(capability, input, **options))
 
-    async def stream(self, task: str, *, tree: bool = False) -> AsyncGenerator[Chunk | Discard, None]:
+    async def stream(self, task: str, *, tree: bool = False) -> AsyncGenerator[Chunk | Reset, None]:
         """Yields the chunks of a task from the first, with `tree` also its descendants'. Raises like result()."""
         async for item in read_stream(self._transport, task, tree):
             yield item
@@ -184,7 +186,8 @@ class Client(Blocking[AsyncClient]):
     def _within(cls, owner: Blocking[Any], inner: AsyncClient) -> Self:
         """A client on the event loop of an agent."""
         client = cls.__new__(cls)
-        client._inner, client._loop, client._thread = inner, owner._loop, None
+        Blocking.__init__(client, inner, owner._loop)
+        client._thread = None
         return client
 
     def __enter__(self) -> Self:
@@ -219,6 +222,6 @@ class Client(Blocking[AsyncClient]):
         """See AsyncClient.result()."""
         return self._wait(self._inner.result(task, returns, timeout=timeout))
 
-    def stream(self, task: str, *, tree: bool = False) -> Iterator[Chunk | Discard]:
+    def stream(self, task: str, *, tree: bool = False) -> Iterator[Chunk | Reset]:
         """See AsyncClient.stream()."""
         return self._iterate(self._inner.stream(task, tree=tree))

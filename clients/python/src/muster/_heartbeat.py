@@ -9,9 +9,9 @@ from collections.abc import Callable
 
 from ._attempt import Attempt
 from ._blocking import LoopThread
-from ._session import Session
+from ._session import Session, survive
 from ._transport import Transport
-from .errors import AgentNotFound, AgentReplaced
+from .errors import AgentNotFound, AgentReplaced, MusterError
 
 _WAIT = 10
 _PAUSE = 0.25
@@ -45,6 +45,8 @@ async def _beat(session: Session, held: Callable[[], list[Attempt]], main: async
                 await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(check, main))
                 if session.instance == instance:
                     raise
+            except MusterError as error:
+                await survive(error)
             else:
                 # A listed task may have ended and been claimed again since. Its new attempt is not lost.
                 for attempt in listed + [attempt for attempt in held() if attempt.id not in ids]:

@@ -2,6 +2,7 @@
 
 import dataclasses
 import functools
+import json
 import types
 from collections.abc import Callable, Mapping, Sequence
 from datetime import date, datetime
@@ -9,14 +10,15 @@ from enum import Enum
 from typing import Any, Literal, Union, get_args, get_origin, get_type_hints, is_typeddict
 from uuid import UUID
 
+from ._json import dumps
 from .errors import InvalidInput
 
 JsonSchema = dict[str, Any]
 _Parse = Callable[[Any, str], Any]
-"""Converts a JSON value. The second argument is its path, for the message of a _Mismatch."""
+"""Converts a JSON value. The second argument is its path, for the message of a Mismatch."""
 
 
-class _Mismatch(Exception):
+class Mismatch(Exception):
     def __init__(self, path: str, problem: str) -> None:
         super().__init__(f"{path.lstrip('.')}: {problem}" if path else problem)
 
@@ -31,12 +33,23 @@ class Schema:
 
     json: JsonSchema
     _parse: _Parse
+    _dump: Callable[[Any], Any] | None = None
 
     def parse(self, value: Any, what: str) -> Any:
         """Raises InvalidInput, with a message that starts with `what`."""
         try:
             return self._parse(value, "")
-        except _Mismatch as mismatch:
+        except Mismatch as mismatch:
+            raise InvalidInput(f"{what} is invalid: {mismatch}") from None
+
+    def dump(self, value: Any, what: str) -> Any:
+        """Validates a Python value, and returns it as a JSON value. Raises InvalidInput."""
+        try:
+            plain = json.loads(dumps(value if self._dump is None else self._dump(value), what))
+            if self._dump is None:
+                self._parse(plain, "")
+            return plain
+        except Mismatch as mismatch:
             raise InvalidInput(f"{what} is invalid: {mismatch}") from None
 
 
@@ -50,15 +63,7 @@ def schema_of(hint: Any) -> Schema:
             from ._pydantic import adapt
         except ImportError:
             raise TypeError(f"The type {unsupported} needs Pydantic 2. Next: install pydantic.") from None
-    described, validate = adapt(hint)
-
-    def parse(value: Any, path: str) -> Any:
-        try:
-            return validate(value)
-        except InvalidInput as error:
-            raise _Mismatch(path, str(error)) from None
-
-    return Schema(described, parse)
+    return adapt(hint)
 
 
 def is_record(hint: Any) -> bool:
@@ -116,7 +121,7 @@ def _standard(hint: Any, parents: tuple[Any, ...]) -> Schema:
 
 def _expect(value: Any, kind: type, name: str, path: str) -> None:
     if type(value) is not kind:
-        raise _Mismatch(path, f"expected {name}, got {type(value).__name__}")
+        raise Mismatch(path, f"expected {name}, got {type(value).__name__}")
 
 
 def _scalar(kind: type) -> Schema:
@@ -136,7 +141,7 @@ def _formatted(name: str, convert: Callable[[str], Any]) -> Schema:
         try:
             return convert(value)
         except ValueError:
-            raise _Mismatch(path, f"expected {name}") from None
+            raise Mismatch(path, f"expected {name}") from None
 
     return Schema({"type": "string", "format": name}, parse)
 
@@ -148,7 +153,7 @@ def _choice(choices: list[tuple[Any, Any]]) -> Schema:
         for stored, choice in choices:
             if stored == value and isinstance(stored, bool) == isinstance(value, bool):
                 return choice
-        raise _Mismatch(path, f"expected one of {allowed}")
+        raise Mismatch(path, f"expected one of {allowed}")
 
     return Schema({"enum": allowed}, parse)
 
@@ -159,9 +164,9 @@ def _union(options: list[Schema]) -> Schema:
         for option in options:
             try:
                 return option._parse(value, path)
-            except _Mismatch as mismatch:
+            except Mismatch as mismatch:
                 problems.append(str(mismatch))
-        raise _Mismatch("", ", or ".join(problems))
+        raise Mismatch("", ", or ".join(problems))
 
     return Schema({"anyOf": [option.json for option in options]}, parse)
 
@@ -187,12 +192,12 @@ def _record(make: Callable[..., Any], fields: dict[str, Schema], required: list[
         _expect(value, dict, "object", path)
         for name in required:
             if name not in value:
-                raise _Mismatch(f"{path}.{name}", "is required")
+                raise Mismatch(f"{path}.{name}", "is required")
         given = {name: field._parse(value[name], f"{path}.{name}") for name, field in fields.items() if name in value}
         try:
             return make(**given)
         except ValueError as error:  # From __post_init__().
-            raise _Mismatch(path, str(error)) from None
+            raise Mismatch(path, str(error)) from None
 
     properties = {name: field.json for name, field in fields.items()}
     return Schema({"type": "object", "properties": properties, "required": required}, parse)

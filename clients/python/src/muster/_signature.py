@@ -3,12 +3,10 @@
 import dataclasses
 import functools
 import inspect
-import json
 from collections.abc import Callable
 from typing import Any, get_type_hints
 
 from ._blocking import in_thread
-from ._json import dumps
 from ._schema import Schema, is_record, schema_of
 
 
@@ -63,12 +61,7 @@ class Signature:
                 args.append(given)
         bound = functools.partial(self.function, *args, **kwargs)
         returned = await (bound() if self.is_async else in_thread(bound))
-        what = f"The result of '{self.name}'"
-        result = json.loads(dumps(returned, what))
-        # A model has validated itself, and its serialized form need not be valid input.
-        if not hasattr(returned, "model_dump"):
-            self.output.parse(result, what)
-        return result
+        return self.output.dump(returned, f"The result of '{self.name}'")
 
 
 def _fields(parameters: list[inspect.Parameter], hints: dict[str, Any]) -> Schema:

@@ -10,6 +10,7 @@ import httpx
 
 from ._json import present
 from ._transport import Transport, log, segment
+from .errors import error_of
 
 
 @dataclass(frozen=True)
@@ -22,14 +23,14 @@ class Chunk:
 
 
 @dataclass(frozen=True)
-class Discard:
-    """The chunks of these segments came from an attempt that did not count. Remove them."""
+class Reset:
+    """The chunks of the segments in `discard` came from an attempt that did not count. Remove them."""
 
-    segments: list[str]
+    discard: list[str]
     task: str
 
 
-async def read_stream(transport: Transport, task: str, tree: bool) -> AsyncGenerator[Chunk | Discard, None]:
+async def read_stream(transport: Transport, task: str, tree: bool) -> AsyncGenerator[Chunk | Reset, None]:
     cursor: str | None = None
     while True:
         query = present(after=cursor, tree="true" if tree else None)
@@ -41,10 +42,12 @@ async def read_stream(transport: Transport, task: str, tree: bool) -> AsyncGener
                 cursor = item.get("cursor", cursor)
                 if item.get("type") == "chunk":
                     yield Chunk(item["data"], item["task"], item["segment"])
-                elif item.get("type") == "discard":
-                    yield Discard(item["discard"], item["task"])
-                elif item.get("type") == "end" and item["task"] == task:
+                elif item.get("type") == "reset":
+                    yield Reset(item["discard"], item["task"])
+                elif item.get("type") == "end":
                     return
+                elif "type" not in item:
+                    raise error_of(item["code"], item["message"], retryable=False)
         except httpx.TransportError as error:
             log.warning("Resuming the stream of task '%s': %r", task, error)
         finally:

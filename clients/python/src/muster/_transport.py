@@ -133,6 +133,8 @@ class Transport:
             problem = response.json()
             code, message = problem["code"], problem["detail"]
         except (ValueError, KeyError, TypeError):
+            if response.status_code == 413:
+                return MusterError("The request is too large for a proxy before the API.", code="PAYLOAD_TOO_LARGE")
             return self._unavailable(f"a proxy or another server responded with status {response.status_code}")
         if code == "SUSPENDED":
             raise Suspended(message)

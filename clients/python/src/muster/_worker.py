@@ -9,7 +9,7 @@ from ._attempt import Attempt, current_attempt
 from ._blocking import cancel
 from ._failure import error_record, failure_of
 from ._results import Results
-from ._session import Session
+from ._session import Session, survive
 from ._tracing import span
 from ._transport import log
 from .errors import LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
@@ -64,7 +64,13 @@ class Worker:
                 self._changed.clear()
                 await self._changed.wait()
                 continue
-            for task in await self._claim(free, _WAIT):
+            tasks = await self._claim(free, _WAIT)
+            # An earlier attempt of a task may still run here, if the API has ended it unnoticed.
+            claimed = {task["id"] for task in tasks}
+            for attempt in self._held:
+                if attempt.id in claimed:
+                    attempt.lose()
+            for task in tasks:
                 self._start(Attempt(self._session, task))
             # Lets short handlers finish, so that the next claim includes their slots.
             await asyncio.sleep(0)
@@ -77,14 +83,13 @@ class Worker:
         try:
             return list((await self._session.call("claim", body, wait=wait))["tasks"])
         except MusterError as error:
-            if error.code != "CLAIM_REPLACED":
-                raise
-            return []  # A proxy has repeated the request.
+            await survive(error)
+            return []
 
     async def drain(self, seconds: float, hurry: asyncio.Event) -> None:
         """Waits for the running tasks, then releases the rest. Call this after cancelling claim()."""
         # Releases the tasks of a claim whose response was not read.
-        releasing = asyncio.create_task(self._claim(0, 0))
+        releasing = asyncio.create_task(asyncio.wait_for(self._claim(0, 0), _REPORT_GRACE))
         finished = asyncio.gather(releasing, *self._runs, return_exceptions=True)
         hurried = asyncio.create_task(hurry.wait())
         waits: list[asyncio.Future[Any]] = [finished, hurried]
@@ -101,11 +106,6 @@ class Worker:
         await cancel(*self._runs, *self._handlers)
 
     def _start(self, attempt: Attempt) -> None:
-        # An earlier attempt of the task may still be running here, if the API has ended it unnoticed.
-        if attempt.task["attempt"] > 1:
-            for earlier in self._held:
-                if earlier.id == attempt.id:
-                    earlier.lose()
         self._held.add(attempt)
         handler = asyncio.create_task(self._handle(attempt))
         self._handlers.add(handler)
@@ -154,6 +154,7 @@ class Worker:
             if end is not None:
                 await self._report(attempt, end)
         finally:
+            attempt.output.close()
             self._held.discard(attempt)
             self._changed.set()
 

@@ -1,0 +1,99 @@
+// One Python agent behind one API process, against one Celery worker on the same RabbitMQ and Redis. Each works through
+// a backlog with 200 slots.
+const { execFile, spawn } = require('node:child_process');
+const { once } = require('node:events');
+const { join } = require('node:path');
+const { createInterface } = require('node:readline');
+const { promisify } = require('node:util');
+const { findPython } = require('../../scripts/python-tools.cjs');
+const { median } = require('../measure.cjs');
+const { compared, inTurn } = require('../rounds.cjs');
+const { cpuOf, environment } = require('../stage.cjs');
+
+const SLOTS = 200;
+const TOOLS = {
+  name: 'python-bench',
+  imports: 'httpx, celery, gevent, redis',
+  conda: ['httpx', 'celery', 'gevent', 'redis-py'],
+  debian: ['python3-httpx', 'python3-celery', 'python3-gevent', 'python3-redis'],
+};
+const CELERY = `-m celery -q -A celery_worker worker -P gevent -c ${SLOTS} --without-mingle --without-gossip --without-heartbeat`;
+const cwd = join(__dirname, '../python');
+
+/** Runs a worker until it prints its measurement. Adds the CPU time per task of each process, in microseconds. */
+async function measure(stage, python, args, env) {
+  const before = await stage.cpu();
+  const worker = spawn(python, args, { cwd, env });
+  const closed = once(worker, 'close');
+  let errors = '';
+  worker.stderr.on('data', (text) => {
+    errors += text;
+  });
+  try {
+    for await (const line of createInterface({ input: worker.stdout })) {
+      if (!line.startsWith('{')) continue;
+      const used = Object.entries({ ...(await stage.cpu()), python: cpuOf(worker.pid) });
+      const cpu = used.map(([name, us]) => [name, Math.round((us - (before[name] ?? 0)) / env.TASKS)]);
+      return { ...JSON.parse(line), cpu: Object.fromEntries(cpu) };
+    }
+    throw new Error(`python ${args.join(' ')} ended early:\n${errors}`);
+  } finally {
+    worker.kill('SIGTERM');
+    await closed;
+  }
+}
+
+async function backlog(world, figure, tasks, seconds) {
+  const python = await findPython(TOOLS);
+  const stage = world.stage();
+  const settings = { ...world.settings(`bench-${figure}`), MUSTER_LOG_LEVEL: 'error' };
+  await stage.start('manager', 'muster/manager.cjs', settings);
+  const url = await (await stage.start('api', 'muster/api.cjs', settings)).ask('url');
+  const env = {
+    ...environment(),
+    PYTHONPATH: `${cwd}:${join(__dirname, '../../clients/python/src')}`,
+    MUSTER_API_URL: url,
+    AMQP_URL: world.amqpUrl,
+    REDIS_URL: world.redisUrl,
+    QUEUE: figure,
+    TASKS: tasks,
+    SLOTS,
+    TASK_SECONDS: seconds,
+  };
+  const post = async (path, body) => {
+    const headers = { 'content-type': 'application/json' };
+    const response = await fetch(url + path, { method: 'POST', headers, body: JSON.stringify(body) });
+    if (!response.ok) throw new Error(`POST ${path}: ${await response.text()}`);
+  };
+  return inTurn(world.quick ? 1 : 3, stage, {
+    async muster() {
+      // Declares the queues, so that the backlog waits in them.
+      await post('/register', { agent_id: 'bench-python', agent_name: 'bench', capabilities: [{ name: figure }] });
+      const run = Array.from({ length: 1000 }, (_, n) => ({ capability: figure, parameters: { n } }));
+      for (let sent = 0; sent < tasks; sent += run.length) await post('/api/v1/runs', { tasks: run });
+      return measure(stage, python, ['muster_agent.py'], env);
+    },
+    async raw() {
+      await promisify(execFile)(python, ['celery_worker.py'], { cwd, env });
+      return measure(stage, python, CELERY.split(' '), env);
+    },
+  });
+}
+
+/** `least`: Muster must also reach this value, whatever Celery does. */
+function figureOf(figure, { tasks, seconds, field, unit, target, least }) {
+  return async (world) => {
+    const { muster, raw, others } = await backlog(world, figure, world.quick ? tasks / 2 : tasks, seconds);
+    const sides = { muster: muster.map((round) => round[field]), raw: raw.map((round) => round[field]) };
+    const extra = { least, cpu_us: { muster: muster[0].cpu, raw: raw[0].cpu } };
+    const row = compared({ figure, unit, ...sides, target, better: 'higher', of: 'Celery (gevent)', others, extra });
+    return [{ ...row, ok: row.ok && median(sides.muster) >= least }];
+  };
+}
+
+const FIGURES = {
+  'python-tasks': { tasks: 10_000, seconds: 0, field: 'rate', unit: 'tasks/s', target: 1, least: 1000 },
+  'python-slots': { tasks: 4000, seconds: 1, field: 'busy', unit: '% busy', target: 0.95, least: 90 },
+};
+
+module.exports = Object.fromEntries(Object.entries(FIGURES).map(([name, load]) => [name, figureOf(name, load)]));

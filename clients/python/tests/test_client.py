@@ -1,0 +1,148 @@
+"""The client against an agent in this process. test/python/package.test.ts starts the API and sets MUSTER_API_URL."""
+
+import asyncio
+import os
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+from opentelemetry import trace
+from opentelemetry.sdk.trace import TracerProvider
+
+from muster import Agent, AsyncClient, Chunk, Client, Context, Reset, Retry, SyncContext, TaskCancelled, TaskFailed
+from muster.errors import InvalidConfig, InvalidInput, TaskNotFound, WaitTimeout
+
+agent = Agent("pat")
+
+
+@dataclass
+class Sum:
+    total: int
+
+
+@agent.capability
+async def add(a: int, b: int = 0) -> Sum:
+    return Sum(a + b)
+
+
+@agent.capability
+def gather(context: SyncContext) -> int:
+    return sum(result["total"] for result in context.dependencies().values())
+
+
+@agent.capability(retry=Retry(base=0.001))
+async def count(to: int, context: Context) -> None:
+    for number in range(to):
+        await context.emit(f"{context.attempt}\u2028{number}")
+    if context.attempt == 1:
+        raise ValueError("once more")
+
+
+@agent.capability
+def delegate(context: SyncContext) -> list[str]:
+    with context.client as client:
+        return [client.submit("add", {"a": 1}), context.traceparent]
+
+
+@agent.capability
+def store(path: str, context: SyncContext) -> None:
+    context.artifact("copy.txt", Path(path))
+
+
+@agent.capability
+async def echo(value: str, times: int = 1) -> str:
+    return value * times
+
+
+@pytest.fixture(scope="module")
+def client() -> Iterator[Client]:
+    with agent, Client(os.environ["MUSTER_API_URL"]) as client:
+        yield client
+
+
+def test_results_have_the_requested_type(client: Client) -> None:
+    task = client.submit("add", {"a": 1, "b": 2}, idempotency_key="k", priority="high", timeout=30, deadline=60)
+    assert client.result(task) == {"total": 3}
+    assert client.result(task, Sum) == Sum(3)
+    tasks = client.submit_many("add", [{"a": a} for a in range(150)], labels={"team": "core"})
+    assert [client.result(task, Sum).total for task in tasks] == list(range(150))
+
+
+def test_a_run_passes_results_to_dependents(client: Client) -> None:
+    parts = [{"key": key, "capability": "add", "parameters": {"a": 2}} for key in "ab"]
+    ids = client.submit_run([{"key": "all", "capability": "gather", "after": ["a", "b"]}, *parts])
+    assert client.result(ids["all"]) == 4
+
+
+def test_errors_are_typed(client: Client) -> None:
+    with pytest.raises(TaskFailed, match="a: expected integer, got str") as failed:
+        client.call("add", {"a": "one"})
+    assert failed.value.details["reason"] == "invalid_input"
+    with pytest.raises(TaskNotFound):
+        client.task("nothing")
+    with pytest.raises(InvalidInput):
+        client.submit("no spaces")
+    with pytest.raises(TypeError, match="Unknown option 'timeout_ms'"):
+        client.submit("add", timeout_ms=1)  # type: ignore[call-arg]
+
+
+def test_approval_and_cancellation(client: Client) -> None:
+    approved, refused, cancelled = (client.submit("add", {"a": 1}, requires_approval=True) for _ in range(3))
+    with pytest.raises(WaitTimeout, match="is still blocked"):
+        client.result(approved, timeout=0.05)
+    assert client.approve(approved) and client.result(approved) == {"total": 1}
+    assert client.refuse(refused, "No.")
+    assert client.cancel(cancelled) and not client.cancel(approved)
+    with pytest.raises(TaskCancelled):
+        client.result(cancelled)
+
+
+def test_a_stream_has_the_chunks_of_the_attempt_that_counted(client: Client) -> None:
+    chunks: list[Chunk] = []
+    for item in client.stream(client.submit("count", {"to": 2500})):
+        if isinstance(item, Reset):
+            chunks = [chunk for chunk in chunks if chunk.segment not in item.discard]
+        else:
+            chunks.append(item)
+    assert [chunk.data for chunk in chunks] == [f"2\u2028{number}" for number in range(2500)]
+
+
+def test_a_handler_submits_within_its_tree_and_trace(client: Client) -> None:
+    with TracerProvider().get_tracer("test").start_as_current_span("caller") as span:
+        task = client.submit("delegate")
+    trace_id = trace.format_trace_id(span.get_span_context().trace_id)
+    child, traceparent = client.result(task)
+    assert client.task(child)["parent"] == task
+    assert trace_id in traceparent and trace_id in client.task(child)["traceparent"]
+
+
+def test_artifacts_and_large_values(client: Client, tmp_path: Path) -> None:
+    (tmp_path / "file").write_bytes(b"x" * 600_000)
+    task = client.submit("store", {"path": str(tmp_path / "file")})
+    client.result(task)
+    assert client.artifact(task, "copy.txt") == b"x" * 600_000
+    assert client.call("echo", {"value": "y" * 2_000_000}) == "y" * 2_000_000
+    with pytest.raises(TaskFailed) as failed:
+        client.call("echo", {"value": "z", "times": 20_000_000})
+    assert failed.value.details["error"]["code"] == "PAYLOAD_TOO_LARGE"
+
+
+def test_the_async_client_and_agent(client: Client) -> None:
+    other = Agent("sam")
+    other.capability("plus")(add)
+
+    async def main() -> object:
+        async with other, AsyncClient() as client:
+            return await client.call("plus", {"a": 5})
+
+    assert asyncio.run(main()) == {"total": 5}
+
+
+def test_a_stale_settings_file_is_ignored(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    (tmp_path / ".muster").mkdir()
+    (tmp_path / ".muster/env.json").write_text(f'{{"pid": {2**30}, "api": "{os.environ["MUSTER_API_URL"]}"}}')
+    monkeypatch.delenv("MUSTER_API_URL")
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(InvalidConfig, match="muster up"):
+        AsyncClient()
