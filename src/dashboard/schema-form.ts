@@ -95,9 +95,18 @@ export function jsonOf(name: string, text: string): unknown {
   }
 }
 
+export interface Api {
+  readonly origin: string;
+  readonly needsKey: boolean;
+}
+
+/** The example refers to the key by a variable, so that it can be shared. */
+const curl = ({ origin, needsKey }: Api): string =>
+  `curl ${needsKey ? '-H "authorization: Bearer $KEY" ' : ''}${origin}`;
+
 /** The equivalent submission with the CLI, curl and the SDK. */
 export function programs(
-  origin: string,
+  api: Api,
   capability: string,
   input: unknown,
   root: RootFields = {},
@@ -106,26 +115,26 @@ export function programs(
   const body = JSON.stringify({ capability, parameters: input, ...root });
   return {
     'In a terminal': `muster submit ${capability} --input ${quoted(json)}${rootFlags(root, quoted)} --wait`,
-    'With curl': `curl ${origin}/api/v1/tasks -H 'content-type: application/json' -d ${quoted(body)}`,
+    'With curl': `${curl(api)}/api/v1/tasks -H 'content-type: application/json' -d ${quoted(body)}`,
     'In TypeScript': `const task = await client.submit(${JSON.stringify(capability)}, ${json}${rootArgument(root)});\nconst result = await client.result(task);`,
   };
 }
 
 /** The equivalent for a built-in pattern. */
 export const patternPrograms = (
-  origin: string,
+  api: Api,
   pattern: string,
   input: unknown,
   root: RootFields = {},
 ): Readonly<Record<string, string>> => ({
   'In a terminal': `muster pattern run ${pattern} ${quoted(JSON.stringify(input))}${rootFlags(root, quoted)} --wait`,
-  'With curl': `curl ${origin}/api/v1/patterns/runs -H 'content-type: application/json' -d ${quoted(JSON.stringify({ pattern, input, ...root }))}`,
+  'With curl': `${curl(api)}/api/v1/patterns/runs -H 'content-type: application/json' -d ${quoted(JSON.stringify({ pattern, input, ...root }))}`,
 });
 
 /** The equivalent for a run, as entered. */
-export const runPrograms = (origin: string, text: string): Readonly<Record<string, string>> => ({
+export const runPrograms = (api: Api, text: string): Readonly<Record<string, string>> => ({
   'In a terminal': `muster run - --wait <<'END'\n${text}\nEND`,
-  'With curl': `curl ${origin}/api/v1/runs -H 'content-type: application/json' -d ${quoted(text)}`,
+  'With curl': `${curl(api)}/api/v1/runs -H 'content-type: application/json' -d ${quoted(text)}`,
   'In TypeScript': `const run = await client.run(${text});\nconst { status } = await client.runOutcome(run.id);`,
 });
 

@@ -6,7 +6,7 @@ import { RUN_PATTERN } from '../features/patterns/run.js';
 import type { AgentRecord } from '../features/registry/contract.js';
 import type { RootFields } from '../features/tasks/contract.js';
 import { WORKFLOW_TAG } from '../features/workflows/rules.js';
-import { call, Problem } from './api.js';
+import { call, Problem, thisApi } from './api.js';
 import { Action, Code, ErrorMessage, WithData } from './components.js';
 import { Fields } from './fields.js';
 import { type Loaded, useLoad } from './load.js';
@@ -104,7 +104,7 @@ function Choose({ known, capability, agents }: ChooseProps) {
                   send={async (parameters, root) =>
                     (await call<{ id: string }>('POST', '/api/v1/tasks', { capability, parameters, ...root })).id
                   }
-                  programs={(input, root) => programs(location.origin, capability, input, root)}
+                  programs={(input, root) => programs(thisApi(), capability, input, root)}
                 />
               </>
             );
@@ -159,7 +159,7 @@ function ChoosePattern() {
                       })
                     ).workflow_id
                   }
-                  programs={(input, root) => patternPrograms(location.origin, name, input, root)}
+                  programs={(input, root) => patternPrograms(thisApi(), name, input, root)}
                 />
               </>
             )}

@@ -5,6 +5,7 @@ import { LOCKS_PLACE } from '../../limits/uses.js';
 import type { Run, Task, TaskOutcome } from '../contract.js';
 import {
   isNewer,
+  isOfRoot,
   isWantedRun,
   isWantedTask,
   lineageFields,
@@ -12,6 +13,7 @@ import {
   type StoredTask,
   toRun,
   toTask,
+  toTreeDetails,
   toTreeTask,
 } from '../records.js';
 import { aboutApprovals, QUESTION, RISK } from '../rules/approvals.js';
@@ -30,6 +32,7 @@ import {
   type TreePage,
   type TreeQuery,
   type TreeTask,
+  type TreeTaskDetails,
 } from '../store-types.js';
 import { openApprovals } from './approvals.js';
 import { locksOf } from './locks.js';
@@ -150,7 +153,10 @@ export function listRuns(model: TaskModel, filter: RunFilter, from?: RunCursor):
     .map((run) => ({ run, at: String(model.submitted.get(run)) }));
   const isLeft = ({ run, at }: RunCursor): boolean =>
     from === undefined || Number(at) < Number(from.at) || (at === from.at && run < from.run);
+  const { since = 0, until = Number.POSITIVE_INFINITY } = filter;
   const found = places.filter(isLeft).flatMap((place) => {
+    if (Number(place.at) < since || Number(place.at) > until) return [];
+    if (filter.roots === true && !isRoot(model, place.run)) return [];
     const run = viewRun(model, place.run)!;
     const capability = model.runs.has(place.run) ? undefined : model.tasks.get(place.run)!.task.capability;
     if ((filter.alone === false && capability !== undefined) || !isWantedRun(run, filter)) return [];
@@ -161,6 +167,11 @@ export function listRuns(model: TaskModel, filter: RunFilter, from?: RunCursor):
     runs: runs.map(({ listed }) => listed),
     ...(runs.length === filter.limit && { next: runs.at(-1)!.place }),
   };
+}
+
+function isRoot(model: TaskModel, run: string): boolean {
+  const first = model.tasks.get(joinTaskId(run, model.runs.get(run)?.members[0] ?? ''));
+  return first !== undefined && isOfRoot(viewTask(model, first));
 }
 
 export function countByState(model: TaskModel, run: string): Answer<'countTasks'> {
@@ -214,7 +225,7 @@ export function pageTasks(model: TaskModel, filter: PageFilter, from?: TaskCurso
   return { tasks };
 }
 
-export function treeTasks(model: TaskModel, root: string, { limit, from }: TreeQuery): TreePage {
+export function treeTasks(model: TaskModel, root: string, { limit, from, withDetails }: TreeQuery): TreePage {
   const isMember = ({ context, run }: TaskRecord): boolean => (context.root || run) === root;
   const runs = new Set<string>();
   for (const record of model.tasks.values())
@@ -229,11 +240,29 @@ export function treeTasks(model: TaskModel, root: string, { limit, from }: TreeQ
     for (let offset = from?.run === run ? from.offset : 0; offset < ids.length; offset++) {
       const record = model.tasks.get(ids[offset]!)!;
       if (!isMember(record)) continue;
-      tasks.push(toTreeTask(record.task.id, fieldsOf(record)));
+      const task = toTreeTask(record.task.id, fieldsOf(record));
+      tasks.push(withDetails ? { ...task, details: detailsOf(record) } : task);
       if (tasks.length === limit) return { tasks, next: { at, run, offset: offset + 1 } };
     }
   }
   return { tasks };
+}
+
+function detailsOf(record: TaskRecord): TreeTaskDetails {
+  const { task, history, outcome } = record;
+  const past = history.map(({ attempt, started_at, ended_at }) => ({
+    attempt,
+    began: started_at === undefined ? undefined : Date.parse(started_at),
+    at: Date.parse(ended_at),
+  }));
+  const fields = {
+    ...fieldsOf(record),
+    approval: record.asksSince,
+    not_before: task.notBefore,
+    awaits_budget: record.awaitsBudget,
+  };
+  const after = task.dependencies.slice(0, 1000).map(({ key }) => key);
+  return toTreeDetails(fields, after, past, outcome);
 }
 
 export function findTreeTasks(model: TaskModel, ids: readonly string[]): TreeTask[] {
