@@ -17,7 +17,7 @@ const TOOLS = {
   conda: ['httpx', 'celery', 'gevent', 'redis-py'],
   debian: ['python3-httpx', 'python3-celery', 'python3-gevent', 'python3-redis'],
 };
-const CELERY = `-m celery -q -A celery_worker worker -P gevent -c ${SLOTS} --without-mingle --without-gossip --without-heartbeat`;
+const CELERY = '-m celery -q -A celery_worker worker --without-mingle --without-gossip --without-heartbeat';
 const cwd = join(__dirname, '../python');
 
 /** Runs a worker until it prints its measurement. Adds the CPU time per task of each process, in microseconds. */
@@ -43,7 +43,7 @@ async function measure(stage, python, args, env) {
   }
 }
 
-async function backlog(world, figure, tasks, seconds) {
+async function backlog(world, figure, tasks, { seconds, pool }) {
   const python = await findPython(TOOLS);
   const stage = world.stage();
   const settings = { ...world.settings(`bench-${figure}`), MUSTER_LOG_LEVEL: 'error' };
@@ -75,25 +75,26 @@ async function backlog(world, figure, tasks, seconds) {
     },
     async raw() {
       await promisify(execFile)(python, ['celery_worker.py'], { cwd, env });
-      return measure(stage, python, CELERY.split(' '), env);
+      return measure(stage, python, `${CELERY} ${pool}`.split(' '), env);
     },
   });
 }
 
 /** `least`: Muster must also reach this value, whatever Celery does. */
-function figureOf(figure, { tasks, seconds, field, unit, target, least }) {
+function figureOf(figure, { tasks, field, unit, target, least, ...load }) {
   return async (world) => {
-    const { muster, raw, others } = await backlog(world, figure, world.quick ? tasks / 2 : tasks, seconds);
+    const { muster, raw, others } = await backlog(world, figure, world.quick ? tasks / 2 : tasks, load);
     const sides = { muster: muster.map((round) => round[field]), raw: raw.map((round) => round[field]) };
     const extra = { least, cpu_us: { muster: muster[0].cpu, raw: raw[0].cpu } };
-    const row = compared({ figure, unit, ...sides, target, better: 'higher', of: 'Celery (gevent)', others, extra });
+    const row = compared({ figure, unit, ...sides, target, better: 'higher', of: 'Celery', others, extra });
     return [{ ...row, ok: row.ok && median(sides.muster) >= least }];
   };
 }
 
+/** `pool`: Celery's pool. `solo` runs trivial tasks in one process without switching; `gevent` lets tasks wait. */
 const FIGURES = {
-  'python-tasks': { tasks: 10_000, seconds: 0, field: 'rate', unit: 'tasks/s', target: 1, least: 1000 },
-  'python-slots': { tasks: 4000, seconds: 1, field: 'busy', unit: '% busy', target: 0.95, least: 90 },
+  'python-tasks': { tasks: 10_000, seconds: 0, pool: `-P solo -c ${SLOTS}`, field: 'rate', unit: 'tasks/s', target: 1, least: 1000 },
+  'python-slots': { tasks: 4000, seconds: 1, pool: `-P gevent -c ${SLOTS}`, field: 'busy', unit: '% busy', target: 0.95, least: 90 },
 };
 
 module.exports = Object.fromEntries(Object.entries(FIGURES).map(([name, load]) => [name, figureOf(name, load)]));

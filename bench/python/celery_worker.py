@@ -13,6 +13,8 @@ from celery import Celery
 backend = None if __name__ == "__main__" else os.environ["REDIS_URL"]
 app = Celery("bench", broker=os.environ["AMQP_URL"], backend=backend)
 app.conf.update(task_acks_late=True, task_default_queue=os.environ["QUEUE"], result_expires=120)
+# Otherwise each greenlet opens its own connection to Redis.
+app.conf.result_backend_thread_safe = True
 
 
 @app.task(name="work")

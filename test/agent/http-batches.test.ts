@@ -11,15 +11,22 @@ import { HttpAgent } from '../support/http-agent.js';
 
 test('a batch has the messages that one get after another would return, and no others are fetched', async () => {
   const sources = sourcesOf('p', 'ann', ['a', 'b']);
-  const depths = fc.array(fc.oneof(fc.constant(0), fc.nat(60)), { minLength: sources.length, maxLength: sources.length });
+  const depths = fc.array(fc.oneof(fc.constant(0), fc.nat(60)), {
+    minLength: sources.length,
+    maxLength: sources.length,
+  });
   const property = fc.asyncProperty(depths, fc.integer({ min: 1, max: 100 }), async (counts, max) => {
     const filled = () =>
-      new Map(sources.map(({ queue }, i) => [queue, Array.from({ length: counts[i]! }, (_, n) => `${queue} ${n}`)]));
+      new Map(sources.map(({ queue }, i) => [queue, Array.from({ length: counts[i]! }, (_, n) => ({ queue, n }))]));
     const [model, queues] = [filled(), filled()];
     const turns = new RoundRobin(sources);
-    const expected: string[] = [];
+    const expected: object[] = [];
     while (expected.length < max) {
-      const next = await turns.get({ get: async (queue) => model.get(queue)!.shift() }, [true, true, true, true], new Set());
+      const next = await turns.get(
+        { get: async (queue) => model.get(queue)!.shift() },
+        [true, true, true, true],
+        new Set(),
+      );
       if (next === undefined) break;
       expected.push(next);
     }
@@ -70,9 +77,17 @@ describe('over HTTP', () => {
     const held = [];
     for (let i = 0; i < 5; i++) held.push(await submit().then(() => ann.one()));
     const error = { code: 'WET', message: 'The oats are wet.' };
-    const ends = [{ end: 'complete', output: 7 }, { end: 'complete', token: 0 }, { end: 'fail', error }, { end: 'timeout', error }, { end: 'release' }];
+    const ends = [
+      { end: 'complete', output: 7 },
+      { end: 'complete', token: 0 },
+      { end: 'fail', error },
+      { end: 'timeout', error },
+      { end: 'release' },
+    ];
     const results = held.map(({ id, token }, i) => ({ task_id: id, token, ...ends[i] }));
-    expect((await ann.post('/agents/ann/results', { results })).body.refused).toMatchObject([{ index: 1, code: 'LEASE_LOST' }]);
+    expect((await ann.post('/agents/ann/results', { results })).body.refused).toMatchObject([
+      { index: 1, code: 'LEASE_LOST' },
+    ]);
     expect(await Promise.all(held.map(({ id }) => client.task(id)))).toMatchObject([
       { status: 'completed', result: 7 },
       { status: 'running' },
@@ -97,7 +112,10 @@ describe('over HTTP', () => {
     ann.holding.delete(unread.id);
     expect(await ann.claim({ max: 0 })).toEqual([]);
     expect((await client.task(kept.id))?.status).toBe('running');
-    expect(await client.task(unread.id)).toMatchObject({ status: expect.stringMatching(/ready|dispatched/), lost_attempts: 0 });
+    expect(await client.task(unread.id)).toMatchObject({
+      status: expect.stringMatching(/ready|dispatched/),
+      lost_attempts: 0,
+    });
   });
 
   test('heartbeats and results are accepted after the rate limit refuses other calls', async () => {

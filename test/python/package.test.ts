@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { serving } from '../support/http.js';
 import { aFolder, printed, run } from '../support/muster-program.js';
 import { world } from '../support/world.js';
-import { killPythons, PACKAGE, ROOT, runPython } from './support.js';
+import { killPythons, PACKAGE, ROOT, runPython, spawnPython } from './support.js';
 
 const HELLO = join(ROOT, 'examples/python/hello.py');
 const OFFLINE = ['--no-index', '--no-build-isolation', '--no-deps', '--disable-pip-version-check'];
@@ -21,16 +21,22 @@ test.each([
   await runPython(['-m', ...command.split(' ')], { cwd: PACKAGE });
 });
 
-test('the tests in clients/python/tests pass', async () => {
+test('the tests in clients/python/tests pass, and the quick start prints what it says', async () => {
   const settings = { MUSTER_BLOBS: pathToFileURL(aFolder()).href, MUSTER_MAX_VALUE: 4_000_000 };
   const fleet = await world({ settings });
   fleet.note('pat', ['add', 'gather', 'count', 'delegate', 'store', 'echo']);
+  fleet.note('reviewer', ['review']);
   fleet.note('sam', ['plus']);
   await fleet.manager();
   const { api, stop } = await serving(fleet.client);
   try {
     await runPython(['-m', 'pytest', '-q', '-p', 'no:cacheprovider', 'tests'], { cwd: PACKAGE, api: api.url });
+    const examples = { cwd: join(ROOT, 'examples/python'), api: api.url };
+    await spawnPython(['reviewer.py'], examples);
+    const shown = await runPython(['ask_reviewer.py'], examples);
+    expect(readFileSync(join(ROOT, 'docs/start/python.md'), 'utf8')).toContain(`\`\`\`text\n${shown}\`\`\``);
   } finally {
+    await killPythons();
     await stop();
     await fleet.close();
   }
@@ -41,7 +47,10 @@ test('it installs from a wheel and from a git URL, and hello world finds `muster
   const pip = (...args: string[]) => runPython(['-m', 'pip', ...args, ...OFFLINE], { cwd: folder });
   await pip('wheel', PACKAGE);
   await pip('install', '--target', 'from-wheel', readdirSync(folder).find((name) => name.endsWith('.whl'))!);
-  cpSync(PACKAGE, join(repository, 'clients/python'), { recursive: true, filter: (path) => !/_cache|__pycache__/.test(path) });
+  cpSync(PACKAGE, join(repository, 'clients/python'), {
+    recursive: true,
+    filter: (path) => !/_cache|__pycache__/.test(path),
+  });
   for (const command of ['init -q', 'add .', '-c user.name=test -c user.email=test@example.com commit -qm test'])
     execFileSync('git', command.split(' '), { cwd: repository });
   await pip('install', '--target', 'from-git', `muster @ git+${pathToFileURL(repository)}#subdirectory=clients/python`);
