@@ -19,6 +19,7 @@ import { holderOf } from '../features/access/stream-tokens.js';
 import { callerOf, namedAgent, originOf } from './actor.js';
 import { addBodyParsers, JSON_TYPE } from './body-parsers.js';
 import { allowOrigins } from './cors.js';
+import { linger } from './linger.js';
 import { toMusterError } from './problem.js';
 import { redactFor } from './redact-response.js';
 import { onRequestEnd } from './request-end.js';
@@ -291,6 +292,7 @@ class Server {
    */
   setConnectionHeader({ raw }: FastifyRequest, reply: FastifyReply): void {
     if (this.#deps.stopping.aborted || !raw.complete) reply.header('connection', 'close');
+    if (!raw.complete && reply.statusCode === 413) linger(raw.socket, this.#deps.client.instance.ports.clock);
   }
 
   /** Responds on a connection whose request Node could not parse. There is no Fastify reply, only the socket. */

@@ -237,7 +237,11 @@ export class HttpAgents {
     if (task?.status === 'completed' && isHttpInstanceOf(task.agent, attempt.agent)) {
       if ((await this.#instance.ports.tasks.token(attempt.task, task.agent, 'completed')) === attempt.token) return;
     }
-    await this.#settle(attempt, { kind: 'returned', output: text });
+    const end = { kind: 'returned', output: text } as const;
+    // The store checks the token. The usual result has no effect before that, so it needs no check of its own.
+    if (task?.attempt === 1 && task.status === 'running' && isOwn(task.agent, attempt) && !values.isLarge(text))
+      return this.#settleHeld(attempt, { task, holder: task.agent, token: attempt.token }, end);
+    await this.#settle(attempt, end);
   }
 
   /**
@@ -273,7 +277,10 @@ export class HttpAgents {
   }
 
   async #settle(attempt: AttemptRef, end: AttemptEnd): Promise<void> {
-    const { task, token, holder } = await this.#held(attempt);
+    return this.#settleHeld(attempt, await this.#held(attempt), end);
+  }
+
+  async #settleHeld(attempt: AttemptRef, { task, token, holder }: LockingAttempt, end: AttemptEnd): Promise<void> {
     // An earlier attempt may have requested a handoff that got no response.
     if (task.attempt > 1) await new Handoffs(this.#instance, attempt.agent).closeExpired(task.id);
     const held = await heldAttempt(this.#instance.ports.tasks, task, holder, { attempt: task.attempt, token });
@@ -286,16 +293,12 @@ export class HttpAgents {
    * guessed. Throws TASK_NOT_FOUND or LEASE_LOST.
    */
   async #held(attempt: AttemptRef): Promise<LockingAttempt> {
-    const { agent, task: id, token, instance } = attempt;
+    const { agent, task: id, token } = attempt;
     const { tasks } = this.#instance.ports;
     const task = await tasks.find(id);
     if (task === undefined) throw TaskNotFound(id);
     const holder = task.agent;
-    if (
-      !isHttpInstanceOf(holder, agent) ||
-      (instance !== undefined && instance !== holder) ||
-      (await tasks.token(id, holder)) !== token
-    ) {
+    if (!isOwn(holder, attempt) || (await tasks.token(id, holder)) !== token) {
       this.#instance.emitter.emit('task.stale', { task: id, capability: task.capability, agent });
       throw LeaseLost(id);
     }
@@ -319,6 +322,10 @@ export class HttpAgents {
 
 function isHttpInstanceOf(instance: string | undefined, agent: string): instance is string {
   return instance?.startsWith(OVER_HTTP) === true && agentOf(instance) === agent;
+}
+
+function isOwn(holder: string | undefined, { agent, instance }: AttemptRef): holder is string {
+  return isHttpInstanceOf(holder, agent) && (instance === undefined || instance === holder);
 }
 
 const created = new WeakMap<Instance, HttpAgents>();

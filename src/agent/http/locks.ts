@@ -35,6 +35,8 @@ export interface LockingAttempt {
 export class HttpLocks {
   readonly #instance: Instance;
   readonly #leaseMs: number;
+  /** By holder: a read of its tickets that has not been sent yet. */
+  readonly #nextReads = new Map<string, Promise<readonly OwnTicket[]>>();
 
   constructor(instance: Instance, leaseMs: number) {
     this.#instance = instance;
@@ -138,7 +140,19 @@ export class HttpLocks {
 
   /** Releases all locks of a task that the agent no longer runs. */
   async releaseAll(holder: string, task: string): Promise<void> {
-    await this.#free(await this.#ticketsOf(holder, task));
+    await this.#free((await this.#readTogether(holder)).filter((one) => one.task === task));
+  }
+
+  /** The results of a batch end together, and share one read. */
+  #readTogether(holder: string): Promise<readonly OwnTicket[]> {
+    const read =
+      this.#nextReads.get(holder) ??
+      Promise.resolve().then(() => {
+        this.#nextReads.delete(holder);
+        return this.#instance.ports.locks.ticketsOf(holder);
+      });
+    this.#nextReads.set(holder, read);
+    return read;
   }
 
   async #ticketsOf(holder: string, task: string): Promise<readonly OwnTicket[]> {
