@@ -93,8 +93,24 @@ function figureOf(figure, { tasks, field, unit, target, least, ...load }) {
 
 /** `pool`: Celery's pool. `solo` runs trivial tasks in one process without switching; `gevent` lets tasks wait. */
 const FIGURES = {
-  'python-tasks': { tasks: 10_000, seconds: 0, pool: `-P solo -c ${SLOTS}`, field: 'rate', unit: 'tasks/s', target: 1, least: 1000 },
-  'python-slots': { tasks: 4000, seconds: 1, pool: `-P gevent -c ${SLOTS}`, field: 'busy', unit: '% busy', target: 0.95, least: 90 },
+  'python-tasks': {
+    tasks: 10_000,
+    seconds: 0,
+    pool: `-P solo -c ${SLOTS}`,
+    field: 'rate',
+    unit: 'tasks/s',
+    target: 1,
+    least: 1000,
+  },
+  'python-slots': {
+    tasks: 4000,
+    seconds: 1,
+    pool: `-P gevent -c ${SLOTS}`,
+    field: 'busy',
+    unit: '% busy',
+    target: 0.95,
+    least: 90,
+  },
 };
 
 module.exports = Object.fromEntries(Object.entries(FIGURES).map(([name, load]) => [name, figureOf(name, load)]));
