@@ -23,6 +23,8 @@ export interface HandOffOptions {
 }
 
 type Declined = { readonly accepted: false; readonly by?: string; readonly reason?: string };
+/** What the task is suspended for after a request. */
+type Pending = { readonly target: string; readonly until: number | undefined };
 
 export class HandOffs {
   readonly #host: Host;
@@ -38,42 +40,45 @@ export class HandOffs {
   /** Resolves only if the handoff is declined. Otherwise the attempt ends. */
   async handOff(to: string | Named, options: HandOffOptions = { reason: '' }): Promise<Declined> {
     const release = this.#execution.hold();
-    const answer = await this.#request(to, options).finally(release);
+    const countCall = (receiver: string): number =>
+      this.#calls.set(receiver, (this.#calls.get(receiver) ?? 0) + 1).get(receiver)!;
+    const answer = await requestHandOff(this.#host, to, options, this.#execution.now(), countCall).finally(release);
     return 'target' in answer ? this.#execution.suspendFor(answer) : answer;
   }
+}
 
-  async #request(
-    to: string | Named,
-    { ask = false, expiresMs = 300_000, ...about }: HandOffOptions,
-  ): Promise<Declined | { readonly target: string; readonly until: number | undefined }> {
-    const host = this.#host;
-    host.signal.throwIfAborted();
-    checkExpiry('The time to wait for an answer', expiresMs);
-    const terms = validate(handoffTerms, { ...about, capability: (to as Named)?.name ?? to }, 'The handoff');
-    const { handoffs } = host.client;
-    const now = this.#execution.now();
-    const before = (await handoffs.list(host.id)).filter(({ status }) => status === 'accepted').length;
-    // A replay skips the code of finished steps, so each step counts its own calls.
-    const within = host.calls.step === undefined ? '' : ` in ${host.calls.step}`;
-    const receiver = `${before} ${terms.capability} ${terms.agent ?? ''}${within}`;
-    const count = (this.#calls.get(receiver) ?? 0) + 1;
-    this.#calls.set(receiver, count);
-    const asked = await host.effects.once(
-      `#hand:${shortKey(count === 1 ? receiver : `${receiver} ${count}`)}`,
-      async () => {
-        const number = ask ? (await handoffs.ask(host, terms)).number : await handoffs.give(host, terms);
-        return { number, until: ask ? now + expiresMs : undefined };
-      },
-    );
-    if (host.message.budgeted === true) await host.effects.once(handoffKeyOf(host.token, asked.number), () => true);
-    const target = `#handoff:${asked.number}`;
-    const answer = await host.effects.recall(target);
-    if (answer !== undefined) {
-      const { accepted, by, reason } = JSON.parse(answer) as { accepted: boolean; by: string; reason?: string };
-      // Once it is accepted, this attempt only has to end.
-      return accepted ? { target, until: undefined } : { accepted, by, reason };
-    }
-    const isOver = asked.until !== undefined && asked.until <= now;
-    return isOver ? { accepted: false, reason: 'nobody answered in time' } : { target, until: asked.until };
+/** `now`: by the clock of the task store. `countCall`: the number of this call among those for the same receiver. */
+export async function requestHandOff(
+  host: Host,
+  to: string | Named,
+  { ask = false, expiresMs = 300_000, ...about }: HandOffOptions,
+  now: number,
+  countCall: (receiver: string) => number,
+): Promise<Declined | Pending> {
+  host.signal.throwIfAborted();
+  checkExpiry('The time to wait for an answer', expiresMs);
+  const terms = validate(handoffTerms, { ...about, capability: (to as Named)?.name ?? to }, 'The handoff');
+  const { handoffs } = host.client;
+  const before = (await handoffs.list(host.id)).filter(({ status }) => status === 'accepted').length;
+  // A replay skips the code of finished steps, so each step counts its own calls.
+  const within = host.calls.step === undefined ? '' : ` in ${host.calls.step}`;
+  const receiver = `${before} ${terms.capability} ${terms.agent ?? ''}${within}`;
+  const count = countCall(receiver);
+  const asked = await host.effects.once(
+    `#hand:${shortKey(count === 1 ? receiver : `${receiver} ${count}`)}`,
+    async () => {
+      const number = ask ? (await handoffs.ask(host, terms)).number : await handoffs.give(host, terms);
+      return { number, until: ask ? now + expiresMs : undefined };
+    },
+  );
+  if (host.message.budgeted === true) await host.effects.once(handoffKeyOf(host.token, asked.number), () => true);
+  const target = `#handoff:${asked.number}`;
+  const answer = await host.effects.recall(target);
+  if (answer !== undefined) {
+    const { accepted, by, reason } = JSON.parse(answer) as { accepted: boolean; by: string; reason?: string };
+    // Once it is accepted, this attempt only has to end.
+    return accepted ? { target, until: undefined } : { accepted, by, reason };
   }
+  const isOver = asked.until !== undefined && asked.until <= now;
+  return isOver ? { accepted: false, reason: 'nobody answered in time' } : { target, until: asked.until };
 }

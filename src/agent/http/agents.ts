@@ -276,6 +276,11 @@ export class HttpAgents {
     return asked;
   }
 
+  /** For durable steps: the task of an attempt, and a function that ends the attempt. Both reject with LEASE_LOST. */
+  async running(attempt: AttemptRef): Promise<{ readonly task: Task; settle(end: AttemptEnd): Promise<void> }> {
+    return { task: (await this.#held(attempt)).task, settle: (end) => this.#settle(attempt, end) };
+  }
+
   async #settle(attempt: AttemptRef, end: AttemptEnd): Promise<void> {
     return this.#settleHeld(attempt, await this.#held(attempt), end);
   }

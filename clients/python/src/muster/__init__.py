@@ -3,9 +3,24 @@
 from ._agent import Agent
 from ._client import AsyncClient, Client
 from ._context import Context, Reservation, SyncContext, SyncReservation
+from ._durable import Declined
+from ._flow import Flow
+from ._locks import Lock
 from ._options import Retry, TaskOptions
 from ._stream import Chunk, Reset
-from .errors import MusterError, NonRetryable, RateLimited, RetryLater, Suspended, TaskCancelled, TaskFailed
+from ._waits import Decision
+from .errors import (
+    LockHeld,
+    MusterError,
+    NonRetryable,
+    RateLimited,
+    RetryLater,
+    StepFailed,
+    Suspended,
+    TaskCancelled,
+    TaskFailed,
+    WaitTimeout,
+)
 
 __all__ = [
     "Agent",
@@ -13,6 +28,11 @@ __all__ = [
     "Chunk",
     "Client",
     "Context",
+    "Decision",
+    "Declined",
+    "Flow",
+    "Lock",
+    "LockHeld",
     "MusterError",
     "NonRetryable",
     "RateLimited",
@@ -20,10 +40,12 @@ __all__ = [
     "Reset",
     "Retry",
     "RetryLater",
+    "StepFailed",
     "Suspended",
     "SyncContext",
     "SyncReservation",
     "TaskCancelled",
     "TaskFailed",
     "TaskOptions",
+    "WaitTimeout",
 ]

@@ -1,0 +1,78 @@
+"""Calls the functions that users pass to steps and to once(), and converts their results."""
+
+import asyncio
+import functools
+import inspect
+import json
+from collections.abc import Callable, Sequence
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any, get_type_hints
+
+from ._attempt import Attempt
+from ._blocking import in_thread
+from ._json import dumps
+from ._schema import schema_of
+from .errors import MusterError, TaskTimeout
+
+idempotency_key: ContextVar[str | None] = ContextVar("muster.idempotency_key", default=None)
+"""Set while the code of a step or of once() runs."""
+
+
+@dataclass(frozen=True)
+class Code:
+    """A function with its arguments. `name` is that of its step."""
+
+    name: str
+    function: Callable[..., Any]
+    args: Sequence[Any] = ()
+    timeout: float | None = None
+    has_result: bool = True
+
+    async def run(self, attempt: Attempt, key: str, scope: str = "step") -> Any:
+        """Returns the result as JSON. The chunks that the function emits count only if it returns."""
+        token = idempotency_key.set(key)
+        try:
+            async with attempt.output.step(self.name, scope):
+                result = await self._call_in_time()
+                return json.loads(dumps(result, f"The result of step '{self.name}'")) if self.has_result else None
+        finally:
+            idempotency_key.reset(token)
+
+    async def _call_in_time(self) -> Any:
+        if self.timeout is None:
+            return await self._call()
+        call = asyncio.create_task(self._call())
+        try:
+            if (await asyncio.wait([call], timeout=self.timeout))[0]:
+                return call.result()
+        finally:
+            call.cancel()
+        raise TaskTimeout(f"Step '{self.name}' exceeded its time limit of {self.timeout:g} s.")
+
+    async def _call(self) -> Any:
+        bound = functools.partial(self.function, *self.args)
+        result = bound() if inspect.iscoroutinefunction(self.function) else await in_thread(bound)
+        return await result if inspect.isawaitable(result) else result
+
+    def result_type(self) -> Any:
+        """The return annotation, or Any if it has none that can be resolved."""
+        function = self.function
+        while isinstance(function, functools.partial):
+            function = function.func
+        if not inspect.isroutine(function):
+            return Any
+        try:
+            return get_type_hints(function, include_extras=True).get("return", Any)
+        except NameError:
+            return Any
+
+
+def reader(hint: Any, name: str) -> Callable[[Any], Any]:
+    """Converts a recorded result to a new value of the type. Raises TypeError if JSON cannot represent the type."""
+    schema = schema_of(hint)
+    return lambda output: schema.parse(json.loads(json.dumps(output)), f"The result of step '{name}'")
+
+
+def not_supported(what: str, instead: str) -> MusterError:
+    return MusterError(f"{what}. Next: {instead}.", code="NOT_SUPPORTED")
