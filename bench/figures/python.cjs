@@ -43,10 +43,10 @@ async function measure(stage, python, args, env) {
   }
 }
 
-async function backlog(world, figure, tasks, { seconds, pool }) {
+async function backlog(world, figure, tasks, { seconds, pool, more }) {
   const python = await findPython(TOOLS);
   const stage = world.stage();
-  const settings = { ...world.settings(`bench-${figure}`), MUSTER_LOG_LEVEL: 'error' };
+  const settings = { ...world.settings(`bench-${figure}`), MUSTER_LOG_LEVEL: 'error', ...more };
   await stage.start('manager', 'muster/manager.cjs', settings);
   const url = await (await stage.start('api', 'muster/api.cjs', settings)).ask('url');
   const env = {
@@ -112,5 +112,7 @@ const FIGURES = {
     least: 90,
   },
 };
+
+FIGURES['python-tasks-packs'] = { ...FIGURES['python-tasks'], more: { MUSTER_PACK: '*' } };
 
 module.exports = Object.fromEntries(Object.entries(FIGURES).map(([name, load]) => [name, figureOf(name, load)]));
