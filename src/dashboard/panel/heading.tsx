@@ -45,7 +45,7 @@ export function Figures({ context, attempts, cost: own = {} }: FiguresProps) {
     return ms ? duration(ms) : undefined;
   };
   const { usd, tokens, ...others } =
-    context === undefined ? own : sum([context.node, ...context.descendants].flatMap(({ cost }) => cost ?? []));
+    context === undefined ? own : sum([context.node, ...context.descendants].map(({ cost }) => cost ?? {}));
   const isSum = context?.descendants.some(({ cost }) => cost !== undefined);
   const figures = [
     ['Ran', time('running')],
