@@ -40,7 +40,8 @@ it('docs/reference/settings.md lists every setting with its default', () => {
 });
 
 it('docs mention no unknown setting', () => {
-  const known = new Set(Object.keys(settings.shape));
+  // The Python package reads the last two.
+  const known = new Set([...Object.keys(settings.shape), 'MUSTER_API_URL', 'MUSTER_API_KEY']);
   const wrong = pages().flatMap((page) =>
     [...read(page).matchAll(/\bMUSTER_[A-Z_]+\b/g)]
       .map((match) => match[0])
