@@ -162,6 +162,7 @@ describe('objects of an agent', () => {
     settleReservation: { token: 1, key: 'a', used: {} },
     releaseReservation: { token: 1, key: 'a' },
     claimTasks: { holding: [] },
+    endAttempts: { results: [] },
     takeLock: { token: 1, lock: 'env:a' },
     releaseLock: { token: 1, lock: 'env:a' },
     takeTurn: { token: 1, turn: 1 },

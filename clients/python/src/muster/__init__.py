@@ -7,7 +7,7 @@ from ._durable import Declined
 from ._flow import Flow
 from ._locks import Lock
 from ._options import Retry, TaskOptions
-from ._stream import Chunk, Discard
+from ._stream import Chunk, Reset
 from ._waits import Decision
 from .errors import (
     LockHeld,
@@ -30,7 +30,6 @@ __all__ = [
     "Context",
     "Decision",
     "Declined",
-    "Discard",
     "Flow",
     "Lock",
     "LockHeld",
@@ -38,6 +37,7 @@ __all__ = [
     "NonRetryable",
     "RateLimited",
     "Reservation",
+    "Reset",
     "Retry",
     "RetryLater",
     "StepFailed",
