@@ -134,6 +134,17 @@ describe('every operation', () => {
     await call('discardDeadLetters', { body: { select: { ids: [letter] }, reason: 'a test' } });
   });
 
+  it('charts', async () => {
+    await call('submitTask', { body: { capability: 'mill', labels: { shift: 'late' } } });
+    const query = { range: 'day', by: 'label:shift' };
+    const { groups } = await eventually(
+      async () => (await call('showCharts', { query })).body,
+      (seen) => seen.groups[0]?.overall.completed === 1,
+    );
+    expect([groups[0].name, groups[0].points.length]).toEqual(['late', 96]);
+    expect((await call('showCharts', { query: { only: 'mill' } })).body.code).toBe('INVALID_INPUT');
+  });
+
   it('caller identity', async () => {
     const name = fleet.client.identity;
     expect((await call('showCaller')).body).toEqual({ name, kind: 'local', role: 'admin', open: true });
@@ -414,6 +425,10 @@ describe('every operation', () => {
     const error = { code: 'TORN', message: 'the thread is torn' };
     expect((await say('failTask', failing, { error, retryable: false })).status).toBe(204);
     expect((await say('completeTask', failing)).body.code).toBe('LEASE_LOST');
+    const late = { results: [{ end: 'release', task_id: failing.path.task_id, token: 1 }] };
+    expect((await call('endAttempts', { path, body: late })).body.refused).toMatchObject([{ code: 'LEASE_LOST' }]);
+    const earlier = await call('removeAgent', { path, body: { instance: 'http:earlier-000000' } });
+    expect(earlier.body.code).toBe('AGENT_REPLACED');
     await call('submitTask', { body: { capability: 'weave', parameters: { $undo: 'never' } } });
     const undoing = await say('continueUndo', await claim(), { workflow: 'never', versions: ['1'] });
     expect(undoing.body).toEqual({ ended: 'failed' });
@@ -880,6 +895,7 @@ describe('every error', () => {
     askAgent: { target: 'any', action: 'mill' },
     registerAgent: { agent_id: 'never', agent_name: 'Never', capabilities: [] },
     claimTasks: { holding: [] },
+    endAttempts: { results: [] },
     reportProgress: { token: 1, fraction: 1 },
     writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
