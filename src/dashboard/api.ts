@@ -43,6 +43,11 @@ export function signIn(given: string): void {
   signInReason.value = undefined;
 }
 
+/** Shows the sign-in form. The API's reason helps only if there were credentials to reject. */
+export function requireSignIn(reason: string): void {
+  signInReason.value ??= key.value === undefined ? 'This installation requires you to sign in.' : reason;
+}
+
 export function signOut(): void {
   storage?.removeItem(STORED);
   key.value = undefined;
@@ -62,7 +67,7 @@ export async function call<T>(method: string, path: string, body?: unknown): Pro
   const text = await response.text();
   if (response.ok) return (text === '' ? undefined : JSON.parse(text)) as T;
   const problem = readProblem(response.status, text);
-  if (problem.status === 401) signInReason.value ??= problem.message;
+  if (problem.status === 401) requireSignIn(problem.message);
   throw problem;
 }
 
@@ -77,7 +82,15 @@ export async function save(path: string, name: string): Promise<void> {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }
 
+let prepare: (() => Promise<void> | undefined) | undefined;
+
+/** Each request waits for `hook`, which may replace the key. */
+export function beforeRequests(hook: typeof prepare): void {
+  prepare = hook;
+}
+
 async function send(method: string, path: string, body: unknown): Promise<Response> {
+  await prepare?.();
   const headers = {
     ...(key.value === undefined ? {} : { authorization: `Bearer ${key.value}` }),
     ...(body === undefined ? {} : { 'content-type': 'application/json' }),
