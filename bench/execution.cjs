@@ -1,16 +1,25 @@
-// `node bench/execution.cjs [--tasks N]`: the time to read the execution of a workflow with 10,000 tasks, each of which
-// reports a cost, on a private broker and Redis. Prints one JSON line per read. Needs `npm run build`.
+// `node bench/execution.cjs [--tasks N]`: the time to read and to draw the execution of a workflow with 10,000 tasks, each of which
+// reports a cost, on a private broker and Redis. Prints one JSON line per read, and one per page load in Chromium.
+// Needs `npm run build`. `--chromium PATH` names the browser.
 const { mkdtempSync, rmSync } = require('node:fs');
 const { tmpdir } = require('node:os');
 const { join } = require('node:path');
 const { parseArgs } = require('node:util');
+const { chromium } = require('playwright-core');
 const { agent, capability, connect, workflow } = require('../dist/index.js');
+const { startApi } = require('../dist/api/api.js');
+const { openAccess } = require('../dist/features/access/open.js');
 const { readExecution } = require('../dist/features/executions/read.js');
 const { storeReader } = require('../dist/features/stores.js');
 const { startServices } = require('../dist/local/services.js');
 
-const TASKS = Number(parseArgs({ options: { tasks: { type: 'string', default: '10000' } } }).values.tasks);
+const { values } = parseArgs({
+  options: { tasks: { type: 'string', default: '10000' }, chromium: { type: 'string', default: '/usr/bin/chromium' } },
+});
+const TASKS = Number(values.tasks);
 const READS = 5;
+
+const print = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 
 async function measure(client) {
   const leaf = capability('leaf').handle(async (_, context) => void (await context.spend({ usd: 0.001 })));
@@ -21,11 +30,45 @@ async function measure(client) {
   await client.result(id);
   await worker.stop();
   for (let read = 1; read <= READS; read++) {
-    const began = performance.now();
+    const [began, used] = [performance.now(), process.cpuUsage()];
     const execution = await readExecution(storeReader(client.instance), id);
     const bytes = JSON.stringify(execution).length;
     const ms = Math.round(performance.now() - began);
-    process.stdout.write(`${JSON.stringify({ read, nodes: execution.nodes.length, bytes, ms })}\n`);
+    const { user, system } = process.cpuUsage(used);
+    print({ read, nodes: execution.nodes.length, bytes, ms, cpu_ms: Math.round((user + system) / 1000) });
+  }
+  await draw(client, id);
+}
+
+/** Runs in the page: resolves to the times since navigation, after the frame that shows the first rows. */
+const drawn = () =>
+  new Promise(function check(resolve) {
+    if (document.querySelector('[role=treeitem]') === null) return void requestAnimationFrame(() => check(resolve));
+    setTimeout(() => {
+      const request = performance.getEntriesByType('resource').find(({ name }) => name.endsWith('/execution'));
+      const now = performance.now();
+      resolve({
+        request_ms: Math.round(request.duration),
+        draw_ms: Math.round(now - request.responseEnd),
+        ms: Math.round(now),
+      });
+    });
+  });
+
+async function draw(client, id) {
+  const { config, ports } = client.instance;
+  const authenticator = openAccess(config, { find: async () => undefined, list: async () => [] }, ports.clock, true);
+  const api = await startApi(client, { host: '127.0.0.1', port: 0, authenticator });
+  const browser = await chromium.launch({ executablePath: values.chromium });
+  try {
+    const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+    for (let load = 1; load <= READS; load++) {
+      await page.goto(`${api.url}/ui/runs/${id}`, { waitUntil: 'commit' });
+      print({ load, ...(await page.evaluate(drawn)) });
+    }
+  } finally {
+    await browser.close();
+    await api.stop();
   }
 }
 

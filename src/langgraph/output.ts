@@ -6,6 +6,7 @@ import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { isGraphBubbleUp } from '@langchain/langgraph';
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { StepRun } from '../features/output/segments.js';
+import type { NodeLog } from './node-log.js';
 
 /** LangGraph's tags for model calls whose tokens are not meant for readers. */
 const SILENT_TAGS: ReadonlySet<string> = new Set(['nostream', 'langsmith:nostream']);
@@ -40,6 +41,7 @@ export class GraphOutput extends BaseCallbackHandler {
   /** Makes `model.invoke()` request a stream from its provider. */
   readonly lc_prefer_streaming: boolean;
   readonly #context: Attempt;
+  readonly #log: NodeLog;
   readonly #isCheckpointed: (namespace: string) => boolean;
   /** By the id of each run within a node. Entries outlast the node, whose code may continue after an abort. */
   readonly #nodes = new Map<string, NodeRun>();
@@ -47,9 +49,10 @@ export class GraphOutput extends BaseCallbackHandler {
   /** The number of model calls of each run of a node or of once(). */
   readonly #modelCalls = new WeakMap<StepRun, number>();
 
-  constructor(context: Attempt, streamsTokens: boolean, isCheckpointed: (namespace: string) => boolean) {
+  constructor(context: Attempt, log: NodeLog, streamsTokens: boolean, isCheckpointed: (namespace: string) => boolean) {
     super();
     this.#context = context;
+    this.#log = log;
     this.lc_prefer_streaming = streamsTokens;
     this.#isCheckpointed = isCheckpointed;
   }
@@ -76,6 +79,7 @@ export class GraphOutput extends BaseCallbackHandler {
     const run = { scope: `graph ${namespace}`, step: String(metadata?.langgraph_node) };
     this.#adopt(run);
     this.#nodes.set(id, { ...this.#begin(run), id, namespace });
+    this.#log.began(namespace);
   }
 
   override handleToolStart(_tool: unknown, _input: unknown, id: string, parent?: string): void {
@@ -88,12 +92,15 @@ export class GraphOutput extends BaseCallbackHandler {
 
   override async handleChainEnd(_output: unknown, id: string): Promise<void> {
     const node = this.#nodes.get(id);
-    if (node?.id === id) await node.finish();
+    if (node?.id !== id) return;
+    await node.finish();
+    this.#log.completed(node.namespace);
   }
 
   override async handleChainError(error: unknown, id: string): Promise<void> {
     const node = this.#nodes.get(id);
     if (node?.id !== id) return;
+    this.#log.threw(node.namespace, error);
     // An interrupt or a command for the parent graph is no failure. If the node runs again, that replaces its chunks.
     if (isGraphBubbleUp(error as Error)) return node.finish();
     node.discard();

@@ -9,6 +9,7 @@ import { inputDigest } from '../features/tasks/prepare.js';
 import { AttemptSaver } from './attempt-saver.js';
 import { setHost } from './contexts.js';
 import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
+import { NodeLog } from './node-log.js';
 import { GraphOutput } from './output.js';
 import { type Answered, Questions } from './questions.js';
 import { RecordedAsks } from './recorded-asks.js';
@@ -19,6 +20,7 @@ export class GraphRun {
   readonly #context: Attempt;
   readonly #saver: AttemptSaver;
   readonly #questions: Questions;
+  readonly #log: NodeLog;
   readonly #output: GraphOutput;
   readonly #control = new RunControl();
   /**
@@ -35,7 +37,10 @@ export class GraphRun {
     this.#context = context;
     this.#saver = new AttemptSaver(context, asks);
     this.#questions = new Questions(steps, context.log);
-    this.#output = new GraphOutput(context, spec.stream, (namespace) => this.#saver.namespaces.has(namespace));
+    this.#log = new NodeLog(context, steps);
+    this.#output = new GraphOutput(context, this.#log, spec.stream, (namespace) =>
+      this.#saver.namespaces.has(namespace),
+    );
     context.calls.findRun = () => this.#output.currentRun;
     setHost(this.#control, { context, asks });
   }
@@ -62,6 +67,7 @@ export class GraphRun {
       throw isEndless(error) ? Object.assign(error, { retryable: false }) : error;
     } finally {
       off();
+      await this.#log.flush();
     }
   }
 

@@ -21,7 +21,6 @@ export class GraphSteps {
     context.steps.skipReplay();
   }
 
-  /** A graph that neither asks an agent nor a person has no history. */
   open(): Promise<Execution> {
     this.#opened ??= this.#context.steps.with(async ({ execution }) => {
       this.#release = execution.hold(isGraphStep);

@@ -1,9 +1,9 @@
 // The logic of the execution screen: rows, folds, the critical path, causes and selection.
 import fc from 'fast-check';
-import { barsOf } from '../../src/dashboard/execution/bars.js';
+import { barsOf, legendOf } from '../../src/dashboard/execution/bars.js';
 import { criticalPath } from '../../src/dashboard/execution/critical-path.js';
 import { folded, isFold } from '../../src/dashboard/execution/folds.js';
-import { mainUnit, mostExpensive, rootCause } from '../../src/dashboard/execution/highlights.js';
+import { mainUnit, mostExpensive, rootCause, usdFormat } from '../../src/dashboard/execution/highlights.js';
 import { revealing, rowsOf } from '../../src/dashboard/execution/rows.js';
 import { scaleOf } from '../../src/dashboard/execution/scale.js';
 import { selectedItem, selectionOf } from '../../src/dashboard/execution/selection.js';
@@ -151,8 +151,44 @@ describe('the summary', () => {
     expect(rootCause(tree)?.node.id).toBe('charge');
   });
 
+  it('does not blame a tolerated failure with the same message', () => {
+    const causeOf = (...children: ExecutionNode[]) =>
+      rootCause(treeOf([node('root', 0, 9, dead('declined', false)), ...children]))?.node.id;
+    const failure = (id: string, from: number, to: number) =>
+      node(id, from, to, { parent: 'root', ...dead('declined') });
+    expect(causeOf(failure('first card', 0, 2), failure('second card', 3, 8))).toBe('second card');
+    expect(causeOf(failure('tolerated', 0, 2), failure('awaited', 3, 5), failure('beside it', 3, 8))).toBe('awaited');
+    // The first of several concurrent failures rejects Promise.all().
+    expect(causeOf(failure('slow', 0, 8), failure('fast', 1, 3))).toBe('fast');
+  });
+
+  it('gives all costs the decimals that the smallest needs', () => {
+    const { format } = usdFormat(treeOf([node('a', 0, 1, { cost: { usd: 0.00123 } }), node('b', 0, 1)]));
+    expect([0.00123, 0.25, 12].map(format)).toEqual(['$0.0012', '$0.2500', '$12.0000']);
+    expect(usdFormat(tree).format(3)).toBe('$3.00');
+  });
+
+  it('explains exactly the bars that are drawn', () => {
+    const asked = node('a', 0, 0, { segments: [{ kind: 'waiting', reason: 'approval', from: 0, to: 5 }] });
+    expect(legendOf(treeOf([asked, node('b', 5, 6)]))).toEqual([
+      ['running done', 'ran'],
+      ['waiting for-approval', 'waited for approval'],
+    ]);
+  });
+
   it('finds the step with the highest cost of its own', () => {
-    expect(mostExpensive(tree, mainUnit(tree.roots[0]!.cost)!)?.node.id).toBe('charge');
+    expect(mostExpensive(tree, mainUnit(tree.roots[0]!.cost)!)?.item.node.id).toBe('charge');
+  });
+
+  it('counts a fan-out as one step, without the next task of its capability', () => {
+    const pages = times(20, (i) => node(`page ${i + 1}`, 0, 1, { cost: { usd: 1 } }));
+    const most = mostExpensive(treeOf([...pages, node('describe', 1, 2, { cost: { usd: 5 } })]), 'usd');
+    expect([most?.fold?.name, most?.amount]).toEqual(['page', 20]);
+  });
+
+  it('lists a chain that is deeper than the call stack', () => {
+    const chain = treeOf(times(20_000, (i) => node(`n${i}`, i, i + 1, { parent: `n${i - 1}` })));
+    expect(rowsOf(chain, closed)).toHaveLength(20_000);
   });
 
   it('counts tasks by what a reader would call their state', () => {

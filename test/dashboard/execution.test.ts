@@ -88,6 +88,22 @@ describeInBrowser('the execution screen', () => {
     expect(faults).toEqual([]);
   });
 
+  it('restores a checkpoint, and shows the restore', async () => {
+    const { id } = await client.submit(held, {});
+    const { page, faults, row } = await open(id);
+    await row(/^go\b/).waitFor();
+    await client.workflows.checkpoint(id, 'before the launch');
+    await row(/^before the launch checkpoint/).click();
+    await page.getByRole('button', { name: 'Restore to this checkpoint…' }).click();
+    await page.getByText("to its state at 'before the launch'? Then 'go' runs again.").waitFor();
+    await page.getByRole('button', { name: 'Restore', exact: true }).click();
+    await row(/^restored to 'before the launch'/).click();
+    await page.getByRole('heading', { name: "restored to 'before the launch'" }).waitFor();
+    expect(await page.getByRole('button', { name: /^Restore/ }).count()).toBe(0);
+    await client.workflows.cancel(id);
+    expect(faults).toEqual([]);
+  });
+
   it('is operated with the keyboard', async () => {
     const { page, tree, row, selected } = await open(failedOrder);
     await selected(/^order/);
@@ -140,7 +156,7 @@ describeInBrowser('the execution screen', () => {
     await page.getByRole('button', { name: 'Zoom in' }).click();
     await tree.evaluate((element) => element.scrollTo(0, 300));
     const offset = (await row(/^even 10\b/).boundingBox())!.y - (await tree.boundingBox())!.y;
-    const [nested] = await client.tasks({ capability: 'held' });
+    const [nested] = await client.tasks({ capability: 'held', limit: 1 });
     await client.workflows.send(nested!.id, 'go');
     await page.getByRole('link', { name: /^Failure nested › charge/ }).waitFor();
     await page.getByText('Execution completed').waitFor();

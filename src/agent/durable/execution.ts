@@ -10,6 +10,7 @@ import { FailureIsFinal, WorkflowChanged } from '../../features/workflows/errors
 import {
   byPlace,
   isInternal,
+  type NodeEntry,
   type Numbered,
   type Progress,
   type StepEntry,
@@ -336,6 +337,11 @@ export class Execution implements Engine {
       await this.#sequencer.idle;
       await this.#deliveries.caughtUp();
     } while (!this.#isOver && (this.#starting.size > 0 || this.#sequencer.isBusy));
+  }
+
+  /** Records the start or end of a graph's node. */
+  async recordNode(entry: Omit<NodeEntry, 'kind' | 'at'>, agoMs: number): Promise<void> {
+    if (!this.#isOver) await this.#history.append([{ kind: 'node', ...entry, at: Math.round(this.now() - agoMs) }]);
   }
 
   /** Protects steps that have ended from repeat(). */

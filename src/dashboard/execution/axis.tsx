@@ -1,6 +1,9 @@
 // The time axis, the grid behind the rows, and the legend.
+import { useMemo } from 'preact/hooks';
 import { duration } from '../format.js';
+import { legendOf } from './bars.js';
 import { length, type Period } from './scale.js';
+import type { Tree } from './tree.js';
 import type { Tick, Viewport } from './viewport.js';
 
 interface AxisProps {
@@ -45,20 +48,26 @@ export const Grid = ({ viewport, ticks, brush }: AxisProps & { readonly brush: P
   </div>
 );
 
-export const Legend = ({ hasCriticalPath }: { readonly hasCriticalPath: boolean }) => (
-  <p class="timeline-legend" aria-hidden="true">
-    {[
-      ['span queued', 'queued'],
-      ['span running done', 'ran'],
-      ['span running dead', 'failed'],
-      ['span waiting', 'waited'],
-      ['idle', 'idle, compressed'],
-      ...(hasCriticalPath ? [['span critical', 'critical path']] : []),
-    ].map(([style, label]) => (
-      <span key={label}>
-        <i class={style} /> {label}
-      </span>
-    ))}
-    <span class="hint">Drag or Ctrl + scroll to zoom</span>
-  </p>
-);
+interface LegendProps {
+  readonly tree: Tree;
+  readonly hasIdle: boolean;
+  readonly hasCriticalPath: boolean;
+}
+
+export function Legend({ tree, hasIdle, hasCriticalPath }: LegendProps) {
+  const bars = useMemo(() => legendOf(tree), [tree]);
+  return (
+    <p class="timeline-legend" aria-hidden="true">
+      {[
+        ...bars.map(([style, label]) => [`span ${style}`, label]),
+        ...(hasIdle ? [['idle', 'idle, compressed']] : []),
+        ...(hasCriticalPath ? [['span critical', 'critical path']] : []),
+      ].map(([style, label]) => (
+        <span key={label}>
+          <i class={style} /> {label}
+        </span>
+      ))}
+      <span class="hint">Drag or Ctrl + scroll to zoom</span>
+    </p>
+  );
+}

@@ -4,7 +4,7 @@ import type { Mark } from '../format.js';
 import { type Fold, isFold } from './folds.js';
 import { union } from './scale.js';
 import { hasEnded, segmentText, statusOf } from './status.js';
-import type { Item } from './tree.js';
+import { type Item, isMark, type Tree } from './tree.js';
 import type { Viewport } from './viewport.js';
 
 interface Span {
@@ -22,7 +22,12 @@ export interface Bar {
   readonly title: string | undefined;
 }
 
-function spansOf({ node }: Item): Span[] {
+const itemSpans = new WeakMap<Item, readonly Span[]>();
+
+const spansOf = (item: Item): readonly Span[] => itemSpans.get(item) ?? itemSpans.set(item, newSpans(item)).get(item)!;
+
+function newSpans({ node }: Item): Span[] {
+  if (isMark(node)) return node.segments.map(({ from, to }) => ({ from, to, style: 'moment' }));
   const [mark] = statusOf(node);
   const last = node.segments.at(-1);
   // Waits split an attempt into several segments, and it fails in the last one.
@@ -36,9 +41,29 @@ function spansOf({ node }: Item): Span[] {
     const { kind, from, to, reason } = segment;
     // The wait for dependencies is the time of other rows.
     if (reason === 'dependencies') return [];
-    const wait = reason === 'approval' || reason === 'tasks' ? `for-${reason}` : '';
-    return { from, to, style: `${kind} ${kind === 'running' ? outcomeOf(segment) : wait}`, segment };
+    const wait = reason === 'approval' || reason === 'tasks' ? `waiting for-${reason}` : 'waiting';
+    const style = kind === 'running' ? `running ${outcomeOf(segment)}` : kind === 'queued' ? kind : wait;
+    return { from, to, style, segment };
   });
+}
+
+const LEGEND = [
+  ['queued', 'queued'],
+  ['running run', 'running'],
+  ['running done', 'ran'],
+  ['running dead', 'failed'],
+  ['running off', 'cancelled or undone'],
+  ['waiting', 'waited'],
+  ['waiting for-approval', 'waited for approval'],
+  ['waiting for-tasks', 'waited for tasks'],
+  ['moment', 'checkpoint or restore'],
+] as const;
+
+/** The styles of the bars in this tree, with their meanings. */
+export function legendOf({ items }: Tree): readonly (readonly [style: string, label: string])[] {
+  const styles = new Set<string>();
+  for (const item of items) for (const { style } of spansOf(item)) styles.add(style);
+  return LEGEND.filter(([style]) => styles.has(style));
 }
 
 /** Later layers cover earlier ones, so that a failure stays visible among thousands of successes. */

@@ -1,12 +1,12 @@
 // The critical path: the tasks and steps that determined how long an execution took. Pure functions.
-import { hasBegun, type Item, type Tree } from './tree.js';
+import { hasBegun, type Item, isMark, type Tree } from './tree.js';
 
 /** Within each node of the path, this is the child that ended last, and the chain of siblings that it waited for. */
 export function criticalPath({ roots, byId }: Tree): ReadonlySet<Item> {
   const path = new Set<Item>();
   const pending = [roots];
   for (let siblings = pending.pop(); siblings !== undefined; siblings = pending.pop()) {
-    const byEnd = siblings.filter(hasBegun).sort((a, b) => a.to - b.to);
+    const byEnd = siblings.filter((each) => hasBegun(each) && !isMark(each.node)).sort((a, b) => a.to - b.to);
     let item = byEnd.pop();
     while (item !== undefined && !path.has(item)) {
       path.add(item);

@@ -4,12 +4,12 @@ import { Mark } from '../components.js';
 import { count } from '../format.js';
 import { address, setQuery } from '../router.js';
 import { criticalPath } from './critical-path.js';
-import { mainUnit } from './highlights.js';
+import { mainUnit, usdFormat } from './highlights.js';
 import { select } from './links.js';
 import { hasText, type RowOptions, revealing, rowsOf } from './rows.js';
 import { type Period, scaleOf } from './scale.js';
 import { Timeline } from './timeline.js';
-import { type Item, isFailure } from './tree.js';
+import { type Item, isFailure, isMark } from './tree.js';
 import type { LoadedExecution } from './use-execution.js';
 import { centreOf, viewportOf, zoomed } from './viewport.js';
 
@@ -21,11 +21,12 @@ export function Explorer({ execution, tree, selected }: LoadedExecution & { read
   const [toggled, setToggled] = useState<RowOptions['toggled']>(new Map());
   const [period, setPeriod] = useState<Period>();
 
-  const { failures, critical, scale } = useMemo(() => {
+  const { failures, critical, scale, usd } = useMemo(() => {
     const running = tree.items.flatMap(({ node }) => node.segments.filter(({ kind }) => kind === 'running'));
     return {
       failures: tree.items.filter(isFailure),
       critical: criticalPath(tree),
+      usd: usdFormat(tree),
       scale: scaleOf(running, execution.total.duration_ms),
     };
   }, [tree]);
@@ -54,7 +55,7 @@ export function Explorer({ execution, tree, selected }: LoadedExecution & { read
   const toggleAll = (): void => setToggled(new Map(branches.map(({ id }) => [id, isCollapsed])));
   const place = selected === undefined ? -1 : failures.indexOf(selected);
   // Without concurrency everything is on the critical path, and marking it would say nothing.
-  const isCriticalShown = critical.size > 1 && critical.size < tree.items.length;
+  const isCriticalShown = critical.size > 1 && tree.items.some((item) => !critical.has(item) && !isMark(item.node));
   const toggle = (value: string, label: string) => (
     <button
       type="button"
@@ -118,6 +119,7 @@ export function Explorer({ execution, tree, selected }: LoadedExecution & { read
         viewport={viewport}
         critical={isCriticalShown ? critical : undefined}
         unit={mainUnit(execution.total.cost)}
+        usd={usd}
         onToggle={({ id, isOpen }) => setToggled(new Map(toggled).set(id, !isOpen))}
         onZoom={setPeriod}
         onNextFailure={nextFailure}

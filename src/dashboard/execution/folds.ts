@@ -14,7 +14,11 @@ export interface Fold {
 
 export const isFold = (entry: Item | Fold): entry is Fold => 'members' in entry;
 
+export const titleOfFold = ({ name, members }: Fold): string => `${name} × ${members.length.toLocaleString('en')}`;
+
 const MIN_MEMBERS = 10;
+/** Not a key such as a digest, which may end in digits by chance. */
+const NUMBERED = /^\D{3,}\d+[\])]?$|[\s#:._/[(-]\d+[\])]?$/;
 
 /** 'resize 12' -> 'resize' */
 const stemOf = ({ node }: Item): string => node.name.replace(/[\s#:._/[(-]*\d+[\])]?$/, '');
@@ -32,10 +36,28 @@ export function nameOfFold(members: readonly Item[]): string {
  */
 export function folded(siblings: readonly Item[]): readonly (Item | Fold)[] {
   if (siblings.length < MIN_MEMBERS) return siblings;
+  return cache.get(siblings) ?? cache.set(siblings, fold(siblings)).get(siblings)!;
+}
+
+const cache = new WeakMap<readonly Item[], readonly (Item | Fold)[]>();
+
+/** Tasks of one capability are similar, but a numbered series such as 'page 1' to 'page 300' stands apart. */
+function keysOf(siblings: readonly Item[]): readonly string[] {
+  const series = siblings.map((item) => `${item.node.kind} ${item.node.capability} ${stemOf(item)}`);
+  const sizes = new Map<string, number>();
+  for (const key of series) sizes.set(key, (sizes.get(key) ?? 0) + 1);
+  return siblings.map(({ node: { kind, name, capability, task } }, i) =>
+    task === undefined && (sizes.get(series[i]!)! < MIN_MEMBERS || !NUMBERED.test(name))
+      ? `${kind} ${capability}`
+      : series[i]!,
+  );
+}
+
+function fold(siblings: readonly Item[]): readonly (Item | Fold)[] {
+  const keys = keysOf(siblings);
   const latest = new Map<string, { readonly members: Item[]; to: number }>();
   const groups = siblings.map((item, i) => {
-    const { kind, capability, task } = item.node;
-    const key = `${kind} ${task === undefined ? capability : stemOf(item)}`;
+    const key = keys[i]!;
     let group = latest.get(key);
     const start = item.node.segments[0]?.from ?? 0;
     if (group === undefined || (group.members.at(-1) !== siblings[i - 1] && start >= group.to)) {

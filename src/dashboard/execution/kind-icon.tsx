@@ -15,6 +15,9 @@ const ICONS: Readonly<Record<Kind, readonly [title: string, path: string]>> = {
   approval: ['Approval', 'M8 2a2.5 2.5 0 1 0 0 5 2.5 2.5 0 0 0 0-5zM3 14a5 4.5 0 0 1 10 0'],
   vote: ['Vote', 'M3.5 13V9M8 13V3M12.5 13V6'],
   lock: ['Lock', 'M3.5 7h9v7h-9zM5.5 7V4.5a2.5 2.5 0 0 1 5 0V7'],
+  node: ['Node of a graph', 'M8 5a3 3 0 1 0 0 6 3 3 0 0 0 0-6zM1.5 8H5M11 8h3.5'],
+  checkpoint: ['Checkpoint', 'M4 14V2.5h8.5L10.5 5.5l2 3H4'],
+  restore: ['Restore', 'M2.5 2.5V6H6M2.8 6A5.5 5.5 0 1 1 3 10.3'],
   fold: ['Fan-out', 'M8 2l6 3-6 3-6-3zM2 8l6 3 6-3M2 11l6 3 6-3'],
 };
 

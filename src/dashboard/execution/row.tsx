@@ -1,15 +1,15 @@
 // One row of the timeline: a task, a step, or a folded fan-out.
 import type { ExecutionNode } from '../../features/executions/contract.js';
 import { Mark } from '../components.js';
-import { costText, duration, type Mark as MarkKind } from '../format.js';
+import { duration, type Mark as MarkKind } from '../format.js';
 import { between } from './axis.js';
 import { barsOf } from './bars.js';
-import { type Fold, isFold } from './folds.js';
+import { type Fold, isFold, titleOfFold } from './folds.js';
 import { amountIn } from './highlights.js';
 import { KindIcon } from './kind-icon.js';
 import type { Row } from './rows.js';
 import { countsText, hasEnded, statusOf } from './status.js';
-import { hasBegun, type Item, type Tree } from './tree.js';
+import { hasBegun, type Item, isMark, type Tree } from './tree.js';
 import type { Viewport } from './viewport.js';
 
 /** In px. */
@@ -26,6 +26,7 @@ export interface RowContext {
   readonly critical: ReadonlySet<Item> | undefined;
   /** The unit of the cost column. */
   readonly unit: string | undefined;
+  readonly usd: Intl.NumberFormat;
 }
 
 interface RowProps extends RowContext {
@@ -51,7 +52,7 @@ interface Description {
   readonly note: string | undefined;
 }
 
-export function TimelineRow({ row, index, tree, viewport, critical, unit, laneWidth, ...given }: RowProps) {
+export function TimelineRow({ row, index, tree, viewport, critical, unit, usd, laneWidth, ...given }: RowProps) {
   const { entry, level, isOpen } = row;
   const { name, kind, mark, state, detail, note } = isFold(entry) ? describeFold(entry) : describe(entry, tree);
   const members = isFold(entry) ? entry.members : [entry];
@@ -110,10 +111,10 @@ export function TimelineRow({ row, index, tree, viewport, critical, unit, laneWi
           </span>
         )}
       </div>
-      <span class="figure">{hasTime && duration(entry.to - entry.from)}</span>
+      <span class="figure">{hasTime && (isFold(entry) || !isMark(entry.node)) && duration(entry.to - entry.from)}</span>
       {unit !== undefined && (
         <span class="figure cost">
-          {amount > 0 && (unit === 'usd' ? costText({ usd: amount }) : amount.toLocaleString('en', COMPACT))}
+          {amount > 0 && (unit === 'usd' ? usd.format(amount) : amount.toLocaleString('en', COMPACT))}
         </span>
       )}
     </div>
@@ -146,7 +147,7 @@ function describe(item: Item, tree: Tree): Description {
   const { node } = item;
   const [mark, state] = statusOf(node);
   const note = noteOf(item, tree, state);
-  const detail = node.model ?? node.capability;
+  const detail = node.kind === 'checkpoint' ? node.kind : (node.model ?? node.capability);
   return {
     name: node.name,
     kind: node.kind,
@@ -175,13 +176,14 @@ function noteOf(item: Item, { byId }: Tree, state: string): string | undefined {
 
 const MARKS_BY_URGENCY: readonly MarkKind[] = ['dead', 'ask', 'run', 'hold', 'wait', 'done', 'off'];
 
-function describeFold({ name, members }: Fold): Description {
+function describeFold(fold: Fold): Description {
+  const { members } = fold;
   const states: Partial<Record<ExecutionNode['state'], number>> = {};
   for (const { node } of members) states[node.state] = (states[node.state] ?? 0) + 1;
   const counts = countsText(states);
   const marks = new Set(members.map(({ node }) => statusOf(node)[0]));
   return {
-    name: `${name} × ${members.length.toLocaleString('en')}`,
+    name: titleOfFold(fold),
     kind: 'fold',
     mark: MARKS_BY_URGENCY.find((mark) => marks.has(mark)) ?? 'off',
     state: undefined,

@@ -35,27 +35,32 @@ export function rowsOf({ items, roots }: Tree, { toggled, selected, matches }: R
     kept === undefined ? folded(siblings) : siblings.filter((item) => kept.has(item));
 
   const rows: Row[] = [];
-  const add = (entries: readonly (Item | Fold)[], parent: Row | undefined): void => {
-    const isMember = parent !== undefined && isFold(parent.entry);
-    for (const [i, entry] of entries.entries()) {
-      const id = isFold(entry) ? entry.id : entry.node.id;
-      const children = isFold(entry) ? entry.members : entriesOf(entry.children);
-      const opensByDefault = !isFold(entry) && (!isMember || troubled.has(entry));
-      const isOpen = children.length === 0 ? undefined : (toggled.get(id) ?? opensByDefault);
-      const level = (parent?.level ?? 0) + 1;
-      const row = { id, entry, parent, level, position: i + 1, siblings: entries.length, isOpen };
-      rows.push(row);
-      if (isOpen) add(children, row);
-      else if (isFold(entry)) {
-        const pinned = new Set(entry.members.filter((item) => troubled.has(item)).slice(0, MAX_PINNED));
-        add(
-          entry.members.filter((item) => pinned.has(item) || selectedPath.has(item)),
-          row,
-        );
-      }
+  // Iterative, because a chain may be deeper than the call stack.
+  const stack: { readonly entries: readonly (Item | Fold)[]; readonly parent: Row | undefined; next: number }[] = [
+    { entries: entriesOf(roots), parent: undefined, next: 0 },
+  ];
+  for (let top = stack.at(-1); top !== undefined; top = stack.at(-1)) {
+    const { entries, parent } = top;
+    const entry = entries[top.next++];
+    if (entry === undefined) {
+      stack.pop();
+      continue;
     }
-  };
-  add(entriesOf(roots), undefined);
+    const id = isFold(entry) ? entry.id : entry.node.id;
+    const children = isFold(entry) ? entry.members : entriesOf(entry.children);
+    const isMember = parent !== undefined && isFold(parent.entry);
+    const opensByDefault = !isFold(entry) && (!isMember || troubled.has(entry));
+    const isOpen = children.length === 0 ? undefined : (toggled.get(id) ?? opensByDefault);
+    const level = (parent?.level ?? 0) + 1;
+    const row = { id, entry, parent, level, position: top.next, siblings: entries.length, isOpen };
+    rows.push(row);
+    if (isOpen) stack.push({ entries: children, parent: row, next: 0 });
+    else if (isFold(entry)) {
+      const pinned = new Set(entry.members.filter((item) => troubled.has(item)).slice(0, MAX_PINNED));
+      const shown = entry.members.filter((item) => pinned.has(item) || selectedPath.has(item));
+      stack.push({ entries: shown, parent: row, next: 0 });
+    }
+  }
   return rows;
 }
 

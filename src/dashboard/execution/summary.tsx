@@ -1,14 +1,16 @@
 // The top of the execution screen: what ran, how it ended, why it failed and what it cost.
 import type { ComponentChildren } from 'preact';
-import { useMemo } from 'preact/hooks';
+import { useEffect, useMemo } from 'preact/hooks';
 import type { Budget } from '../../features/budgets/contract.js';
 import type { Execution } from '../../features/executions/contract.js';
 import { save } from '../api.js';
+import { recount } from '../approvals/count.js';
 import { Action, Ago, Mark, post } from '../components.js';
 import { costText, count, duration, type Mark as MarkKind } from '../format.js';
 import { useLoad } from '../load.js';
 import { at } from '../router.js';
 import { saved } from '../saved.js';
+import { type Fold, titleOfFold } from './folds.js';
 import { amountIn, mainUnit, mostExpensive, openApprovals, rootCause } from './highlights.js';
 import { linkTo } from './links.js';
 import { countsText, overallStatus } from './status.js';
@@ -27,6 +29,10 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
     }),
     [tree],
   );
+  // The count in the navigation bar is polled less often than the execution.
+  useEffect(() => {
+    if (saved === undefined) recount();
+  }, [approvals.length]);
   const [mark, word] = overallStatus(execution);
   const [elapsed, ran] = [duration(total.duration_ms), duration(total.running_ms)];
   const path = `/api/v1/runs/${encodeURIComponent(root)}`;
@@ -71,9 +77,12 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
         </Figure>
         <Cost execution={execution} />
         {unit !== undefined && costliest !== undefined && tree.items.length > 1 && (
-          <Figure label="Most expensive step" value={<a href={linkTo(costliest.node)}>{pathText(costliest)}</a>}>
-            {costText({ [unit]: amountIn(costliest.node.cost, unit) })},{' '}
-            {Math.round((100 * amountIn(costliest.node.cost, unit)) / amountIn(total.cost, unit))}% of the cost
+          <Figure
+            label="Most expensive step"
+            value={<a href={linkTo(costliest.item.node)}>{pathText(costliest.item, costliest.fold)}</a>}
+          >
+            {costText({ [unit]: costliest.amount })},{' '}
+            {Math.round((100 * costliest.amount) / amountIn(total.cost, unit))}% of the cost
           </Figure>
         )}
       </dl>
@@ -91,8 +100,8 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
 }
 
 /** Such as 'payment › charge'. The root is left out, because the title names it. */
-function pathText(item: Item): string {
-  const names = pathTo(item).map(({ node }) => node.name);
+function pathText(item: Item, fold?: Fold): string {
+  const names = pathTo(item).map((each) => (each === item && fold ? titleOfFold(fold) : each.node.name));
   const shown = names.length > 1 && item.parent !== undefined ? names.slice(1) : names;
   return (shown.length > 3 ? ['…', ...shown.slice(-3)] : shown).join(' › ');
 }

@@ -168,7 +168,7 @@ export function Timeline({ rows, selected, onToggle, onZoom, onNextFailure, ...c
         </div>
         {rows.length === 0 && <p class="timeline-empty soft">No step matches.</p>}
       </div>
-      <Legend hasCriticalPath={critical !== undefined} />
+      <Legend tree={context.tree} hasIdle={viewport.scale.idle.length > 0} hasCriticalPath={critical !== undefined} />
     </div>
   );
 }

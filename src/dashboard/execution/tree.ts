@@ -66,5 +66,7 @@ export function withAncestors(items: readonly Item[]): ReadonlySet<Item> {
 export const isFailure = ({ node }: Item): boolean =>
   node.state === 'dead' && node.error?.origin !== false && node.undone === undefined;
 
+export const isMark = ({ kind }: ExecutionNode): boolean => kind === 'checkpoint' || kind === 'restore';
+
 /** False for a task that never got past its dependencies. */
 export const hasBegun = ({ node }: Item): boolean => node.segments.some(({ reason }) => reason !== 'dependencies');

@@ -1,5 +1,6 @@
 // What the execution tells about the selected task or step. Pure functions.
 import type { Execution, ExecutionNode, Segment } from '../../features/executions/contract.js';
+import { isMark } from '../execution/tree.js';
 
 export interface Context {
   readonly node: ExecutionNode;
@@ -52,13 +53,17 @@ const numberOf = ({ step, parent_step }: ExecutionNode): number | undefined => s
 
 function restoreOf(node: ExecutionNode, workflow: ExecutionNode, steps: readonly ExecutionNode[]): Context['restore'] {
   const step = numberOf(node);
-  const mayRestore = workflow.kind === 'workflow' && workflow.state !== 'completed';
+  const mayRestore =
+    workflow.kind === 'workflow' &&
+    workflow.state !== 'completed' &&
+    workflow.state !== 'cancelled' &&
+    node.kind !== 'restore';
   if (!mayRestore || step === undefined || node.state !== 'completed' || node.undone) return undefined;
   const later = steps.filter(
-    (each) => each.kind !== 'undo' && (each.state !== 'completed' || (numberOf(each) ?? 0) > step),
+    (each) => each.kind !== 'undo' && !isMark(each) && (each.state !== 'completed' || (numberOf(each) ?? 0) > step),
   );
   const again = [...new Set(later.map(({ name }) => name))].filter((name) => name !== node.name);
-  return again.length === 0 ? undefined : { workflow: workflow.id, step, again };
+  return again.length === 0 && node.kind !== 'checkpoint' ? undefined : { workflow: workflow.id, step, again };
 }
 
 /** The time in segments of these kinds. */

@@ -88,10 +88,13 @@ function restore(context: Context | undefined): Offer[] {
   const { workflow, step, again } = context.restore;
   const shown = again.slice(0, MAX_NAMES).map((name) => `'${name}'`);
   const others = again.length > MAX_NAMES ? ` and ${count(again.length - MAX_NAMES, 'more step')}` : '';
-  const text = `Restore the workflow to its state after '${context.node.name}'? Then ${shown.join(', ')}${others} ${again.length === 1 ? 'runs' : 'run'} again. Earlier effects are not undone.`;
+  const isCheckpoint = context.node.kind === 'checkpoint';
+  const then =
+    again.length === 0 ? '' : ` Then ${shown.join(', ')}${others} ${again.length === 1 ? 'runs' : 'run'} again.`;
+  const text = `Restore the workflow to its state ${isCheckpoint ? 'at' : 'after'} '${context.node.name}'?${then} Earlier effects are not undone.`;
   return [
     {
-      label: 'Restore to after this step…',
+      label: isCheckpoint ? 'Restore to this checkpoint…' : 'Restore to after this step…',
       command: `muster workflow restore ${workflow} ${step}`,
       path: pathOf('workflows', workflow, 'restore'),
       body: () => ({ step }),

@@ -2,11 +2,13 @@
 import type { StepDetails, TaskDetails } from '../../features/details/contract.js';
 import { stepRequest } from '../../features/details/requests.js';
 import type { ExecutionNode } from '../../features/executions/contract.js';
+import { stepName } from '../../features/executions/step-names.js';
 import { decisionText } from '../../features/workflows/decision-text.js';
 import { modelResultOf, parseAiStep, toolResultOf } from '../../features/workflows/model-steps.js';
 import { ApprovalForm } from '../approvals/form.js';
 import { formatTime, WithData } from '../components.js';
 import { statusOf } from '../execution/status.js';
+import { isMark } from '../execution/tree.js';
 import type { Mark } from '../format.js';
 import { useLoad } from '../load.js';
 import { Actions, Commands } from './actions.js';
@@ -33,7 +35,7 @@ export function StepView({ details, context, reload }: Props) {
   const { step, conversation = [] } = loaded.data ?? {};
   // The name of a node may be shortened, and the history has a prefix for the steps of a plain handler.
   const stored = node.id.slice(task.id.length + 1);
-  const name = stored.startsWith('#') ? node.name : stored;
+  const name = stored.startsWith('#') ? (stepName({ kind: 'step', name: stored }) ?? node.name) : stored;
   const isWaiting = node.state === 'suspended';
   const asked = isWaiting && node.kind === 'approval' ? questions : [];
   // The key of a graph's question is not its name.
@@ -76,6 +78,7 @@ export function StepView({ details, context, reload }: Props) {
 
 function stateOf(node: ExecutionNode, step: StepDetails['step']): readonly [Mark, string] {
   if (node.state !== 'completed' || node.undone) return statusOf(node);
+  if (isMark(node)) return ['done', node.kind === 'checkpoint' ? node.kind : ''];
   if (step?.decision !== undefined)
     return [step.decision.outcome === 'approved' ? 'done' : 'off', step.decision.outcome];
   if (step?.kind === 'event' && (step.output ?? step.output_blob) === undefined && step.output !== null)

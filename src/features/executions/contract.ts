@@ -21,14 +21,16 @@ const segment = z.strictObject({
 export type Segment = z.infer<typeof segment>;
 
 const TASK_KINDS = ['task', 'workflow', 'undo'] as const;
-const STEP_KINDS = ['code', 'model', 'tool', 'sleep', 'event', 'approval', 'vote', 'lock'] as const;
+const STEP_KINDS = ['code', 'model', 'tool', 'sleep', 'event', 'approval', 'vote', 'lock', 'node'] as const;
+const MARK_KINDS = ['checkpoint', 'restore'] as const;
 
 const node = z.strictObject({
   id: z.string().meta({ description: 'The id of the task, or `<task id>#<step name>`. It is the same in every read.' }),
   parent: z.string().optional().meta({ description: 'The id of the parent node.' }),
   name: z.string().meta({ description: 'The step name, or else the key within the run, or else the capability.' }),
-  kind: z.enum([...TASK_KINDS, ...STEP_KINDS]).meta({
-    description: 'task, workflow and undo are tasks. A step that starts a task is one node with that task.',
+  kind: z.enum([...TASK_KINDS, ...STEP_KINDS, ...MARK_KINDS]).meta({
+    description:
+      'task, workflow and undo are tasks. A step that starts a task is one node with that task. node: all runs of one node of a graph. A checkpoint or restore takes no time.',
   }),
   state: z.enum([...taskState.options, 'expired']).meta({
     description:

@@ -11,8 +11,8 @@ import type { StoredWorkflow } from '../workflows/store.js';
 import { causeOf } from './causes.js';
 import type { ExecutionNode, Segment } from './contract.js';
 import { attemptsOf, endOf, isCode, refine, type Span, stepSegments, taskSegments } from './segments.js';
-import { stepKind, stepName } from './step-names.js';
-import type { StepRecord } from './steps.js';
+import { readableName, stepKind, stepName } from './step-names.js';
+import { newStep, type StepRecord } from './step-record.js';
 
 export interface History {
   readonly workflow: Pick<StoredWorkflow, 'isHidden' | 'doing' | 'startedAt'>;
@@ -41,7 +41,8 @@ export function taskNode(task: TreeTask, history: History | undefined, tree: Tre
   const isUndo = task.step === 'undo' && hasUndoKey(id);
   const node: ExecutionNode = {
     id,
-    name: ownName(task),
+    // The tasks of a fan-out may be called 'model 1', but only a tool call has a '/'.
+    name: ownName(task.step?.includes('/') ? { id, capability, step: readableName(task.step) } : task),
     kind: isUndo ? 'undo' : history !== undefined && !history.workflow.isHidden ? 'workflow' : 'task',
     state: status,
     capability,
@@ -87,7 +88,10 @@ export function stepNodes(task: TreeTask, own: ExecutionNode, history: History, 
     if (name === undefined || (latest !== undefined && tree.tasks.has(latest))) continue;
     const node = stepNode(task, step, name, since, segments, end);
     nodes.set(step.name, node);
-    if (isCode(step)) byCode.set(name.slice(0, MAX_STEP), node);
+    if (!isCode(step)) continue;
+    // Nodes of different subgraphs may have the same name.
+    const key = name.slice(0, MAX_STEP);
+    byCode.set(key, step.kind === 'node' && byCode.has(key) ? own : node);
   }
   own.segments = refine(own.segments, all);
   const around = (step: StepRecord): ExecutionNode | undefined => nodes.get(step.within ?? '');
@@ -115,11 +119,10 @@ function* withProgress(task: TreeTask, { workflow, steps }: History): Generator<
     const began = doing.get(step.name);
     // Between two steps, `doing` names the last one.
     const isAgain = began !== undefined && began > (step.runs.at(-1)?.to ?? 0);
-    yield [step, step.since ?? (isAgain ? began : undefined)];
+    const isRunning = step.waitsSince !== undefined && task.status === 'running';
+    yield [isRunning ? { ...step, waitsSince: undefined } : step, step.since ?? (isAgain ? began : undefined)];
   }
-  for (const [name, since] of doing)
-    if (!steps.has(name))
-      yield [{ name, kind: 'step', runs: [], attempts: 0, tasks: new Map(), isUndone: false }, since];
+  for (const [name, since] of doing) if (!steps.has(name)) yield [newStep(name, 'step'), since];
 }
 
 function stepNode(
@@ -134,7 +137,11 @@ function stepNode(
     since === undefined ? (step.error === undefined ? 'completed' : 'dead') : openState(task, step, since, end);
   const node: ExecutionNode = {
     id: `${task.id}#${step.name}`,
-    name: ownName({ id: task.id, capability: task.capability, step: name }),
+    name: ownName({
+      id: task.id,
+      capability: task.capability,
+      step: step.kind === 'checkpoint' ? name : readableName(name),
+    }),
     kind: stepKind(step),
     state,
     task: task.id,
@@ -150,7 +157,7 @@ function stepNode(
 
 function openState({ status }: TreeTask, step: StepRecord, since: number, end: number): ExecutionNode['state'] {
   if (isFinal(status)) return 'cancelled';
-  if (!isCode(step)) return 'suspended';
+  if (!isCode(step) || (step.kind === 'node' && status !== 'running' && status !== 'retrying')) return 'suspended';
   return since > end || status !== 'running' ? 'retrying' : 'running';
 }
 

@@ -3,7 +3,7 @@
 import { isFinal } from '../tasks/contract.js';
 import type { TreeTask, TreeTaskDetails } from '../tasks/store-types.js';
 import type { Segment } from './contract.js';
-import type { StepRecord } from './steps.js';
+import { nextAttempt, type StepRecord } from './step-record.js';
 
 type What = Omit<Segment, 'from' | 'to'>;
 export type Reason = Segment['reason'];
@@ -123,24 +123,32 @@ export function taskSegments(
   return track.segments(pause);
 }
 
-export const isCode = ({ kind }: Pick<StepRecord, 'kind'>): boolean => kind === 'step' || kind === 'update';
+export const isCode = ({ kind }: Pick<StepRecord, 'kind'>): boolean =>
+  kind === 'step' || kind === 'update' || kind === 'node';
+
+function activityOf(kind: StepRecord['kind']): What {
+  if (kind === 'task') return waiting('tasks');
+  const isWait = kind === 'sleep' || kind === 'event' || kind === 'approval' || kind === 'vote' || kind === 'lock';
+  return isWait ? waiting(kind) : RUNNING;
+}
 
 /** `since`: when its run in progress began, if any. `end`: the end of its task, or the time of the read. */
 export function stepSegments(step: StepRecord, since: number | undefined, end: number, span: Span): Segment[] {
-  const { kind, runs } = step;
-  const what = kind === 'step' || kind === 'update' ? RUNNING : waiting(kind === 'task' ? 'tasks' : kind);
+  const { kind, runs, waitsSince } = step;
+  const what = activityOf(kind);
   const isOpen = since !== undefined && (since <= end || runs.length === 0);
-  const attempts = step.attempts + (isOpen ? 1 : 0);
+  const attempts = isOpen ? nextAttempt(step) : step.attempts;
   const numbered = (number: number): number | undefined => (attempts > 1 ? number : undefined);
   const track = new Track(runs[0]?.from ?? since ?? end, end, span.startMs);
-  for (const [i, { from, to, isFailed, retryAt }] of runs.entries()) {
+  for (const { from, to, attempt, isFailed, retryAt } of runs) {
     track.skipTo(from);
-    track.until(to, what, numbered(step.attempts - runs.length + i + 1), isFailed);
+    track.until(to, what, numbered(attempt), isFailed);
     if (retryAt !== undefined) track.until(retryAt, RETRY_DELAY);
   }
   if (isOpen) {
     track.skipTo(since);
-    track.until(end, what, numbered(attempts));
+    track.until(waitsSince ?? end, what, numbered(attempts));
+    track.until(end, waiting(undefined));
   }
   return track.segments(what);
 }

@@ -1,15 +1,16 @@
 // Derives the kind and the readable name of a step from its name in the history. Pure functions.
 import { isInternal } from '../workflows/history.js';
+import { parseAiStep } from '../workflows/model-steps.js';
 import type { ExecutionNode } from './contract.js';
-import type { StepRecord } from './steps.js';
+import type { StepRecord } from './step-record.js';
 
 // The names that `muster/ai` gives its steps, such as 'model 1.2' and 'tool search 1.2/1'.
 const MODEL = /^model (.+ )?\d+(\.\d+)?$/;
 const TOOL = /^tool \S+ .*\d$/;
 const BOOKKEEPING = /^(abort|answer|ask|check|report) .*\d\/\d+$/;
 
-/** A step of `context`, such as '#sleep:pause' or '#approval 1:refund'. */
-const OF_CONTEXT = /^#(approval|lock|once|sleep|task|tasks|vote)(?: \d+)?:(.*)$/s;
+/** A step of `context` or an operator, such as '#sleep:pause' or '#approval 1:refund'. */
+const OF_CONTEXT = /^#(approval|checkpoint|lock|once|restore|sleep|task|tasks|vote)(?: \d+)?:(.*)$/s;
 
 export function stepKind({ kind, name }: StepRecord): ExecutionNode['kind'] {
   if (kind !== 'step' && kind !== 'update') return kind;
@@ -23,7 +24,18 @@ export function stepName({
   error,
 }: Pick<StepRecord, 'kind' | 'name'> & { error?: unknown }): string | undefined {
   if (!isInternal(name)) return kind === 'step' && error === undefined && BOOKKEEPING.test(name) ? undefined : name;
+  if (name.startsWith('#node:')) return name.slice('#node:'.length).split('|').at(-1);
   if (name.startsWith('#graph question:')) return 'question';
   const [, of, key] = OF_CONTEXT.exec(name) ?? [];
   return of === 'vote' ? of : key;
+}
+
+/** 'model 1.2' -> 'model call 2', 'tool search 1.2/1' -> 'tool: search'. Other names are unchanged. */
+export function readableName(name: string): string {
+  const ai = parseAiStep(name);
+  if (ai === undefined) return name;
+  const { kind, conversation, round } = ai;
+  if (kind !== 'model') return `${kind}: ${name.split(' ')[1]}`;
+  if (conversation === '1') return `model call ${round}`;
+  return `${/^\d+$/.test(conversation) ? 'conversation ' : ''}${conversation}: model call ${round}`;
 }

@@ -1,41 +1,16 @@
 // Reduces a history to the times and ends of its steps. It keeps no results, so it is small enough to cache.
-import type { StepKind } from '../workflows/contract.js';
 import type { Entry, RetryEntry, StepEntry, WaitEntry } from '../workflows/history.js';
-import { type Cause, causeOf } from './causes.js';
-
-/** A stretch in which a step ran or waited. Times are Unix ms. */
-export interface StepRun {
-  readonly from: number;
-  readonly to: number;
-  readonly isFailed: boolean;
-  /** When the next retry of the code is due. */
-  readonly retryAt?: number;
-}
-
-export interface StepRecord {
-  readonly name: string;
-  kind: StepKind;
-  /** The position of its end in the history, or else of its wait. */
-  number?: number | undefined;
-  /** The last MAX_RUNS. */
-  readonly runs: StepRun[];
-  attempts: number;
-  /** When the run in progress began, or will begin. */
-  since?: number | undefined;
-  /** The tasks that it has started or awaited, with the position of the last entry about each. */
-  readonly tasks: Map<string, number>;
-  within?: string | undefined;
-  error?: Cause | undefined;
-  isUndone: boolean;
-}
-
-const MAX_RUNS = 20;
+import { causeOf } from './causes.js';
+import { GraphNodes } from './graph-nodes.js';
+import { readableName, stepName } from './step-names.js';
+import { addRun, newStep, type StepRecord } from './step-record.js';
 
 export class StepLog {
   /** By name, in the order of their first entries. */
   readonly steps = new Map<string, StepRecord>();
   /** How many entries were read. */
   length = 0;
+  readonly #nodes = new GraphNodes(this.steps);
 
   /** Reads the next entry. `storedAt`: when the store appended it. */
   add(entry: Entry, storedAt: number): void {
@@ -52,11 +27,13 @@ export class StepLog {
         for (const name of entry.names) invalidate(this.steps.get(name), storedAt);
         return;
       case 'restore':
-        for (const step of this.steps.values()) {
-          const isAfter = (step.number ?? Number.POSITIVE_INFINITY) > entry.to;
-          // A timer that began before the point of the restore continues.
-          if (isAfter || (step.since !== undefined && step.kind !== 'sleep')) invalidate(step, storedAt);
-        }
+        this.#restore(entry.to, storedAt);
+        return;
+      case 'checkpoint':
+        this.#mark('checkpoint', entry.name ?? '', storedAt);
+        return;
+      case 'node':
+        this.#nodes.add(entry);
         return;
       case 'message':
       case 'answer':
@@ -65,7 +42,6 @@ export class StepLog {
       case 'begun':
       case 'overtake':
       case 'reinstate':
-      case 'checkpoint':
       case 'change':
         return;
       default:
@@ -73,11 +49,31 @@ export class StepLog {
     }
   }
 
+  #restore(to: number, at: number): void {
+    let point = to === 0 ? 'the beginning' : `step ${to}`;
+    for (const step of this.steps.values()) {
+      if (step.kind === 'restore') continue;
+      if (step.number === to) point = `'${readableName(stepName(step) ?? step.name)}'`;
+      const isAfter = (step.number ?? Number.POSITIVE_INFINITY) > to;
+      // A timer that began before the point of the restore continues.
+      if (isAfter || (step.since !== undefined && step.kind !== 'sleep')) invalidate(step, at);
+    }
+    this.#mark('restore', `restored to ${point}`, at);
+  }
+
+  #mark(kind: 'checkpoint' | 'restore', name: string, at: number): void {
+    const step = this.#named(`#${kind} ${this.length}:${name}`, kind);
+    step.number = this.length;
+    addRun(step, { from: at, to: at, isFailed: false });
+  }
+
   #wait({ step: name, for: kind, at, target }: WaitEntry): void {
     const step = this.#named(name, kind);
     step.since ??= at;
     step.number = this.length;
     step.error = undefined;
+    step.within ??= this.#nodes.askerOf(name);
+    this.#nodes.onWait(at);
     if (kind === 'task' && target !== undefined) step.tasks.set(target, this.length);
   }
 
@@ -94,23 +90,18 @@ export class StepLog {
     addRun(step, { from: step.since ?? to - ms, to, isFailed: error !== undefined });
     step.since = undefined;
     step.number = this.length;
-    step.within = within;
+    step.within = within ?? this.#nodes.askerOf(name);
     step.error = error && causeOf(error);
     if (task !== undefined) step.tasks.set(task, this.length);
   }
 
-  #named(name: string, kind: StepKind): StepRecord {
-    const step = this.steps.get(name) ?? { name, kind, runs: [], attempts: 0, tasks: new Map(), isUndone: false };
+  #named(name: string, kind: StepRecord['kind']): StepRecord {
+    const step = this.steps.get(name) ?? newStep(name, kind);
     step.kind = kind;
     step.isUndone = false;
     this.steps.set(name, step);
     return step;
   }
-}
-
-function addRun(step: StepRecord, run: StepRun): void {
-  step.attempts += 1;
-  if (step.runs.push(run) > MAX_RUNS) step.runs.shift();
 }
 
 /** A step that has failed keeps its error until it runs again. */

@@ -105,6 +105,17 @@ export interface RetryEntry {
   readonly until: number;
 }
 
+/** A node of a graph has begun or ended. This is only for display: a graph resumes from its own checkpoints. */
+export interface NodeEntry {
+  readonly kind: 'node';
+  /** LangGraph's namespace of this run of the node: `<node>:<id>`, after those of the enclosing nodes and a '|'. */
+  readonly run: string;
+  readonly at: number;
+  /** 'interrupted': the node runs again when the graph resumes. */
+  readonly end?: 'completed' | 'interrupted' | 'failed';
+  readonly error?: Pick<ErrorRecord, 'code' | 'message'>;
+}
+
 /** An attempt whose code has thrown, and how often its task had died before. */
 export interface FailingAttempt {
   readonly attempt: number;
@@ -121,6 +132,7 @@ export type Entry =
   | WaitEntry
   | MessageEntry
   | AnswerEntry
+  | NodeEntry
   /** The code has acted on the failures of these steps, so they are not repeated. */
   | { readonly kind: 'final'; readonly steps: readonly string[] }
   | RetryEntry
@@ -310,6 +322,7 @@ export class Progress {
         this.waits.delete(entry.step);
         this.retries.set(entry.step, entry);
         return undefined;
+      case 'node':
       case 'checkpoint':
       case 'change':
         return undefined;

@@ -165,6 +165,7 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
     case 'resume':
     case 'reinstate':
     case 'overtake':
+    case 'node':
       return undefined;
     case 'repeat':
     case 'undo': {

@@ -30,6 +30,14 @@ const entry: fc.Arbitrary<unknown> = fc.oneof(
   fc.record({ kind: is('wait'), step: name, for: kind, at: time, target: taskId }),
   fc.record({ kind: is('retry'), step: name, attempts: is(1), at: time, until: time }),
   fc.record({ kind: fc.constantFrom('repeat', 'undo'), names: fc.array(name, { maxLength: 2 }) }),
+  fc.record({ kind: is('checkpoint'), name }),
+  fc.record({
+    kind: is('node'),
+    run: fc.constantFrom('a:1', 'a:2', 'a:1|b:3', 'b:4'),
+    at: time,
+    end: maybe(fc.constantFrom('completed', 'interrupted', 'failed')),
+    error: maybe(error),
+  }),
   fc.record({ kind: is('restore'), to: fc.nat(5) }),
 );
 

@@ -1,0 +1,76 @@
+// The nodes of a graph as rows of its execution.
+import { END, interrupt, START, StateGraph } from '@langchain/langgraph';
+import { capability } from '../../src/agent/capability.js';
+import { execution } from '../../src/features/executions/contract.js';
+import { readExecution } from '../../src/features/executions/read.js';
+import { storeReader } from '../../src/features/stores.js';
+import { ask, contextOf, graphCapability } from '../../src/langgraph/index.js';
+import { FAST_RETRY, parallel, Stage, State } from './stage.js';
+
+let stage: Stage;
+beforeEach(async () => {
+  stage = await Stage.open();
+});
+afterEach(() => stage.close());
+
+const read = async ({ id }: { id: string }) =>
+  execution.parse(await readExecution(storeReader(stage.client.instance), id)).nodes;
+
+async function outline(task: { id: string }): Promise<string[]> {
+  const depths = new Map<string | undefined, number>([[undefined, -1]]);
+  return (await read(task)).map(({ id, parent, kind, name, state, attempts, error, cost }) => {
+    const depth = depths.set(id, depths.get(parent)! + 1).get(id)!;
+    const facts = [kind, name, state, attempts && `${attempts} attempts`, error?.origin && error.message, cost?.usd];
+    return '  '.repeat(depth) + facts.filter(Boolean).join(', ');
+  });
+}
+
+it('gives each node one row, with its runs, cost, tasks and subgraph', async () => {
+  const graph = new StateGraph(State)
+    .addNode('think', async ({ log }, runtime) => {
+      await contextOf(runtime)!.spend({ usd: 1 });
+      return { log: [`round ${log.length}`] };
+    })
+    .addNode('inner', parallel({ look: (_, runtime) => ask(stage.client, 'find', null, runtime).then(() => ({})) }))
+    .addNode('confirm', () => ({ log: [String(interrupt('Publish?'))] }))
+    .addEdge(START, 'think')
+    .addConditionalEdges('think', ({ log }) => (log.length < 3 ? 'think' : 'inner'))
+    .addEdge('inner', 'confirm')
+    .addEdge('confirm', END)
+    .compile();
+  await stage.start(
+    graphCapability('write', graph),
+    capability('find').handle(() => 1),
+  );
+  const task = await stage.client.submit('write', { log: [] });
+  await stage.asked(task, 'Publish?');
+  expect((await outline(task)).slice(1)).toEqual([
+    '  node, think, completed, 3',
+    '  node, inner, completed',
+    '    node, look, completed',
+    '      task, look, completed',
+    '  node, confirm, suspended',
+    '  approval, question, suspended',
+  ]);
+  await stage.client.approve(task);
+  await stage.client.result(task);
+  const nodes = await read(task);
+  const named = (name: string) => nodes.find((node) => node.name === name)!;
+  expect(named('think').segments).toHaveLength(3);
+  const [asked, answered] = named('confirm').segments;
+  const [wait] = named('question').segments;
+  expect(named('confirm').state).toBe('completed');
+  expect([asked!.to <= wait!.to, answered!.from >= wait!.to]).toEqual([true, true]);
+});
+
+it('shows the node at which a failure began, and its attempts', async () => {
+  const graph = parallel({
+    broken: () => {
+      throw new Error('no route');
+    },
+  });
+  await stage.start(graphCapability('write', graph, { retry: { ...FAST_RETRY.retry, max_attempts: 2 } }));
+  const task = await stage.client.submit('write', { log: [] });
+  await stage.client.outcome(task);
+  expect(await outline(task)).toEqual(['task, write, dead, 2 attempts', '  node, broken, dead, 2 attempts, no route']);
+});
