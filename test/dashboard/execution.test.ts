@@ -100,7 +100,7 @@ describeInBrowser('the execution screen', () => {
     await row(/^restored to 'before the launch'/).click();
     await page.getByRole('heading', { name: "restored to 'before the launch'" }).waitFor();
     expect(await page.getByRole('button', { name: /^Restore/ }).count()).toBe(0);
-    await client.workflows.cancel(id);
+    await client.cancel(id);
     expect(faults).toEqual([]);
   });
 
@@ -124,7 +124,7 @@ describeInBrowser('the execution screen', () => {
     const tasks = Array.from({ length: 300 }, (_, i) => ({
       key: `page-${i}`,
       capability: 'work',
-      parameters: i % 100 === 50 ? { error: `torn ${i}` } : {},
+      parameters: i % 100 === 50 ? { error: `torn ${i}` } : 0,
     }));
     const { id } = await client.run({ tasks });
     const { page, faults, tree, rows, row, selected } = await open(`${id}.page-50`);

@@ -31,9 +31,10 @@ function newSpans({ node }: Item): Span[] {
   const [mark] = statusOf(node);
   const last = node.segments.at(-1);
   // Waits split an attempt into several segments, and it fails in the last one.
-  const ends = new Map(node.segments.filter(({ kind }) => kind === 'running').map((each) => [each.attempt, each]));
+  const endOf = ({ attempt }: Segment) =>
+    node.segments.findLast((each) => each.kind === 'running' && each.attempt === attempt);
   const outcomeOf = (segment: Segment): Mark => {
-    if (segment.failed && ends.get(segment.attempt) === segment) return 'dead';
+    if (segment.failed && endOf(segment) === segment) return 'dead';
     if (segment === last && !hasEnded(node)) return 'run';
     return mark === 'off' || (mark === 'dead' && segment === last) ? mark : 'done';
   };

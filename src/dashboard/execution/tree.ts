@@ -36,14 +36,14 @@ export function treeOf(nodes: readonly ExecutionNode[]): Tree {
     (parent?.children ?? roots).push(item);
     return item;
   });
-  for (const { parent, cost } of items.toReversed()) if (parent !== undefined) parent.cost = sum([parent.cost, cost]);
+  for (const item of items.toReversed())
+    if (item.children.length > 0) item.cost = sum([item, ...item.children].map(({ cost }) => cost));
   return { items, roots, byId };
 }
 
 export function sum(costs: readonly Amounts[]): Amounts {
   const total = new Map<string, number>();
-  for (const cost of costs)
-    for (const [unit, amount] of Object.entries(cost)) total.set(unit, (total.get(unit) ?? 0) + amount);
+  for (const cost of costs) for (const unit in cost) total.set(unit, (total.get(unit) ?? 0) + cost[unit]!);
   return Object.fromEntries(total);
 }
 

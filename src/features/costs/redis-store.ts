@@ -67,7 +67,7 @@ export class RedisCostStore implements CostStore {
     const rows: TaskCostRow[] = [];
     for (let from = 0; ; from += PAGE_SIZE) {
       const tasks = await withStoreErrors(() => this.#redis.lrange(list, from, from + PAGE_SIZE - 1));
-      if (tasks.length > 0) rows.push(...(await this.#rows(root, tasks)).flat());
+      if (tasks.length > 0) for (const ofTask of await this.#rows(root, tasks)) rows.push(...ofTask);
       if (tasks.length < PAGE_SIZE) return rows;
     }
   }
@@ -86,14 +86,15 @@ export class RedisCostStore implements CostStore {
         return [];
       }),
     );
-    return stored.flatMap((json, i) => {
-      if (json === null) return [];
-      const rows = Object.entries(JSON.parse(json) as Record<string, StoredSums>).map(([dated, sums]) => ({
-        ...toRow(dated.slice(0, DAY_LENGTH), dated.slice(DAY_LENGTH), sums),
-        task: tasks[i]!,
-      }));
-      return [rows];
-    });
+    const found: TaskCostRow[][] = [];
+    for (const [i, json] of stored.entries()) {
+      if (json === null) continue;
+      const sums = JSON.parse(json) as Record<string, StoredSums>;
+      const rowOf = (dated: string): TaskCostRow =>
+        Object.assign(toRow(dated.slice(0, DAY_LENGTH), dated.slice(DAY_LENGTH), sums[dated]!), { task: tasks[i]! });
+      found.push(Object.keys(sums).map(rowOf));
+    }
+    return found;
   }
 }
 
@@ -107,6 +108,6 @@ function toRow(day: string, name: string, sums: StoredSums): CostRow {
     if (unit.startsWith(SAVED)) saved.push([unit.slice(SAVED.length), Number(sum)]);
     else used.push([unit, Number(sum)]);
   }
-  const savings = saved.length > 0 && { saved: Object.fromEntries(saved) };
-  return { day, capability, dimensions, used: Object.fromEntries(used), ...savings };
+  const row = { day, capability, dimensions, used: Object.fromEntries(used) };
+  return saved.length === 0 ? row : { ...row, saved: Object.fromEntries(saved) };
 }

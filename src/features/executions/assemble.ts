@@ -1,7 +1,7 @@
 // Arranges the tasks of a tree and the steps of their handlers as one execution. Pure functions.
 // Invariant: every node is listed once, after its parent, or is counted in `omitted`.
-import type { Amounts } from '../budgets/contract.js';
-import { addAmounts, isInSteps, totalOf } from '../costs/rules.js';
+import { type Amounts, exact } from '../budgets/contract.js';
+import { addAmounts, isInSteps } from '../costs/rules.js';
 import type { StepCostRow, TaskCostRow } from '../costs/store.js';
 import type { Pattern } from '../patterns/contract.js';
 import { isFinal, type TaskState } from '../tasks/contract.js';
@@ -56,7 +56,7 @@ export function assemble(snapshot: Snapshot, { wanted, limit = MAX_NODES }: Sele
     tasks: tasks.length,
     states,
     duration_ms: endMs - startMs,
-    running_ms: runningMs(all.flatMap(({ segments }) => segments)),
+    running_ms: runningMs(all),
     cost: costOf(all),
   };
   const about = {
@@ -72,8 +72,12 @@ export function assemble(snapshot: Snapshot, { wanted, limit = MAX_NODES }: Sele
   return { ...about, nodes, omitted: { nodes: rest.length, cost: costOf(rest) } };
 }
 
-const costOf = (nodes: readonly ExecutionNode[]): Amounts =>
-  totalOf(nodes.flatMap(({ cost }) => (cost === undefined ? [] : [{ used: cost }])));
+function costOf(nodes: readonly ExecutionNode[]): Amounts {
+  const sums = new Map<string, number>();
+  for (const { cost = {} } of nodes)
+    for (const unit in cost) sums.set(unit, exact((sums.get(unit) ?? 0) + cost[unit]!));
+  return Object.fromEntries(sums);
+}
 
 function costsByTask({ taskCosts, stepCosts }: Snapshot): Map<string, TaskCosts> {
   const costs = new Map<string, TaskCosts>();
@@ -96,8 +100,10 @@ function nodesOf(snapshot: Snapshot, tree: Tree): ExecutionNode[] {
   const costs = costsByTask(snapshot);
   const nodes: ExecutionNode[] = [];
   const stepsOf = new Map<string, Steps>();
-  const spenders = new Map([...costs.keys()].map((id) => [id, {}]));
-  for (const { member, parent } of arrange(membersOf(snapshot.tasks, spenders))) {
+  // Only the cost of a deleted task adds a member.
+  const expired = new Map<string, Amounts>();
+  for (const id of costs.keys()) if (!tree.tasks.has(id)) expired.set(id, {});
+  for (const { member, parent } of arrange(membersOf(snapshot.tasks, expired))) {
     const { id, task } = member;
     const history = snapshot.histories.get(id);
     const node: ExecutionNode =
@@ -105,7 +111,7 @@ function nodesOf(snapshot: Snapshot, tree: Tree): ExecutionNode[] {
         ? { id, name: OMITTED, kind: 'task', state: 'expired', segments: [] }
         : taskNode(task, history, tree);
     const steps = task && history && stepNodes(task, node, history, tree);
-    if (parent !== undefined) attach(node, task, parent.member.id, stepsOf.get(parent.member.id));
+    if (parent !== undefined) attach(node, task, parent.id, stepsOf.get(parent.id));
     if (costs.has(id)) addCosts(node, steps, costs.get(id)!);
     nodes.push(node);
     if (steps === undefined) continue;
@@ -143,7 +149,7 @@ function depthFirst(nodes: readonly ExecutionNode[]): ExecutionNode[] {
 }
 
 function markOrigins(nodes: readonly ExecutionNode[]): void {
-  const failed = new Map(nodes.flatMap((node) => (node.error === undefined ? [] : [[node.id, node.error] as const])));
+  const failed = new Map(nodes.filter(({ error }) => error !== undefined).map(({ id, error }) => [id, error]));
   // A task that was cancelled from above has the error of its parent, and is not its cause.
   const causes = nodes.filter(({ error, state }) => error !== undefined && (error.origin || state === 'dead'));
   for (const { parent = '', error } of causes) {

@@ -41,12 +41,13 @@ export class GraphNodes {
     open.error ??= error;
     if ([...open.runs.values()].includes(true)) return;
     if (open.runs.size === 0 || open.error !== undefined) this.#close(step, at);
-    else step.waitsSince = at;
+    else step.pause = { at, isInterrupted: true };
   }
 
   /** A wait may suspend the task, which stops the running nodes without an entry. */
   onWait(at: number): void {
-    for (const [step, { runs }] of this.#open) if ([...runs.values()].includes(true)) step.waitsSince = at;
+    for (const [step, { runs }] of this.#open)
+      if ([...runs.values()].includes(true)) step.pause = { at, isInterrupted: false };
   }
 
   /** The step of the node that made a call of ask(). */
@@ -56,14 +57,14 @@ export class GraphNodes {
 
   #begin(step: StepRecord, run: string, at: number): void {
     // The graph has resumed.
-    if (this.#open.get(step)?.runs.has(run)) this.#close(step, step.waitsSince ?? at);
+    if (this.#open.get(step)?.runs.has(run)) this.#close(step, step.pause?.at ?? at);
     const open = this.#open.get(step) ?? { runs: new Map() };
     this.#open.set(step, open);
     open.runs.set(run, true);
     this.#names.set(run.slice(run.lastIndexOf(':') + 1), step.name);
     if (run.includes('|')) step.within = stepOf(run.slice(0, run.lastIndexOf('|')));
     step.since ??= at;
-    step.waitsSince = undefined;
+    step.pause = undefined;
     step.error = undefined;
   }
 
@@ -72,7 +73,7 @@ export class GraphNodes {
     this.#open.delete(step);
     addRun(step, { from: step.since!, to, isFailed: error !== undefined });
     step.since = undefined;
-    step.waitsSince = undefined;
+    step.pause = undefined;
     step.error = error;
   }
 }

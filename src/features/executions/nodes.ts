@@ -119,8 +119,8 @@ function* withProgress(task: TreeTask, { workflow, steps }: History): Generator<
     const began = doing.get(step.name);
     // Between two steps, `doing` names the last one.
     const isAgain = began !== undefined && began > (step.runs.at(-1)?.to ?? 0);
-    const isRunning = step.waitsSince !== undefined && task.status === 'running';
-    yield [isRunning ? { ...step, waitsSince: undefined } : step, step.since ?? (isAgain ? began : undefined)];
+    const isRunning = step.pause?.isInterrupted === false && task.status === 'running';
+    yield [isRunning ? { ...step, pause: undefined } : step, step.since ?? (isAgain ? began : undefined)];
   }
   for (const [name, since] of doing) if (!steps.has(name)) yield [newStep(name, 'step'), since];
 }
@@ -157,7 +157,7 @@ function stepNode(
 
 function openState({ status }: TreeTask, step: StepRecord, since: number, end: number): ExecutionNode['state'] {
   if (isFinal(status)) return 'cancelled';
-  if (!isCode(step) || (step.kind === 'node' && status !== 'running' && status !== 'retrying')) return 'suspended';
+  if (!isCode(step) || (step.pause !== undefined && status !== 'retrying')) return 'suspended';
   return since > end || status !== 'running' ? 'retrying' : 'running';
 }
 

@@ -2,7 +2,7 @@
 // Invariant: the segments of a node are in order and disjoint, even if the clocks of the stored times disagree.
 import { isFinal } from '../tasks/contract.js';
 import type { TreeTask, TreeTaskDetails } from '../tasks/store-types.js';
-import type { Segment } from './contract.js';
+import type { ExecutionNode, Segment } from './contract.js';
 import { nextAttempt, type StepRecord } from './step-record.js';
 
 type What = Omit<Segment, 'from' | 'to'>;
@@ -134,7 +134,7 @@ function activityOf(kind: StepRecord['kind']): What {
 
 /** `since`: when its run in progress began, if any. `end`: the end of its task, or the time of the read. */
 export function stepSegments(step: StepRecord, since: number | undefined, end: number, span: Span): Segment[] {
-  const { kind, runs, waitsSince } = step;
+  const { kind, runs, pause } = step;
   const what = activityOf(kind);
   const isOpen = since !== undefined && (since <= end || runs.length === 0);
   const attempts = isOpen ? nextAttempt(step) : step.attempts;
@@ -147,7 +147,7 @@ export function stepSegments(step: StepRecord, since: number | undefined, end: n
   }
   if (isOpen) {
     track.skipTo(since);
-    track.until(waitsSince ?? end, what, numbered(attempts));
+    track.until(pause?.at ?? end, what, numbered(attempts));
     track.until(end, waiting(undefined));
   }
   return track.segments(what);
@@ -162,10 +162,22 @@ const ACTIVITIES: readonly What[] = [
 
 /** Flattens overlapping segments into disjoint ones. */
 function flatten(segments: readonly Segment[]): Segment[] {
-  const changes: [at: number, rank: number, by: number][] = [];
+  type Change = [at: number, rank: number, by: number];
+  const changes: Change[] = [];
+  /** By rank. The steps of a fan-out overlap, so most only move the end of the previous one. */
+  const last: (readonly [start: Change, end: Change])[] = [];
   for (const { kind, reason, from, to } of segments) {
     const rank = ACTIVITIES.findIndex((what) => what.kind === kind && what.reason === reason);
-    if (to > from && rank >= 0) changes.push([from, rank, 1], [to, rank, -1]);
+    if (to <= from || rank < 0) continue;
+    const span = last[rank];
+    if (span !== undefined && span[0][0] <= from && from <= span[1][0]) span[1][0] = Math.max(span[1][0], to);
+    else {
+      last[rank] = [
+        [from, rank, 1],
+        [to, rank, -1],
+      ];
+      changes.push(...last[rank]);
+    }
   }
   changes.sort((a, b) => a[0] - b[0]);
   const counts = ACTIVITIES.map(() => 0);
@@ -215,10 +227,12 @@ export function refine(own: readonly Segment[], ofSteps: readonly Segment[]): Se
   return refined;
 }
 
-/** The time in which at least one of these segments is running. */
-export function runningMs(segments: readonly Segment[]): number {
+/** The time in which at least one of these nodes is running. */
+export function runningMs(nodes: readonly Pick<ExecutionNode, 'segments'>[]): number {
+  const running: Segment[] = [];
+  for (const { segments } of nodes) for (const each of segments) if (each.kind === 'running') running.push(each);
   let [total, until] = [0, 0];
-  for (const { from, to } of segments.filter(({ kind }) => kind === 'running').sort((a, b) => a.from - b.from)) {
+  for (const { from, to } of running.sort((a, b) => a.from - b.from)) {
     total += Math.max(0, to - Math.max(from, until));
     until = Math.max(until, to);
   }

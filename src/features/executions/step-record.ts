@@ -9,7 +9,7 @@ export interface StepRun {
   readonly attempt: number;
   readonly isFailed: boolean;
   /** When the next retry of the code is due. */
-  readonly retryAt?: number;
+  readonly retryAt?: number | undefined;
 }
 
 export interface StepRecord {
@@ -23,8 +23,8 @@ export interface StepRecord {
   attempts: number;
   /** When the run in progress began, or will begin. */
   since?: number | undefined;
-  /** For a node: when it stopped running, unless its task is running. */
-  waitsSince?: number | undefined;
+  /** For a node: when it was interrupted, or else when its task last began a wait. */
+  pause?: { readonly at: number; readonly isInterrupted: boolean } | undefined;
   /** The tasks that it has started or awaited, with the position of the last entry about each. */
   readonly tasks: Map<string, number>;
   within?: string | undefined;
@@ -47,7 +47,7 @@ export const newStep = (name: string, kind: StepRecord['kind']): StepRecord => (
 export const nextAttempt = ({ kind, runs, attempts }: StepRecord): number =>
   kind === 'node' && runs.at(-1)?.isFailed === false ? attempts : attempts + 1;
 
-export function addRun(step: StepRecord, run: Omit<StepRun, 'attempt'>): void {
+export function addRun(step: StepRecord, { from, to, isFailed, retryAt }: Omit<StepRun, 'attempt'>): void {
   step.attempts = nextAttempt(step);
-  if (step.runs.push({ ...run, attempt: step.attempts }) > MAX_RUNS) step.runs.shift();
+  if (step.runs.push({ from, to, attempt: step.attempts, isFailed, retryAt }) > MAX_RUNS) step.runs.shift();
 }

@@ -52,7 +52,7 @@ export class StepLog {
   #restore(to: number, at: number): void {
     let point = to === 0 ? 'the beginning' : `step ${to}`;
     for (const step of this.steps.values()) {
-      if (step.kind === 'restore') continue;
+      if (step.kind === 'restore' || step.kind === 'node') continue;
       if (step.number === to) point = `'${readableName(stepName(step) ?? step.name)}'`;
       const isAfter = (step.number ?? Number.POSITIVE_INFINITY) > to;
       // A timer that began before the point of the restore continues.

@@ -111,23 +111,25 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
 export const rootOfTask = ({ id, root }: Pick<Task, 'id' | 'root'>): string => root ?? splitTaskId(id).run;
 
 export function toTreeTask(id: string, fields: TaskFields): TreeTask {
-  const { parent, step, detached, detached_ancestor, reason, started_at, finished_at } = fields;
-  return {
+  const { parent, step, detached, detached_ancestor, suspensions, reason, started_at, finished_at } = fields;
+  // Without spreads, which are slow for the 100,000 tasks of a tree.
+  const task: { -readonly [Name in keyof TreeTask]: TreeTask[Name] } = {
     id,
     capability: fields.capability!,
     status: fields.state as TaskState,
     path: pathOf({ parent, ancestors: fields.ancestors?.split(' ') }),
-    ...(parent !== undefined && { parent }),
-    ...(step !== undefined && { step }),
-    ...(detached === true && { detached }),
-    ...(detached_ancestor !== undefined && { detachedAncestor: detached_ancestor }),
     attempt: fields.attempt ?? 0,
-    ...(fields.suspensions !== undefined && { suspensions: fields.suspensions }),
-    ...(reason !== undefined && reason !== '' && { reason }),
     submittedAt: fields.submitted_at!,
-    ...(started_at !== undefined && { startedAt: started_at }),
-    ...(finished_at !== undefined && { finishedAt: finished_at }),
   };
+  if (parent !== undefined) task.parent = parent;
+  if (step !== undefined) task.step = step;
+  if (detached === true) task.detached = detached;
+  if (detached_ancestor !== undefined) task.detachedAncestor = detached_ancestor;
+  if (suspensions !== undefined) task.suspensions = suspensions;
+  if (reason !== undefined && reason !== '') task.reason = reason;
+  if (started_at !== undefined) task.startedAt = started_at;
+  if (finished_at !== undefined) task.finishedAt = finished_at;
+  return task;
 }
 
 /** `outcome` is needed only for a dead or cancelled task. */

@@ -1,7 +1,7 @@
 // Reads the members of a tree: few fields of many tasks.
 
 import type { Redis } from 'ioredis';
-import { readHash, type Values } from '../../../base/redis/fields.js';
+import type { Values } from '../../../base/redis/fields.js';
 import { runScript } from '../../../base/redis/script.js';
 import type { Keys } from '../../catalog.js';
 import { TASK } from '../keys.js';
@@ -14,37 +14,40 @@ const readFieldsScript = taskScript('read-fields');
 const readDetailsScript = taskScript('read-details');
 const BATCH = 250;
 
-const FIELDS = [
-  TASK.state,
-  TASK.capability,
-  TASK.root,
-  TASK.parent,
-  TASK.ancestors,
-  TASK.step,
-  TASK.detached,
-  TASK.detached_ancestor,
-  TASK.attempt,
-  TASK.suspensions,
-  TASK.reason,
-  TASK.submitted_at,
-  TASK.started_at,
-  TASK.finished_at,
-].map((field) => field.stored);
+type Name = keyof typeof TASK;
 
-const DETAILED_FIELDS = [
-  ...FIELDS,
-  ...[
-    TASK.ready_at,
-    TASK.suspended_at,
-    TASK.approval,
-    TASK.not_before,
-    TASK.locks,
-    TASK.limit,
-    TASK.awaits_budget,
-    TASK.failed_attempts,
-    TASK.lost_attempts,
-  ].map((field) => field.stored),
+/** read-details.lua expects the first two. */
+const FIELDS: readonly Name[] = [
+  'state',
+  'attempt',
+  'capability',
+  'root',
+  'parent',
+  'ancestors',
+  'step',
+  'detached',
+  'detached_ancestor',
+  'suspensions',
+  'reason',
+  'submitted_at',
+  'started_at',
+  'finished_at',
 ];
+
+const DETAILED_FIELDS: readonly Name[] = [
+  ...FIELDS,
+  'ready_at',
+  'suspended_at',
+  'approval',
+  'not_before',
+  'locks',
+  'limit',
+  'awaits_budget',
+  'failed_attempts',
+  'lost_attempts',
+];
+
+const storedNames = (names: readonly Name[]): string => names.map((name) => TASK[name].stored).join(' ');
 
 /** A task and its root. undefined: it was deleted. */
 type Read = { readonly task: TreeTask; readonly root: string } | undefined;
@@ -83,7 +86,7 @@ async function inBatches(ids: readonly string[], read: (ids: readonly string[]) 
 type FieldValues = (string | false)[];
 
 async function readFields(redis: Redis, keys: Keys, ids: readonly string[]): Promise<Read[]> {
-  const reply = await runScript(redis, readFieldsScript, [keys.prefix, '', 0, FIELDS.join(' '), ...ids]);
+  const reply = await runScript(redis, readFieldsScript, [keys.prefix, '', 0, storedNames(FIELDS), ...ids]);
   return (JSON.parse(reply as string) as FieldValues[]).map((values, i) => toRead(ids[i]!, fieldsOf(FIELDS, values)));
 }
 
@@ -91,7 +94,7 @@ async function readFields(redis: Redis, keys: Keys, ids: readonly string[]): Pro
 type DetailsReply = [values: FieldValues, after: string, past: string, outcome: string | false, error: string | false];
 
 async function readDetails(redis: Redis, keys: Keys, ids: readonly string[]): Promise<Read[]> {
-  const reply = await runScript(redis, readDetailsScript, [keys.prefix, '', 0, DETAILED_FIELDS.join(' '), ...ids]);
+  const reply = await runScript(redis, readDetailsScript, [keys.prefix, '', 0, storedNames(DETAILED_FIELDS), ...ids]);
   return (JSON.parse(reply as string) as DetailsReply[]).map(([values, after, past, outcome, error], i) => {
     const fields = fieldsOf(DETAILED_FIELDS, values);
     const details = toTreeDetails(
@@ -108,10 +111,13 @@ async function readDetails(redis: Redis, keys: Keys, ids: readonly string[]): Pr
   });
 }
 
-function fieldsOf(names: readonly string[], values: FieldValues): Values<typeof TASK> {
-  const hash: Record<string, string> = {};
-  for (const [n, value] of values.entries()) if (value !== false) hash[names[n]!] = value;
-  return readHash(TASK, hash);
+function fieldsOf(names: readonly Name[], values: FieldValues): Values<typeof TASK> {
+  const fields: Record<string, unknown> = {};
+  for (let n = 0; n < names.length; n++) {
+    const value = values[n];
+    if (typeof value === 'string') fields[names[n]!] = TASK[names[n]!].read(value);
+  }
+  return fields;
 }
 
 const toRead = (id: string, fields: Values<typeof TASK>): Read =>

@@ -19,7 +19,8 @@ export function membersOf(tasks: readonly TreeTask[], costs: ReadonlyMap<string,
   const members = new Map<string, Member>();
   for (const task of tasks) members.set(task.id, { id: task.id, parent: task.parent, task, cost: costs.get(task.id) });
   for (const { path } of tasks) {
-    for (const [i, id] of path.entries()) {
+    for (let i = 0; i < path.length; i++) {
+      const id = path[i]!;
       const known = members.get(id);
       // A long path is cut at the top, so the parent of its first task may be known only from another path.
       if (known?.task === undefined && known?.parent === undefined)
@@ -75,6 +76,11 @@ function increase<Key>(sums: Map<Key, number>, key: Key, amount: number): void {
 const endOf = ({ status, finishedAt }: TreeTask, nowMs: number): number =>
   isFinal(status) && finishedAt !== undefined ? finishedAt : nowMs;
 
+interface Placed {
+  readonly member: Member;
+  readonly parent: Member | undefined;
+}
+
 export interface Branch {
   readonly member: Member;
   readonly parent: Branch | undefined;
@@ -95,7 +101,7 @@ export interface TreeSnapshot {
 }
 
 export function assemble({ root, tasks, costs, nowMs }: TreeSnapshot, select?: Selection): TaskTree {
-  const all = arrange(membersOf(tasks, costs));
+  const all = branchesOf(arrange(membersOf(tasks, costs)));
   for (const { sum, member, parent } of all.toReversed()) {
     sum.addTask(member, nowMs);
     parent?.sum.add(sum);
@@ -123,22 +129,34 @@ function totalsOf(siblings: readonly Branch[]): TreeTotals {
   return sum.totals();
 }
 
+function branchesOf(depthFirst: readonly Placed[]): Branch[] {
+  const branches = new Map<Member | undefined, Branch>();
+  for (const { member, parent: above } of depthFirst) {
+    const parent = branches.get(above);
+    const branch = { member, parent, depth: (parent?.depth ?? -1) + 1, children: [], sum: new Sum() };
+    branches.set(member, branch);
+    parent?.children.push(branch);
+  }
+  return [...branches.values()];
+}
+
 /** Links the members, and returns them depth first. Iterative, because a chain may be deeper than the call stack. */
-export function arrange(members: readonly Member[]): Branch[] {
+export function arrange(members: readonly Member[]): Placed[] {
   const ordered = members.toSorted(bySubmission);
   const childrenOf = new Map<string | undefined, Member[]>();
   for (const member of ordered) childrenOf.get(member.parent)?.push(member) ?? childrenOf.set(member.parent, [member]);
-  const found = new Map<string, Branch>();
+  const found = new Map<Member, Placed>();
   // Ids can be reused after retention, so parents may form a cycle. Its oldest member then becomes a top-level task.
-  for (const top of [...(childrenOf.get(undefined) ?? []), ...ordered]) {
-    const stack: [Member, Branch | undefined][] = [[top, undefined]];
+  for (const top of (childrenOf.get(undefined) ?? []).concat(ordered)) {
+    if (found.has(top)) continue;
+    const stack: Placed[] = [{ member: top, parent: undefined }];
     for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
-      const [member, parent] = next;
-      if (found.has(member.id)) continue;
-      const branch = { member, parent, depth: (parent?.depth ?? -1) + 1, children: [], sum: new Sum() };
-      found.set(member.id, branch);
-      parent?.children.push(branch);
-      for (const child of (childrenOf.get(member.id) ?? []).toReversed()) stack.push([child, branch]);
+      const { member } = next;
+      if (found.has(member)) continue;
+      found.set(member, next);
+      const children = childrenOf.get(member.id);
+      if (children !== undefined)
+        for (const child of children.toReversed()) stack.push({ member: child, parent: member });
     }
   }
   return [...found.values()];

@@ -10,6 +10,7 @@ const MAX_NAME = 60;
 /** The name of a task among its siblings, on one line. */
 export function ownName({ id, step, capability }: Pick<Task, 'id' | 'capability' | 'step'>): string {
   const name = step?.replace(/\s+/g, ' ').trim() || splitTaskId(id).key || capability;
+  if (name.length <= MAX_NAME) return name;
   const characters = [...name];
   // Generated names differ at their end, so shorten the middle.
   return characters.length <= MAX_NAME

@@ -1,7 +1,7 @@
 #!lua flags=no-writes
 -- Reads what places tasks on a timeline.
 --
--- ARGV[4..]: stored field names, separated by spaces, with the state first; task ids (at least one)
+-- ARGV[4..]: stored field names, separated by spaces, with the state and the attempt first; task ids (at least one)
 -- Reply: JSON, per task an array:
 --   each field's value or false
 --   its first 1,000 dependencies, separated by spaces
@@ -16,7 +16,8 @@ for i = 5, #ARGV do
   local values = redis.call('HMGET', key, unpack(fields))
   local state = values[1]
   local after = string.find(id, '.', 1, true) and redis.call('LRANGE', key_of('after', id), 0, 999) or {}
-  local past = redis.call('LRANGE', key_of('history', id), 0, -1)
+  local is_first_try = state == 'completed' and values[2] == '1'
+  local past = is_first_try and {} or redis.call('LRANGE', key_of('history', id), 0, -1)
   for n, entry in ipairs(past) do past[n] = string.match(entry, '^.-"at":%d+') .. '}' end
   tasks[i - 4] = {
     values,
