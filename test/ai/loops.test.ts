@@ -181,6 +181,18 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       expect([await result(id), slow.mock.calls.length]).toEqual(['expert', 1]);
     });
 
+    it('tells the model when the task is handed back', async () => {
+      const back = capability('back').handle((_, context) =>
+        ask(durable(context), 'transfer', { transfer: toolOf(() => context.handOff('act', { reason: 'not mine' })) }),
+      );
+      await offer(back);
+      const id = await run((ai, context) =>
+        ask(ai, 'transfer', { transfer: toolOf(() => context.handOff(back, { reason: 'money' })) }),
+      );
+      expect(await result(id)).toMatch(/handed it back: not mine$/);
+      expect(await world.until(world.client.handoffs.list(id))).toHaveLength(2);
+    });
+
     it('receives the response to each of its requests', async () => {
       await offer(expert);
       const id = await run(async (ai, context) => {

@@ -85,9 +85,10 @@ export class CodeRunner {
     const run = (): Promise<void> =>
       new Promise<void>((resolve, reject) => {
         this.#abandons.set(name, resolve);
-        (host.workGuard?.around(() => this.#run(step, at)) ?? this.#run(step, at)).then(resolve, reject);
+        this.#run(step, at).then(resolve, reject);
       }).finally(() => this.#abandons.delete(name));
-    this.#deps.track(this.running, run);
+    // The guard must not wait for abandoned code either.
+    this.#deps.track(this.running, () => host.workGuard?.around(run) ?? run());
   }
 
   /** The code of this step awaits something that will not end in this attempt, so drain() does not wait for it. */

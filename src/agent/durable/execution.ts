@@ -4,6 +4,7 @@
 import { onAbort } from '../../base/async/on-abort.js';
 import { errorMessage } from '../../base/errors/record.js';
 import type { Cancel } from '../../base/time/clock.js';
+import type { Handoff } from '../../features/handoffs/contract.js';
 import type { ObservedTask } from '../../features/tasks/store-types.js';
 import type { StepKind } from '../../features/workflows/contract.js';
 import { FailureIsFinal, WorkflowChanged } from '../../features/workflows/errors.js';
@@ -65,10 +66,12 @@ export interface WorkflowTraits {
   readonly enclosingStep: () => string | undefined;
 }
 
-/** The rules of a library that is built on steps. An error that one of them returns fails the attempt. */
+/** The rules of a library that is built on steps. An error of nested() or completion() fails the attempt. */
 export interface Rules {
   /** The code of the step `within` begins `step`. */
   nested(step: Step, within: string): Error | undefined;
+  /** What handOff() throws if the step `within` repeats its handoff after the task has come back through `last`. */
+  handedBack(within: string, last: Handoff): Error | undefined;
   /** The code has returned. */
   completion(): Error | undefined;
   /** Whether the steps around a wait lend the slot. Other steps keep it, since their code may be working meanwhile. */

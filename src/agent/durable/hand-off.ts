@@ -1,10 +1,10 @@
 // Implements context.handOff(): transfers the task to another capability, or requests that and waits for the response.
 import type { Json } from '../../base/json/value.js';
 import { validate } from '../../base/validation/validate.js';
-import { handoffTerms } from '../../features/handoffs/contract.js';
+import { type Handoff, handoffTerms, readHandoffId } from '../../features/handoffs/contract.js';
 import { handoffKeyOf } from '../../features/tasks/rules/reserved-keys.js';
 import { shortKey } from './context-steps.js';
-import type { Execution } from './execution.js';
+import type { Execution, Rules } from './execution.js';
 import type { Host } from './host.js';
 import { checkExpiry, type Named } from './waits.js';
 
@@ -42,7 +42,8 @@ export class HandOffs {
     const release = this.#execution.hold();
     const countCall = (receiver: string): number =>
       this.#calls.set(receiver, (this.#calls.get(receiver) ?? 0) + 1).get(receiver)!;
-    const answer = await requestHandOff(this.#host, to, options, this.#execution.now(), countCall).finally(release);
+    const [now, { rules }] = [this.#execution.now(), this.#execution];
+    const answer = await requestHandOff(this.#host, to, options, now, countCall, rules).finally(release);
     return 'target' in answer ? this.#execution.suspendFor(answer) : answer;
   }
 }
@@ -54,15 +55,20 @@ export async function requestHandOff(
   { ask = false, expiresMs = 300_000, ...about }: HandOffOptions,
   now: number,
   countCall: (receiver: string) => number,
+  rules?: Rules,
 ): Promise<Declined | Pending> {
   host.signal.throwIfAborted();
   checkExpiry('The time to wait for an answer', expiresMs);
   const terms = validate(handoffTerms, { ...about, capability: (to as Named)?.name ?? to }, 'The handoff');
   const { handoffs } = host.client;
-  const before = (await handoffs.list(host.id)).filter(({ status }) => status === 'accepted').length;
+  const transfers = (await handoffs.list(host.id)).filter(({ status }) => status === 'accepted');
   // A replay skips the code of finished steps, so each step counts its own calls.
-  const within = host.calls.step === undefined ? '' : ` in ${host.calls.step}`;
-  const receiver = `${before} ${terms.capability} ${terms.agent ?? ''}${within}`;
+  const { step } = host.calls;
+  const within = step === undefined ? '' : ` in ${step}`;
+  const receiverAfter = (before: number): string => `${before} ${terms.capability} ${terms.agent ?? ''}${within}`;
+  const refusal = step !== undefined && transfers.length > 0 ? rules?.handedBack(step, transfers.at(-1)!) : undefined;
+  if (refusal !== undefined && (await hasHandedOff(host, transfers, receiverAfter))) throw refusal;
+  const receiver = receiverAfter(transfers.length);
   const count = countCall(receiver);
   const asked = await host.effects.once(
     `#hand:${shortKey(count === 1 ? receiver : `${receiver} ${count}`)}`,
@@ -81,4 +87,17 @@ export async function requestHandOff(
   }
   const isOver = asked.until !== undefined && asked.until <= now;
   return isOver ? { accepted: false, reason: 'nobody answered in time' } : { target, until: asked.until };
+}
+
+/** Whether the calling step has requested one of the transfers, and the task has since come back. */
+async function hasHandedOff(
+  { effects }: Host,
+  transfers: readonly Handoff[],
+  receiverAfter: (before: number) => string,
+): Promise<boolean> {
+  for (let before = 0; before < transfers.length - 1; before++) {
+    const asked = await effects.recall(`#hand:${shortKey(receiverAfter(before))}`);
+    if (asked !== undefined && JSON.parse(asked).number === readHandoffId(transfers[before]!.id)!.number) return true;
+  }
+  return false;
 }
