@@ -20,7 +20,9 @@ export const rulesOf = (steps: Steps, conversations: Conversations): Rules => ({
       : undefined,
   // The replay repeats the recorded call of the tool, so two loops would pass the task back and forth without a model.
   handedBack: (within, { from, reason }) =>
-    TOOL_STEP.test(within) ? new Error(`The task was handed off, and ${from} has handed it back: ${reason}`) : undefined,
+    TOOL_STEP.test(within)
+      ? new Error(`The task was handed off, and ${from} has handed it back: ${reason}`)
+      : undefined,
   blocks: (wait, around) => APPROVAL_STEP.test(wait) || around.some((step) => TOOL_STEP.test(step)),
   completion() {
     // consumeStream() never rejects, and a model cannot tell it from code that has caught the error.

@@ -240,6 +240,15 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
     expect(await world.until(world.client.task(await run(code)))).toMatchObject({ status: 'dead' });
   });
 
+  it.each([10, 200])('fails when its code throws while a loop in a tool retries a call that took %i ms', async (ms) => {
+    const code: Code = (ai) => {
+      const overloaded = scripted(() => delay(ms).then(() => Promise.reject(new Error('overloaded'))));
+      const failing = delay(100).then(() => Promise.reject(final('gave up')));
+      return Promise.all([ask(ai, 'slow', { slow: toolOf(() => ask(ai, 'a', {}, [], overloaded)) }), failing]);
+    };
+    expect(await world.until(world.client.task(await run(code)))).toMatchObject({ status: 'dead' });
+  });
+
   it('keeps apart concurrent calls that differ only in their instructions, when their order changes', async () => {
     const code: Code = (ai, context) =>
       Promise.all(

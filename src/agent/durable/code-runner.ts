@@ -31,8 +31,8 @@ export interface CodeRunnerDeps {
   readonly beforeRetry: (name: string) => Promise<void>;
   /** Keeps the promise of the work in the set until it is settled, and interrupts the attempt if it rejects. */
   readonly track: (set: Set<Promise<void>>, work: () => Promise<void>) => void;
-  /** Calls `next` at that time, unless the attempt has ended or was suspended. */
-  readonly at: (time: number, next: () => Promise<void>) => void;
+  /** Calls `next`, the retry of that step, at that time, unless the attempt has ended or was suspended. */
+  readonly retryAt: (name: string, time: number, next: () => Promise<void>) => void;
   readonly failure: (name: string, error: unknown) => StepEnd;
   readonly finish: (step: CodeStep<unknown>, end: StepEnd, beganAt: number) => Promise<void>;
 }
@@ -73,7 +73,7 @@ export class CodeRunner {
     const at = retry?.at ?? step.beganAt ?? now();
     activity.began(name, at);
     if (retry !== undefined && retry.until > now() && step.beganAt === undefined)
-      return this.#deps.at(retry.until, () => this.start(step));
+      return this.#deps.retryAt(name, retry.until, () => this.start(step));
     if (this.running.size === 0) this.#isOutrun = false;
     if (step.undo !== undefined && step.beganAt === undefined) {
       await this.#deps.beforeUndoable();
@@ -148,7 +148,7 @@ export class CodeRunner {
         await this.#deps.beforeRetry(name);
         const until = Math.ceil(now() + next.delayMs);
         await history.append([{ kind: 'retry', step: name, ...next.tries, at: beganAt, until }]);
-        return this.#deps.at(until, () => this.start({ ...step, beganAt: undefined }));
+        return this.#deps.retryAt(name, until, () => this.start({ ...step, beganAt: undefined }));
       }
     }
     const emitted = run?.hasChunks && end.error === undefined ? ({ emitted: true } as const) : undefined;

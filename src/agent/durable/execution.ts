@@ -183,7 +183,13 @@ export class Execution implements Engine {
       beforeUndoable: () => workflow!.beforeUndoable(),
       beforeRetry: (name) => this.repeat(this.#nested.failedIn(name)),
       track: (set, work) => this.#track(set, work),
-      at: (time, next) => this.#at(time, next),
+      retryAt: (name, time, next) => {
+        this.#nested.awaitsRetry(name);
+        this.#at(time, () => {
+          this.#nested.retries(name);
+          return next();
+        });
+      },
       failure: (name, error) => this.#failure(name, error),
       finish: (step, end, at) => this.#finish(step, end, at),
     });

@@ -1,6 +1,6 @@
 // The steps of `context` that the code of another step begins. That code may outlast the code of the workflow, and an
-// attempt that fails waits for it. Nested code therefore still returns then. A nested wait cannot, so the steps around
-// it are abandoned.
+// attempt that fails waits for it. Nested code therefore still returns then. A nested wait or retry cannot, so the
+// steps around it are abandoned.
 import type { Progress, StepEntry } from '../../features/workflows/history.js';
 import type { Step } from './step.js';
 
@@ -16,6 +16,7 @@ export class NestedSteps {
   /** By step: the step whose code began it. */
   readonly #within = new Map<string, string>();
   readonly #pending = new Set<Pending>();
+  readonly #awaitingRetry = new Set<string>();
   #isOver = false;
 
   constructor(progress: Progress, abandon: (name: string) => void) {
@@ -68,6 +69,15 @@ export class NestedSteps {
     if (this.#isOver) for (const pending of this.#pending) if (pending.step.name === name) this.#conclude(pending);
   }
 
+  awaitsRetry(step: string): void {
+    if (this.#isOver) this.abandon(step);
+    else this.#awaitingRetry.add(step);
+  }
+
+  retries(step: string): void {
+    this.#awaitingRetry.delete(step);
+  }
+
   /** The code of this step will not continue, and neither will that of the steps around it. */
   abandon(step: string): void {
     for (const name of this.#outwards(step)) this.#abandon(name);
@@ -76,6 +86,7 @@ export class NestedSteps {
   /** The code of the workflow has ended. */
   end(): void {
     this.#isOver = true;
+    for (const step of this.#awaitingRetry) this.abandon(step);
     for (const pending of this.#pending) this.#conclude(pending);
   }
 
