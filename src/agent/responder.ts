@@ -16,6 +16,7 @@ import { type BreakerOptions, underBreaker } from '../features/breakers/dependen
 import type { Emitter } from '../features/emitter.js';
 import type { LockOptions } from '../features/locks/client.js';
 import type { HeldLock } from '../features/locks/keeper.js';
+import { type Chain, chainIn } from '../features/requests/chain.js';
 import type { RequestEvent, ResponseEvent } from '../features/requests/contract.js';
 import { BUSY } from '../features/requests/reply.js';
 import { serveSpan } from '../features/spans.js';
@@ -199,9 +200,6 @@ export class Responder {
   }
 }
 
-/** Sanitizes a counter header, which any program may have sent. */
-const countOf = (header: unknown): number => (Number.isSafeInteger(header) ? Math.max(0, header as number) : 0);
-
 class RequestContext implements Context {
   readonly kind = 'request';
   readonly id: string;
@@ -217,7 +215,7 @@ class RequestContext implements Context {
   #abort: AbortController | undefined;
   #abortReason: Error | undefined;
   /** Hop counts, which bound cycles of tasks and requests. */
-  readonly #origin: { readonly hops: number; readonly asked: number };
+  readonly #origin: Chain;
   #traceparent: string | undefined;
   #workspace: Workspace | undefined;
 
@@ -227,8 +225,8 @@ class RequestContext implements Context {
     this.agent = deps.agentId;
     this.priority = toPriority(event.priority);
     this.log = deps.log;
-    const { traceparent: given, 'x-muster-hops': hops, 'x-muster-asked': asked = 1 } = message.headers;
-    this.#origin = { hops: countOf(hops), asked: countOf(asked) };
+    const { traceparent: given } = message.headers;
+    this.#origin = chainIn(message.headers);
     this.#traceparent = typeof given === 'string' ? given : currentTraceparent();
   }
 

@@ -6,6 +6,7 @@ import { validate } from '../base/validation/validate.js';
 import type { Principal } from '../features/access/contract.js';
 import { authorOf, isOnly } from '../features/access/rules.js';
 import { currentActor } from '../features/journal/actor.js';
+import { readChain } from '../features/requests/chain.js';
 import type { Origin } from '../features/tasks/commands.js';
 
 /**
@@ -34,7 +35,9 @@ export function namedAgent({ 'muster-agent': agent }: Headers): string | undefin
 export function originOf(call: { principal: Principal; traceparent: string; headers?: Headers }): Origin {
   const { principal, traceparent, headers = {} } = call;
   const agent = namedAgent(headers);
-  if (principal.kind === 'local') return { traceparent, ...(agent !== undefined && { author: agent, isAgent: true }) };
+  const chain = headers['muster-chain'];
+  const place = { traceparent, ...(chain !== undefined && readChain(String(chain))) };
+  if (principal.kind === 'local') return agent === undefined ? place : { ...place, author: agent, isAgent: true };
   const author = agent ?? authorOf(principal);
-  return { traceparent, caller: callerOf(principal), author, isAgent: isOnly(principal, 'agent') };
+  return { ...place, caller: callerOf(principal), author, isAgent: isOnly(principal, 'agent') };
 }

@@ -50,6 +50,7 @@ export async function startApi(client: Client, options: ApiOptions): Promise<Api
     throw error;
   });
   const { app, url, connections, metricsServer } = listening;
+  services.pusher.start();
   let stopped: Promise<void> | undefined;
   const stop = async (): Promise<void> => {
     const { clock } = client.instance.ports;
@@ -58,7 +59,7 @@ export async function startApi(client: Client, options: ApiOptions): Promise<Api
     // Cut off requests that exceed the drain time, before a supervisor kills the whole process.
     const cancel = clock.after(endsAt - clock.monotonic(), () => connections.destroyAll());
     // Stop live events without waiting for requests, so that another API takes over event collection immediately.
-    await Promise.all([services.live.stop(), app.close()]);
+    await Promise.all([services.live.stop(), app.close(), services.pusher.stop(endsAt - clock.monotonic())]);
     cancel();
     await services.callbacks.drain(Math.max(0, endsAt - clock.monotonic()));
     await metricsServer?.close();

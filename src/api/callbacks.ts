@@ -8,13 +8,13 @@ import { InvalidInput, TimedOut } from '../base/errors/errors.js';
 import { Overloaded } from '../base/errors/http-errors.js';
 import { MusterError } from '../base/errors/muster-error.js';
 import { errorMessage } from '../base/errors/record.js';
-import { type AddressRules, addressRules, guardedLookup, urlProblem } from '../base/net/addresses.js';
+import { type AddressRules, guardedLookup, urlProblem } from '../base/net/addresses.js';
 import { withSpan } from '../base/telemetry/tracing.js';
 import type { Cancel } from '../base/time/clock.js';
 import type { Client } from '../client/client.js';
 import type { ResponseEvent } from '../features/requests/contract.js';
 import { RequestFailed } from '../features/requests/errors.js';
-import { webhookSignature } from './webhook-signature.js';
+import { webhookHeaders } from './webhook-signature.js';
 
 const MAX_PENDING = 1000;
 /** Prevents a caller with a slow server from blocking other callers' callbacks. */
@@ -47,23 +47,27 @@ export class Callbacks {
   readonly #pending = new Set<PendingCallback>();
   #onIdle: () => void = () => undefined;
 
-  /** `isLocal`: the API listens on loopback only, so callbacks may target loopback addresses. */
-  constructor(client: Client, isLocal: boolean) {
+  constructor(client: Client, rules: AddressRules) {
     this.#client = client;
-    this.#rules = addressRules('MUSTER_CALLBACK_HOSTS', client.instance.config.MUSTER_CALLBACK_HOSTS, isLocal);
+    this.#rules = rules;
   }
 
   /**
-   * Posts the result of `respond` in the background. Throws INVALID_INPUT if the URL is not allowed, and OVERLOADED if
-   * the per-caller or the total limit of pending callbacks is reached.
+   * Throws INVALID_INPUT if the URL is not allowed, and OVERLOADED if `count` more callbacks would exceed the per-caller
+   * or the total limit.
    */
-  start(callback: Callback, respond: () => Promise<ResponseEvent>): void {
-    const problem = urlProblem(callback.url, this.#rules);
+  check(url: string, caller: string, count: number): void {
+    const problem = urlProblem(url, this.#rules);
     if (problem !== undefined) throw InvalidInput('The body', `callback_url: ${problem}`);
-    const own = [...this.#pending].filter(({ by }) => by === callback.by);
-    if (own.length >= MAX_PENDING_PER_CALLER)
+    const own = [...this.#pending].filter(({ by }) => by === caller);
+    if (own.length + count > MAX_PENDING_PER_CALLER)
       throw Overloaded('requests with a callback from this caller', MAX_PENDING_PER_CALLER);
-    if (this.#pending.size >= MAX_PENDING) throw Overloaded('requests with a callback', MAX_PENDING);
+    if (this.#pending.size + count > MAX_PENDING) throw Overloaded('requests with a callback', MAX_PENDING);
+  }
+
+  /** Posts the result of `respond` in the background. Throws like check(). */
+  start(callback: Callback, respond: () => Promise<ResponseEvent>): void {
+    this.check(callback.url, callback.by, 1);
     const pending = { ...callback, attempts: 0 };
     this.#pending.add(pending);
     void this.#run(pending, respond);
@@ -125,14 +129,11 @@ export class Callbacks {
 
   /** Resolves on a 2xx response. Otherwise rejects with REQUEST_FAILED, which may be `retryable`. */
   #post(url: URL, id: string, body: Buffer, traceparent: string): Promise<void> {
-    const { clock } = this.#client.instance.ports;
-    const headers = {
-      'content-type': 'application/json',
-      'content-length': body.length,
-      'user-agent': 'muster',
-      traceparent,
-      ...this.#signature(id, body),
-    };
+    const {
+      config,
+      ports: { clock },
+    } = this.#client.instance;
+    const headers = { ...webhookHeaders(config, clock, id, body), traceparent };
     return new Promise((resolve, reject) => {
       const send = url.protocol === 'https:' ? requestHttps : requestHttp;
       const sent: ClientRequest = send(url, { method: 'POST', headers, lookup: guardedLookup(this.#rules) });
@@ -153,16 +154,5 @@ export class Callbacks {
       });
       sent.end(body);
     });
-  }
-
-  /** The headers of the Standard Webhooks specification. */
-  #signature(id: string, body: Buffer): Record<string, string> {
-    const { config, ports } = this.#client.instance;
-    const secret = config.MUSTER_CALLBACK_SECRET;
-    const timestamp = String(Math.floor(ports.clock.now() / 1000));
-    const head = { 'webhook-id': id, 'webhook-timestamp': timestamp };
-    return secret === undefined
-      ? head
-      : { ...head, 'webhook-signature': webhookSignature(secret, id, timestamp, body) };
   }
 }

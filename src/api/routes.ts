@@ -5,6 +5,7 @@ import { routeOf } from './operation-route.js';
 import type { Route } from './route.js';
 import { downloadArtifact, uploadArtifact } from './routes/artifacts.js';
 import { claimTasks } from './routes/claim.js';
+import { claimRequests } from './routes/claim-requests.js';
 import { exportDeadLetters, importDeadLetters } from './routes/dead-letter-transfer.js';
 import { eventRoutes } from './routes/events.js';
 import { healthRoutes } from './routes/health.js';
@@ -25,7 +26,7 @@ const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   cancelRun: requestRoutes,
   listArtifacts: [downloadArtifact],
   dependencyResults: [uploadArtifact],
-  agentHealth: [claimTasks],
+  agentHealth: [claimTasks, claimRequests],
   releaseTask: eventRoutes,
   countDeadLetters: [exportDeadLetters],
   discardDeadLetters: [importDeadLetters],

@@ -56,7 +56,8 @@ const MINUTE_MS = 60_000;
  * These routes have their own, higher rate limit: refusing a heartbeat or a result would waste finished work. With the
  * default rate, the limit is beyond what one process can serve.
  */
-const AGENT_WORK = /^\/agents\/\{agent_id\}\/(claim|heartbeat|results|tasks\/.+)$/;
+const AGENT_WORK =
+  /^\/agents\/\{agent_id\}\/(claim|heartbeat|results|(tasks|requests|events|messages|votes)\/.+|subscriptions\/.+\/claim)$/;
 const AGENT_RATE_FACTOR = 100;
 const NODE_OPTIONS = { IncomingMessage: UpgradeFilter, headersTimeout: RECEIVE_TIMEOUT_MS };
 const REQUEST_ID = /^[A-Za-z0-9._:-]{1,128}$/;

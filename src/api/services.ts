@@ -1,23 +1,28 @@
 // Objects that all requests of one API process share.
+import { addressRules } from '../base/net/addresses.js';
 import type { Client } from '../client/client.js';
 import type { Authenticator } from '../features/access/store.js';
 import type { Exposition } from '../telemetry/exposition.js';
 import { metricsOf } from '../telemetry/metrics-endpoint.js';
 import { Callbacks } from './callbacks.js';
 import { type LiveEvents, openLiveEvents } from './live-events.js';
+import { RequestPusher } from './request-pusher.js';
 
 export interface Services {
   readonly callbacks: Callbacks;
+  readonly pusher: RequestPusher;
   readonly metrics: Exposition;
   readonly live: LiveEvents;
   readonly authenticator: Authenticator;
 }
 
-/** `isLocal`: the API listens on loopback only. */
+/** `isLocal`: the API listens on loopback only, so it may post to loopback addresses. */
 export async function openServices(client: Client, authenticator: Authenticator, isLocal: boolean): Promise<Services> {
   const live = await openLiveEvents(client.instance, authenticator);
+  const hosts = addressRules('MUSTER_CALLBACK_HOSTS', client.instance.config.MUSTER_CALLBACK_HOSTS, isLocal);
   return {
-    callbacks: new Callbacks(client, isLocal),
+    callbacks: new Callbacks(client, hosts),
+    pusher: new RequestPusher(client.instance, hosts),
     metrics: await metricsOf(client.instance, [], { streams: () => live.streams() }),
     live,
     authenticator,

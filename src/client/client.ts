@@ -31,6 +31,7 @@ import type { StreamResponseOptions, StreamTokenOptions } from '../features/outp
 import { type AgentMatch, type AgentQuery, type AgentRecord, agentQuery } from '../features/registry/contract.js';
 import { candidatesFor } from '../features/requests/candidates.js';
 import type { ResponseEvent } from '../features/requests/contract.js';
+import { candidateOf } from '../features/requests/delivery.js';
 import { RequestFailed } from '../features/requests/errors.js';
 import { REQUEST_OPTIONS, type RequestOptions, type SentOptions } from '../features/requests/requests.js';
 import type { Schedules } from '../features/schedules/client.js';
@@ -596,7 +597,7 @@ export class Client {
     options: RequestOptions,
     traceparent = options.traceparent ?? this.#origin?.traceparent,
   ): SentOptions {
-    const { hops = 0, asked = 0 } = this.#origin ?? {};
+    const { hops = 0, asked = 0, source } = this.#origin ?? {};
     const { MUSTER_MAX_HOPS: maxHops } = this.#instance.config;
     if (asked > maxHops)
       throw InvalidInput(
@@ -604,7 +605,7 @@ export class Client {
         `it is nested ${asked} requests deep, and the limit is ${maxHops} (MUSTER_MAX_HOPS): agents may be calling each other in a cycle`,
       );
     const { timeoutMs, priority, correlationId, signal } = options;
-    return { timeoutMs, priority, correlationId, signal, traceparent, hops, asked: asked + 1 };
+    return { timeoutMs, priority, correlationId, signal, traceparent, hops, asked: asked + 1, source };
   }
 
   /**
@@ -622,7 +623,7 @@ export class Client {
     const registry = await this.#instance.agents();
     const agents = targets === 'all' ? registry.byCapability(action) : targets.map((target) => registry.get(target));
     const present = agents.filter((agent) => agent !== undefined && agent.status !== 'offline') as AgentRecord[];
-    const candidates = present.map((agent) => ({ agentId: agent.agent_id, instance: agent.instance }));
+    const candidates = present.map(candidateOf);
     const answer = await this.#instance.requests.gather(action, parameters, candidates, this.#requestOptions(options));
     const absent =
       targets === 'all'
@@ -651,7 +652,7 @@ export class Client {
   /** Publishes an event to a topic, such as 'build.finished'. Succeeds even if there are no subscribers. */
   async publish(topic: string, data: unknown): Promise<void> {
     this.#checkOpen();
-    await publishTopic(this.#instance, topic, data, this.#origin?.root);
+    await publishTopic(this.#instance, topic, data, { root: this.#origin?.root });
   }
 
   /**

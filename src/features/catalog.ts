@@ -40,6 +40,7 @@ import { letterEvents } from './dead-letters/events.js';
 import { letterKeys } from './dead-letters/keys.js';
 import type * as letterMetrics from './dead-letters/metrics.js';
 import { replayKeys } from './dead-letters/replays/keys.js';
+import * as subscriptionErrors from './events/errors.js';
 import { eventKeys } from './events/keys.js';
 import type * as eventMetrics from './events/metrics.js';
 import * as graphErrors from './graphs/errors.js';
@@ -103,6 +104,7 @@ const errors = [
   scheduleErrors,
   registryErrors,
   requestErrors,
+  subscriptionErrors,
   breakerErrors,
   lockErrors,
   letterErrors,

@@ -44,7 +44,7 @@ export const FEATURES: readonly Feature[] = [
     tag: 'agents',
     about: 'Registered agents, the capabilities they offer, and how busy they are.',
     command: 'agent',
-    files: () => [require('./registry.js'), require('./http-agents.js')],
+    files: () => [require('./registry.js'), require('./http-agents.js'), require('./http-messages.js')],
   },
   {
     tag: 'schedules',

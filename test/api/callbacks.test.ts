@@ -160,7 +160,10 @@ it('callbacks that a stopping server cannot post in time are abandoned and repor
 
 it('is not retried after a stopping server has abandoned it', async () => {
   const manual = await ManualWorld.open();
-  const callbacks = new Callbacks(manual.client, true);
+  const callbacks = new Callbacks(
+    manual.client,
+    addressRules('MUSTER_CALLBACK_HOSTS', manual.client.instance.config.MUSTER_CALLBACK_HOSTS, true),
+  );
   const otherTimers = manual.clock.waiting;
   answers = [[503]];
   const refused = once(hook, 'request').then(([request]) => once(request.socket, 'close'));

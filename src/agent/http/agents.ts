@@ -35,6 +35,10 @@ import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
 import { type HeartbeatWait, lostTasks } from './lost-tasks.js';
 import { type HttpOutput, writeOutput } from './output.js';
+import { QueuePolls } from './queue-polls.js';
+import type { RelayedRequest } from './request-relay.js';
+import { HttpRequests, type RequestClaim } from './requests.js';
+import { HttpSubscriptions } from './subscriptions.js';
 
 /** The length of an agent's lease, in heartbeat intervals. */
 const LEASE_BEATS = 3;
@@ -54,6 +58,8 @@ export interface AttemptRef {
 }
 
 export class HttpAgents {
+  readonly subscriptions: HttpSubscriptions;
+  readonly #requests: HttpRequests;
   readonly #instance: Instance;
   readonly #claims: HttpClaims;
   readonly #locks: HttpLocks;
@@ -61,6 +67,9 @@ export class HttpAgents {
 
   constructor(instance: Instance) {
     this.#instance = instance;
+    const polls = new QueuePolls(instance);
+    this.subscriptions = new HttpSubscriptions(instance, polls);
+    this.#requests = new HttpRequests(instance, polls);
     this.#budgets = new HttpBudgets(instance, (holder, task) => this.#freeLocks(holder, task));
     this.#claims = new HttpClaims(instance, this.#leaseMs, this.#budgets);
     this.#locks = new HttpLocks(instance, this.#leaseMs);
@@ -85,6 +94,7 @@ export class HttpAgents {
     const before = await ports.agents.find(id);
     const same = instance !== undefined && before?.instance === instance && instance.startsWith(OVER_HTTP);
     const own = same ? instance : `${OVER_HTTP}${id}-${ports.names.name(6)}`;
+    await this.#requests.declare(checked, own);
     const agent = await ports.agents.join(checked, own, 'http', this.#leaseMs);
     bindReturns(this.#instance, id, capabilities, 'once');
     if (!same) emitter.emit('agent.joined', { agent: id, instance: own, capabilities });
@@ -130,6 +140,11 @@ export class HttpAgents {
   ): Promise<{ readonly holder: string; readonly tasks: readonly HttpTask[] }> {
     const record = await this.#renewLease(id, request.instance);
     return { holder: record.instance, tasks: await this.#claims.claim(record, request, signal) };
+  }
+
+  /** Claims requests for the agent, see HttpRequests. */
+  async claimRequests(id: string, own: string | undefined, claim: RequestClaim): Promise<RelayedRequest[]> {
+    return this.#requests.claim(await this.#renewLease(id, own), claim);
   }
 
   /** Requeues claimed tasks that did not reach their agent. The attempts do not count. Never rejects. */

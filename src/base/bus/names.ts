@@ -43,6 +43,11 @@ export const taskQueue = (prefix: string, capability: string, priority: Priority
 export const deadLetterQueue = (prefix: string, capability: string): string => `${prefix}.dlq.${capability}`;
 export const inboxQueue = (prefix: string, agentId: string): string => `${prefix}.inbox.${agentId}`;
 export const instanceQueue = (prefix: string, instance: string): string => `${prefix}.instance.${instance}`;
+/** The requests that one instance of an HTTP agent claims. */
+export const requestQueue = (prefix: string, instance: string): string => `${prefix}.requests.${instance}`;
+/** The requests that API processes post to HTTP agents. */
+export const pushQueue = (prefix: string): string => `${prefix}.requests`;
+export const subscriptionQueue = (prefix: string, name: string): string => `${prefix}.sub.${name}`;
 
 /** The exchange and the queue of one level of the delay ladder. */
 export const delayName = (prefix: string, level: number): string => `${prefix}.delay.${level}`;
@@ -77,6 +82,10 @@ export const requestKey = (instance: string): string => `request.${instance}`;
  */
 export const requestKeys = (instance: string): readonly string[] =>
   /[:/]/.test(instance) ? [requestKey(instance)] : [instanceKey(instance), requestKey(instance)];
+/** The routing key of a request that an API process posts to an HTTP agent. */
+export const pushKey = (instance: string): string => `request.push.${instance}`;
+export const instanceOfPushKey = (key: string): string | undefined =>
+  key.startsWith(pushKey('')) ? key.slice(pushKey('').length) : undefined;
 export const eventKey = (event: string): string => `event.${event}`;
 /** The key on the dead-letter exchange for a message that cannot be read. `where`: the kind of queue it came from. */
 export const malformedKey = (where: string): string => `malformed.${where}`;

@@ -19,7 +19,10 @@ import {
   lettersQueue,
   malformedKey,
   malformedQueue,
+  pushKey,
+  pushQueue,
   requestKey,
+  requestQueue,
   rescueQueue,
   resultQueue,
   submitQueue,
@@ -44,17 +47,22 @@ export {
   feedQueue,
   inboxQueue,
   instanceKey,
+  instanceOfPushKey,
   instanceQueue,
   ladderEntrance,
   lettersQueue,
   malformedKey,
   malformedQueue,
   plainKey,
+  pushKey,
+  pushQueue,
   requestKey,
   requestKeys,
+  requestQueue,
   rescueQueue,
   resultQueue,
   submitQueue,
+  subscriptionQueue,
   taskKey,
   taskQueue,
   unroutedQueue,
@@ -74,6 +82,8 @@ const INBOX_TTL_MS = 5 * 60_000;
 const INBOX_EXPIRES_MS = 24 * 3_600_000;
 // If a process stops reading, old requests must not fill the broker's memory.
 const INSTANCE_MAX_LENGTH = 100_000;
+const REQUESTS_MAX_LENGTH = 10_000;
+const REQUESTS_EXPIRE_MS = 5 * 60_000;
 const FEED_MAX_LENGTH = 100_000;
 const FEED_EXPIRES_MS = 24 * 3_600_000;
 
@@ -339,6 +349,25 @@ export function broadcastTopology(prefix: string, instance: string): Topology {
     exchanges,
     queues,
     bindings: [{ exchange: exchangeName(prefix, 'request'), queue, routingKey: BROADCAST_KEY }],
+  };
+}
+
+/** The requests and broadcasts that one instance of an HTTP agent claims, through any API process. */
+export const claimedRequestsTopology = (prefix: string, instance: string): Topology =>
+  requestsTopology(prefix, requestQueue(prefix, instance), requestKey(instance));
+
+/** The requests and broadcasts that API processes post to HTTP agents. */
+export const pushedRequestsTopology = (prefix: string): Topology =>
+  requestsTopology(prefix, pushQueue(prefix), pushKey('*'));
+
+/** The broker deletes the queue when it has had no consumer for a while. */
+function requestsTopology(prefix: string, queue: string, key: string): Topology {
+  const limits = { 'x-max-length': REQUESTS_MAX_LENGTH, 'x-overflow': 'drop-head', 'x-expires': REQUESTS_EXPIRE_MS };
+  const exchange = exchangeName(prefix, 'request');
+  return {
+    exchanges: [],
+    queues: [{ name: queue, kind: 'quorum', arguments: { ...keptQueueArguments(), ...limits } }],
+    bindings: [key, BROADCAST_KEY, ''].map((routingKey) => ({ exchange, queue, routingKey })),
   };
 }
 

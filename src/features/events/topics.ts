@@ -2,7 +2,7 @@
 
 import { reportFailure } from '../../base/async/service.js';
 import type { Topology } from '../../base/bus/port.js';
-import { eventKey, exchangeName } from '../../base/bus/topology.js';
+import { eventKey, exchangeName, subscriptionQueue } from '../../base/bus/topology.js';
 import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
 import { encodeBody } from '../../base/json/encode.js';
 import { isTopic, isTopicPattern, NAME_PATTERN } from '../../base/names.js';
@@ -20,6 +20,8 @@ export interface TopicEvent {
   readonly source: string;
   /** The root of the tree, if a task's handler published it. */
   readonly root?: string;
+  /** The caller, if it was published over HTTP. */
+  readonly by?: string;
   readonly [field: string]: unknown;
 }
 /**
@@ -30,7 +32,12 @@ export interface Subscribed {
   cancel(): Promise<void>;
 }
 
-export async function publishTopic(instance: Instance, topic: string, data: unknown, root?: string): Promise<void> {
+export async function publishTopic(
+  instance: Instance,
+  topic: string,
+  data: unknown,
+  about: Pick<TopicEvent, 'root' | 'by'> = {},
+): Promise<void> {
   if (!isTopic(topic)) {
     throw InvalidInput(
       'The topic',
@@ -41,7 +48,7 @@ export async function publishTopic(instance: Instance, topic: string, data: unkn
     throw InvalidInput('The topic', `'${topic}' is one of Muster's own events`);
   if (RESERVED_NAMES.includes(topic)) throw InvalidInput('The topic', `'${topic}' is reserved for the event feed`);
   const { ports, config, id } = instance;
-  const event = { event: topic, at: new Date(ports.clock.now()).toISOString(), source: id, root, data };
+  const event = { event: topic, at: new Date(ports.clock.now()).toISOString(), source: id, ...about, data };
   const body = encodeBody(event, 'The event');
   if (body.length > config.MUSTER_MAX_PAYLOAD)
     throw PayloadTooLarge('The event', body.length, config.MUSTER_MAX_PAYLOAD);
@@ -64,43 +71,12 @@ export async function subscribe(
   handler: TopicHandler,
   options: { durable?: string },
 ): Promise<Subscribed> {
-  if (!isTopicPattern(pattern)) {
-    throw InvalidInput(
-      'The pattern',
-      `${JSON.stringify(pattern.slice(0, 40))}: use words joined by dots, '*' for one word, '#' for any number`,
-    );
-  }
   if (options.durable !== undefined && !NAME_PATTERN.test(options.durable))
     throw InvalidInput('The subscription', `'${options.durable}' is not a name`);
   const { ports, config, id, emitter } = instance;
-  const prefix = config.MUSTER_PREFIX;
-  const queue = `${prefix}.sub.${options.durable ?? `${id}-${ports.names.name(6)}`}`;
+  const queue = subscriptionQueue(config.MUSTER_PREFIX, options.durable ?? `${id}-${ports.names.name(6)}`);
   const durable = options.durable !== undefined;
-  const topology: Topology = {
-    exchanges: [],
-    queues: [
-      durable
-        ? {
-            name: queue,
-            kind: 'quorum',
-            arguments: {
-              'x-queue-type': 'quorum',
-              'x-delivery-limit': 20,
-              'x-dead-letter-exchange': exchangeName(prefix, 'dlx'),
-              'x-dead-letter-routing-key': 'malformed.subscription',
-              'x-dead-letter-strategy': 'at-least-once',
-              'x-overflow': 'reject-publish',
-            },
-          }
-        : {
-            name: queue,
-            kind: 'instance',
-            arguments: { 'x-queue-type': 'classic', 'x-max-length': 100_000, 'x-overflow': 'drop-head' },
-          },
-    ],
-    bindings: [{ exchange: exchangeName(prefix, 'event'), queue, routingKey: eventKey(pattern) }],
-  };
-  await ports.bus.declare(topology);
+  await declareSubscription(instance, queue, pattern, { isDurable: durable });
   const subscription = await ports.bus.consume(
     queue,
     durable ? { prefetch: 32 } : { prefetch: 0, noAck: true },
@@ -117,13 +93,64 @@ export async function subscribe(
       void hear();
     },
   );
-  announceSubscriber(ports.bus, prefix);
-  // This process need not wait for its own broadcast.
-  instance.feed.wanted();
   return {
     async cancel() {
       await subscription.cancel();
       if (!durable) await ports.bus.removeQueue(queue);
     },
   };
+}
+
+interface SubscriptionOptions {
+  readonly isDurable: boolean;
+  /** The broker deletes a durable queue that has had no consumer for this long. */
+  readonly expiresMs?: number | undefined;
+  /** See Bus.declare. */
+  readonly how?: 'once';
+}
+
+/** Declares the queue of a subscription, and asks all processes to publish their events. Rejects with INVALID_INPUT. */
+export async function declareSubscription(
+  instance: Instance,
+  queue: string,
+  pattern: string,
+  { isDurable, expiresMs, how }: SubscriptionOptions,
+): Promise<void> {
+  if (!isTopicPattern(pattern)) {
+    throw InvalidInput(
+      'The pattern',
+      `${JSON.stringify(pattern.slice(0, 40))}: use words joined by dots, '*' for one word, '#' for any number`,
+    );
+  }
+  const { ports, config } = instance;
+  const prefix = config.MUSTER_PREFIX;
+  const topology: Topology = {
+    exchanges: [],
+    queues: [
+      isDurable
+        ? {
+            name: queue,
+            kind: 'quorum',
+            arguments: {
+              'x-queue-type': 'quorum',
+              'x-delivery-limit': 20,
+              'x-dead-letter-exchange': exchangeName(prefix, 'dlx'),
+              'x-dead-letter-routing-key': 'malformed.subscription',
+              'x-dead-letter-strategy': 'at-least-once',
+              'x-overflow': 'reject-publish',
+              ...(expiresMs !== undefined && { 'x-expires': expiresMs }),
+            },
+          }
+        : {
+            name: queue,
+            kind: 'instance',
+            arguments: { 'x-queue-type': 'classic', 'x-max-length': 100_000, 'x-overflow': 'drop-head' },
+          },
+    ],
+    bindings: [{ exchange: exchangeName(prefix, 'event'), queue, routingKey: eventKey(pattern) }],
+  };
+  await ports.bus.declare(topology, how);
+  announceSubscriber(ports.bus, prefix);
+  // This process need not wait for its own broadcast.
+  instance.feed.wanted();
 }

@@ -44,6 +44,10 @@ export const agentCard = z.looseObject({
     description: 'The version of the agent program. Versions are compared when a capability starts to fail.',
   }),
   base_url: z.url().optional(),
+  request_delivery: z.enum(['claim', 'push', 'none']).optional().meta({
+    description:
+      'How an HTTP agent receives requests. claim: it polls for them. push: the API posts them to `<base_url>/agent-request`. Default: push with a `base_url`, otherwise none.',
+  }),
   capabilities: z
     .array(capabilityRecord)
     .max(MAX_CAPABILITIES, { error: `an agent offers at most ${MAX_CAPABILITIES} capabilities` }),

@@ -6,6 +6,7 @@ import { agentBreaker } from '../breakers/rules.js';
 import type { Instance } from '../instance.js';
 import type { AgentRecord } from '../registry/contract.js';
 import type { Registry } from '../registry/registry.js';
+import { candidateOf } from './delivery.js';
 import { NoAgentAvailable } from './errors.js';
 import type { Candidate } from './reply.js';
 import { explainSkipped, route, STRATEGIES, type Strategy } from './rules.js';
@@ -25,7 +26,7 @@ export async function candidatesFor(
   await breakersKnown;
   const named = target === 'any' ? undefined : registry.get(target);
   // An agent named by id gets the request whatever its load, and may refuse it.
-  if (named !== undefined && named.status !== 'offline') return [{ agentId: named.agent_id, instance: named.instance }];
+  if (named !== undefined && named.status !== 'offline') return [candidateOf(named)];
   const offering = registry.byCapability(target === 'any' ? action : target).filter((agent) => offers(agent, action));
   // Agents that are due for a probe come first, since only a request can show that they have recovered.
   const isTried = ({ agent_id: id, open_breakers: open }: AgentRecord): boolean =>
@@ -42,7 +43,7 @@ export async function candidatesFor(
     throw NoAgentAvailable(`'${target}'`, explainSkipped(skipped) + suggestion(registry, target, action));
   if (strategy === 'round-robin') balance.remember(target, action, order[0]!.agent_id);
   const inTurn = [...order].sort((a, b) => Number(tried.has(b.agent_id)) - Number(tried.has(a.agent_id)));
-  return inTurn.map((agent) => ({ agentId: agent.agent_id, instance: agent.instance }));
+  return inTurn.map(candidateOf);
 }
 
 /** Suggests a correction for a mistyped target or action. */

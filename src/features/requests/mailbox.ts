@@ -44,7 +44,32 @@ export interface MailHandlers {
 /** Commands that managers, the CLI and subscribers send to every process by `muster.broadcast`. */
 export type ControlCommand =
   | { readonly type: 'control'; readonly command: 'events_wanted' }
-  | { readonly type: 'control'; readonly command: 'drain' | 'undrain'; readonly agent: string };
+  | { readonly type: 'control'; readonly command: 'drain' | 'undrain'; readonly agent: string }
+  | AckCommand;
+
+export const ACK_OUTCOMES = ['done', 'failed', 'released', 'working'] as const;
+
+/** Passes an HTTP agent's acknowledgement to the one API process that holds its events. */
+export interface AckCommand {
+  readonly type: 'control';
+  readonly command: 'ack_events';
+  readonly agent: string;
+  readonly receipts: readonly string[];
+  readonly outcome: (typeof ACK_OUTCOMES)[number];
+}
+
+/** The header of a reply that an API process sends for an HTTP agent, whose credentials it has checked. */
+export const RELAYED = 'x-muster-relayed';
+
+/**
+ * Throws FORBIDDEN. Only agent users are checked, since clients and managers send requests under names that belong to
+ * no agent.
+ */
+export function checkSource(rule: IdentityRule, prefix: string, source: string, user: string | undefined): void {
+  if (user === undefined || rule === 'off' || !isAgentUser(prefix, user)) return;
+  if (!maySendAs(prefix, user, source))
+    throw Forbidden(`To ask as '${source}'`, `the message was sent by the user '${user}'`);
+}
 
 export class Mailbox {
   readonly #deps: MailboxDeps;
@@ -86,7 +111,7 @@ export class Mailbox {
       switch (message.type) {
         case 'agent_response': {
           const response = validateQuickly(isUsualResponse, responseEvent, body, 'The response');
-          this.#checkReply(response.source_agent, message.userId);
+          this.#checkReply(response.source_agent, message);
           for (const handlers of this.#handlers) handlers.onResponse?.(response);
           break;
         }
@@ -95,7 +120,7 @@ export class Mailbox {
           break;
         default: {
           const request = validateQuickly(isUsualRequest, requestEvent, body, 'The request');
-          this.#checkSource(request.source_agent, message.userId);
+          checkSource(this.#deps.identity, this.#deps.prefix, request.source_agent, message.userId);
           for (const handlers of this.#handlers) handlers.onRequest?.(request, message);
         }
       }
@@ -105,7 +130,9 @@ export class Mailbox {
     }
   }
 
-  #checkReply(agent: string, user: string | undefined): void {
+  #checkReply(agent: string, { userId: user, headers }: IncomingMessage): void {
+    // Besides agents, only managers and operators may send replies, and both may act for any HTTP agent.
+    if (headers[RELAYED] === true && user !== undefined && !isAgentUser(this.#deps.prefix, user)) return;
     const why = senderProblem(this.#deps.identity, this.#deps.prefix, agent, user);
     if (why !== undefined) throw Forbidden(`To answer as agent '${agent}'`, why);
   }
@@ -117,14 +144,6 @@ export class Mailbox {
       throw Forbidden('To assign tasks', 'the message lacks the AMQP property user_id');
     if (user !== undefined && identity !== 'off' && isAgentUser(prefix, user))
       throw Forbidden('To assign tasks', `the message was sent by the user '${user}'`);
-  }
-
-  /** Only agent users are checked, since clients and managers send requests under names that belong to no agent. */
-  #checkSource(instance: string, user: string | undefined): void {
-    const { identity, prefix } = this.#deps;
-    if (user === undefined || identity === 'off' || !isAgentUser(prefix, user)) return;
-    if (!maySendAs(prefix, user, instance))
-      throw Forbidden(`To ask as '${instance}'`, `the message was sent by the user '${user}'`);
   }
 
   async close(): Promise<void> {

@@ -12,6 +12,8 @@ export const BUSY = 'AGENT_BUSY';
 export interface Candidate {
   readonly agentId: string;
   readonly instance: string;
+  /** An API process posts the request to the agent. */
+  readonly isPushed?: true;
 }
 
 /** returned: no queue took the message. lost: the agent was lost. aborted: the caller gave up. */

@@ -4,7 +4,7 @@
 import { InFlightMap } from '../../base/async/in-flight-map.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import type { Bus } from '../../base/bus/port.js';
-import { broadcastAddress, exchangeName, instanceKey, requestKeys } from '../../base/bus/topology.js';
+import { broadcastAddress, exchangeName, instanceKey, pushKey, requestKeys } from '../../base/bus/topology.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { encodeBody } from '../../base/json/encode.js';
 import { type PriorityInput, toPriority, toWord } from '../../base/priority.js';
@@ -53,6 +53,8 @@ const timeoutOf = ({ timeoutMs = DEFAULT_REQUEST_TIMEOUT_MS }: RequestOptions): 
 export interface SentOptions extends RequestOptions {
   readonly hops?: number;
   readonly asked?: number;
+  /** The `source_agent`. Default: this process. */
+  readonly source?: string;
 }
 
 function headersOf({ traceparent, hops = 0, asked = 1 }: SentOptions): Record<string, string | number> | undefined {
@@ -214,7 +216,7 @@ export class Requests {
         replyTo: instanceKey(instance),
         headers: headersOf(options),
       });
-      const keys = requestKeys(candidate.instance);
+      const keys = candidate.isPushed ? [pushKey(candidate.instance)] : requestKeys(candidate.instance);
       let tried = 0;
       const send = (): void => {
         const routingKey = keys[tried++];
@@ -306,7 +308,7 @@ function requestEventOf(
   return {
     event_type: REQUEST,
     event_id: id,
-    source_agent: source,
+    source_agent: options.source ?? source,
     target_agent: target,
     action,
     parameters: (parameters ?? {}) as RequestEvent['parameters'],

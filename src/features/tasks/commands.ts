@@ -82,6 +82,8 @@ export interface Origin {
   readonly hops?: number;
   /** The length of the chain of nested requests that led to this one. */
   readonly asked?: number;
+  /** The HTTP caller that requests name as their `source_agent`. */
+  readonly source?: string;
   /** Scopes idempotency keys to an HTTP caller. Unset for SDK clients, which share one scope. */
   readonly caller?: string;
   /**

@@ -1,0 +1,151 @@
+// Passes requests from the broker to an HTTP agent, and its responses back. It refuses the requests that an SDK agent
+// would refuse (../responder.ts), except for lack of capacity, which only the agent knows.
+import { z } from 'zod';
+import { reportFailure } from '../../base/async/service.js';
+import type { IncomingMessage } from '../../base/bus/port.js';
+import { exchangeName } from '../../base/bus/topology.js';
+import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
+import { errorMessage, errorRecord, withoutStack } from '../../base/errors/record.js';
+import { encodeResult } from '../../base/json/encode.js';
+import { readJson } from '../../base/json/parse.js';
+import { redactError } from '../../base/telemetry/redact.js';
+import { newTraceparent, parseTraceparent } from '../../base/telemetry/tracing.js';
+import { isoTime } from '../../base/time/clock.js';
+import { validate } from '../../base/validation/validate.js';
+import type { Instance } from '../../features/instance.js';
+import type { AgentRecord } from '../../features/registry/contract.js';
+import { chainOf } from '../../features/requests/chain.js';
+import { type RequestEvent, type ResponseEvent, requestEvent } from '../../features/requests/contract.js';
+import { checkSource, RELAYED } from '../../features/requests/mailbox.js';
+import { BUSY } from '../../features/requests/reply.js';
+import type { InputCheck } from './input-check.js';
+
+/** How far the caller's clock may be behind before its requests count as expired too early. */
+const CLOCK_SKEW_MS = 2000;
+
+export type Outcome = Pick<ResponseEvent, 'status' | 'result' | 'error'>;
+
+export interface RelayedRequest {
+  readonly request: RequestEvent;
+  /** An encoded `returnAddress`. The agent carries it, since any API process may get the response. */
+  readonly reply_to: string;
+  readonly traceparent: string;
+  readonly chain: string;
+}
+
+const returnAddress = z.strictObject({
+  /** The routing key of the reply. Absent if the caller wants none. */
+  key: z
+    .string()
+    .refine((key) => Buffer.byteLength(key) <= 255)
+    .optional(),
+  request: requestEvent.shape.event_id,
+  source: requestEvent.shape.source_agent,
+  action: requestEvent.shape.action,
+  since: z.number(),
+});
+
+export const busy = (agent: string, why: string): Outcome => ({
+  status: 'error',
+  error: { code: BUSY, message: `Agent '${agent}' is not accepting requests: ${why}` },
+});
+
+/** The request in a message. Undefined if it is none, is malformed, or its caller has stopped waiting. */
+export function readRequest(
+  { ports, config, emitter }: Instance,
+  message: IncomingMessage,
+): RelayedRequest | undefined {
+  if (message.type === 'control') return undefined;
+  try {
+    const request = validate(requestEvent, JSON.parse(message.body.toString()), 'The request');
+    checkSource(config.MUSTER_IDENTITY, config.MUSTER_PREFIX, request.source_agent, message.userId);
+    const since = ports.clock.now();
+    const waitedMs = Math.max(0, since - Date.parse(request.created_at) - CLOCK_SKEW_MS) || 0;
+    const timeout_seconds = request.timeout_seconds - waitedMs / 1000;
+    if (timeout_seconds <= 0) return undefined;
+    const { event_id, source_agent: source, action } = request;
+    const address = { key: message.replyTo, request: event_id, source, action, since };
+    const { traceparent } = message.headers;
+    const isTraced = typeof traceparent === 'string' && parseTraceparent(traceparent) !== undefined;
+    return {
+      request: { ...request, timeout_seconds },
+      reply_to: Buffer.from(JSON.stringify(address)).toString('base64url'),
+      traceparent: isTraced ? traceparent : newTraceparent(ports.random, true),
+      chain: chainOf(message.headers),
+    };
+  } catch (error) {
+    emitter.emit('message.malformed', { queue: 'requests', problem: errorMessage(error) });
+    return undefined;
+  }
+}
+
+/** Whether the agent gets the request. If not, the caller is told why, unless the agent ignores it as a broadcast. */
+export function admit(
+  instance: Instance,
+  agent: AgentRecord,
+  relayed: RelayedRequest,
+  check: InputCheck | undefined,
+): boolean {
+  const { target_agent: target, action, exclude } = relayed.request;
+  const isExcluded = Array.isArray(exclude) && exclude.includes(agent.agent_id);
+  if (target === '*' && (isExcluded || !agent.capabilities.some(({ name }) => name === action))) return false;
+  const refusal = refusalOf(agent, relayed.request, check);
+  if (refusal !== undefined) respondOrReport(instance, agent.agent_id, relayed.reply_to, refusal);
+  return refusal === undefined;
+}
+
+function refusalOf(agent: AgentRecord, request: RequestEvent, check: InputCheck | undefined): Outcome | undefined {
+  const { agent_id: id, capabilities, draining } = agent;
+  if (draining && request.target_agent !== '*') return busy(id, 'it is draining');
+  const offered = capabilities.map(({ name }) => name);
+  try {
+    if (!offered.includes(request.action))
+      throw NotSupported(`Agent '${id}' does not offer '${request.action}'`, `It offers: ${offered.join(', ')}`);
+    check?.(request.action, request.parameters);
+    return undefined;
+  } catch (error) {
+    return { status: 'error', error: { ...withoutStack(errorRecord(error)) } };
+  }
+}
+
+/** Sends the agent's response to the caller, who ignores a repeat. Rejects with INVALID_INPUT or an error of the bus. */
+export async function respond(instance: Instance, agent: string, replyTo: string, outcome: Outcome): Promise<void> {
+  const { ports, config, emitter } = instance;
+  const read = readJson(Buffer.from(replyTo, 'base64url'), undefined);
+  const address = returnAddress.safeParse('value' in read ? read.value : undefined).data;
+  if (address === undefined) throw InvalidInput('The response', "reply_to: send the request's `reply_to` unchanged");
+  const { key, request, source, action, since } = address;
+  const { status, result = null, error } = outcome;
+  const now = ports.clock.now();
+  const duration_ms = Math.max(0, now - since);
+  if (error?.code !== BUSY) emitter.emit('request.served', { agent, action, status, duration_ms });
+  if (key === undefined) return;
+  const response: ResponseEvent = {
+    event_type: 'agent_response',
+    event_id: ports.names.runId(),
+    request_id: request,
+    source_agent: agent,
+    target_agent: source,
+    status,
+    ...(status === 'success' ? { result } : { error: error && { ...withoutStack(redactError(error)) } }),
+    duration_ms,
+    created_at: isoTime(now),
+  };
+  const message = {
+    exchange: exchangeName(config.MUSTER_PREFIX, 'reply'),
+    routingKey: key,
+    body: Buffer.from(encodeResult(response, `The response to '${action}'`)),
+    persistent: false,
+    type: 'agent_response',
+    correlationId: request,
+    headers: { [RELAYED]: true },
+  };
+  await new Promise<void>((resolve, reject) =>
+    ports.bus.send(message, (refused) => (refused === undefined ? resolve() : reject(refused))),
+  );
+}
+
+/** Like respond(), where nobody can repeat the call. If it fails, the caller of the request times out. */
+export function respondOrReport(instance: Instance, agent: string, replyTo: string, outcome: Outcome): void {
+  respond(instance, agent, replyTo, outcome).catch((error) => reportFailure(instance.emitter, 'reply', error));
+}
