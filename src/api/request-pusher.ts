@@ -131,7 +131,10 @@ export class RequestPusher {
     const url = new URL(agent.base_url!);
     url.pathname = `${url.pathname.replace(/\/+$/, '')}/agent-request`;
     const refusal = this.#refusal(agent, url);
-    if (refusal !== undefined) return reply(busy(id, refusal));
+    if (refusal !== undefined) {
+      reply(busy(id, refusal));
+      return;
+    }
     const post = this.#post(id, url, relayed).then((outcome) => {
       this.#posts.delete(post);
       reply(outcome);
