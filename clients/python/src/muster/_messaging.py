@@ -1,0 +1,90 @@
+"""The part of the client that talks to agents directly: requests, topics, votes and threads."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from ._json import present
+from ._schema import schema_of
+from ._threads import Threads
+from ._time import Duration, seconds
+from ._transport import Transport, segment
+from ._votes import Votes
+
+Strategy = Literal["round-robin", "least-connections", "weighted", "latency-aware"]
+
+
+@dataclass(frozen=True)
+class Gathered:
+    replies: dict[str, Any]
+    """The results, by agent."""
+    errors: dict[str, str]
+    """The error messages, by agent."""
+    silent: list[str]
+    """The agents that did not reply in time."""
+
+
+class Messaging:
+    _transport: Transport
+    _parent: str | None
+
+    @property
+    def votes(self) -> Votes:
+        return Votes(self._transport)
+
+    @property
+    def threads(self) -> Threads:
+        return Threads(self._transport)
+
+    async def request(
+        self,
+        target: str,
+        action: str,
+        input: object = None,
+        *,
+        returns: Any = Any,
+        timeout: Duration = 50,
+        priority: str | int | None = None,
+        strategy: Strategy | None = None,
+    ) -> Any:
+        """Calls a capability directly, without storing a task, and returns its result as the type `returns`.
+
+        `target` is an agent id, a capability or "any". Raises NoAgentAvailable, RequestFailed or RequestTimeout.
+        """
+        if target == "*":
+            raise ValueError("A request has one target. Next: use gather() or broadcast().")
+        body = present(target=target, action=action, parameters=input, priority=priority, strategy=strategy)
+        response = await self._ask("", body, timeout)
+        return schema_of(returns).parse(response.get("result"), f"The result of '{action}'")
+
+    async def gather(
+        self,
+        targets: Sequence[str] | Literal["all"],
+        action: str,
+        input: object = None,
+        *,
+        returns: Any = Any,
+        timeout: Duration = 50,
+    ) -> Gathered:
+        """Sends a request to several agents, or to all that offer the action, and waits for their replies."""
+        found = await self._ask("/gather", present(targets=targets, action=action, parameters=input), timeout)
+        parse = schema_of(returns).parse
+        replies = {agent: parse(result, f"The result of '{agent}'") for agent, result in found["replies"].items()}
+        return Gathered(replies, found["errors"], found["silent"])
+
+    async def broadcast(self, action: str, input: object = None, *, exclude: Sequence[str] = ()) -> None:
+        """Sends a request to all running agents that offer the action, without waiting for them."""
+        await self._ask("", present(target="*", action=action, parameters=input, exclude=exclude), 50)
+
+    async def publish(self, topic: str, data: object = None) -> None:
+        """Publishes an event, such as "build.finished". After a lost response, it may be published twice."""
+        path = f"/api/v1/topics/{segment(topic)}/events"
+        await self._transport.call("POST", path, present(data=data, parent=self._parent))
+
+    async def _ask(self, path: str, body: Mapping[str, Any], timeout: Duration) -> Any:
+        wait = seconds(timeout)
+        sent = {**body, **present(timeout_seconds=wait, parent=self._parent)}
+        # Never repeated, since the action may have run.
+        return await self._transport.call("POST", f"/api/v1/requests{path}", sent, wait=wait, retry_for=0)

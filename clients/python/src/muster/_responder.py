@@ -1,0 +1,136 @@
+"""Answers requests with the handlers of the agent's capabilities. Nothing is stored, and nothing is retried."""
+
+import asyncio
+from collections.abc import Mapping
+from typing import Any
+
+from ._attempt import Attempt
+from ._failure import error_record
+from ._jobs import Jobs
+from ._session import Session, survive
+from ._tracing import span
+from ._transport import log, request_chain
+from ._worker import Offer
+from .errors import MusterError, NonRetryable, TaskTimeout
+
+_MIN_CONCURRENCY = 16
+_WAIT = 30
+_PRIORITIES = {"critical": "P0", "high": "P1", "medium": "P2", "low": "P3"}
+
+_Outcome = dict[str, Any]
+
+
+class RequestAttempt(Attempt):
+    """Lets a handler treat a request as a task with one attempt."""
+
+    def __init__(self, session: Session, claimed: Mapping[str, Any]) -> None:
+        request = claimed["request"]
+        task = {
+            "id": request["event_id"],
+            "run": "",
+            "key": "",
+            "token": 0,
+            "attempt": 1,
+            "capability": request["action"],
+            "priority": _PRIORITIES.get(request["priority"], request["priority"]),
+            "parameters": request["parameters"],
+            "traceparent": claimed["traceparent"],
+        }
+        super().__init__(session, task)
+        self.requester = request["source_agent"]
+
+    async def call(self, verb: str, body: Mapping[str, Any], *, wait: float = 0, even_if_ended: bool = False) -> Any:
+        if not even_if_ended:
+            self.check()
+        if verb == "once":
+            return body if "output" in body else {"idempotency_key": f"{self.id}/{body['key']}"}
+        if verb not in ("progress", "output"):
+            self.require_task()
+        return None
+
+    def require_task(self) -> None:
+        raise NonRetryable(
+            f"'{self.task['capability']}' was called as a request, which has no budget, artifacts, locks or durable "
+            "waits. Next: submit it as a task.",
+            code="NOT_SUPPORTED",
+        )
+
+
+class Responder:
+    def __init__(self, session: Session, offers: Mapping[str, Offer], concurrency: int, jobs: Jobs) -> None:
+        self._session = session
+        self._offers = offers
+        self._concurrency = max(_MIN_CONCURRENCY, concurrency)
+        self._jobs = jobs
+        self._handlers: set[asyncio.Task[Any]] = set()
+
+    async def run(self) -> None:
+        """Claims requests even while the agent is full or stopping, so that their callers can try another agent."""
+        body = {"max": 100, "wait_seconds": _WAIT, "validate_input": False}
+        while True:
+            try:
+                answer = await self._session.call("requests/claim", body, wait=_WAIT, retry_for=0)
+            except MusterError as error:
+                if error.code == "TOPOLOGY_MISSING":
+                    log.warning("Agent '%s' takes no requests: %s", self._session.agent_id, error)
+                    await asyncio.Event().wait()
+                await survive(error)
+                continue
+            for claimed in answer["requests"]:
+                self._accept(claimed)
+
+    def _accept(self, claimed: Mapping[str, Any]) -> None:
+        if self._session.is_leaving or len(self._handlers) >= self._concurrency:
+            why = "it is stopping" if self._session.is_leaving else f"it is already handling {self._concurrency}"
+            message = f"Agent '{self._session.agent_id}' is not accepting requests: {why}"
+            self._jobs.start(self._respond(claimed, _failed(MusterError(message, code="AGENT_BUSY"))))
+            return
+        attempt = RequestAttempt(self._session, claimed)
+        handler = asyncio.create_task(self._handle(attempt, claimed["chain"]))
+        self._handlers.add(handler)
+        handler.add_done_callback(self._handlers.discard)
+        self._jobs.start(self._serve(claimed, attempt, handler))
+
+    async def _handle(self, attempt: Attempt, chain: str) -> _Outcome:
+        action = attempt.task["capability"]
+        request_chain.set(chain)
+        try:
+            with span(f"serve {action}", attempt.task["traceparent"], {"muster.request.id": attempt.id}):
+                return {"status": "success", "result": await self._offers[action].invoke(attempt)}
+        except BaseException as error:
+            if isinstance(error, KeyboardInterrupt | GeneratorExit):
+                raise
+            if not attempt.stopped.is_set():
+                log.warning("Request '%s' failed.", action, exc_info=error)
+            return _failed(error)
+
+    async def _serve(self, claimed: Mapping[str, Any], attempt: Attempt, handler: "asyncio.Task[_Outcome]") -> None:
+        timeout = claimed["request"]["timeout_seconds"]
+        waits: list[asyncio.Future[Any]] = [handler, attempt.aborted]
+        late = TaskTimeout(f"Request '{attempt.task['capability']}' exceeded its time limit of {timeout:g} s.")
+        try:
+            await asyncio.wait(waits, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+            if attempt.aborted.done():
+                reason = attempt.aborted.result()
+                outcome = _failed(next((cause for cause in reason.args if isinstance(cause, Exception)), reason))
+            else:
+                outcome = handler.result() if handler.done() else {**_failed(late), "status": "timeout"}
+        finally:
+            attempt.abort(late)
+            attempt.output.close()
+            handler.cancel()
+        try:
+            await self._respond(claimed, outcome)
+        except MusterError as refusal:
+            if outcome["status"] != "success" or refusal.retryable:
+                raise
+            await self._respond(claimed, _failed(refusal))
+
+    async def _respond(self, claimed: Mapping[str, Any], outcome: _Outcome) -> None:
+        path, body = f"{self._session.path}/requests/respond", {"reply_to": claimed["reply_to"], **outcome}
+        await self._session.transport.call("POST", path, body, retry_for=claimed["request"]["timeout_seconds"])
+
+
+def _failed(error: BaseException) -> _Outcome:
+    record = error_record(error)
+    return {"status": "error", "error": {"code": record["code"], "message": record["message"]}}
