@@ -89,7 +89,7 @@ describe('objects of an agent', () => {
   /** These create something, or only read, or act only in the name of the caller. */
   const OPEN = [
     'downloadArtifact',
-    'submitTask submitRun startWorkflow runPattern createWorkflow askAgent createStreamToken',
+    'submitTask submitRun startWorkflow runPattern createWorkflow gatherReplies createStreamToken',
     'openVote waitingVotes castBallot openThread sendMessage unreadMessages readMessage',
     'startSession joinSession updateSessionContext claimQuestion releaseQuestion postFinding validateHypothesis proposeAction',
   ].flatMap((line) => line.split(' '));
@@ -161,6 +161,10 @@ describe('objects of an agent', () => {
     reserveBudget: { token: 1, key: 'a', amounts: {} },
     settleReservation: { token: 1, key: 'a', used: {} },
     releaseReservation: { token: 1, key: 'a' },
+    askAgent: { event_type: 'agent_request', source_agent: 'ann', target_agent: 'any', action: 'a' },
+    respondToRequest: { reply_to: 'x' },
+    subscribe: { pattern: 'a' },
+    acknowledgeEvents: { receipts: [] },
     claimTasks: { holding: [] },
     takeLock: { token: 1, lock: 'env:a' },
     releaseLock: { token: 1, lock: 'env:a' },
@@ -172,7 +176,7 @@ describe('objects of an agent', () => {
       const body =
         BODIES[id] ?? (route.body === undefined ? undefined : route.body.safeParse({}).success ? {} : { token: 1 });
       const query = route.query?.safeParse({}).success === false ? '?token=1' : '';
-      const answer = await call('stranger', id, { agent_id: 'ann', task_id: 'x', id: 'x:1' }, body, query);
+      const answer = await call('stranger', id, { agent_id: 'ann', task_id: 'x', id: 'x:1', name: 'x' }, body, query);
       expect(answer.body.detail).toContain("cannot act for agent 'ann'");
     },
   );

@@ -101,6 +101,29 @@ describe('every operation', () => {
     for (const { id } of document.operations) expect(page.text).toContain(`id="${id}"`);
   });
 
+  it('requests, topics, messages and votes of an HTTP agent', async () => {
+    const path = { agent_id: 'ops/talker' };
+    const card = { ...path, agent_name: 'Talker', capabilities: [{ name: 'talk' }], request_delivery: 'claim' };
+    await call('registerAgent', { body: card });
+    const registry = await fleet.client.instance.agents();
+    await eventually(() => registry.get(path.agent_id), Boolean);
+    const gathered = call('gatherReplies', { body: { targets: 'all', action: 'talk' } });
+    const [{ reply_to }] = (await call('claimRequests', { path, body: {} })).body.requests;
+    await call('respondToRequest', { path, body: { reply_to, result: 1 } });
+    expect((await gathered).body.replies).toEqual({ 'ops/talker': 1 });
+
+    const news = { ...path, name: 'news' };
+    await call('subscribe', { path: news, body: { pattern: 'news.*' } });
+    await call('publishEvent', { path: { topic: 'news.good' }, body: { data: 1 } });
+    const [{ receipt }] = (await call('claimEvents', { path: news, body: {} })).body.events;
+    await call('acknowledgeEvents', { path, body: { receipts: [receipt] } });
+    await call('unsubscribe', { path: news, body: {} });
+    expect((await call('claimEvents', { path: news, body: {} })).body.code).toBe('SUBSCRIPTION_NOT_FOUND');
+
+    for (const id of ['waitForMessages', 'waitForVotes']) await call(id, { path, body: { wait_seconds: 0 } });
+    await main.ask('DELETE /agents/ops%2Ftalker');
+  });
+
   it('overview', async () => {
     const { body: held } = await call('submitTask', {
       body: { capability: 'mill', constraints: { requires_approval: true } },

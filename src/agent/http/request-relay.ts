@@ -8,7 +8,7 @@ import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { errorMessage, errorRecord, withoutStack } from '../../base/errors/record.js';
 import { encodeResult } from '../../base/json/encode.js';
 import { readJson } from '../../base/json/parse.js';
-import { redactError } from '../../base/telemetry/redact.js';
+import { redactText } from '../../base/telemetry/redact.js';
 import { newTraceparent, parseTraceparent } from '../../base/telemetry/tracing.js';
 import { isoTime } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
@@ -127,7 +127,7 @@ export async function respond(instance: Instance, agent: string, replyTo: string
     source_agent: agent,
     target_agent: source,
     status,
-    ...(status === 'success' ? { result } : { error: error && { ...withoutStack(redactError(error)) } }),
+    ...(status === 'success' ? { result } : { error: error && { code: error.code, message: redactText(error.message) } }),
     duration_ms,
     created_at: isoTime(now),
   };

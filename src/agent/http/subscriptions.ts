@@ -4,6 +4,7 @@
 import { onAbort } from '../../base/async/on-abort.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { exchangeName, requestKey, subscriptionQueue } from '../../base/bus/topology.js';
+import { TopologyMissing } from '../../base/errors/errors.js';
 import { encodeBody } from '../../base/json/encode.js';
 import { readJson } from '../../base/json/parse.js';
 import type { Cancel } from '../../base/time/clock.js';
@@ -56,10 +57,14 @@ export class HttpSubscriptions {
     });
   }
 
-  /** Creates the subscription, or adds a pattern to it. Rejects with INVALID_INPUT. */
-  subscribe(ref: SubscriptionRef, pattern: string): Promise<void> {
+  /** Creates the subscription, or adds a pattern to it. Rejects with INVALID_INPUT or TOPOLOGY_MISSING. */
+  async subscribe(ref: SubscriptionRef, pattern: string): Promise<void> {
+    const { ports, config } = this.#instance;
+    const queue = this.#queueOf(ref);
     const options = { isDurable: true, how: 'once', expiresMs: ref.shared ? undefined : EXPIRES_MS } as const;
-    return declareSubscription(this.#instance, this.#queueOf(ref), pattern, options);
+    await declareSubscription(this.#instance, queue, pattern, options);
+    if (config.MUSTER_TOPOLOGY === 'skip' && (await ports.bus.inspect(queue)) === undefined)
+      throw TopologyMissing(`queue '${queue}'`);
   }
 
   /** Deletes the subscription with its events. */

@@ -8,16 +8,20 @@ import logging
 import math
 import signal
 import threading
-from collections.abc import Callable, Coroutine, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from ._attempt import Attempt
 from ._blocking import LoopThread, cancel, wait_on
+from ._client import AsyncClient
 from ._context import Context, SyncContext
 from ._heartbeat import keep_alive
+from ._jobs import Jobs
 from ._json import present
+from ._listeners import Listeners
 from ._logs import TaskLogHandler
 from ._options import Retry
+from ._responder import Responder
 from ._session import Session
 from ._settings import find_endpoint
 from ._signature import Signature
@@ -30,13 +34,10 @@ if TYPE_CHECKING:
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-Service = Callable[[Session], Coroutine[Any, Any, None]]
-"""Runs beside the agent's tasks, and is cancelled when the agent starts to drain. An exception stops the agent."""
-
 _STARTUP_RETRY = 30
 
 
-class Agent:
+class Agent(Listeners):
     """A process that offers capabilities. Its `id` must be unique in the fleet.
 
     It runs up to `concurrency` tasks at a time. On shutdown it waits `drain_timeout` for them, and releases the rest to
@@ -57,15 +58,15 @@ class Agent:
     ) -> None:
         if not 1 <= concurrency <= MAX_HELD:
             raise ValueError(f"concurrency must be between 1 and {MAX_HELD}. Next: run more processes.")
+        super().__init__()
         self.id = id
         self._concurrency = concurrency
         self._drain_timeout = seconds(drain_timeout)
         self._card = present(agent_id=id, agent_name=id, version=version, tags=list(tags), metadata=metadata)
+        self._card["request_delivery"] = "claim"
         self._url = url
         self._api_key = api_key
         self._offers: dict[str, Offer] = {}
-        self._services: list[Service] = []
-        self._serving: asyncio.Task[None] | None = None
 
     @overload
     def capability(self, name: F, /) -> F: ...
@@ -127,6 +128,13 @@ class Agent:
             raise ValueError(f"Agent '{self.id}' already offers '{name}'.")
         self._offers[name] = offer
 
+    @property
+    def client(self) -> AsyncClient:
+        """A client that acts as this agent, for use on its event loop while it runs."""
+        if self._serving is None:
+            raise RuntimeError(f"Agent '{self.id}' is not running. Next: start it before using its client.")
+        return AsyncClient._within(self._transport, None)
+
     def run(self) -> None:
         """Runs the agent until SIGTERM or SIGINT, then drains it. A second signal releases its tasks immediately."""
         logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
@@ -158,14 +166,16 @@ class Agent:
         if self._serving is not None:
             raise RuntimeError(f"Agent '{self.id}' is already running.")
         capabilities = [offer.record for offer in self._offers.values()]
-        transport = Transport(find_endpoint(self._url, self._api_key), _STARTUP_RETRY)
+        transport = Transport(find_endpoint(self._url, self._api_key), _STARTUP_RETRY, self.id)
         session = Session(transport, {**self._card, "capacity": self._concurrency, "capabilities": capabilities})
         try:
+            await self._subscribe(session)
             await session.register()
         except BaseException:
             await transport.close()
             raise
         transport.retry_for = math.inf
+        self._transport = transport
         self._stopping, self._hurry = asyncio.Event(), asyncio.Event()
         self._serving = asyncio.create_task(self._serve(session))
 
@@ -182,8 +192,10 @@ class Agent:
         worker = Worker(session, self._offers, self._concurrency)
         log_handler = TaskLogHandler(session)
         logging.root.addHandler(log_handler)
-        intake = [asyncio.create_task(call) for call in (worker.claim(), *(run(session) for run in self._services))]
+        jobs = Jobs()
+        intake = [asyncio.create_task(call) for call in (worker.claim(), *self._listen(session, jobs))]
         upkeep = [asyncio.create_task(call) for call in (keep_alive(session, worker.held), worker.results.run())]
+        upkeep.append(asyncio.create_task(Responder(session, self._offers, self._concurrency, jobs).run()))
         stopping = asyncio.create_task(self._stopping.wait())
         try:
             ended, _ = await asyncio.wait([stopping, *intake, *upkeep], return_when=asyncio.FIRST_COMPLETED)
@@ -194,10 +206,10 @@ class Agent:
             log.info("Agent '%s' is draining.", self.id)
             session.is_leaving = True
             await cancel(*intake)
-            await worker.drain(self._drain_timeout, self._hurry)
+            await asyncio.gather(*(each.drain(self._drain_timeout, self._hurry) for each in (worker, jobs)))
         finally:
             await cancel(stopping, *intake, *upkeep)
-            await worker.abandon()
+            await asyncio.gather(worker.abandon(), jobs.abandon())
             await session.leave()
             logging.root.removeHandler(log_handler)
 

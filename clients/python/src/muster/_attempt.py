@@ -15,6 +15,9 @@ current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextV
 
 
 class Attempt:
+    requester: str | None = None
+    """The caller, if this is a request and not a task."""
+
     def __init__(self, session: Session, task: Mapping[str, Any]) -> None:
         self.session = session
         self.task = task
@@ -47,6 +50,9 @@ class Attempt:
         """Raises the reason if the attempt was aborted."""
         if self.aborted.done():
             raise self.aborted.result()
+
+    def require_task(self) -> None:
+        """Raises in a request."""
 
     def limit(self, seconds: float) -> None:
         """Aborts the attempt after this time."""

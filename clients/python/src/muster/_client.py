@@ -10,12 +10,15 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from ._blocking import Blocking, LoopThread, blocking
 from ._json import present
+from ._messaging import Messaging
 from ._options import TaskOptions, task_body
 from ._schema import schema_of
 from ._settings import find_endpoint
 from ._stream import Chunk, Discard, read_stream
+from ._threads import SyncThreads
 from ._time import Duration, seconds
 from ._transport import Transport, segment
+from ._votes import SyncVotes
 from .errors import TaskCancelled, TaskFailed, WaitTimeout
 
 if TYPE_CHECKING:
@@ -26,7 +29,7 @@ T = TypeVar("T")
 _MAX_WAIT = 30
 
 
-class AsyncClient:
+class AsyncClient(Messaging):
     """A client for asyncio programs.
 
     `url` and `api_key` default to MUSTER_API_URL and MUSTER_API_KEY, and then to a `muster up` in this or a parent
@@ -210,6 +213,18 @@ class Client(Blocking[AsyncClient]):
     refuse = blocking(AsyncClient.refuse)
     send_event = blocking(AsyncClient.send_event)
     artifact = blocking(AsyncClient.artifact)
+    request = blocking(AsyncClient.request)
+    gather = blocking(AsyncClient.gather)
+    broadcast = blocking(AsyncClient.broadcast)
+    publish = blocking(AsyncClient.publish)
+
+    @property
+    def votes(self) -> SyncVotes:
+        return SyncVotes(self._inner.votes, self._loop)
+
+    @property
+    def threads(self) -> SyncThreads:
+        return SyncThreads(self._inner.threads, self._loop)
 
     @overload
     def result(self, task: str, returns: type[T], *, timeout: Duration | None = None) -> T: ...

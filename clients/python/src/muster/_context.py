@@ -41,6 +41,8 @@ class TaskInfo:
         self.priority: str = task["priority"]
         self.labels: Mapping[str, str] = task.get("labels", {})
         self.agent: str = attempt.session.agent_id
+        self.requester: str | None = attempt.requester
+        """The caller, if the handler is serving a request and not a task."""
         self.log: logging.Logger = _task_log
         """A logger at level INFO. The records of other loggers also go to the task's log."""
 
@@ -88,7 +90,7 @@ class Context(TaskInfo):
     @property
     def client(self) -> AsyncClient:
         """A client whose submissions join this task's tree, budget and trace."""
-        return AsyncClient._within(self._attempt.session.transport, self.id)
+        return AsyncClient._within(self._attempt.session.transport, self.id if self.requester is None else None)
 
     async def progress(self, fraction: float, note: str | None = None) -> None:
         """Reports progress from 0 to 1."""
@@ -106,6 +108,8 @@ class Context(TaskInfo):
 
     async def dependencies(self) -> dict[str, Any]:
         """The results of the task's completed dependencies, by key."""
+        if self.requester is not None:
+            return {}
         path = f"{self._attempt.path}/dependencies"
         return dict(await self._attempt.session.transport.call("GET", path, query={"token": self.token}))
 
@@ -137,6 +141,7 @@ class Context(TaskInfo):
         """Stores bytes, text or the file at a Path, and returns a reference that can be part of the result."""
         attempt = self._attempt
         attempt.check()
+        attempt.require_task()
         body: Content = (lambda: _read(content)) if isinstance(content, os.PathLike) else content
         query = present(token=self.token, instance=attempt.instance, type=media_type or mimetypes.guess_type(name)[0])
         path, headers = f"{attempt.path}/artifacts/{segment(name)}", {"content-type": "application/octet-stream"}

@@ -1,209 +1,74 @@
-"""Delivers events, thread messages and votes to an agent's handlers, at least once."""
-
-from __future__ import annotations
+"""The decorators with which an agent listens to topics, thread messages and votes."""
 
 import asyncio
-import functools
-import inspect
-import math
-import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
-from dataclasses import dataclass
-from datetime import datetime
-from typing import Any, Generic, TypeVar, get_args, get_origin, get_type_hints
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
 
-from ._blocking import Blocking, in_thread
-from ._client import AsyncClient, Client
+from ._delivery import Handler, Subscription, answer_votes, receive_messages
 from ._jobs import Jobs
-from ._schema import schema_of
-from ._session import Session, survive
-from ._threads import Message, message_of
-from ._time import parse_instant
-from ._transport import log, segment
-from ._votes import Vote, vote_of
-from .errors import MusterError
+from ._session import Session
 
-T = TypeVar("T")
-
-_WAIT = 30
-_ACK = 60
-_EVENT_RETRY = 1
-_RETRY = 30
-_MAX_SKIPPED = 10_000
+F = TypeVar("F", bound=Callable[..., Any])
 
 
-@dataclass(frozen=True)
-class Event(Generic[T]):
-    topic: str
-    data: T
-    """What was published. For Muster's own events, their fields."""
-    at: datetime
-    by: str | None
-    """The publisher, if it used the HTTP API."""
+class Listeners:
+    """Each handler takes one value, and optionally an AsyncClient (in a `def`, a Client) that acts as the agent."""
 
+    def __init__(self) -> None:
+        self._serving: asyncio.Task[None] | None = None
+        self._subscriptions: dict[str, Subscription] = {}
+        self._on_message: Handler | None = None
+        self._on_vote: Handler | None = None
 
-class Handler:
-    """A function of one value, and optionally a client that acts as the agent. A `def` runs in a thread."""
+    def on(self, pattern: str, /, *, group: str | None = None, concurrency: int = 1) -> Callable[[F], F]:
+        """Subscribes to the topics that match the pattern, in which "*" is one word and "#" any number.
 
-    def __init__(self, function: Callable[..., Any]) -> None:
-        self.function = function
-        self.name = function.__name__
-        self._is_async = inspect.iscoroutinefunction(function)
-        hints = get_type_hints(function, include_extras=True)
-        names = list(inspect.signature(function).parameters)
-        client = AsyncClient if self._is_async else Client
-        if len(names) not in (1, 2) or any(hints.get(name, client) is not client for name in names[1:]):
-            raise TypeError(f"'{self.name}' must take one value, and optionally a {client.__name__} after it.")
-        self.hint = hints.get(names[0], Any)
-        self._takes_client = len(names) == 2
+        The handler takes the event's data, or an Event. The subscription is named after the handler, and keeps events
+        while the agent is down. Agents with the same `group` share one subscription instead. An event whose handler
+        raises is delivered again, up to 20 times.
+        """
+        if callable(pattern):
+            raise TypeError('on() needs a pattern. Next: write @agent.on("build.*").')
 
-    async def __call__(self, value: object, client: AsyncClient) -> Any:
-        given = client if self._is_async else Client._within(Blocking(client, asyncio.get_running_loop()), client)
-        bound = functools.partial(self.function, value, *([given] if self._takes_client else []))
-        return await (bound() if self._is_async else in_thread(bound))
+        def register(function: F) -> F:
+            name = group or function.__name__.strip("_").lower()
+            handler = self._handler(function, self._subscriptions.get(name), f"the subscription '{name}'")
+            self._subscriptions[name] = Subscription(handler, pattern, name, group is not None, concurrency)
+            return function
 
+        return register
 
-class Subscription:
-    def __init__(self, handler: Handler, pattern: str, name: str, shared: bool, concurrency: int) -> None:
-        if not 1 <= concurrency <= 32:
-            raise ValueError("The concurrency of a subscription must be between 1 and 32.")
-        self.name = name
-        self._handler = handler
-        self._pattern = pattern
-        self._shared = shared
-        self._concurrency = concurrency
-        self._takes_event = (get_origin(handler.hint) or handler.hint) is Event
-        self._data = schema_of((*get_args(handler.hint), Any)[0] if self._takes_event else handler.hint)
+    def on_message(self, function: F, /) -> F:
+        """Passes each unread Message to the handler, and then marks it as read. A returned string is sent as a reply.
 
-    async def create(self, session: Session) -> None:
-        await session.transport.call("PUT", self._path(session), {"pattern": self._pattern, "shared": self._shared})
+        A message whose handler raises is delivered again after 30 seconds.
+        """
+        self._on_message = self._handler(function, self._on_message, "messages")
+        return function
 
-    def _path(self, session: Session) -> str:
-        return f"{session.path}/subscriptions/{segment(self.name)}"
+    def on_vote(self, function: F, /) -> F:
+        """Passes each Vote that awaits the agent's ballot to the handler, and casts what it returns.
 
-    async def run(self, session: Session, jobs: Jobs) -> None:
-        running: set[asyncio.Task[None]] = set()
-        while True:
-            running = {job for job in running if not job.done()}
-            if (free := self._concurrency - len(running)) == 0:
-                await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
-                continue
-            body = {"shared": self._shared, "max": free, "wait_seconds": _WAIT, "ack_seconds": _ACK}
-            try:
-                answer = await session.transport.call("POST", f"{self._path(session)}/claim", body, wait=_WAIT)
-            except MusterError as error:
-                await (self.create(session) if error.code == "SUBSCRIPTION_NOT_FOUND" else survive(error))
-                continue
-            running.update(jobs.start(self._deliver(session, **claimed)) for claimed in answer["events"])
+        That is a Ballot, "yes", "no", "abstain", a bool, or None for no ballot. If it raises, it is called again later.
+        """
+        self._on_vote = self._handler(function, self._on_vote, "votes")
+        return function
 
-    async def _deliver(self, session: Session, receipt: str, event: Mapping[str, Any]) -> None:
-        async def acknowledge(outcome: str, retry_for: float = _ACK / 3) -> None:
-            body = {"receipts": [receipt], "outcome": outcome}
-            await session.transport.call("POST", f"{session.path}/events/ack", body, retry_for=retry_for)
+    def _handler(self, function: Callable[..., Any], existing: object, what: str) -> Handler:
+        if self._serving is not None:
+            raise RuntimeError(f"The agent is already running. Next: define '{function.__name__}' before starting it.")
+        if existing is not None:
+            raise ValueError(f"The agent already has a handler for {what}.")
+        return Handler(function)
 
-        handling = asyncio.create_task(self._handle(session, event))
-        try:
-            while not (await asyncio.wait([handling], timeout=_ACK / 3))[0]:
-                with suppress(MusterError):  # The transport has logged it. The event may be delivered twice.
-                    await acknowledge("working")
-        except asyncio.CancelledError:
-            handling.cancel()
-            await acknowledge("released", 0)
-            raise
-        await acknowledge(handling.result())
+    async def _subscribe(self, session: Session) -> None:
+        for subscription in self._subscriptions.values():
+            await subscription.create(session)
 
-    async def _handle(self, session: Session, event: Mapping[str, Any]) -> str:
-        topic = event["event"]
-        fields = {name: value for name, value in event.items() if name not in ("event", "at", "source")}
-        try:
-            is_published = "data" in fields or fields.keys() <= {"root"}
-            data = self._data.parse(fields.get("data") if is_published else fields, f"The event '{topic}'")
-            value = Event(topic, data, parse_instant(event["at"]), event.get("by") if is_published else None)
-            await self._handler(value if self._takes_event else data, _client(session))
-        except Exception as error:
-            log.warning("'%s' failed on the event '%s'.", self._handler.name, topic, exc_info=error)
-            await asyncio.sleep(_EVENT_RETRY)
-            return "failed"
-        return "done"
-
-
-class _Pending:
-    """Polls for the agent's unread messages or open votes, and omits those that are not due."""
-
-    def __init__(self, session: Session, kind: str) -> None:
-        self._session = session
-        self._kind = kind
-        self._due: dict[str, float] = {}
-
-    def skip(self, id: str, seconds: float) -> None:
-        self._due[id] = time.monotonic() + seconds
-
-    async def next(self) -> list[Mapping[str, Any]]:
-        now = time.monotonic()
-        self._due = {id: due for id, due in self._due.items() if due > now}
-        wait = min(_WAIT, min(self._due.values(), default=math.inf) - now)
-        body = {"except": list(self._due)[-_MAX_SKIPPED:], "wait_seconds": wait}
-        path = f"{self._session.path}/{self._kind}/wait"
-        try:
-            return list((await self._session.transport.call("POST", path, body, wait=wait))[self._kind])
-        except MusterError as error:
-            await survive(error)
-            return []
-
-
-async def receive_messages(handler: Handler, session: Session, jobs: Jobs) -> None:
-    """Delivers one message at a time."""
-    pending, client = _Pending(session, "messages"), _client(session)
-
-    async def reply(message: Message, text: str) -> None:
-        key = f"reply/{session.agent_id}/{message.id}"
-        try:
-            await client.threads.send(message.thread, text, to=message.sender, idempotency_key=key)
-        except MusterError as error:
-            # A conflict means that an earlier delivery has replied.
-            if error.code in ("THREAD_CLOSED", "THREAD_FULL"):
-                log.warning("The reply to message '%s' was not sent: %s", message.id, error)
-            elif error.code != "IDEMPOTENCY_CONFLICT":
-                raise
-
-    async def deliver(message: Message) -> None:
-        try:
-            if (text := await handler(message, client)) is not None:
-                await reply(message, text)
-            await client.threads.read(message)
-        except Exception as error:
-            log.warning("'%s' failed on message '%s'.", handler.name, message.id, exc_info=error)
-            pending.skip(message.id, _RETRY)
-
-    while True:
-        for record in await pending.next():
-            await asyncio.wait([jobs.start(deliver(message_of(record)))])
-
-
-async def answer_votes(handler: Handler, session: Session, jobs: Jobs) -> None:
-    """Delivers votes concurrently, since each has a deadline."""
-    pending, client = _Pending(session, "votes"), _client(session)
-
-    async def deliver(vote: Vote) -> None:
-        skip_for: float = _RETRY
-        try:
-            if (ballot := await handler(vote, client)) is None:
-                skip_for += max(0, vote.closes_at.timestamp() - time.time())
-            else:
-                await client.votes.cast(vote, ("yes" if ballot else "no") if isinstance(ballot, bool) else ballot)
-        except Exception as error:
-            # The other voters may have decided the vote in the meantime.
-            if not (isinstance(error, MusterError) and error.code == "VOTE_OVER"):
-                log.warning("'%s' failed on vote '%s'.", handler.name, vote.id, exc_info=error)
-        finally:
-            pending.skip(vote.id, skip_for)
-
-    while True:
-        for record in await pending.next():
-            pending.skip(record["id"], math.inf)
-            jobs.start(deliver(vote_of(record)))
-
-
-def _client(session: Session) -> AsyncClient:
-    return AsyncClient._within(session.transport, None)
+    def _listen(self, session: Session, jobs: Jobs) -> list[Coroutine[Any, Any, None]]:
+        loops = [subscription.run(session, jobs) for subscription in self._subscriptions.values()]
+        if self._on_message is not None:
+            loops.append(receive_messages(self._on_message, session, jobs))
+        if self._on_vote is not None:
+            loops.append(answer_votes(self._on_vote, session, jobs))
+        return loops

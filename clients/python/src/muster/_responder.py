@@ -69,7 +69,7 @@ class Responder:
         body = {"max": 100, "wait_seconds": _WAIT, "validate_input": False}
         while True:
             try:
-                answer = await self._session.call("requests/claim", body, wait=_WAIT, retry_for=0)
+                answer = await self._session.call("requests/claim", body, wait=_WAIT, retry_for=_WAIT)
             except MusterError as error:
                 if error.code == "TOPOLOGY_MISSING":
                     log.warning("Agent '%s' takes no requests: %s", self._session.agent_id, error)

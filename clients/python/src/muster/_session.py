@@ -36,13 +36,13 @@ class Session:
         async with self._registering:
             return self.instance
 
-    async def call(self, verb: str, body: Mapping[str, Any], *, wait: float = 0) -> Any:
+    async def call(self, verb: str, body: Mapping[str, Any], *, wait: float = 0, retry_for: float | None = None) -> Any:
         """Posts to /agents/{id}/{verb}, and registers again if necessary. Raises AgentReplaced."""
         while True:
             instance = await self.settled()
             try:
                 return await self.transport.call(
-                    "POST", f"{self.path}/{verb}", {**body, "instance": instance}, wait=wait
+                    "POST", f"{self.path}/{verb}", {**body, "instance": instance}, wait=wait, retry_for=retry_for
                 )
             except AgentNotFound:
                 await self.register(instance)

@@ -18,3 +18,8 @@ def instant(when: datetime | Duration) -> str:
     """Formats a time, or a duration from now, in ISO 8601. A naive datetime is local time."""
     at = when if isinstance(when, datetime) else datetime.now(timezone.utc) + timedelta(seconds=seconds(when))
     return at.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def parse_instant(text: str) -> datetime:
+    """Before Python 3.11, fromisoformat() rejects a "Z"."""
+    return datetime.fromisoformat(text.replace("Z", "+00:00"))

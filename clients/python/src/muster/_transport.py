@@ -12,12 +12,15 @@ from urllib.parse import quote
 
 import httpx
 
-from ._json import dumps
+from ._json import dumps, present
 from ._settings import Endpoint
 from ._tracing import current_traceparent
 from .errors import ApiUnavailable, MusterError, Suspended, error_of
 
 log = logging.getLogger("muster")
+
+request_chain: ContextVar[str | None] = ContextVar("muster.chain", default=None)
+"""Set in the handler of a request. The API uses it to end cycles of requests."""
 
 Content = bytes | str | Callable[[], AsyncIterator[bytes]]
 """A request body. A function is called again for each retry."""
@@ -37,11 +40,15 @@ def segment(value: str) -> str:
 
 
 class Transport:
-    """Connections to the API, for use on one event loop. Failed calls are retried for `retry_for` seconds."""
+    """Connections to the API, for use on one event loop. Failed calls are retried for `retry_for` seconds.
 
-    def __init__(self, endpoint: Endpoint, retry_for: float) -> None:
+    With `agent`, calls are made under that agent's identity.
+    """
+
+    def __init__(self, endpoint: Endpoint, retry_for: float, agent: str | None = None) -> None:
         self.endpoint = endpoint
         self.retry_for = retry_for
+        self._agent = agent
         self._http = httpx.AsyncClient(
             base_url=endpoint.url,
             headers={"authorization": f"Bearer {endpoint.api_key}"} if endpoint.api_key else {},
@@ -86,6 +93,7 @@ class Transport:
         sent = {} if content is None else {"content-type": "application/json"}
         if traceparent := current_traceparent():
             sent["traceparent"] = traceparent
+        sent.update(present(**{"muster-agent": self._agent, "muster-chain": request_chain.get()}))
         sent.update(headers or {})
         give_up_at: float | None = None
         backoff = 0.1

@@ -123,6 +123,26 @@ class AgentReplaced(MusterError):
     code = "AGENT_REPLACED"
 
 
+class NoAgentAvailable(MusterError):
+    """No agent could take the request. Nothing was started."""
+
+    code = "NO_AGENT_AVAILABLE"
+    retryable = True
+
+
+class RequestFailed(MusterError):
+    """The agent failed the request, or was lost. `details` has the `code` of the cause and the `agent`."""
+
+    code = "REQUEST_FAILED"
+
+
+class RequestTimeout(MusterError, TimeoutError):
+    """No reply arrived in time. The agent may still be working on the request."""
+
+    code = "REQUEST_TIMEOUT"
+    retryable = True
+
+
 class Unauthenticated(MusterError):
     """The API key is missing or invalid."""
 
