@@ -170,7 +170,7 @@ const unsubscribe = operation({
 const waitInput = (id: z.ZodString) =>
   z.strictObject({
     except: z.array(id).max(10_000).default([]).meta({ description: 'Ids to omit, such as those being handled.' }),
-    wait_seconds: z.number().min(0).max(60).default(30).meta({ description: 'How long to wait if there are none.' }),
+    wait_seconds: z.number().min(0).max(60).meta({ description: 'How long to wait if there are none.' }),
   });
 
 const waitForMessages = operation({

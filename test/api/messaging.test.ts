@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Webhook } from 'standardwebhooks';
-import { seededRandom } from '../../src/base/time/clock.js';
+import { Chance } from '../../src/testing/index.js';
 import { ApiKeys } from '../../src/features/access/api-keys.js';
 import { openAccess } from '../../src/features/access/open.js';
 import { RedisKeyStore } from '../../src/features/access/redis-store.js';
@@ -267,8 +267,8 @@ describe('subscriptions', () => {
     }[];
 
   it('deliver each event until it is acknowledged, whichever API gets which call', async () => {
-    const random = seededRandom(38);
-    const pick = <T>(...choices: T[]): T => choices[Math.floor(random() * choices.length)]!;
+    const chance = new Chance(38);
+    const pick = <T>(...choices: T[]): T => choices[chance.below(choices.length)]!;
     await subscribe('ann', 'builds', { pattern: 'build.*' });
     const open = new Set(Array.from({ length: 40 }, (_, i) => i));
     for (const data of open) await post(pick(one, two), '/api/v1/topics/build.done/events', { data });
@@ -308,7 +308,7 @@ describe('identity', () => {
   const as = (agent: string) => ({ 'muster-agent': agent });
 
   it('lets agents without keys receive their messages and vote', async () => {
-    const waits = ['messages', 'votes'].map((kind) => post(one, `${of('ops/cy')}/${kind}/wait`, {}));
+    const waits = ['messages', 'votes'].map((kind) => post(one, `${of('ops/cy')}/${kind}/wait`, { wait_seconds: 30 }));
     const thread = await fleet.client.threads.open('Release', { with: ['ops/cy'] });
     const { id } = await thread.send('Ready?');
     const vote = await fleet.client.votes.open('Merge?', { voters: ['ops/cy'] });
