@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Webhook } from 'standardwebhooks';
-import { Chance } from '../../src/testing/index.js';
 import { ApiKeys } from '../../src/features/access/api-keys.js';
 import { openAccess } from '../../src/features/access/open.js';
 import { RedisKeyStore } from '../../src/features/access/redis-store.js';
 import { keysFor } from '../../src/features/catalog.js';
 import type { RequestEvent } from '../../src/features/requests/contract.js';
 import { capability, connect } from '../../src/index.js';
+import { Chance } from '../../src/testing/index.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
@@ -316,7 +316,9 @@ describe('identity', () => {
     expect(await post(two, `${of('ops/cy')}/messages/wait`, { except: [id], wait_seconds: 0 })).toEqual({
       messages: [],
     });
-    expect(await post(two, `${of('ops/cy')}/votes/wait`, { except: [vote.id], wait_seconds: 0 })).toEqual({ votes: [] });
+    expect(await post(two, `${of('ops/cy')}/votes/wait`, { except: [vote.id], wait_seconds: 0 })).toEqual({
+      votes: [],
+    });
     await post(two, `/api/v1/collaboration/votes/${vote.id}/ballots`, { choice: 'yes' }, as('ops/cy'));
     expect((await fleet.client.votes.result(vote)).ballots).toMatchObject([{ voter: 'ops/cy' }]);
   });
@@ -363,5 +365,7 @@ it('runs the tasks of agents whose ids have a slash', async () => {
   const assigned = await post(one, '/api/v1/tasks', { capability: 'greet', assigned_to: 'ops/sdk' });
   expect(await fleet.client.result(assigned.id)).toBe('ops/sdk');
   for (const id of ['/ops', 'ops/', 'ops/../x'])
-    expect((await post(one, '/register', { agent_id: id, agent_name: 'x', capabilities: [] })).code).toBe('INVALID_INPUT');
+    expect((await post(one, '/register', { agent_id: id, agent_name: 'x', capabilities: [] })).code).toBe(
+      'INVALID_INPUT',
+    );
 });

@@ -127,7 +127,9 @@ export async function respond(instance: Instance, agent: string, replyTo: string
     source_agent: agent,
     target_agent: source,
     status,
-    ...(status === 'success' ? { result } : { error: error && { code: error.code, message: redactText(error.message) } }),
+    ...(status === 'success'
+      ? { result }
+      : { error: error && { code: error.code, message: redactText(error.message) } }),
     duration_ms,
     created_at: isoTime(now),
   };

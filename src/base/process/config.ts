@@ -383,7 +383,10 @@ export const settings = z.object({
     .min(16)
     .max(500)
     .optional()
-    .meta({ description: 'Secret for signing callbacks and pushed requests per Standard Webhooks (`whsec_...`, or any string).' }),
+    .meta({
+      description:
+        'Secret for signing callbacks and pushed requests per Standard Webhooks (`whsec_...`, or any string).',
+    }),
   MUSTER_LOG_LEVEL: z
     .enum(['trace', 'debug', 'info', 'warn', 'error', 'silent'])
     .default('warn')

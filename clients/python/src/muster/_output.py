@@ -24,6 +24,7 @@ class Output:
         self._sending: asyncio.Task[None] | None = None
         self._is_due = asyncio.Event()
         self._error: MusterError | None = None
+        self._is_closed = False
 
     async def emit(self, chunk: object) -> None:
         """Waits only while the buffer is full. Raises the error of an earlier batch."""
@@ -44,7 +45,15 @@ class Output:
         if self._error is not None:
             raise self._error
 
+    def close(self) -> None:
+        """Drops what is unsent. The API accepts no output after the attempt has ended."""
+        self._is_closed = True
+        if self._sending is not None:
+            self._sending.cancel()
+
     def _add(self, kind: str, item: str) -> None:
+        if self._is_closed:
+            return
         self._buffers[kind].append(item)
         if self._sending is None:
             self._sending = asyncio.create_task(self._send())

@@ -5,7 +5,15 @@ from collections.abc import Mapping
 from typing import Any
 
 from ._transport import Transport, log, segment
-from .errors import AgentNotFound, AgentReplaced, MusterError
+from .errors import AgentNotFound, AgentReplaced, Forbidden, InvalidInput, MusterError, Unauthenticated
+
+
+async def survive(error: MusterError) -> None:
+    """For the loops of an agent: logs the error and pauses, or raises it if only an operator can fix it."""
+    if isinstance(error, AgentNotFound | AgentReplaced | Forbidden | InvalidInput | Unauthenticated):
+        raise error
+    log.warning("Retrying: %s", error)
+    await asyncio.sleep(1)
 
 
 class Session:
