@@ -36,7 +36,8 @@ export function openApi(routes: readonly Route[], version: string): Json {
     info: {
       title: 'Muster',
       version,
-      description: 'A message bus for fleets of agents. Guide: docs/integrations/http.md. Errors: docs/errors.md.',
+      description:
+        'A message bus for fleets of agents. The header muster-agent names the agent that a call acts for. Guide: docs/integrations/http.md. Errors: docs/errors.md.',
       license: { name: 'MIT', identifier: 'MIT' },
     },
     servers: [{ url: 'http://127.0.0.1:8009', description: 'The default address of `muster up` and `muster api`.' }],

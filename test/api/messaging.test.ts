@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Webhook } from 'standardwebhooks';
+import type { RelayedRequest } from '../../src/agent/http/request-relay.js';
 import { ApiKeys } from '../../src/features/access/api-keys.js';
 import { openAccess } from '../../src/features/access/open.js';
 import { RedisKeyStore } from '../../src/features/access/redis-store.js';
@@ -57,7 +58,8 @@ async function register(id: string, offered: object, more: object = { request_de
   );
 }
 
-const claimRequest = async (agent: string) => (await post(one, `${of(agent)}/requests/claim`, {})).requests[0];
+const claimRequest = async (agent: string): Promise<RelayedRequest> =>
+  (await post(one, `${of(agent)}/requests/claim`, {})).requests[0];
 const respond = (agent: string, { reply_to }: { reply_to: string }, outcome: object) =>
   two.ask(`POST ${of(agent)}/requests/respond`, { body: { reply_to, ...outcome } });
 
@@ -99,7 +101,7 @@ describe('claimed requests', () => {
     await fleet.client.broadcast('count', { text: 'excluded' }, { exclude: [agent] });
     await fleet.client.broadcast('paint', {});
     await fleet.client.broadcast('count', { text: 'included' });
-    const claimed = await eventually(() => claimRequest(agent), Boolean);
+    const claimed = await eventually<RelayedRequest>(() => claimRequest(agent), Boolean);
     expect(claimed.request).toMatchObject({ target_agent: '*', parameters: { text: 'included' } });
     let codes: unknown[] | undefined;
     void Promise.all(refused).then((all) => {
@@ -127,7 +129,7 @@ describe('claimed requests', () => {
       const body = Buffer.from(JSON.stringify(request));
       await bus.publish({ exchange: `${fleet.prefix}.request`, routingKey: `request.${instance}`, body });
     }
-    expect((await eventually(() => claimRequest(agent), Boolean)).request.event_id).toBe('aged-0');
+    expect((await eventually<RelayedRequest>(() => claimRequest(agent), Boolean)).request.event_id).toBe('aged-0');
   });
 
   it('carry a chain that ends a cycle', async () => {

@@ -378,15 +378,9 @@ export const settings = z.object({
   MUSTER_CALLBACK_HOSTS: hosts(
     'Comma-separated allowlist of hosts and networks (10.1.0.0/16) for callbacks, requests pushed to agents, and trigger requests. Default: all except link-local and metadata addresses. If the API listens beyond loopback, private addresses and this machine are excluded too.',
   ),
-  MUSTER_CALLBACK_SECRET: z
-    .string()
-    .min(16)
-    .max(500)
-    .optional()
-    .meta({
-      description:
-        'Secret for signing callbacks and pushed requests per Standard Webhooks (`whsec_...`, or any string).',
-    }),
+  MUSTER_CALLBACK_SECRET: z.string().min(16).max(500).optional().meta({
+    description: 'Secret for signing callbacks and pushed requests per Standard Webhooks (`whsec_...`, or any string).',
+  }),
   MUSTER_LOG_LEVEL: z
     .enum(['trace', 'debug', 'info', 'warn', 'error', 'silent'])
     .default('warn')

@@ -2,7 +2,7 @@
 // fails.
 
 import { InvalidInput } from '../../base/errors/errors.js';
-import { name } from '../../base/names.js';
+import { agentName } from '../../base/names.js';
 import type { Clock, Names } from '../../base/time/clock.js';
 import type { Journal } from '../journal/store.js';
 import { MAX_CAPABILITIES } from '../registry/contract.js';
@@ -60,7 +60,7 @@ export class ApiKeys {
   async create(request: KeyRequest): Promise<{ readonly record: KeyView; readonly key: string }> {
     const { store, clock, names, actor } = this.#deps;
     if (!LABEL.test(request.label)) throw InvalidInput('The label', 'use 1 to 80 printable characters');
-    if (request.role === 'agent' && !name.safeParse(request.agent).success)
+    if (request.role === 'agent' && !agentName.safeParse(request.agent).success)
       throw InvalidInput('The key', "a key with the role 'agent' is bound to one agent; specify its id");
     const capabilities = bound.safeParse(request.capabilities).data;
     if (request.role === 'agent' && capabilities === undefined)
