@@ -157,6 +157,17 @@ describe('every operation', () => {
     await call('discardDeadLetters', { body: { select: { ids: [letter] }, reason: 'a test' } });
   });
 
+  it('charts', async () => {
+    await call('submitTask', { body: { capability: 'mill', labels: { shift: 'late' } } });
+    const query = { range: 'day', by: 'label:shift' };
+    const { groups } = await eventually(
+      async () => (await call('showCharts', { query })).body,
+      (seen) => seen.groups[0]?.overall.completed === 1,
+    );
+    expect([groups[0].name, groups[0].points.length]).toEqual(['late', 96]);
+    expect((await call('showCharts', { query: { only: 'mill' } })).body.code).toBe('INVALID_INPUT');
+  });
+
   it('caller identity', async () => {
     const name = fleet.client.identity;
     expect((await call('showCaller')).body).toEqual({ name, kind: 'local', role: 'admin', open: true });
@@ -431,9 +442,22 @@ describe('every operation', () => {
     expect(raised.body).toMatchObject({ status: 'available' });
     expect((await say('releaseTask', await claim())).status).toBe(204);
     const failing = await claim();
+    const steps = [{ kind: 'sleep', name: '#rest', until: 0 }];
+    expect((await say('takeTurn', failing, { turn: 1, steps, mode: 'wait' })).body.completions).toHaveLength(1);
+    expect((await say('recordEffect', failing, { key: 'dye', output: 'red' })).body).toEqual({ output: 'red' });
     const error = { code: 'TORN', message: 'the thread is torn' };
     expect((await say('failTask', failing, { error, retryable: false })).status).toBe(204);
     expect((await say('completeTask', failing)).body.code).toBe('LEASE_LOST');
+    const late = { results: [{ end: 'release', task_id: failing.path.task_id, token: 1 }] };
+    expect((await call('endAttempts', { path, body: late })).body.refused).toMatchObject([{ code: 'LEASE_LOST' }]);
+    const earlier = await call('removeAgent', { path, body: { instance: 'http:earlier-000000' } });
+    expect(earlier.body.code).toBe('AGENT_REPLACED');
+    await call('submitTask', { body: { capability: 'weave', parameters: { $undo: 'never' } } });
+    const undoing = await say('continueUndo', await claim(), { workflow: 'never', versions: ['1'] });
+    expect(undoing.body).toEqual({ ended: 'failed' });
+    await call('submitTask', { body: { capability: 'weave' } });
+    const handedOff = await say('handOffAttempt', await claim(), { capability: 'mill', reason: 'busy' });
+    expect(handedOff.body).toEqual({ ended: 'suspended' });
     const replaced = await call('beatAgent', { path, body: { instance: 'http:earlier-000000' } });
     expect([replaced.status, replaced.body.code]).toEqual([409, 'AGENT_REPLACED']);
     expect((await call('removeAgent', { path })).status).toBe(204);
@@ -894,6 +918,7 @@ describe('every error', () => {
     askAgent: { target: 'any', action: 'mill' },
     registerAgent: { agent_id: 'never', agent_name: 'Never', capabilities: [] },
     claimTasks: { holding: [] },
+    endAttempts: { results: [] },
     reportProgress: { token: 1, fraction: 1 },
     writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
@@ -902,6 +927,10 @@ describe('every error', () => {
     releaseTask: { token: 1 },
     takeLock: { token: 1, lock: 'env:test' },
     releaseLock: { token: 1, lock: 'env:test' },
+    takeTurn: { token: 1, turn: 1 },
+    continueUndo: { token: 1, workflow: 'never', versions: ['1'] },
+    recordEffect: { token: 1, key: 'a' },
+    handOffAttempt: { token: 1, capability: 'mill', reason: 'busy' },
     reportSpending: { token: 1, used: { usd: 1 } },
     reserveBudget: { token: 1, key: 'a', amounts: { usd: 1 } },
     settleReservation: { token: 1, key: 'a', used: { usd: 1 } },

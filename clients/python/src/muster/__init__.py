@@ -4,12 +4,27 @@ from ._agent import Agent
 from ._client import AsyncClient, Client
 from ._context import Context, Reservation, SyncContext, SyncReservation
 from ._delivery import Event
+from ._durable import Declined
+from ._flow import Flow
+from ._locks import Lock
 from ._messaging import Gathered
 from ._options import Retry, TaskOptions
-from ._stream import Chunk, Discard
+from ._stream import Chunk, Reset
 from ._threads import Message
 from ._votes import Ballot, Vote
-from .errors import MusterError, NonRetryable, RateLimited, RetryLater, Suspended, TaskCancelled, TaskFailed
+from ._waits import Decision
+from .errors import (
+    LockHeld,
+    MusterError,
+    NonRetryable,
+    RateLimited,
+    RetryLater,
+    StepFailed,
+    Suspended,
+    TaskCancelled,
+    TaskFailed,
+    WaitTimeout,
+)
 
 __all__ = [
     "Agent",
@@ -18,16 +33,22 @@ __all__ = [
     "Chunk",
     "Client",
     "Context",
-    "Discard",
+    "Decision",
+    "Declined",
     "Event",
+    "Flow",
     "Gathered",
+    "Lock",
+    "LockHeld",
     "Message",
     "MusterError",
     "NonRetryable",
     "RateLimited",
     "Reservation",
+    "Reset",
     "Retry",
     "RetryLater",
+    "StepFailed",
     "Suspended",
     "SyncContext",
     "SyncReservation",
@@ -35,4 +56,5 @@ __all__ = [
     "TaskFailed",
     "TaskOptions",
     "Vote",
+    "WaitTimeout",
 ]
