@@ -89,7 +89,7 @@ describe('objects of an agent', () => {
   /** These create something, or only read, or act only in the name of the caller. */
   const OPEN = [
     'downloadArtifact',
-    'submitTask submitRun startWorkflow runPattern createWorkflow gatherReplies createStreamToken',
+    'submitTask submitRun startWorkflow runPattern createWorkflow gatherReplies publishEvent createStreamToken',
     'openVote waitingVotes castBallot openThread sendMessage unreadMessages readMessage',
     'startSession joinSession updateSessionContext claimQuestion releaseQuestion postFinding validateHypothesis proposeAction',
   ].flatMap((line) => line.split(' '));
@@ -165,6 +165,8 @@ describe('objects of an agent', () => {
     respondToRequest: { reply_to: 'x' },
     subscribe: { pattern: 'a' },
     acknowledgeEvents: { receipts: [] },
+    waitForMessages: { wait_seconds: 0 },
+    waitForVotes: { wait_seconds: 0 },
     claimTasks: { holding: [] },
     endAttempts: { results: [] },
     takeLock: { token: 1, lock: 'env:a' },

@@ -976,7 +976,9 @@ describe('every error', () => {
     for (const [code, except] of [
       [
         'TASK_NOT_FOUND',
-        ['submitTask', 'submitRun', 'startWorkflow', 'runPattern', 'showCosts', 'audit', 'repairAudit'],
+        'submitTask submitRun startWorkflow runPattern askAgent gatherReplies publishEvent showCosts audit repairAudit'.split(
+          ' ',
+        ),
       ],
       ['AGENT_NOT_FOUND', []],
       ['SCHEDULE_NOT_FOUND', []],
@@ -1004,6 +1006,8 @@ describe('every error', () => {
       submitRun: VALID.submitRun,
       startWorkflow: { type: 'count', input: {} },
       runPattern: { pattern },
+      askAgent: { target: 'any', action: 'mill' },
+      gatherReplies: { targets: 'all', action: 'mill' },
     }))
       await meets(main.api.url, id, 'TASK_NOT_FOUND', { body: { ...(body as object), parent: 'never' } });
     await meets(main.api.url, 'showCosts', 'TASK_NOT_FOUND', { query: { root: 'never' } });
