@@ -16,7 +16,7 @@ import { onAbort } from '../base/async/on-abort.js';
 import { inBackground } from '../base/async/service.js';
 import type { IncomingMessage, Subscription } from '../base/bus/port.js';
 import { instanceOfPushKey, pushedRequestsTopology, pushQueue } from '../base/bus/topology.js';
-import { TimedOut } from '../base/errors/errors.js';
+import { Closed, TimedOut } from '../base/errors/errors.js';
 import { errorMessage } from '../base/errors/record.js';
 import { agentOf } from '../base/instances.js';
 import { readJson } from '../base/json/parse.js';
@@ -69,7 +69,7 @@ export class RequestPusher {
   async stop(ms: number): Promise<void> {
     this.#isStopped = true;
     await this.#detach();
-    const cancel = this.#instance.ports.clock.after(ms, () => this.#abandon.abort(new Error('the API stopped')));
+    const cancel = this.#instance.ports.clock.after(ms, () => this.#abandon.abort(Closed('The API')));
     await Promise.all(this.#posts.keys());
     cancel();
   }

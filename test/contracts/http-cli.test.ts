@@ -50,6 +50,8 @@ const ALONE: Readonly<Record<string, string>> = {
 /** Routes without a command, which only programs call. An operation indicates this by omitting its command. */
 const FOR_PROGRAMS: readonly string[] = [
   'claimTasks',
+  'claimRequests',
+  'gatherReplies',
   'uploadArtifact',
   'metrics',
   'showCaller',

@@ -111,6 +111,7 @@ const card = {
   agent_name: 'Ann',
   version: '1.0.0',
   base_url: 'http://ann.example',
+  request_delivery: 'none',
   capabilities: [capability],
   capacity: 2,
   tags: ['t'],
