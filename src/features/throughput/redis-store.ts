@@ -1,6 +1,7 @@
 // The ThroughputStore on Redis: one hash for each minute, and for each period of a chart.
 import type { Redis } from 'ioredis';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
+import { systemClock } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import { replies } from '../tasks/redis/reading.js';
 import type { ChartRange } from './charts/contract.js';
@@ -51,7 +52,7 @@ export class RedisThroughputStore implements ThroughputStore {
       redis
         .multi()
         .hset(key, ...fields)
-        .pexpire(key, expiryOf(range, period) - Date.now()),
+        .pexpire(key, expiryOf(range, period) - systemClock.now()),
     );
   }
 
