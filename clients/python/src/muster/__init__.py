@@ -3,11 +3,15 @@
 from ._agent import Agent
 from ._client import AsyncClient, Client
 from ._context import Context, Reservation, SyncContext, SyncReservation
+from ._delivery import Event
 from ._durable import Declined
 from ._flow import Flow
 from ._locks import Lock
+from ._messaging import Gathered
 from ._options import Retry, TaskOptions
 from ._stream import Chunk, Reset
+from ._threads import Message
+from ._votes import Ballot, Vote
 from ._waits import Decision
 from .errors import (
     LockHeld,
@@ -25,14 +29,18 @@ from .errors import (
 __all__ = [
     "Agent",
     "AsyncClient",
+    "Ballot",
     "Chunk",
     "Client",
     "Context",
     "Decision",
     "Declined",
+    "Event",
     "Flow",
+    "Gathered",
     "Lock",
     "LockHeld",
+    "Message",
     "MusterError",
     "NonRetryable",
     "RateLimited",
@@ -47,5 +55,6 @@ __all__ = [
     "TaskCancelled",
     "TaskFailed",
     "TaskOptions",
+    "Vote",
     "WaitTimeout",
 ]
