@@ -13,6 +13,8 @@ import { taskScript } from './scripts.js';
 const readFieldsScript = taskScript('read-fields');
 const readDetailsScript = taskScript('read-details');
 const BATCH = 250;
+/** The scripts for this many tasks are pipelined, so that Redis runs one while the previous reply is parsed. */
+const MAX_JOINED = 2500;
 
 type Name = keyof typeof TASK;
 
@@ -55,7 +57,7 @@ type Read = { readonly task: TreeTask; readonly root: string } | undefined;
 export async function readTree(redis: Redis, keys: Keys, root: string, query: TreeQuery): Promise<TreePage> {
   const { limit, from, withDetails } = query;
   const tasks: TreeTask[] = [];
-  for await (const places of taskPages(redis, keys, { root, from })) {
+  for await (const places of joined(taskPages(redis, keys, { root, from }), Math.min(limit, MAX_JOINED))) {
     const ids = places.map(({ id }) => id);
     const stored = await inBatches(ids, (some) => (withDetails ? readDetails : readFields)(redis, keys, some));
     for (const [i, { at, run, offset }] of places.entries()) {
@@ -66,6 +68,13 @@ export async function readTree(redis: Redis, keys: Keys, root: string, query: Tr
     }
   }
   return { tasks };
+}
+
+/** Joins pages until they have at least `size` items. */
+async function* joined<T>(pages: AsyncIterable<readonly T[]>, size: number): AsyncGenerator<readonly T[]> {
+  const items: T[] = [];
+  for await (const page of pages) if (items.push(...page) >= size) yield items.splice(0);
+  if (items.length > 0) yield items;
 }
 
 export async function findTreeTasks(redis: Redis, keys: Keys, ids: readonly string[]): Promise<TreeTask[]> {
