@@ -2,12 +2,13 @@
 
 import asyncio
 import os
+import sys
 import time
 from dataclasses import dataclass
 from datetime import date
 from typing import Any
 
-from muster import Agent, Flow, LockHeld, Retry, StepFailed, SyncContext, TaskFailed
+from muster import Agent, Context, Flow, LockHeld, Retry, StepFailed, SyncContext, TaskFailed
 
 agent = Agent("flows")
 IS_CHANGED = bool(os.environ.get("CHANGED"))
@@ -100,6 +101,120 @@ async def late(flow: Flow) -> Any:
     await flow.sleep("wait", 0.3)
     await flow.step("other", int)
     return await flaky > -1
+
+
+@agent.workflow
+async def narrate(flow: Flow) -> None:
+    emit = flow.context.emit
+    await emit("a")
+    await flow.step("b", emit, "b")
+    await emit("c")
+    if await flow.wait_for("go"):
+        await emit("d")
+        await flow.step("e", emit, "e")
+    await flow.sleep("nap", 1.2)
+    await emit("f")
+
+
+@agent.capability
+async def retell(varies: bool, context: Context) -> None:
+    await context.emit("a")
+    await context.emit(f"b{context.attempt}" if varies else "b")
+    await context.sleep("nap", 1.5)
+    await context.emit("c")
+    await context.hand_off("conclude", reason="done")
+
+
+@agent.capability
+async def conclude(varies: bool, context: Context) -> None:
+    await context.emit("d")
+
+
+@agent.workflow
+async def hasty(how: str, flow: Flow) -> None:
+    wait = asyncio.create_task(flow.wait_for("never"))
+    if how == "wait_for":
+        await asyncio.wait_for(wait, 30)
+    await asyncio.wait([wait, asyncio.create_task(asyncio.sleep(30))], return_when=asyncio.FIRST_COMPLETED)
+
+
+@agent.workflow
+async def interrupted(flow: Flow) -> list[str]:
+    """Cancels a section whose step is running, and takes its lock."""
+    order: list[str] = []
+
+    async def slow() -> None:
+        await asyncio.sleep(0.6)
+        order.append("first")
+
+    async def section() -> None:
+        async with flow.lock("env:cancelled"):
+            await asyncio.gather(flow.step("slow", slow), cancel_soon())
+
+    async def cancel_soon() -> None:
+        await flow.sleep("patience", 0.05)
+        task.cancel()
+
+    task = asyncio.create_task(section())
+    await asyncio.wait([task])
+    async with flow.lock("env:cancelled"):
+        await flow.step("next", order.append, "second")
+    return list(order)
+
+
+@agent.workflow
+async def grouped(flow: Flow) -> bool:
+    """A failure cancels a section, as in a TaskGroup. That does not make the failure final."""
+    entered = asyncio.Event()
+
+    async def section() -> None:
+        async with flow.lock("env:group"):
+            entered.set()
+            await flow.sleep("hold", 1.5)
+
+    sibling = asyncio.create_task(section())
+    await entered.wait()
+    try:
+        await flow.step("flaky", lambda: 1 // (flow.context.attempt - 1))
+    except Exception:
+        sibling.cancel()
+        await asyncio.wait([sibling])
+        raise
+    await sibling
+    return True
+
+
+class Group(Exception):
+    """Stands in for ExceptionGroup in Python 3.10."""
+
+    exceptions: tuple[Exception, ...]
+
+
+@agent.workflow
+async def doomed(flow: Flow) -> None:
+    if sys.version_info >= (3, 11):
+        async with asyncio.TaskGroup() as group:
+            group.create_task(flow.task("task", "broken", retry=Retry(max_attempts=1)))
+    try:
+        await flow.task("task", "broken", retry=Retry(max_attempts=1))
+    except StepFailed as error:
+        wrapper = Group("unhandled errors in a TaskGroup")
+        wrapper.exceptions = (error,)
+    raise wrapper
+
+
+@agent.workflow
+async def poll(flow: Flow) -> Any:
+    return (await flow.vote("ship", "Ship it?", voters=["ann"], timeout=1.5))["status"]
+
+
+@agent.workflow
+async def extended(flow: Flow) -> None:
+    if IS_CHANGED:
+        assert (await flow.step("added", order)).due.year
+        await flow.approve("added too")
+    await flow.step("book", str, "room", undo=lambda booked: print("released", booked))
+    await flow.wait_for("go")
 
 
 @agent.workflow

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
+import { chunksOf, entriesOf, outline } from '../../features/output/reading.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { killPythons, type PythonProcess, ROOT, runPython, startAgent } from '../support.js';
@@ -73,6 +74,56 @@ it('a failure that the code has not looked at is repeated', async () => {
   expect(await client.result(await client.submit('late', {}, { retry: { base_ms: 10 } }), LIMIT)).toBe(true);
 });
 
+it('a cancelled section keeps its lock until its running step has ended', async () => {
+  expect(await client.result(await client.submit('interrupted'), LIMIT)).toEqual(['first', 'second']);
+});
+
+it('a failure that cancels a section is repeated', async () => {
+  expect(await client.result(await client.submit('grouped', {}, { retry: { base_ms: 10 } }), LIMIT)).toBe(true);
+});
+
+it('a group of exceptions fails like its member', async () => {
+  expect(await client.outcome(await client.submit('doomed', {}, { retry: { base_ms: 10 } }), LIMIT)).toMatchObject({
+    attempt: 1,
+    error: { code: 'STEP_FAILED' },
+  });
+});
+
+it('waits for a vote', async () => {
+  expect(await client.result(await client.submit('poll'), LIMIT)).toBe('expired');
+});
+
+it.each(['wait_for', 'sleep'])('refuses a timer of asyncio that competes with a step: %s', async (how) => {
+  expect(await client.outcome(await client.submit('hasty', { how }), { timeoutMs: 10_000 })).toMatchObject({
+    attempt: 1,
+    error: { code: 'NOT_SUPPORTED', message: expect.stringContaining('flow.sleep') },
+  });
+});
+
+describe('chunks outside steps', () => {
+  it('are read once and in order, and a restore discards those of the dropped code', async () => {
+    const [flow, restored] = [await client.submit('narrate'), await client.submit('narrate')];
+    const entries = entriesOf(client, flow.id);
+    for (const each of [flow, restored]) await suspended(each);
+    for (const each of [flow, restored]) await client.workflows.send(each, 'go', true);
+    await eventually(
+      () => client.workflows.steps(restored),
+      (steps) => steps.some(({ name }) => name === 'nap'),
+    );
+    await client.workflows.restoreCheckpoint(restored.id, 'b');
+    await client.workflows.send(restored, 'go', false);
+    expect(outline(await entries)).toEqual([...'abcdef', 'END']);
+    expect(chunksOf(await entriesOf(client, restored.id))).toEqual([...'abcf']);
+  });
+
+  it('of a handler outlast a suspension and a handoff, unless they differ', async () => {
+    const read = async (varies: boolean) => entriesOf(client, (await client.submit('retell', { varies })).id);
+    const [same, varied] = await Promise.all([read(false), read(true)]);
+    expect(outline(same)).toEqual([...'abcd', 'END']);
+    expect(chunksOf(varied)).toEqual(['a', 'b2', 'c', 'd']);
+  });
+});
+
 it.each([
   ['nested', 'cannot begin inside another step'],
   ['result', 'cannot be stored as JSON'],
@@ -88,10 +139,10 @@ it.each([
 });
 
 it('running workflows continue on changed code, or on their own version', async () => {
-  const [edited, retyped, versioned] = await Promise.all(
-    ['edited', 'retyped', 'versioned'].map((name) => client.submit(name)),
+  const [edited, retyped, versioned, extended] = await Promise.all(
+    ['edited', 'retyped', 'versioned', 'extended'].map((name) => client.submit(name)),
   );
-  for (const flow of [edited!, retyped!, versioned!]) await suspended(flow);
+  for (const flow of [edited!, retyped!, versioned!, extended!]) await suspended(flow);
   await python.stop();
   expect(python.output).not.toMatch(/never retrieved|never awaited|was destroyed/);
   python = await startAgent('flows.py', { api: http.api.url, env: { CHANGED: '1' } });
@@ -100,4 +151,6 @@ it('running workflows continue on changed code, or on their own version', async 
   expect(await client.outcome(retyped!, LIMIT)).toMatchObject({ status: 'dead', error: { code: 'WORKFLOW_CHANGED' } });
   expect(await client.result(versioned!, LIMIT)).toBe('first');
   expect(await client.result(await client.submit('versioned'), LIMIT)).toBe('second');
+  await client.cancel(extended!);
+  await python.printed('released room');
 });
