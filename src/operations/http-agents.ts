@@ -51,6 +51,20 @@ const output = takes(
       })
       .optional()
       .meta({ description: "The step that emitted the chunks. They outlast the attempt once its state is 'done'." }),
+    passage: z
+      .strictObject({
+        run: z.int().min(1).max(1_000_000_000).meta({ description: 'Numbered together with the runs of steps.' }),
+        count: z.int().min(1).meta({ description: 'The number of its chunks, including those of this batch.' }),
+        crc: z.int().min(0).meta({ description: 'The CRC-32 of these chunks as lines of JSON.' }),
+        keep: z.boolean().default(false).meta({ description: 'True if the chunks outlast the attempt.' }),
+      })
+      .optional()
+      .meta({ description: 'For chunks outside steps that a later attempt may repeat. Ignored if `step` is set.' }),
+    discard: z
+      .array(z.string().regex(/^[0-9a-z]{1,16}\.[0-9a-z]{1,16}$/))
+      .max(1000)
+      .optional()
+      .meta({ description: 'Segments of earlier attempts to discard first.' }),
     logs: z
       .array(
         z.strictObject({

@@ -37,6 +37,12 @@ export interface CodeRunnerDeps {
   readonly finish: (step: CodeStep<unknown>, end: StepEnd, beganAt: number) => Promise<void>;
 }
 
+/** A step that was undone or restored, or whose result was never recorded, may not run again. */
+export function keepsChunks({ progress }: History, scope: string): boolean {
+  const end = progress.steps.get(scope.slice(STEP.length));
+  return !scope.startsWith(STEP) || (end !== undefined && end.error === undefined);
+}
+
 export class CodeRunner {
   readonly running = new Set<Promise<void>>();
   readonly #deps: CodeRunnerDeps;
@@ -46,11 +52,7 @@ export class CodeRunner {
 
   constructor(deps: CodeRunnerDeps) {
     this.#deps = deps;
-    // A step that was undone or restored, or whose result was never recorded, may not run again.
-    deps.host.retainChunks((scope) => {
-      const end = deps.history.progress.steps.get(scope.slice(STEP.length));
-      return !scope.startsWith(STEP) || (end !== undefined && end.error === undefined);
-    });
+    deps.host.retainChunks((scope) => keepsChunks(deps.history, scope));
     const emitted: string[] = [];
     for (const [name, end] of deps.history.progress.steps) if (end.emitted) emitted.push(STEP + name);
     deps.host.expectChunks(emitted);

@@ -4,7 +4,6 @@
 import { reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
 import type { Instance } from '../../features/instance.js';
-import { discardUnfinished } from '../../features/output/discard.js';
 import {
   announceStart,
   type ClaimedTask,
@@ -13,7 +12,7 @@ import {
   readTask,
 } from '../../features/tasks/attempts/claim.js';
 import type { HttpBudgets } from './budget.js';
-import { deliverable, type HttpTask } from './claimed-task.js';
+import { deliverable, type HttpTask, resumeStream } from './claimed-task.js';
 import type { InputCheck } from './input-check.js';
 import type { HttpOpenCapabilities, InstanceCapability, ProbePermit } from './open-capabilities.js';
 
@@ -134,9 +133,9 @@ export class DeliveryClaimer {
   async #admit(task: ClaimedTask): Promise<HttpTask | undefined> {
     const { budgets, holder, checkInput } = this.#deps;
     try {
-      if (task.grant.emitted === true) await discardUnfinished(this.#instance.ports.output, task.grant);
+      const passages = await resumeStream(this.#instance, task);
       return (await budgets.admits(holder, task))
-        ? await deliverable(this.#instance, holder, task, checkInput)
+        ? await deliverable(this.#instance, holder, task, checkInput, passages)
         : undefined;
     } catch (error) {
       reportFailure(this.#instance.emitter, 'admit a claimed task', error);

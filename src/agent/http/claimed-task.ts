@@ -2,11 +2,20 @@
 import { splitTaskId } from '../../base/names.js';
 import { type Priority, toPriority } from '../../base/priority.js';
 import type { Instance } from '../../features/instance.js';
+import { discardUnfinished } from '../../features/output/discard.js';
+import { byOrder } from '../../features/output/segments.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import { failureOf } from '../../features/tasks/attempts/settle.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { withInputLoaded } from '../../features/tasks/large-input.js';
 import type { InputCheck } from './input-check.js';
+
+/** Stored chunks that the code emitted outside steps, and is expected to repeat. */
+interface Passage {
+  readonly segment: string;
+  readonly count: number;
+  readonly crc: number;
+}
 
 export interface HttpTask {
   readonly id: string;
@@ -27,9 +36,20 @@ export interface HttpTask {
   readonly parent?: string;
   readonly step?: string;
   readonly labels?: Readonly<Record<string, string>>;
+  readonly passages?: Passage[] | undefined;
 }
 
 type Claimed = Omit<ClaimedTask, 'root' | 'hops'>;
+
+/** Discards the chunks of earlier attempts that do not count, and resolves to the passages of this capability. */
+export async function resumeStream({ ports }: Instance, { grant, message }: Claimed): Promise<Passage[] | undefined> {
+  if (grant.emitted !== true) return undefined;
+  const kept = await discardUnfinished(ports.output, grant);
+  const own = kept.filter(({ note }) => note?.capability === message.capability).sort(byOrder);
+  return own.length === 0
+    ? undefined
+    : own.map(({ segment, note }) => ({ segment, count: note!.count!, crc: note!.crc! }));
+}
 
 /**
  * The task with its input. If the input cannot be loaded or is invalid, ends the attempt as an SDK agent would, and
@@ -40,6 +60,7 @@ export async function deliverable(
   holder: string,
   claimed: Claimed,
   check?: InputCheck,
+  passages?: Passage[],
 ): Promise<HttpTask | undefined> {
   const { grant, message } = claimed;
   const { ports, values } = instance;
@@ -47,7 +68,7 @@ export async function deliverable(
     const loaded = message.parameters_blob === undefined ? message : await withInputLoaded(values, grant.id, message);
     const task = toHttpTask({ ...claimed, message: loaded });
     check?.(task.capability, task.parameters);
-    return task;
+    return passages === undefined ? task : { ...task, passages };
   } catch (error) {
     const task = await ports.tasks.find(grant.id);
     if (task === undefined) return undefined;

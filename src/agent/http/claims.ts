@@ -8,7 +8,6 @@ import { Forbidden, Overloaded } from '../../base/errors/http-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { forbiddenCapability } from '../../features/access/rules.js';
 import type { Instance } from '../../features/instance.js';
-import { discardUnfinished } from '../../features/output/discard.js';
 import type { AgentRecord } from '../../features/registry/contract.js';
 import { AgentNotFound, AgentReplaced } from '../../features/registry/errors.js';
 import { heldTask } from '../../features/tasks/attempts/claim.js';
@@ -17,7 +16,7 @@ import { ClaimReplaced } from '../../features/tasks/errors.js';
 import { restoreAgentQueues } from '../intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../intake/round-robin.js';
 import type { HttpBudgets } from './budget.js';
-import { deliverable, type HttpTask } from './claimed-task.js';
+import { deliverable, type HttpTask, resumeStream } from './claimed-task.js';
 import { type InputCheck, InputChecks } from './input-check.js';
 import { HttpOpenCapabilities } from './open-capabilities.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
@@ -215,10 +214,10 @@ export class HttpClaims {
     const known = new Set(holding);
     const unknown = (await tasks.held(holder)).filter((id) => !known.has(id)).slice(0, max);
     const found = await Promise.all(unknown.map((id) => heldTask(tasks, id, holder)));
-    for (const task of found) if (task?.grant.emitted) await discardUnfinished(this.#instance.ports.output, task.grant);
+    const kept = await Promise.all(found.map((task) => task && resumeStream(this.#instance, task)));
     const admitted = await Promise.all(found.map((task) => task && this.#budgets.admits(holder, task)));
     const delivered = found.map((task, i) =>
-      admitted[i] ? deliverable(this.#instance, holder, task!, check) : undefined,
+      admitted[i] ? deliverable(this.#instance, holder, task!, check, kept[i]) : undefined,
     );
     return (await Promise.all(delivered)).filter((task) => task !== undefined);
   }

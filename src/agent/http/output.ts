@@ -1,5 +1,5 @@
 // Stores the chunks and log lines of HTTP agents. The agent numbers its batches, so this process keeps no state. The
-// chunks of each run of a step form one segment, and all others of the attempt form another.
+// chunks of each run of a step form one segment, as do those of each passage. All others of the attempt form another.
 
 import { redact, redactText } from '../../base/telemetry/redact.js';
 import type { Instance } from '../../features/instance.js';
@@ -22,11 +22,21 @@ interface HttpStepRun {
   readonly state: 'running' | 'done' | 'failed';
 }
 
+/** Consecutive chunks of code outside steps. `count` and `crc` let a later attempt recognize that it repeats them. */
+interface HttpPassage {
+  readonly run: number;
+  readonly count: number;
+  readonly crc: number;
+  readonly keep: boolean;
+}
+
 export interface HttpOutput {
   /** Increases within the attempt, from 1. */
   readonly batch: number;
   readonly chunks: readonly unknown[];
   readonly step?: HttpStepRun | undefined;
+  readonly passage?: HttpPassage | undefined;
+  readonly discard?: readonly string[] | undefined;
   readonly logs: readonly {
     readonly level: LogLevel;
     readonly message: string;
@@ -39,7 +49,7 @@ export async function writeOutput(
   { ports, config }: Instance,
   { task, token }: LockingAttempt,
   agent: string,
-  { batch, chunks, step, logs }: HttpOutput,
+  { batch, chunks, step, passage, discard = [], logs }: HttpOutput,
 ): Promise<void> {
   const author: Author = { id: task.id, token, attempt: task.attempt };
   const maxBytes = config.MUSTER_STREAM_MAX_BYTES;
@@ -63,7 +73,11 @@ export async function writeOutput(
       items: [encodeLine({ at, agent, level, message: redactText(message), fields: redact(fields) as object })],
     }));
   const records = recordsOf(chunks, author);
-  await write('chunks', step ? ofStep(records, step, author, await ports.output.segments(task.id)) : records);
+  const stored = step !== undefined || discard.length > 0 ? await ports.output.segments(task.id) : [];
+  const known = stored.map(({ segment }) => segment).filter((segment) => discard.includes(segment));
+  const outside = passage ? ofPassage(records, passage, author, task.capability) : records;
+  const added = step ? ofStep(records, step, author, stored) : outside;
+  await write('chunks', known.length > 0 ? [{ discard: known }, ...added] : added);
   await write('logs', lines);
 }
 
@@ -76,6 +90,13 @@ function ofStep(records: readonly Items[], run: HttpStepRun, { token }: Author, 
   const own = run.state === 'failed' ? [] : records.length > 0 ? records : [{ items: [] }];
   const note = { scope, ...(run.state === 'done' && { done: true as const }) };
   return [{ discard }, ...own.map(({ items }) => ({ items, segment, step: run.name, note }))];
+}
+
+function ofPassage(records: readonly Items[], passage: HttpPassage, { token }: Author, capability: string): Items[] {
+  const { run, count, crc, keep } = passage;
+  const note = { capability, count, crc, ...(keep && { done: true as const }) };
+  const own = records.length > 0 ? records : [{ items: [] }];
+  return own.map(({ items }) => ({ items, segment: segmentId(token, 1 + run), note }));
 }
 
 function recordsOf(chunks: readonly unknown[], { id, token }: Author): Items[] {

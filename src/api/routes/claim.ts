@@ -54,6 +54,10 @@ const claimed = gives(
         timeout_seconds: z.number().optional().meta({ description: 'The timeout of this attempt.' }),
         deadline_at: z.string().optional(),
         ...task.pick({ root: true, parent: true, step: true, labels: true }).shape,
+        passages: z
+          .array(z.strictObject({ segment: z.string(), count: z.int(), crc: z.int() }))
+          .optional()
+          .meta({ description: 'The kept chunks that earlier attempts emitted outside steps, in order.' }),
         traceparent: z.string().meta({
           description: 'Send this header with requests made for the task, to include them in its trace.',
         }),

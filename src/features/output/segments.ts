@@ -34,7 +34,7 @@ export const segmentId = (token: number, number: number): string => `${token.toS
 
 const orderOf = ({ segment }: Segment): number[] => segment.split('.').map((part) => Number.parseInt(part, 36));
 
-function byOrder(a: Segment, b: Segment): number {
+export function byOrder(a: Segment, b: Segment): number {
   const [[tokenA = 0, numberA = 0], [tokenB = 0, numberB = 0]] = [orderOf(a), orderOf(b)];
   return tokenA - tokenB || numberA - numberB;
 }

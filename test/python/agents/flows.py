@@ -205,7 +205,7 @@ async def doomed(flow: Flow) -> None:
 
 @agent.workflow
 async def poll(flow: Flow) -> Any:
-    return (await flow.vote("ship", "Ship it?", voters=["ann"], timeout=1.5))["status"]
+    return (await flow.vote("ship", "Ship it?", voters=["ann"], timeout=1.5))["decision"]
 
 
 @agent.workflow

@@ -28,7 +28,7 @@ class Attempt:
         self.instance = session.instance
         self.path = f"{session.path}/tasks/{segment(self.id)}"
         self.loop = asyncio.get_running_loop()
-        self.output = Output(self._write)
+        self.output = Output(self._write, task.get("passages", ()))
         self.aborted: asyncio.Future[BaseException] = self.loop.create_future()
         """Completes with the reason if the attempt ends before its handler does."""
         self.stopped = threading.Event()

@@ -136,6 +136,8 @@ class Durable:
         terms = present(capability=capability, reason=reason, agent=agent, context=context)
         call = _count(steps.counts, "handoff", capability, agent)
         with steps.hold():
+            steps.attempt.output.end_replay()
+            steps.attempt.output.keep()
             await steps.attempt.output.flush()
             answer = await steps.call(
                 "hand-off", {**terms, "ask": ask, "expires_seconds": seconds(timeout), "call": call}

@@ -12,6 +12,9 @@ _MAX_RETRY_AFTER = 86_400
 
 def failure_of(error: BaseException) -> dict[str, Any]:
     """The fields `error`, `retryable` and the retry advice, as the API expects them."""
+    if members := members_of(error):
+        failures = [failure_of(member) for member in members]
+        return next((failure for failure in failures if not failure["retryable"]), failures[0])
     # The copy of a step's exception has lost its response.
     if advice := vars(error).get("_muster_advice"):
         return {"error": error_record(error), **advice}
@@ -29,6 +32,12 @@ def failure_of(error: BaseException) -> dict[str, Any]:
         retry_after_seconds=None if after is None else max(0, min(after, _MAX_RETRY_AFTER)),
         rate_limited=isinstance(error, RateLimited) or (status == 429 and not is_permanent) or None,
     )
+
+
+def members_of(error: BaseException) -> list[BaseException]:
+    """The exceptions in an exception group, such as a TaskGroup raises."""
+    members = getattr(error, "exceptions", None)
+    return [each for each in members if isinstance(each, BaseException)] if isinstance(members, tuple) else []
 
 
 def error_record(error: BaseException) -> dict[str, str]:

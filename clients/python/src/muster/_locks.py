@@ -33,15 +33,26 @@ async def workflow_lock(steps: Steps, lock: str, number: int, mode: str, timeout
     def unlock(failed: bool) -> Awaitable[Json]:
         return steps.begin({"kind": "unlock", "name": f"#unlock {section}", "failed": failed})
 
-    async def release_when_granted() -> None:
-        if "error" not in await steps.begin(command):
-            await unlock(False)
+    async def fail_section(failed: bool) -> None:
+        if steps.is_running:
+            completion = await unlock(failed)
+            # The section fails with the error of its code. Its end becomes final together with that error.
+            with suppress(Exception):
+                steps.output_of(completion)
+
+    async def end_cancelled_section() -> None:
+        """A cancellation stops neither the request for the lock nor the work that it protects."""
+        grant = steps.begun[command["name"]].completion
+        await asyncio.wait([grant, *steps.work_under(command["name"])])
+        if steps.is_running and "error" not in grant.result():
+            # The cause may be the failure of another step, as in a TaskGroup.
+            await fail_section(steps.is_failing)
 
     try:
         granted = steps.output_of(await steps.begin(command))
     except asyncio.CancelledError:
         if steps.is_running:
-            steps.spawn(release_when_granted())
+            steps.spawn(end_cancelled_section())
         raise
     outer = held_locks.get()
     held_locks.set((*outer, command["name"]))
@@ -49,11 +60,10 @@ async def workflow_lock(steps: Steps, lock: str, number: int, mode: str, timeout
         yield Lock(lock, granted["token"])
     except BaseException as error:
         held_locks.set(outer)
-        if steps.is_running:
-            completion = await unlock(isinstance(error, Exception))
-            # The section fails with the error of its code. Its end becomes final together with that error.
-            with suppress(Exception):
-                steps.output_of(completion)
+        if not isinstance(error, asyncio.CancelledError):
+            await fail_section(isinstance(error, Exception))
+        elif steps.is_running:
+            steps.spawn(end_cancelled_section())
         raise
     held_locks.set(outer)
     steps.output_of(await unlock(False))

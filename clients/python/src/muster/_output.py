@@ -1,14 +1,19 @@
-"""Buffers the chunks and log lines of an attempt, and sends them in numbered batches."""
+"""Buffers the chunks and log lines of an attempt, and sends them in numbered batches.
+
+Code outside steps runs again after a suspension. Its chunks form passages, each of which ends at a chunk of a step. The
+next attempt compares its chunks with the stored passages, and sends them only from the first passage that differs.
+"""
 
 import asyncio
 import json
+import zlib
 from collections import deque
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from contextvars import ContextVar
 from typing import Any
 
-from ._json import dumps, present
+from ._json import dumps
 from ._transport import log
 from .errors import LeaseLost, MusterError
 
@@ -20,15 +25,23 @@ _MAX_BUFFERED = 2000
 
 _Run = dict[str, Any]
 """One run of the code of a step, as the API expects it."""
+_Origin = tuple[str, Any]
+"""The field of a batch that says where its chunks belong, and the value of that field."""
 _current_run: ContextVar[_Run | None] = ContextVar("muster.run", default=None)
 
 
 class Output:
-    def __init__(self, write: Callable[[Mapping[str, Any]], Awaitable[None]]) -> None:
+    def __init__(self, write: Callable[[Mapping[str, Any]], Awaitable[None]], stored: Sequence[Any] = ()) -> None:
         self._write = write
-        self._buffers: dict[str, deque[tuple[str, _Run | None]]] = {"chunks": deque(), "logs": deque()}
+        self._buffers: dict[str, deque[tuple[str, _Origin | None]]] = {"chunks": deque(), "logs": deque()}
         self._batch = 0
         self._runs = 0
+        self._expected = deque(stored)
+        """The passages of earlier attempts that the code has not repeated yet."""
+        self._held: list[str] = []
+        """The chunks that may be the beginning of the first expected passage."""
+        self._passage: dict[str, Any] | None = None
+        self._is_kept = False
         self._sending: asyncio.Task[None] | None = None
         self._is_due = asyncio.Event()
         self._error: MusterError | None = None
@@ -39,10 +52,48 @@ class Output:
         if self._error is not None or len(self._buffers["chunks"]) >= _MAX_BUFFERED:
             await self.flush()
         text, run = dumps(chunk, "The chunk"), _current_run.get()
-        if run is not None and "run" not in run:
+        if run is None:
+            self._compare(text)
+            return
+        if "run" not in run:
+            self.end_replay()
+            self.keep()
             self._runs += 1
             run["run"] = self._runs
-        self._add("chunks", text, run)
+        self._passage = None
+        self._add("chunks", text, ("step", run))
+
+    def _compare(self, text: str) -> None:
+        self._held.append(text)
+        if self._expected and len(self._held) < self._expected[0]["count"]:
+            return
+        if self._expected and _checksum(self._held) == self._expected[0]["crc"]:
+            self._expected.popleft()
+            self._held.clear()
+        else:
+            self.end_replay()
+
+    def end_replay(self) -> None:
+        """Discards the passages that the code has not repeated."""
+        self.discard([passage["segment"] for passage in self._expected])
+        self._expected.clear()
+        for text in self._held:
+            if self._passage is None:
+                self._runs += 1
+                self._passage = {"run": self._runs, "count": 0, "crc": 0, "keep": self._is_kept}
+            self._add("chunks", text, ("passage", self._passage))
+        self._held.clear()
+
+    def keep(self) -> None:
+        """The passages of this attempt outlast it, because it may be suspended or handed off."""
+        if not self._is_kept and self._passage is not None:
+            self._passage["keep"] = True
+            self._add("chunks", "", ("passage", self._passage))
+        self._is_kept = True
+
+    def discard(self, segments: Sequence[str]) -> None:
+        for start in range(0, len(segments), _BATCH_ITEMS["chunks"]):
+            self._add("chunks", "", ("discard", segments[start : start + _BATCH_ITEMS["chunks"]]))
 
     @asynccontextmanager
     async def step(self, name: str, kind: str) -> AsyncIterator[None]:
@@ -56,7 +107,7 @@ class Output:
         finally:
             _current_run.reset(token)
             if "run" in run:
-                self._add("chunks", "", {**run, "state": state})
+                self._add("chunks", "", ("step", {**run, "state": state}))
         if "run" in run:
             await self.flush()
 
@@ -79,10 +130,10 @@ class Output:
         if self._sending is not None:
             self._sending.cancel()
 
-    def _add(self, kind: str, item: str, run: _Run | None = None) -> None:
+    def _add(self, kind: str, item: str, origin: _Origin | None = None) -> None:
         if self._is_closed:
             return
-        self._buffers[kind].append((item, run))
+        self._buffers[kind].append((item, origin))
         if self._sending is None:
             self._sending = asyncio.create_task(self._send())
 
@@ -99,23 +150,30 @@ class Output:
             self._is_due.clear()
             self._sending = None
 
-    async def _send_batch(self, kind: str, buffer: deque[tuple[str, _Run | None]]) -> None:
-        items: list[Any] = []
+    async def _send_batch(self, kind: str, buffer: deque[tuple[str, _Origin | None]]) -> None:
+        texts: list[str] = []
         size = 0
-        run = buffer[0][1]
-        while buffer and buffer[0][1] is run and len(items) < _BATCH_ITEMS[kind]:
+        origin = buffer[0][1]
+        while buffer and buffer[0][1] == origin and len(texts) < _BATCH_ITEMS[kind]:
             if size > 0 and size + len(buffer[0][0]) > _BATCH_BYTES:
                 break
-            # An empty item marks the end of a run.
+            # An empty item only carries its origin.
             if text := buffer.popleft()[0]:
                 size += len(text)
-                items.append(json.loads(text))
+                texts.append(text)
+        fields = dict([origin] if origin else [])
+        if passage := fields.get("passage"):
+            passage.update(count=passage["count"] + len(texts), crc=_checksum(texts, passage["crc"]))
         self._batch += 1
         try:
-            await self._write({"batch": self._batch, kind: items, **present(step=run)})
+            await self._write({"batch": self._batch, kind: [json.loads(text) for text in texts], **fields})
         except MusterError as error:
             buffer.clear()
             if kind == "chunks":
                 self._error = error
             elif not isinstance(error, LeaseLost):
                 log.warning("Log lines of a task were not stored: %s", error)
+
+
+def _checksum(texts: Sequence[str], start: int = 0) -> int:
+    return zlib.crc32("".join(f"{text}\n" for text in texts).encode(), start)

@@ -4,7 +4,7 @@ import asyncio
 import functools
 import inspect
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, get_type_hints
@@ -68,10 +68,38 @@ class Code:
             return Any
 
 
+class Placeholder:
+    """The result of a step that did not run, while compensation looks for the `undo` functions behind it."""
+
+    def __init__(self) -> None:
+        self._is_revoked = False
+
+    def _itself(self, *_: object, **__: object) -> "Placeholder":
+        if self._is_revoked:
+            raise not_supported("An `undo` uses the result of a step that did not run", "undo the step manually")
+        return self
+
+    __getattr__ = __getitem__ = __call__ = _itself
+
+    def __iter__(self) -> Iterator[Any]:
+        self._itself()
+        return iter(())
+
+    def __repr__(self) -> str:
+        self._itself()
+        return "<skipped>"
+
+
 def reader(hint: Any, name: str) -> Callable[[Any], Any]:
     """Converts a recorded result to a new value of the type. Raises TypeError if JSON cannot represent the type."""
     schema = schema_of(hint)
-    return lambda output: schema.parse(json.loads(json.dumps(output)), f"The result of step '{name}'")
+
+    def read(output: Any) -> Any:
+        if isinstance(output, Placeholder):
+            return output
+        return schema.parse(json.loads(json.dumps(output)), f"The result of step '{name}'")
+
+    return read
 
 
 def not_supported(what: str, instead: str) -> MusterError:

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
-from ._failure import failure_of
+from ._failure import failure_of, members_of
 from ._json import dumps
 from .errors import InvalidInput, error_of
 
@@ -42,9 +42,8 @@ def causes_of(error: BaseException) -> list[BaseException]:
     """The exception, its explicit causes, and the members of exception groups."""
     found = [error]
     for each in found:
-        members = getattr(each, "exceptions", ())
-        for inner in (each.__cause__, *(members if isinstance(members, tuple) else ())):
-            if isinstance(inner, BaseException) and not any(inner is known for known in found):
+        for inner in (each.__cause__, *members_of(each)):
+            if inner is not None and not any(inner is known for known in found):
                 found.append(inner)
     return found
 

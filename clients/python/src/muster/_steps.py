@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 from ._attempt import Attempt
 from ._failure import failure_of
 from ._json import present
+from ._loop import has_timer, quiescent
 from ._step_code import Code, idempotency_key, not_supported
 from ._step_errors import causes_of, rebuilt_error, recorded_failure
 from .errors import MusterError, Suspended
@@ -26,8 +27,6 @@ _GAP = 0.5
 _OUTRUN = 10
 """How long a failing attempt waits for code that may have lost a race."""
 _MAX_WAIT = 20
-_MAX_SPINS = 1000
-_BLIND_SPINS = 50
 
 _owner: contextvars.ContextVar["Steps | None"] = contextvars.ContextVar("muster.steps", default=None)
 """Marks the callbacks of the code that is replayed."""
@@ -136,6 +135,16 @@ class Steps:
     def is_held(self) -> bool:
         return self._holds > 0
 
+    @property
+    def is_failing(self) -> bool:
+        """Whether the code has received a failure that is not final yet."""
+        return bool(self._raised_in)
+
+    def work_under(self, lock: str) -> list["asyncio.Future[Json]"]:
+        """The completions of the code and the tasks that are in progress in the section of this lock step."""
+        work = (step for step in self._open.values() if step.command["kind"] in ("step", "task"))
+        return [step.completion for step in work if lock in step.command["locks"]]
+
     def spawn(self, work: Coroutine[Any, Any, None]) -> "asyncio.Task[None]":
         """Runs work until it ends, or the attempt does."""
         task = asyncio.create_task(work)
@@ -155,6 +164,7 @@ class Steps:
         """Reads the history, and returns the version of the workflow's code that continues it."""
         answer = await self._take_turn({})
         self._accept(answer)
+        self.attempt.output.discard(answer.get("discard", ()))
         self.attempt.is_replaying = self.versions is not None and bool(self._expected or self._expected_waits)
         return answer.get("version")
 
@@ -210,6 +220,14 @@ class Steps:
 
     async def _advance(self, is_idle: bool) -> bool:
         """Takes the next turn. Returns whether the API has found the task idle."""
+        # A suspension would lose the timer, and a replay would not repeat its race.
+        if self.versions is not None and self._open and has_timer(self._owns):
+            raise not_supported(
+                f"The workflow uses a timer of asyncio while step '{next(iter(self._open))}' is in progress",
+                "use flow.sleep() or the step's `timeout`, not asyncio.sleep(), wait_for() or timeout()",
+            )
+        if is_idle and not self.is_held:
+            self.attempt.output.end_replay()
         # In the stream of a tree, what the code has emitted precedes the chunks of the tasks that it then submits.
         if is_idle or (self._news.is_set() and any("task" in step.command for step in self._open.values())):
             await self.attempt.output.flush()
@@ -246,6 +264,7 @@ class Steps:
         return present(mode=mode, steps=commands, received=received, caught=list(self._caught))
 
     async def _take_turn(self, report: Json) -> Json:
+        self.attempt.output.keep()
         while True:
             self._turn += 1
             answer = await self.call("steps", {**report, **present(turn=self._turn, versions=self.versions)})
@@ -319,12 +338,10 @@ class Steps:
         return True
 
     async def _quiescent(self) -> None:
-        """Returns once the code cannot continue. asyncio has no public way to ask that."""
-        ready = getattr(self.attempt.loop, "_ready", None)
-        for _ in range(_BLIND_SPINS if ready is None else _MAX_SPINS):
-            if ready is not None and not any(_is_runnable(handle, self) for handle in ready.copy()):
-                return
-            await asyncio.sleep(0)
+        await quiescent(self._owns)
+
+    def _owns(self, variables: contextvars.Context) -> bool:
+        return variables.get(_owner) is self
 
     async def _returned(self) -> None:
         self._stop()
@@ -356,10 +373,6 @@ class Steps:
         final = (await self._take_turn({**self._report("poll"), "end": end}))["error"]
         if (final["code"], final["retryable"]) != (failure["error"]["code"], failure["retryable"]):
             raise MusterError(final["message"], code=final["code"], retryable=final["retryable"]) from error
-
-
-def _is_runnable(handle: Any, steps: Steps) -> bool:
-    return not handle.cancelled() and handle._context.get(_owner) is steps
 
 
 def _has_failed(step: Step) -> bool:

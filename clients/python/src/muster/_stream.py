@@ -1,6 +1,5 @@
 """Reads the stream of a task, and resumes it after a lost connection."""
 
-import asyncio
 import json
 from collections.abc import AsyncGenerator
 from dataclasses import dataclass
@@ -9,6 +8,7 @@ from typing import Any
 import httpx
 
 from ._json import present
+from ._loop import pause
 from ._transport import Transport, log, segment
 from .errors import error_of
 
@@ -52,7 +52,7 @@ async def read_stream(transport: Transport, task: str, tree: bool) -> AsyncGener
             log.warning("Resuming the stream of task '%s': %r", task, error)
         finally:
             await response.aclose()
-        await asyncio.sleep(0.25)
+        await pause(0.25)
 
 
 async def _events(response: httpx.Response) -> AsyncGenerator[dict[str, Any], None]:

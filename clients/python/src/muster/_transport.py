@@ -1,6 +1,5 @@
 """Calls the HTTP API, retries during outages, and converts error responses to exceptions."""
 
-import asyncio
 import json
 import logging
 import random
@@ -13,6 +12,7 @@ from urllib.parse import quote
 import httpx
 
 from ._json import dumps
+from ._loop import pause
 from ._settings import Endpoint
 from ._tracing import current_traceparent
 from .errors import ApiUnavailable, MusterError, Suspended, error_of
@@ -111,7 +111,7 @@ class Transport:
                 raise error
             if is_first:
                 log.warning("Retrying %s %s: %s", method, path, error)
-            await asyncio.sleep(delay)
+            await pause(delay)
             backoff = min(backoff * 2, _MAX_BACKOFF)
 
     async def _exchange(self, request: httpx.Request, stream: bool) -> httpx.Response:

@@ -5,11 +5,13 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
 from ._json import present
+from ._step_code import Placeholder
 from ._step_errors import recorded_failure
 from ._steps import Json, Steps
 
 _AWAIT = 10
 """How long the code may await something that is not a step."""
+_MAX_SKIPS = 100
 
 
 class Compensation(Steps):
@@ -20,7 +22,9 @@ class Compensation(Steps):
         report: Json = {"workflow": workflow, "versions": self.versions, "outcomes": []}
         while "undone" not in (answer := await self.call("undo", report)):
             if replay := answer.get("replay"):
-                await self._find_steps(code(replay["version"], replay["input"]), replay["completions"])
+                await self._find_steps(
+                    code(replay["version"], replay["input"]), replay["completions"], replay["wanted"]
+                )
                 found = [step.command for step in self.begun.values() if step.undo]
                 report["steps"] = [present(name=each["name"], retry=each.get("retry")) for each in found]
             else:
@@ -41,17 +45,31 @@ class Compensation(Steps):
             self.attempt.check()
             return recorded_failure(error)
 
-    async def _find_steps(self, code: Awaitable[Any], completions: Sequence[Json]) -> None:
+    async def _find_steps(self, code: Awaitable[Any], completions: Sequence[Json], wanted: Sequence[str]) -> None:
         self.attempt.is_replaying = True
         replay = asyncio.create_task(self._own(code))
+        placeholder = Placeholder()
         try:
             await asyncio.sleep(0)
             await self._quiescent()
+            unreached: dict[str, Json] = {}
             for completion in completions:
                 await self._await_step(replay)
-                await self._deliver(completion)
+                if not await self._deliver(completion):
+                    unreached[completion["name"]] = completion
             await self._await_step(replay)
+            # The code may be waiting for a step that was added after the workflow had passed it.
+            skips = 0
+            while self._open and skips < _MAX_SKIPS and not self.begun.keys() >= set(wanted):
+                if name := next((name for name in unreached if name in self._open), None):
+                    await self._deliver(unreached.pop(name))
+                else:
+                    skips += 1
+                    for name, step in list(self._open.items()):
+                        await self._deliver({"name": name, "kind": step.command["kind"], "output": placeholder})
+                await self._await_step(replay)
         finally:
+            placeholder._is_revoked = True
             replay.cancel()
             self.close()
         # The outcome of the code is already known: the workflow has failed or was cancelled.

@@ -10,7 +10,7 @@ from typing import Any, Literal
 from ._json import dumps, present
 from ._options import TaskOptions, task_body
 from ._schema import schema_of
-from ._step_code import Code, reader
+from ._step_code import Code, Placeholder, reader
 from ._steps import Json, Steps
 from ._time import Duration, instant, seconds
 from .errors import InvalidInput
@@ -90,6 +90,8 @@ async def approve(
     schema = None if returns is None else schema_of(returns).json
     asked = present(question=question, risk=risk, schema=schema, expires_seconds=optional_seconds(timeout))
     decision = steps.output_of(await steps.begin({"kind": "approval", "name": name, "key": key, **asked}))
+    if isinstance(decision, Placeholder):
+        return Decision("approved", datetime.now(), data=decision)
     data = decision.get("data")
     if returns is not None and decision["outcome"] == "approved":
         data = reader(returns, key)(data)

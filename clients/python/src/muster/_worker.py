@@ -159,6 +159,8 @@ class Worker:
             self._changed.set()
 
     async def _report(self, attempt: Attempt, end: _End) -> None:
+        if end["end"] == "complete":
+            attempt.output.end_replay()
         try:
             await attempt.output.flush()
         except MusterError as error:

@@ -162,6 +162,10 @@ export const turnResponse = z.strictObject({
   ended,
   stale: z.boolean().optional().meta({ description: 'Another turn has intervened. Repeat the request as a new turn.' }),
   version: z.string().optional().meta({ description: 'The version of the workflow code to run.' }),
+  discard: z
+    .array(z.string())
+    .optional()
+    .meta({ description: 'The segments of steps that no longer count. Send them as `discard` with the output.' }),
   completions: z.array(completion).optional().meta({
     description: 'Pass them to the code one at a time. Discard the rest at the first that the code does not ask for.',
   }),
@@ -195,7 +199,12 @@ export type UndoRequest = z.output<z.ZodObject<typeof undoFields>>;
 export const undoResponse = z.strictObject({
   ended,
   replay: z
-    .strictObject({ version: z.string(), input: json, completions: z.array(completion) })
+    .strictObject({
+      version: z.string(),
+      input: json,
+      completions: z.array(completion),
+      wanted: z.array(z.string()).meta({ description: 'The steps that may need compensation.' }),
+    })
     .optional()
     .meta({ description: 'Replay the workflow without starting any step, to find its `undo` functions.' }),
   call: z

@@ -5,6 +5,7 @@ import { onAbort } from '../../../base/async/on-abort.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { toClass, toPriority } from '../../../base/priority.js';
 import { AttemptHolder } from '../../attempt/lock-holder.js';
+import { keepsChunks } from '../../durable/code-runner.js';
 import { Execution, type Opened, openHistory } from '../../durable/execution.js';
 import type { Suspension } from '../../durable/host.js';
 import { LockTickets, withoutDeadlockRetry } from '../../durable/lock-tickets.js';
@@ -64,13 +65,20 @@ function serveTurn(
         ).version;
       if (isFirst && versions !== undefined) announceWorkflow(host, history);
       await tickets?.resume();
-      if (isFirst) return { version, ...replayFrom(opened, request) };
+      if (isFirst) return { version, discard: await droppedChunks(host, opened), ...replayFrom(opened, request) };
       return await new Turn(host, opened, request, tickets && { tickets, version: version! }).run(disconnected);
     } finally {
       tickets?.stop();
       await history.close();
     }
   });
+}
+
+/** The agent discards them, since it numbers the writes to its stream. */
+async function droppedChunks(host: RemoteHost, { history }: Opened): Promise<string[] | undefined> {
+  const stored = await host.client.instance.ports.output.segments(host.id);
+  const dropped = stored.filter(({ note }) => note?.scope !== undefined && !keepsChunks(history, note.scope));
+  return dropped.length === 0 ? undefined : dropped.map(({ segment }) => segment);
 }
 
 /** `delivered`: the step that the engine has chosen for the code. Later ones may be recorded already. */

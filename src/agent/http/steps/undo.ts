@@ -38,14 +38,19 @@ export async function continueUndo(from: HostRequest, request: UndoRequest): Pro
 }
 
 function remoteCode(host: RemoteHost, request: UndoRequest): FindUndoable {
-  return async (_, history, task) => {
+  return async (wanted, history, task) => {
     if (request.steps !== undefined)
       return new Map(request.steps.map(({ name, retry }) => [name, undoable(host, request, name, retry)]));
     const versions = request.versions.map((version) => ({ version }));
     const { parameters = {} } = await host.client.instance.values.loadThroughOutages(task, host.signal);
     const completions = completionsAfter(history.progress).map(completionOf);
     throw new NeedsAgent({
-      replay: { version: codeFor(versions, history, host).version, input: parameters as Json, completions },
+      replay: {
+        version: codeFor(versions, history, host).version,
+        input: parameters as Json,
+        completions,
+        wanted: [...wanted],
+      },
     });
   };
 }
