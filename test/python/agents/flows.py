@@ -112,7 +112,7 @@ async def narrate(flow: Flow) -> None:
     if await flow.wait_for("go"):
         await emit("d")
         await flow.step("e", emit, "e")
-    await flow.sleep("nap", 1.2)
+    await flow.wait_for("last")
     await emit("f")
 
 

@@ -106,12 +106,14 @@ describe('chunks outside steps', () => {
     const entries = entriesOf(client, flow.id);
     for (const each of [flow, restored]) await suspended(each);
     for (const each of [flow, restored]) await client.workflows.send(each, 'go', true);
-    await eventually(
-      () => client.workflows.steps(restored),
-      (steps) => steps.some(({ name }) => name === 'nap'),
-    );
+    for (const each of [flow, restored])
+      await eventually(
+        () => client.task(each.id),
+        (task) => task?.status === 'suspended' && String(task.waiting_for).includes('last'),
+      );
     await client.workflows.restoreCheckpoint(restored.id, 'b');
     await client.workflows.send(restored, 'go', false);
+    for (const each of [flow, restored]) await client.workflows.send(each, 'last');
     expect(outline(await entries)).toEqual([...'abcdef', 'END']);
     expect(chunksOf(await entriesOf(client, restored.id))).toEqual([...'abcf']);
   });
