@@ -1,4 +1,5 @@
 // Generates the OpenAPI 3.1 document from the server's routes and schemas.
+import { documentAliases } from '../wire/document.js';
 import { z } from 'zod';
 import { REQUEST_SCHEMAS, RESPONSE_SCHEMAS } from '../base/validation/named-schemas.js';
 import { errorTable } from '../features/catalog.js';
@@ -44,7 +45,7 @@ export function openApi(routes: readonly Route[], version: string): Json {
     tags: tagsOf(routes),
     paths,
     components: {
-      schemas: { ...named(REQUEST_SCHEMAS, 'input'), ...named(RESPONSE_SCHEMAS, 'output') },
+      schemas: documentAliases({ ...named(REQUEST_SCHEMAS, 'input'), ...named(RESPONSE_SCHEMAS, 'output') }),
       securitySchemes: {
         bearer: {
           type: 'http',

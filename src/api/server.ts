@@ -2,6 +2,7 @@
 // passes through these steps:
 // authenticate (recording any failure) -> rate limit -> reject if unauthenticated -> read the body ->
 // check permissions and schemas -> handler.
+import { translateRequest, translateResponse } from './aliases.js';
 import type { Socket } from 'node:net';
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -216,7 +217,7 @@ class Server {
     const attributes = { 'http.request.method': route.method, 'http.route': route.path, 'muster.operation': route.id };
     return withSpan('server', `${route.method} ${route.path}`, state.traceparent, attributes, async (own) => {
       try {
-        const call = this.#check(
+        const call = await this.#check(
           route,
           request,
           { ...state, traceparent: own ?? state.traceparent },
@@ -224,7 +225,7 @@ class Server {
         );
         const response = await route.handle(call);
         watchDelivery(request, reply, response);
-        return sendResponse(reply, route, await redactFor(call.principal, route, response));
+        return sendResponse(reply, route, await redactFor(call.principal, route, translateResponse(route, response)));
       } catch (error) {
         const status = this.sendError(error, request, reply).statusCode;
         if (status >= 500) failSpan(error);
@@ -234,20 +235,21 @@ class Server {
   }
 
   /** Checks permissions and input. Throws FORBIDDEN, INVALID_INPUT or UNSUPPORTED_MEDIA_TYPE. */
-  #check(route: Route, request: FastifyRequest, state: RequestState, signal: AbortSignal): Call<never, never, never> {
+  async #check(route: Route, request: FastifyRequest, state: RequestState, signal: AbortSignal): Promise<Call<never, never, never>> {
     const { client, services } = this.#deps;
     const principal = state.principal ?? ANONYMOUS;
     // Check permissions first, so that unauthorized callers learn nothing from validation errors.
     requirePermission(route, principal);
-    requireNamedAgent(route, principal, namedAgent(request.headers));
+    const { body: sent, headers } = await translateRequest(route, request, client.instance);
+    requireNamedAgent(route, principal, namedAgent(headers));
     const read = (schema: Route['body'], value: unknown, what: string): unknown =>
       schema === undefined ? undefined : validate(schema, value ?? {}, what);
     const params = read(route.params, { ...(request.params as object) }, 'The path');
     const query = read(route.query, { ...(request.query as object) }, 'The query');
     checkBodyType(route, request);
     const body =
-      route.bodyType === undefined ? read(route.body, request.body ?? emptyBody(route), 'The body') : request.body;
-    const { headers, ip: address } = request;
+      route.bodyType === undefined ? read(route.body, sent ?? emptyBody(route), 'The body') : sent;
+    const { ip: address } = request;
     const { traceparent } = state;
     const input = { params, query, body, headers, address, principal };
     const call = {

@@ -1,5 +1,6 @@
 // connect(): connects to RabbitMQ and Redis if they are configured. Otherwise everything runs in memory, and is lost
 // when the process exits.
+import { absentBus } from '../base/bus/absent-bus.js';
 import type { Redis } from 'ioredis';
 import { openBus } from '../base/bus/bus.js';
 import { errorMessage } from '../base/errors/record.js';
@@ -47,7 +48,11 @@ export interface ConnectOptions {
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
   checkOptions('connect', options, CONNECT_OPTIONS);
-  const config = configOf(options);
+  return openClient(configOf(options), options);
+}
+
+/** Like connect(), with settings that are already loaded. They may have REDIS_URL without AMQP_URL. */
+export async function openClient(config: Config, options: Pick<ConnectOptions, 'name' | 'memory'>): Promise<Client> {
   const ports = await openPorts(config, options.name ?? 'client', options.memory);
   try {
     const instance = await Instance.open(ports, config, options.name ?? 'client');
@@ -111,12 +116,12 @@ export async function openPorts(
   const closeTelemetry = async (): Promise<void> => {
     await Promise.all([tracing?.shutdown(), logSink?.close()]);
   };
-  if (!memory && config.AMQP_URL === undefined && level !== 'silent') warnInMemory();
+  if (!memory && config.REDIS_URL === undefined && level !== 'silent') warnInMemory();
   try {
     const ports =
-      memory || config.AMQP_URL === undefined || config.REDIS_URL === undefined
+      memory || config.REDIS_URL === undefined
         ? await openMemoryPorts(config, observe)
-        : await openLivePorts({ ...config, AMQP_URL: config.AMQP_URL, REDIS_URL: config.REDIS_URL }, name, observe);
+        : await openLivePorts({ ...config, REDIS_URL: config.REDIS_URL }, name, observe);
     let closing: Promise<void> | undefined;
     return {
       ...ports,
@@ -201,7 +206,7 @@ async function openMemoryPorts(config: Config, observe: (emitter: Emitter) => vo
   };
 }
 
-type LiveConfig = Config & { readonly AMQP_URL: string; readonly REDIS_URL: string };
+type LiveConfig = Config & { readonly REDIS_URL: string };
 
 async function openLivePorts(config: LiveConfig, name: string, observe: (emitter: Emitter) => void): Promise<Ports> {
   const connection = `muster ${name}`;
@@ -222,7 +227,7 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
   };
   const first = redisAs('', { onState: onStore, signal });
   const opening = [
-    openBus({
+    config.AMQP_URL === undefined ? Promise.resolve(absentBus) : openBus({
       urls: config.AMQP_URL.split(','),
       tls: { ...tls },
       name: connection,

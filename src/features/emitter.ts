@@ -8,7 +8,10 @@ import type { EventName, EventRecord, MusterEvents } from './catalog.js';
 /** The fields of events that hold free text, which may contain secrets. The other fields are names, ids and numbers. */
 const TEXT_FIELDS = ['error', 'problem', 'note', 'why', 'reason'] as const;
 
-export type EventListener = (record: EventRecord) => void;
+/** User data that accompanies an event only when it is published; see src/wire/events.ts. */
+export type EventContent = Readonly<Record<string, unknown>>;
+
+export type EventListener = (record: EventRecord, content?: EventContent) => void;
 
 /** Decides by name and data whether a listener wants an event. */
 export type Wants = (event: EventName, data: MusterEvents[EventName]) => boolean;
@@ -18,7 +21,7 @@ export interface Emitter {
    * Calls every listener synchronously, in the order of their `on`. Never throws. Copies the data, so the caller may
    * reuse it.
    */
-  emit<N extends EventName>(event: N, data: MusterEvents[N]): void;
+  emit<N extends EventName>(event: N, data: MusterEvents[N], content?: EventContent): void;
   /**
    * Listens to every event from now on. A listener must return quickly, since it runs inside the emit. `wants` is
    * called before the event is built, and must be cheap: most events have no listener that wants them.
@@ -46,13 +49,13 @@ export function createEmitter(source: string, clock: Clock): Emitter {
     return record as unknown as EventRecord;
   }
 
-  function emit<N extends EventName>(event: N, data: MusterEvents[N]): void {
+  function emit<N extends EventName>(event: N, data: MusterEvents[N], content?: EventContent): void {
     let record: EventRecord | undefined;
     for (const subscription of subscriptions) {
       if (subscription.wants !== undefined && !subscription.wants(event, data)) continue;
       record ??= make(event, data);
       try {
-        subscription.listener(record);
+        subscription.listener(record, content);
       } catch (error) {
         report(subscription, error);
       }

@@ -46,6 +46,7 @@ function toolOf(client: Client, operation: Operation | StoreQuery): Tool {
     // Validated by the operation's own schemas, which may have constraints across fields.
     input: z.looseObject(shape),
     checksInput: true,
+    needsBroker: operation.needs === 'client',
     readOnly: operation.path.startsWith('GET '),
     async run(agent, given: Readonly<Record<string, unknown>>, signal, principal) {
       const own = checked(operation, given, 'The input') as never;
@@ -82,6 +83,7 @@ function toolOfRoute({ id, method, summary, params, query, body, handle }: Route
     description: summary,
     input: z.strictObject({ ...shape, [waitField]: seconds }),
     readOnly: method === 'GET',
+    needsBroker: true,
     async run(agent, given: Readonly<Record<string, unknown>>, signal) {
       const checkedBody = body && validate(body, given, 'The input');
       const call = { params: given, query: given, body: checkedBody, client: agent.client(), signal };

@@ -1,4 +1,5 @@
 // The MCP server: lists the tools under names that the client accepts, and runs them.
+import { absentBus, brokerRequired } from '../base/bus/absent-bus.js';
 import {
   CLIENT_INFO_META_KEY,
   type McpRequestContext,
@@ -86,6 +87,7 @@ export function mcpServers(options: McpOptions): (request?: McpRequestContext) =
       const tool = byName.get(name);
       if (tool === undefined) throw unknownTool(name, tools);
       try {
+        if (tool.needsBroker === true && options.client.instance.ports.bus === absentBus) throw brokerRequired(name);
         const given = converters.get(tool)!.convert(sent);
         const input = tool.checksInput === true ? given : validate(tool.input, given, `The input of ${name}`);
         const answer = await withTimeout(options, name, context.mcpReq.signal, (signal) =>

@@ -29,6 +29,8 @@ export interface Tool {
   /** If absent, the response has no fixed fields. */
   readonly output?: z.ZodObject;
   readonly readOnly?: boolean;
+  /** The tool fails if the server runs without RabbitMQ. */
+  readonly needsBroker?: boolean;
   /** `run` receives the raw input, and validates it itself. */
   readonly checksInput?: boolean;
   /** `principal`: the authenticated HTTP caller, which is allowed to act for the agent. */
@@ -135,6 +137,7 @@ export const SWARM_TOOLS: readonly Tool[] = [
   }),
   tool({
     name: 'swarm.claim_task',
+    needsBroker: true,
     description: 'Get a task to work on. If there is none, retry later.',
     input: z.strictObject({
       capabilities: z.array(name).min(1).max(100).meta({ description: 'What you can do, such as code-review' }),
@@ -173,6 +176,7 @@ export const SWARM_TOOLS: readonly Tool[] = [
   }),
   tool({
     name: 'swarm.complete_task',
+    needsBroker: true,
     description: 'Report on a claimed task with one of output, error, or progress (to get more time).',
     input: z.strictObject({
       task_id: taskId.meta({ description: '' }),

@@ -36,6 +36,9 @@ export const taskPage = page('TaskPage', storedTask);
 const submission = takes(
   'TaskSubmission',
   singleTaskSpec.extend({
+    id: runId.optional().meta({
+      description: 'The id of the task. Repeating the request returns the same task. Default: a generated id.',
+    }),
     parent: parentTask,
     after: z.array(taskId).max(1000).optional().meta({
       description: 'Ids of tasks that must finish first. They must belong to one run, which the new task joins.',
@@ -175,11 +178,13 @@ const sendTask = operation({
   ],
   capabilities: ({ capability }) => [capability],
   owners: ownersOfParent,
-  async run({ client, origin, idempotencyKey }, { after, parent, ...spec }) {
+  async run({ client, origin, idempotencyKey }, { id: chosen, after, parent, ...spec }) {
+    if (chosen !== undefined && (after?.[0] ?? parent ?? spec.budget ?? idempotencyKey) !== undefined)
+      throw InvalidInput('The task', "'id' cannot be combined with 'after', 'parent', 'budget' or an idempotency key");
     if (after !== undefined && after.length > 0) refuseTogether(spec, idempotencyKey);
     else if (spec.key !== undefined)
       throw InvalidInput('The task', "'key' names a task within a run; also set 'after', or omit 'key'");
-    const { id, deduplicated } = await submitTask(client.instance, spec, origin, { idempotencyKey, after, parent });
+    const { id, deduplicated } = await submitTask(client.instance, spec, origin, { idempotencyKey, after, parent, id: chosen });
     return { id, deduplicated };
   },
 });

@@ -29,7 +29,7 @@ export const openThread = operation({
     const { client, actor, idempotencyKey } = caller;
     const { id } = await client.threads.open(subject, { ...options, idempotencyKey });
     if (!isAgent(caller)) {
-      const details = { subject, ...options };
+      const { metadata: _, ...details } = { subject, ...options };
       await client.instance.ports.journal.append({
         actor,
         action: 'thread.open',

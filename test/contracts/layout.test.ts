@@ -7,6 +7,7 @@ import { posix, resolve } from 'node:path';
  */
 const FOLDERS = [
   'base',
+  'wire',
   'features',
   'telemetry',
   'manager',

@@ -160,12 +160,15 @@ class PatternRun {
   }
 
   async #tasks(name: string, step: PatternStep, scope: Scope): Promise<unknown> {
-    const { each, on_failure: rule, priority, timeout_ms: timeoutMs } = step;
+    const { each, on_failure: rule, priority, timeout_ms: timeoutMs, deadline_ms: withinMs } = step;
+    const { clock } = this.#flow.context.client.instance.ports;
+    const deadline = withinMs && (await this.#flow.step(`${name} due`, () => clock.now() + withinMs));
     const one = (own: Scope): TaskOfAll => {
       const agent = step.agent === undefined ? null : this.#fill(step.agent, own);
       const options = {
         ...(priority === undefined ? {} : { priority }),
         ...(timeoutMs === undefined ? {} : { timeoutMs }),
+        ...(deadline === undefined ? {} : { deadlineAt: new Date(deadline) }),
         ...(agent === null || agent === '' ? {} : { assignedTo: String(agent) }),
       };
       const capability = this.#fill(step.task, own);

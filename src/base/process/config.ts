@@ -425,6 +425,7 @@ const REQUIRED_TOGETHER = [
 export function loadConfig(
   environment: Readonly<Record<string, string | undefined>> = process.env,
   directory: string = process.cwd(),
+  { allowsRedisOnly = false } = {},
 ): Config & { readonly source: 'environment' | 'file' | 'none'; readonly file?: string } {
   const given: Record<string, string> = {};
   for (const name of Object.keys(settings.shape)) {
@@ -444,6 +445,7 @@ export function loadConfig(
   }
   const config = withLogin(parsed.data);
   for (const pair of REQUIRED_TOGETHER) {
+    if (allowsRedisOnly && pair[0] === 'AMQP_URL' && config.REDIS_URL !== undefined) continue;
     const set = pair.filter((name) => config[name] !== undefined);
     const missing = pair.filter((name) => config[name] === undefined);
     if (set.length > 0 && missing.length > 0) {
@@ -510,10 +512,10 @@ function cleaned(name: string, text: string | undefined): string | undefined {
 /** Adds the user and password to addresses without a login, and to each of several brokers. */
 function withLogin(config: z.infer<typeof settings>): z.infer<typeof settings> {
   const { AMQP_URL, REDIS_URL, MUSTER_USER: user, MUSTER_PASSWORD: password } = config;
-  if (AMQP_URL === undefined || REDIS_URL === undefined || user === undefined || password === undefined) return config;
+  if (REDIS_URL === undefined || user === undefined || password === undefined) return config;
   const login = `${encodeURIComponent(user)}:${encodeURIComponent(password)}@`;
   const as = (url: string): string => url.replace(/(?:^|,)[a-z+]+:\/\/(?![^/?#]*@)/g, (scheme) => scheme + login);
-  return { ...config, AMQP_URL: as(AMQP_URL), REDIS_URL: as(REDIS_URL) };
+  return { ...config, AMQP_URL: AMQP_URL && as(AMQP_URL), REDIS_URL: as(REDIS_URL) };
 }
 
 /** Files and tools often end a password with a line end, which is not part of it. */

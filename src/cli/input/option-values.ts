@@ -1,5 +1,6 @@
 // Parses argument and option values: durations, times, names, numbers, and JSON from the command line, a file or stdin.
 // Throws INVALID_INPUT with the option's name.
+import { DURATION_HINT, durationMs } from '../../base/time/duration.js';
 import { createReadStream } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
 import type { z } from 'zod';
@@ -11,17 +12,10 @@ import { type PriorityInput, priorityInput } from '../../base/priority.js';
 import { timestamp } from '../../base/time/timestamp.js';
 import { explain, problemsOf } from '../../base/validation/problems.js';
 
-const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
-const MAX_MS = 365 * 86_400_000;
-
 /** Converts '500ms', '60s', '10m', '1.5h' or '2d' to ms. The unit is required, because a bare number is ambiguous. */
 export function readDuration(text: string, option: string): number {
-  const match = /^(\d+(?:\.\d+)?)\s*(ms|s|min|m|h|d)$/.exec(text.trim());
-  // Rounded, since 0.07m would be 4200.000000000001 ms.
-  const ms = match === null ? Number.NaN : Math.round(Number(match[1]) * UNITS[match[2]!]!);
-  if (!(ms > 0 && ms <= MAX_MS)) {
-    throw InvalidInput(option, `${quote(text)} is not a duration; write a number and ms, s, m, h or d, such as 60s`);
-  }
+  const ms = durationMs(text);
+  if (ms === undefined) throw InvalidInput(option, `${quote(text)} is not a duration; ${DURATION_HINT}`);
   return ms;
 }
 

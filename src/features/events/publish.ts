@@ -3,6 +3,7 @@
 // wait for the result. A new subscriber announces itself with a broadcast, which ends all muting.
 // Every event is numbered, even if it is not sent, so that the event feed can detect gaps.
 
+import { secondNameOf, withEventAliases } from '../../wire/events.js';
 import type { Bus } from '../../base/bus/port.js';
 import { broadcastAddress, eventKey, exchangeName } from '../../base/bus/topology.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
@@ -51,7 +52,7 @@ export class EventFeed {
     const exchange = exchangeName(deps.prefix, 'event');
     this.#off = [
       deps.emitter.on(
-        (record) => this.#forward(record),
+        (record, content) => this.#forward(withEventAliases(record, content)),
         (event) => this.#wants(event),
       ),
       deps.bus.onReturn((message) => {
@@ -101,9 +102,11 @@ export class EventFeed {
 
   #send(record: EventRecord): void {
     const { bus, prefix } = this.#deps;
+    const secondName = secondNameOf(record.event);
     const message = {
       exchange: exchangeName(prefix, 'event'),
       routingKey: eventKey(record.event),
+      secondKey: secondName && eventKey(secondName),
       body: Buffer.from(JSON.stringify(record)),
       headers: { [EVENT_NUMBER]: this.number() },
       persistent: false,

@@ -1,4 +1,5 @@
 // Rules of the event feed: which events a reader receives, and where it resumes after a disconnect. Pure functions.
+import { secondNameOf } from '../../wire/events.js';
 import { splitTaskId } from '../../base/names.js';
 import type { FeedPlace } from './store.js';
 
@@ -23,7 +24,10 @@ export const RESERVED_NAMES: readonly string[] = [GAP, ENDED, ERROR];
 export function matchesFilter(filter: FeedFilter, event: string, text: string): boolean {
   if (event === GAP) return true;
   const { pattern, task, run, agent, capability } = filter;
-  if (pattern !== undefined && ![pattern].flat().some((each) => matchesTopic(each, event))) return false;
+  const secondName = secondNameOf(event);
+  const matches = (each: string): boolean =>
+    matchesTopic(each, event) || (secondName !== undefined && matchesTopic(each, secondName));
+  if (pattern !== undefined && ![pattern].flat().some(matches)) return false;
   if (task === undefined && run === undefined && agent === undefined && capability === undefined) return true;
   // Skip the slow JSON parse where possible. A run id contains no character that JSON would escape.
   if (run !== undefined && !text.includes(run)) return false;

@@ -33,6 +33,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
   each: ['task'],
   agent: ['task'],
   priority: ['task'],
+  deadline_ms: ['task'],
   on_failure: ['task'],
   of: ['merge'],
   voters: ['vote'],

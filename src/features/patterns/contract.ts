@@ -34,6 +34,9 @@ const common = {
   agent: expression.optional().meta({ description: 'The only agent that may run the task.' }),
   priority: priorityInput.optional(),
   timeout_ms: duration.optional().meta({ description: 'The timeout of a task attempt, an approval or a vote.' }),
+  deadline_ms: duration.optional().meta({
+    description: 'The tasks fail unless they finish within this time, including time in the queue and retries.',
+  }),
   on_failure: z.enum(['fail', 'continue', 'as_null']).optional().meta({
     description:
       'continue: the result of a failed task is null, or is omitted from a list. as_null: the result is null, even in a list. Default: the pattern fails.',

@@ -132,7 +132,7 @@ export function announceFired(
   answer: FireAnswer & { readonly outcome: 'fired' },
 ): void {
   const about = { task: task.id, capability: task.capability };
-  emitter.emit('task.submitted', { ...about, priority: PRIORITIES[task.priority] });
+  emitter.emit('task.submitted', { ...about, priority: PRIORITIES[task.priority] }, { message: task.body });
   emitter.emit('schedule.fired', { schedule, ...about, late_ms: Math.max(0, clock.now() - moment) });
   if (answer.ready !== undefined) dispatcher.dispatch([answer.ready]);
 }

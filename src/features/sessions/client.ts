@@ -97,7 +97,7 @@ export class Sessions {
       const answer = await ports.sessions.start(id, by, { topic, context, digest, focus, policy });
       if (answer === 'exists') throw SessionExists(id);
       if (answer === 'started') {
-        emitter.emit('session.started', { session: id, agent: by, topic });
+        emitter.emit('session.started', { session: id, agent: by, topic }, { context });
         emitter.emit('agent.collab.started', { agent: by, session: id, focus });
       }
     });
@@ -371,7 +371,7 @@ export class Session {
       const { isNew, findings, startedAt, participants } = acceptedBy(this.id, answer);
       if (!isNew) return;
       const duration_ms = Math.max(0, ports.clock.now() - startedAt);
-      emitter.emit('session.completed', { session: this.id, agent: by, findings, duration_ms });
+      emitter.emit('session.completed', { session: this.id, agent: by, findings, duration_ms }, { outcome });
       for (const agent of participants) emitter.emit('agent.collab.ended', { agent, session: this.id });
     });
   }
@@ -401,9 +401,9 @@ export class Session {
       const { id, isNew } = this.#taken(answer, by);
       if (!isNew) return id;
       const about = { session: this.id, agent: by };
-      emitter.emit('finding.reported', { ...about, finding: id, category, confidence });
-      if (category === 'hypothesis') emitter.emit('hypothesis.proposed', { ...about, finding: id });
-      if (tests !== undefined) emitter.emit('hypothesis.validated', { ...about, finding: tests, holds });
+      emitter.emit('finding.reported', { ...about, finding: id, category, confidence }, finding);
+      if (category === 'hypothesis') emitter.emit('hypothesis.proposed', { ...about, finding: id }, finding);
+      if (tests !== undefined) emitter.emit('hypothesis.validated', { ...about, finding: tests, holds }, finding);
       return id;
     });
   }

@@ -277,7 +277,7 @@ export async function submitTask(
   { taskCommands, ports, config, offerWatch }: Instance,
   spec: SingleTaskSpec,
   caller: Origin | undefined,
-  how: { readonly after?: readonly string[]; readonly idempotencyKey?: string; readonly parent?: string },
+  how: { readonly after?: readonly string[]; readonly idempotencyKey?: string; readonly parent?: string; readonly id?: string },
 ): Promise<TaskHandle> {
   const origin = how.parent === undefined ? caller : await originOfParent(ports.tasks, how.parent, caller);
   const run = how.after === undefined || how.after.length === 0 ? undefined : runOf(how.after);
@@ -294,7 +294,7 @@ export async function submitTask(
   return submitSpan(about, ports.random, async (traceparent) => {
     const from = origin === undefined ? { traceparent } : { ...origin, traceparent };
     if (run === undefined) {
-      const { id, deduplicated } = await taskCommands.submit(spec, from, how.idempotencyKey);
+      const { id, deduplicated } = await taskCommands.submit(spec, from, how.idempotencyKey, how.id);
       submittedRun(splitTaskId(id).run);
       offerWatch?.submitted(spec.capability, id);
       return new TaskHandle(id, deduplicated);

@@ -165,13 +165,15 @@ export class TaskCommands {
 
   /**
    * Stores and dispatches a task. Once this resolves, the task cannot be lost. With `deduplicated`, nothing was stored,
-   * because the task with the returned id holds the same unique key.
+   * because the task with the returned id holds the same unique key. `chosenId` also serves as the idempotency key.
    */
-  async submit(spec: SingleTaskSpec, origin: Origin, idempotencyKey?: string): Promise<Submitted> {
+  async submit(spec: SingleTaskSpec, origin: Origin, key?: string, chosenId?: string): Promise<Submitted> {
     this.#checkAccepting();
     // Backpressure: while RabbitMQ confirms slowly, callers wait before their tasks are stored.
     await this.#deps.dispatcher.waitForCapacity();
-    const id = this.#newRun([spec], origin, idempotencyKey);
+    if (chosenId !== undefined && !isKnown(chosenId, this.#deps.partitions)) throw PartitionUnknown(chosenId);
+    const idempotencyKey = chosenId ?? key;
+    const id = chosenId ?? this.#newRun([spec], origin, key);
     checkColocated(id, [spec]);
     const { budget, on_budget_spent } = spec;
     checkBudgetTerms(spec);
@@ -299,7 +301,7 @@ export class TaskCommands {
         capability: task.capability,
         priority: PRIORITIES[task.priority],
         ...(origin.parent !== undefined && { parent: origin.parent }),
-      });
+      }, { message: task.body });
       if (answer.ready !== undefined && !adopted) dispatcher.dispatch([answer.ready]);
     } else if (!adopted) {
       outcomes.unexpect(task.id);

@@ -28,6 +28,10 @@ export interface ThreadOptions {
   readonly task?: string | { readonly id: string };
   /** A reference to another system, such as a ticket key. */
   readonly ticket?: string;
+  /** The type of the thread, such as 'review'. */
+  readonly type?: string;
+  /** Machine-readable JSON, at most 16 KiB. */
+  readonly metadata?: Readonly<Record<string, unknown>>;
   /** Opening a thread again with the same key returns the original thread. */
   readonly idempotencyKey?: string;
 }
@@ -78,7 +82,7 @@ export interface Message extends MessageRecord {
   reply(text: string, options?: Omit<SendOptions, 'to'>): Promise<Message>;
 }
 
-const THREAD_OPTIONS: NamesOf<ThreadOptions> = { with: true, task: true, ticket: true, idempotencyKey: true };
+const THREAD_OPTIONS: NamesOf<ThreadOptions> = { with: true, task: true, ticket: true, type: true, metadata: true, idempotencyKey: true };
 const SEND_OPTIONS: NamesOf<SendOptions> = { to: true, type: true, metadata: true, idempotencyKey: true };
 const FILTER: NamesOf<ThreadFilter> = { agent: true, task: true, ticket: true, status: true, limit: true };
 
@@ -120,7 +124,7 @@ export class Threads {
     const { ports, emitter } = this.#instance;
     const id = key === undefined ? ports.names.runId() : idOfKey(key, this.#deps.caller);
     const participants = [...new Set([by, ...spec.with])];
-    const { ticket } = spec;
+    const { ticket, type, metadata } = spec;
     const digest = key === undefined ? undefined : digestOf(spec);
     const outcome = await ports.threads.open({
       id,
@@ -129,6 +133,8 @@ export class Threads {
       digest,
       ...(spec.task === undefined ? {} : { task: spec.task }),
       ...(ticket === undefined ? {} : { ticket }),
+      ...(type === undefined ? {} : { type }),
+      ...(metadata === undefined ? {} : { metadata }),
     });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
     if (outcome === 'opened') emitter.emit('thread.opened', { thread: id, participants });
@@ -193,7 +199,7 @@ export class Threads {
       const answer = await ports.threads.send(id, { ...content, from }, idempotencyKey ?? key);
       if (!('number' in answer)) throw notSent(answer.outcome, { id, to, idempotencyKey });
       const message = toMessageId(id, answer.number);
-      if (answer.outcome === 'sent') emitter.emit('agent.message.sent', { thread: id, message, from, to, type });
+      if (answer.outcome === 'sent') emitter.emit('agent.message.sent', { thread: id, message, from, to, type }, content);
       return answer.number;
     });
     const [stored] = await ports.threads.messages(id, number - 1, 1);

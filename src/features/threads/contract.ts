@@ -19,6 +19,13 @@ const participants = z
   .array(identity)
   .max(MAX_PARTICIPANTS - 1)
   .meta({ description: 'The participants other than the caller: agent ids, or names as they appear in the journal.' });
+const metadata = z
+    .record(z.string(), json)
+    .refine((data) => Buffer.byteLength(JSON.stringify(data)) <= MAX_METADATA, {
+      error: `it is larger than ${MAX_METADATA} bytes as JSON; send a reference instead`,
+    })
+    .optional()
+    .meta({ description: 'Machine-readable JSON.' });
 
 /** The input for opening a thread. */
 export const threadSpec = z.strictObject({
@@ -26,6 +33,8 @@ export const threadSpec = z.strictObject({
   with: participants.default([]),
   task: task.optional(),
   ticket: ticket.optional(),
+  type: name.optional().meta({ description: 'The type of the thread, such as `review`.' }),
+  metadata,
 });
 export type ThreadSpec = z.infer<typeof threadSpec>;
 
@@ -34,13 +43,7 @@ export const messageSpec = z.strictObject({
   text: z.string().min(1).max(MAX_TEXT),
   to: identity.optional().meta({ description: 'The recipient. Default: all participants.' }),
   type: name.default('message').meta({ description: 'The type of the message, such as `question`.' }),
-  metadata: z
-    .record(z.string(), json)
-    .refine((data) => Buffer.byteLength(JSON.stringify(data)) <= MAX_METADATA, {
-      error: `it is larger than ${MAX_METADATA} bytes as JSON; send a reference instead`,
-    })
-    .optional()
-    .meta({ description: 'Machine-readable JSON.' }),
+  metadata,
 });
 export type MessageSpec = z.infer<typeof messageSpec>;
 
@@ -55,6 +58,8 @@ export const thread = z.strictObject({
   participants: z.array(identity),
   task: taskId.optional(),
   ticket: z.string().optional(),
+  type: name.optional(),
+  metadata: z.record(z.string(), json).optional(),
   sent: z.int().min(0).meta({ description: 'How many messages were sent.' }),
   opened_by: identity,
   opened_at: z.string(),

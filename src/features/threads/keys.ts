@@ -41,6 +41,8 @@ export const THREAD = defineHash('THREAD', {
   participants: json('p', 'JSON list of the participants'),
   task: text('t', 'the related task'),
   ticket: text('k', 'a reference to another system'),
+  type: text('y', 'the type of the thread'),
+  metadata: json('md', 'JSON of the metadata'),
   status: text('st', 'open, closed or archived'),
   messages: number('m', 'message count, which is also the number of the last message'),
   bytes: number('b', 'total size of the messages as JSON'),

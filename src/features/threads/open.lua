@@ -7,8 +7,10 @@
 --   ticket | ''
 --   digest of the request | '' without an idempotency key
 --   participants: JSON list, starting with the caller
+--   type | ''
+--   metadata: JSON | ''
 -- Reply: "opened" | "repeated": opened before with the same digest | "conflict": with a different digest
-local id, subject, task, ticket, digest, participants = unpack(ARGV, 5, 10)
+local id, subject, task, ticket, digest, participants, kind, metadata = unpack(ARGV, 5, 12)
 local key = thread_key(id)
 local thread = HMGET(key, THREAD.opened_at, THREAD.digest)
 if thread.opened_at then return digest ~= '' and thread.digest == digest and 'repeated' or 'conflict' end
@@ -16,6 +18,8 @@ local names = cjson.decode(participants)
 redis.call('HSET', key, THREAD.subject, subject, THREAD.participants, participants, THREAD.status, 'open',
   THREAD.messages, 0, THREAD.bytes, 0, THREAD.opened_by, names[1], THREAD.opened_at, now)
 if digest ~= '' then redis.call('HSET', key, THREAD.digest, digest) end
+if kind ~= '' then redis.call('HSET', key, THREAD.type, kind) end
+if metadata ~= '' then redis.call('HSET', key, THREAD.metadata, metadata) end
 local place = place_of(id, now)
 redis.call('ZADD', THREADS, 0, place)
 for _, who in ipairs(names) do redis.call('ZADD', by_key('agent', who), 0, place) end

@@ -7,7 +7,7 @@ const iso = (ms: number): string => new Date(ms).toISOString();
 
 export function toThread(stored: StoredThread): ThreadRecord {
   const { id, subject, status, participants, task, ticket, messages, openedBy, openedAt } = stored;
-  const { lastMessageAt, endedBy, endedAt } = stored;
+  const { type, metadata, lastMessageAt, endedBy, endedAt } = stored;
   return {
     id,
     subject,
@@ -15,6 +15,8 @@ export function toThread(stored: StoredThread): ThreadRecord {
     participants: [...participants],
     ...(task === undefined ? {} : { task }),
     ...(ticket === undefined ? {} : { ticket }),
+    ...(type === undefined ? {} : { type }),
+    ...(metadata === undefined ? {} : { metadata }),
     sent: messages,
     opened_by: openedBy,
     opened_at: iso(openedAt),

@@ -74,8 +74,9 @@ export class RedisThreadStore implements ThreadStore {
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, now?.() ?? '', retentionMs, idleMs, ...args]);
   }
 
-  async open({ id, subject, task, ticket, digest, participants }: NewThread): ReturnType<ThreadStore['open']> {
-    const args = [id, subject, task ?? '', ticket ?? '', digest ?? '', jsonForLua(participants)];
+  async open(thread: NewThread): ReturnType<ThreadStore['open']> {
+    const { id, subject, task, ticket, digest, participants, type, metadata } = thread;
+    const args = [id, subject, task ?? '', ticket ?? '', digest ?? '', jsonForLua(participants), type ?? '', JSON.stringify(metadata) ?? ''];
     return (await this.#run('open', args)) as 'opened' | 'repeated' | 'conflict';
   }
 
@@ -178,6 +179,8 @@ function toThread(id: string, hash: Hash): StoredThread {
     participants: stored.participants as string[],
     task: stored.task,
     ticket: stored.ticket,
+    type: stored.type,
+    metadata: stored.metadata as StoredThread['metadata'],
     status: stored.status as ThreadState,
     messages: stored.messages!,
     openedBy: stored.opened_by!,

@@ -11,6 +11,8 @@ export interface NewThread {
   readonly participants: readonly string[];
   readonly task?: string | undefined;
   readonly ticket?: string | undefined;
+  readonly type?: string | undefined;
+  readonly metadata?: Readonly<Record<string, Json>> | undefined;
   /** With an idempotency key: a digest of the request. */
   readonly digest?: string | undefined;
 }

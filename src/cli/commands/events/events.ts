@@ -1,5 +1,6 @@
 // `muster events`: prints live events until Ctrl-C or --count. With --after it starts with stored events.
 
+import { withoutEventAliases } from '../../../wire/events.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { eventId, isTopicPattern } from '../../../base/names.js';
 import type { Client } from '../../../client/client.js';
@@ -80,7 +81,8 @@ async function printStored(client: Client, output: Output, filter: Filter, max: 
   }
 }
 
-function eventText({ event, at, source, ...rest }: Shown): string {
+function eventText(shown: Shown): string {
+  const { event, at, source, ...rest } = withoutEventAliases(shown);
   const fields = Object.entries(rest).map(([name, value]) => {
     const shown = typeof value === 'string' ? value : JSON.stringify(value);
     return `${paint.dim(`${name}=`)}${shown}`;

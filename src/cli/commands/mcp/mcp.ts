@@ -6,7 +6,7 @@ import { agentName } from '../../../base/names.js';
 import { loadConfig } from '../../../base/process/config.js';
 import { systemNames } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
-import { connect } from '../../../client/connect.js';
+import { openClient } from '../../../client/connect.js';
 import { serveMcp } from '../../../mcp/serve.js';
 import { quote } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
@@ -18,7 +18,8 @@ import { listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.
 const SPELLINGS = ['auto', 'dots', 'underscores'] as const;
 
 export async function mcp(output: Output, _words: readonly (string | undefined)[], options: Options): Promise<number> {
-  const { AGENT_ID, SWARM_BACKEND: backend = 'redis', MUSTER_MCP_NAMES, MUSTER_MCP_OPERATIONS } = loadConfig();
+  const config = loadConfig({ ...process.env, MUSTER_SIGNALS: 'off' }, process.cwd(), { allowsRedisOnly: true });
+  const { AGENT_ID, SWARM_BACKEND: backend = 'redis', MUSTER_MCP_NAMES, MUSTER_MCP_OPERATIONS } = config;
   if (backend !== 'redis' && backend !== 'memory')
     throw InvalidConfig(`SWARM_BACKEND: ${quote(backend)} is neither redis nor memory`);
   const agentId = AGENT_ID === undefined ? `mcp-${systemNames.name(6)}` : validate(agentName, AGENT_ID, 'AGENT_ID');
@@ -28,9 +29,9 @@ export async function mcp(output: Output, _words: readonly (string | undefined)[
   if (names === undefined) throw InvalidInput('--names', `${quote(spelling)} is not one of ${SPELLINGS.join(', ')}`);
   const listed = MUSTER_MCP_OPERATIONS.split(',').map((id) => id.trim());
   const operations = [...new Set([...listed, ...[options.tool ?? []].flat().map(String)])].filter((id) => id !== '');
-  if (backend === 'redis') liveConfig();
+  if (backend === 'redis' && config.REDIS_URL === undefined) liveConfig();
   const interruption = listenForInterrupt();
-  const client = await connect({ name: 'mcp', signals: false, memory: backend === 'memory' });
+  const client = await openClient(config, { name: 'mcp', memory: backend === 'memory' });
   try {
     const served = await serveMcp({ client, agentId, port, names, operations, inMemory: backend === 'memory' });
     if (served.url === undefined) output.note(`${agentId} serves MCP over stdio`);

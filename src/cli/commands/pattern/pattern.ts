@@ -1,4 +1,5 @@
 // `muster pattern ...`: lists, prints, checks and runs patterns.
+import { isSwarmFile, patternOfSwarm } from '../../../wire/swarm.js';
 import { statSync } from 'node:fs';
 import { checkedInput } from '../../../agent/workflow/run-patterns.js';
 import { findPath } from '../../../base/json/yaml.js';
@@ -30,7 +31,7 @@ function readWithText(
 ): { readonly pattern: Pattern; readonly written: string } {
   if (!isFile(given)) return { pattern: patternOf(given), written: patternText(given) };
   const check = (value: unknown, source: string): Pattern =>
-    checkPattern(value, { input, offsetOf: (path) => findPath(source, path) });
+    isSwarmFile(value) ? checkPattern(patternOfSwarm(value)) : checkPattern(value, { input, offsetOf: (path) => findPath(source, path) });
   const { content, notes, text: written } = readDocument(given, check);
   for (const note of notes) output.note(note);
   return { pattern: content, written };
@@ -82,6 +83,11 @@ export async function patternRun(
 ): Promise<number> {
   const passed = readInputOnce(word, text(options, 'input'));
   const { pattern } = readWithText(output, given, passed);
+  return startPattern(output, pattern, passed, options);
+}
+
+/** Submits a pattern, and with --wait prints its result. */
+export async function startPattern(output: Output, pattern: Pattern, passed: unknown, options: Options): Promise<number> {
   const input = checkedInput(pattern, passed);
   const root = rootOptions(readRootOptions(options));
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');

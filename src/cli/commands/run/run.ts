@@ -20,6 +20,7 @@ const MAX_ROWS = 50;
 export async function run(output: Output, [file]: readonly (string | undefined)[], options: Options): Promise<number> {
   const { content: spec, notes } = readRunFile(file ?? '-');
   for (const note of notes) output.note(note);
+  if ('pattern' in spec) return (await import('../pattern/pattern.js')).startPattern(output, spec, {}, options);
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
   return withClient(async (client) => {
     const accepted = await client.run(spec);

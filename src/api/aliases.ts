@@ -1,0 +1,40 @@
+// Applies the aliases of src/wire/ to requests and responses. Operations see only the names of the core.
+import type { z } from 'zod';
+import { REQUEST_SCHEMAS, RESPONSE_SCHEMAS } from '../base/validation/named-schemas.js';
+import type { Instance } from '../features/instance.js';
+import { LeaseLost, TaskNotFound } from '../features/tasks/errors.js';
+import { ACTING_AGENT, fromAliases, type Lookup, REQUEST_ALIASES } from '../wire/requests.js';
+import { RESPONSE_ALIASES, withAliases } from '../wire/responses.js';
+import { isFields } from '../wire/values.js';
+import { namedAgent } from './actor.js';
+import type { Call, Route, RouteResponse } from './route.js';
+
+type Sent = Pick<Call, 'body' | 'headers'>;
+
+/** Rejects with INVALID_INPUT, or with the error of a lookup. */
+export async function translateRequest(route: Route, { body, headers }: Sent, instance: Instance): Promise<Sent> {
+  const table = route.body && REQUEST_ALIASES[REQUEST_SCHEMAS.get(route.body)?.id ?? ''];
+  if (table === undefined || !isFields(body)) return { body, headers };
+  const own = await fromAliases(table, route.body as z.ZodObject, body, lookupIn(instance), namedAgent(headers));
+  return { body: own.body, headers: { ...headers, [ACTING_AGENT]: own.actingAgent } };
+}
+
+export function translateResponse({ responses }: Route, response: RouteResponse): RouteResponse {
+  const schema = responses[response.status]?.schema;
+  const table = schema && RESPONSE_ALIASES[RESPONSE_SCHEMAS.get(schema)?.id ?? ''];
+  const { body } = response;
+  return table !== undefined && isFields(body) ? { ...response, body: withAliases(table, body) } : response;
+}
+
+const lookupIn = (instance: Instance): Lookup => ({
+  agents: async () => (await instance.agents()).all().map(({ agent_id }) => agent_id).sort(),
+  async attempt(id) {
+    const { tasks } = instance.ports;
+    const task = await tasks.find(id);
+    if (task === undefined) throw TaskNotFound(id);
+    // The operation checks that the caller is the agent of this attempt.
+    const token = task.agent === undefined ? undefined : await tasks.token(id, task.agent);
+    if (token === undefined) throw LeaseLost(id);
+    return { capability: task.capability, token };
+  },
+});

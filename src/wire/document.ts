@@ -1,0 +1,66 @@
+// Adds the aliases to the schemas of the OpenAPI document.
+import { z } from 'zod';
+import { ACTING_AGENT, type BodyAliases, fieldOf, REQUEST_ALIASES } from './requests.js';
+import { RESPONSE_ALIASES, type ResponseAliases } from './responses.js';
+
+interface Schema {
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly required?: readonly string[];
+  readonly items?: Schema;
+  readonly anyOf?: readonly Schema[];
+  readonly [keyword: string]: unknown;
+}
+
+/** `schemas`: the components of the document, by name. */
+export function documentAliases(schemas: Readonly<Record<string, Schema>>): Record<string, Schema> {
+  const result = { ...schemas };
+  for (const [name, table] of Object.entries(REQUEST_ALIASES)) result[name] = ofRequest(table, schemas[name]!);
+  for (const [name, table] of Object.entries(RESPONSE_ALIASES)) result[name] = ofResponse(table, schemas[name]!);
+  return result;
+}
+
+function or(schema: Schema, type: string): Schema {
+  const { description, default: initial, ...rest } = schema;
+  return { description, default: initial, anyOf: [...(rest.anyOf ?? [rest]), { type }] };
+}
+
+function ofRequest({ aliases = {}, widened = {}, nested = {}, derived }: BodyAliases, schema: Schema): Schema {
+  const { required = [] } = schema;
+  const properties = { ...schema.properties };
+  for (const [name, table] of Object.entries(nested)) properties[name] = ofRequest(table, properties[name]!);
+  for (const [name, { type }] of Object.entries(widened)) properties[name] = or(properties[name]!, type);
+  const replacedBy = new Map(derived?.fields.map((field) => [field, derived.with]));
+  for (const [name, alias] of Object.entries(aliases)) {
+    const field = fieldOf(alias);
+    // Without nested schemas, whose references would not resolve in the document.
+    const own =
+      typeof alias === 'string' ? properties[field] : { type: z.toJSONSchema(alias.schema, { io: 'input' }).type };
+    const description = `An alias of ${field === ACTING_AGENT ? 'the header ' : ''}\`${field}\`.`;
+    properties[name] = { ...own, default: undefined, description };
+    replacedBy.set(field, name);
+  }
+  for (const [name, property] of Object.entries(properties)) {
+    if (!required.includes(name)) {
+      if (property.$ref === undefined) properties[name] = or(property, 'null');
+    } else if (replacedBy.has(name)) {
+      const description = `${property.description ?? ''} Required without \`${replacedBy.get(name)}\`.`.trim();
+      properties[name] = { ...property, description };
+    }
+  }
+  const always = required.filter((name) => !replacedBy.has(name));
+  return { ...schema, properties, required: always.length === 0 ? undefined : always };
+}
+
+function ofResponse({ aliases = {}, lists = {} }: ResponseAliases, schema: Schema): Schema {
+  // A referenced schema has its own entry.
+  if (schema.properties === undefined) return schema;
+  const properties = { ...schema.properties };
+  for (const [name, alias] of Object.entries(aliases))
+    properties[name] =
+      typeof alias === 'string'
+        ? { ...properties[alias], description: `An alias of \`${alias}\`.` }
+        : { type: 'object', description: `\`${alias.of}\` as an object, if it was sent as one.` };
+  for (const [name, table] of Object.entries(lists))
+    properties[name] = { ...properties[name], items: ofResponse(table, properties[name]!.items!) };
+  return { ...schema, properties };
+}

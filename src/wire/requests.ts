@@ -1,0 +1,140 @@
+// The aliases in request bodies, and their translation to the fields of the core.
+import { z } from 'zod';
+import { InvalidInput } from '../base/errors/errors.js';
+import { digestOf } from '../base/json/digest.js';
+import { agentName } from '../base/names.js';
+import { validate } from '../base/validation/validate.js';
+import { swarm } from './swarm.js';
+import { duration, type Fields, isFields, objectAsText } from './values.js';
+
+/** In place of a field: the alias names the agent that the request acts for, like the header `muster-agent`. */
+export const ACTING_AGENT = 'muster-agent';
+
+/** The core's field, or that field with a schema that converts the alias's value. */
+type Alias = string | { readonly of: string; readonly schema: z.ZodType };
+
+/** The state from which omitted fields are derived. */
+export interface Lookup {
+  /** The ids of the registered agents. */
+  agents(): Promise<readonly string[]>;
+  /** The running attempt of a task. Rejects if there is none. */
+  attempt(task: string): Promise<{ readonly capability: string; readonly token: number }>;
+}
+
+export interface BodyAliases {
+  readonly aliases?: Readonly<Record<string, Alias>>;
+  /** Fields that also accept another JSON type, which `schema` converts. */
+  readonly widened?: Readonly<Record<string, { readonly type: 'string' | 'object'; readonly schema: z.ZodType }>>;
+  readonly nested?: Readonly<Record<string, BodyAliases>>;
+  /** Required fields that may be omitted if the body has the alias `with`. */
+  readonly derived?: {
+    readonly with: string;
+    readonly fields: readonly string[];
+    readonly read: (body: Fields, lookup: Lookup) => Promise<Fields>;
+  };
+}
+
+/** By the name of the body's schema in the OpenAPI document. */
+export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
+  HandoffRequest: {
+    aliases: { from_agent_id: 'from', to_agent_id: 'agent', task_id: 'task' },
+    derived: {
+      with: 'task_id',
+      fields: ['capability', 'token'],
+      read: ({ task }, lookup) => lookup.attempt(task as string),
+    },
+  },
+  ThreadSpec: {
+    aliases: {
+      thread_type: 'type',
+      participants: 'with',
+      task_id: 'task',
+      ticket_id: 'ticket',
+      thread_metadata: 'metadata',
+    },
+    derived: { with: 'thread_type', fields: ['subject'], read: async ({ type }) => ({ subject: type }) },
+  },
+  MessageSpec: {
+    aliases: {
+      thread_id: 'thread',
+      from_agent_id: { of: ACTING_AGENT, schema: agentName },
+      to_agent_id: 'to',
+      message_type: 'type',
+      content: 'text',
+      message_metadata: 'metadata',
+    },
+  },
+  TaskSubmission: {
+    aliases: { type: 'capability' },
+    nested: { constraints: { widened: { timeout: { type: 'string', schema: duration.transform((ms) => ms / 1000) } } } },
+  },
+  VoteSpec: {
+    aliases: { proposal: { of: 'question', schema: objectAsText }, timeout: { of: 'timeout_ms', schema: duration } },
+    derived: { with: 'proposal', fields: ['voters'], read: allAgentsAsVoters },
+  },
+  Ballot: { aliases: { agent: { of: ACTING_AGENT, schema: agentName }, vote: 'choice' } },
+  SessionEnd: { widened: { outcome: { type: 'object', schema: objectAsText } } },
+  PatternRun: { aliases: { swarm: { of: 'pattern', schema: swarm } } },
+};
+
+async function allAgentsAsVoters(_: Fields, lookup: Lookup): Promise<Fields> {
+  const voters = await lookup.agents();
+  if (voters.length === 0) throw InvalidInput('The body', 'voters: is missing, and no agent is registered');
+  return { voters };
+}
+
+export const fieldOf = (alias: Alias): string => (typeof alias === 'string' ? alias : alias.of);
+
+/**
+ * Translates a body for `schema`, which must still validate it. `actingAgent`: the agent that the header names.
+ * Rejects with INVALID_INPUT if an alias is invalid or contradicts its field.
+ */
+export async function fromAliases(
+  table: BodyAliases,
+  schema: z.ZodObject,
+  given: Fields,
+  lookup: Lookup,
+  actingAgent?: string,
+): Promise<{ readonly body: Fields; readonly actingAgent: string | undefined }> {
+  const body = normalized(table, schema, given, []);
+  let agent = actingAgent;
+  for (const [name, alias] of Object.entries(table.aliases ?? {})) {
+    if (!Object.hasOwn(body, name)) continue;
+    delete body[name];
+    if (given[name] === null) continue;
+    const field = fieldOf(alias);
+    const value = read([name], typeof alias === 'string' ? schema.shape[field] : alias.schema, given[name]);
+    const other = field === ACTING_AGENT ? agent : body[field];
+    if (other !== undefined && digestOf(read([field], schema.shape[field] ?? agentName, other)) !== digestOf(value))
+      throw InvalidInput('The body', `${name}: it is an alias of '${field}', which has another value; send only one`);
+    if (field === ACTING_AGENT) agent = value as string;
+    else body[field] = value;
+  }
+  const { derived } = table;
+  const derives = derived !== undefined && given[derived.with] != null && derived.fields.some((one) => !(one in body));
+  return { body: derives ? { ...(await derived.read(body, lookup)), ...body } : body, actingAgent: agent };
+}
+
+/** Converts widened fields, and drops null where it is not a value of the field. */
+function normalized(table: BodyAliases, schema: z.ZodObject, given: Fields, path: readonly string[]) {
+  const body: Record<string, unknown> = { ...given };
+  for (const [name, value] of Object.entries(given)) {
+    if (!Object.hasOwn(schema.shape, name)) continue;
+    const field: z.ZodType = schema.shape[name];
+    const [widened, nested] = [table.widened?.[name], table.nested?.[name]];
+    if (value === null) {
+      if (!field.safeParse(null).success) delete body[name];
+    } else if (widened !== undefined && typeof value === widened.type) {
+      body[name] = read([...path, name], widened.schema, value);
+    } else if (nested !== undefined && isFields(value)) {
+      body[name] = normalized(nested, (field as z.ZodOptional<z.ZodObject>).unwrap(), value, [...path, name]);
+    }
+  }
+  return body;
+}
+
+/** Validates one value, so that an error names the field that the caller wrote. */
+function read(path: readonly string[], schema: z.ZodType, value: unknown): unknown {
+  const name = path.join('.');
+  return validate(z.object({ [name]: schema }), { [name]: value }, 'The body')[name];
+}
