@@ -1,9 +1,10 @@
 // Generates the OpenAPI 3.1 document from the server's routes and schemas.
-import { documentAliases } from '../wire/document.js';
+
 import { z } from 'zod';
 import { REQUEST_SCHEMAS, RESPONSE_SCHEMAS } from '../base/validation/named-schemas.js';
 import { errorTable } from '../features/catalog.js';
 import { FEATURES } from '../operations/catalog.js';
+import { documentAliases } from '../wire/document.js';
 import { commonErrors, PROBLEM_TYPE, problem, statusOf } from './problem.js';
 import type { ResponseSpec, Route } from './route.js';
 

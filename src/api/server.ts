@@ -2,9 +2,8 @@
 // passes through these steps:
 // authenticate (recording any failure) -> rate limit -> reject if unauthenticated -> read the body ->
 // check permissions and schemas -> handler.
-import { translateRequest, translateResponse } from './aliases.js';
-import type { Socket } from 'node:net';
 
+import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { Forbidden, MethodNotAllowed, RateLimited, RouteNotFound } from '../base/errors/http-errors.js';
 import { errorRecord } from '../base/errors/record.js';
@@ -18,6 +17,7 @@ import { allowedCapabilities, forbiddenCapability, missingPermission } from '../
 import type { Authenticator } from '../features/access/store.js';
 import { holderOf } from '../features/access/stream-tokens.js';
 import { callerOf, namedAgent, originOf } from './actor.js';
+import { translateRequest, translateResponse } from './aliases.js';
 import { addBodyParsers, JSON_TYPE } from './body-parsers.js';
 import { allowOrigins } from './cors.js';
 import { linger } from './linger.js';
@@ -235,7 +235,12 @@ class Server {
   }
 
   /** Checks permissions and input. Throws FORBIDDEN, INVALID_INPUT or UNSUPPORTED_MEDIA_TYPE. */
-  async #check(route: Route, request: FastifyRequest, state: RequestState, signal: AbortSignal): Promise<Call<never, never, never>> {
+  async #check(
+    route: Route,
+    request: FastifyRequest,
+    state: RequestState,
+    signal: AbortSignal,
+  ): Promise<Call<never, never, never>> {
     const { client, services } = this.#deps;
     const principal = state.principal ?? ANONYMOUS;
     // Check permissions first, so that unauthorized callers learn nothing from validation errors.
@@ -247,8 +252,7 @@ class Server {
     const params = read(route.params, { ...(request.params as object) }, 'The path');
     const query = read(route.query, { ...(request.query as object) }, 'The query');
     checkBodyType(route, request);
-    const body =
-      route.bodyType === undefined ? read(route.body, sent ?? emptyBody(route), 'The body') : sent;
+    const body = route.bodyType === undefined ? read(route.body, sent ?? emptyBody(route), 'The body') : sent;
     const { ip: address } = request;
     const { traceparent } = state;
     const input = { params, query, body, headers, address, principal };

@@ -6,6 +6,8 @@ import fc from 'fast-check';
 import { dump } from 'js-yaml';
 import { readYaml } from '../../src/base/json/yaml.js';
 import { readRunFile } from '../../src/cli/commands/run/run-file.js';
+import type { ReadDocument } from '../../src/cli/input/read-document.js';
+import type { RunSpec } from '../../src/features/tasks/contract.js';
 
 let folder: string;
 beforeAll(() => {
@@ -14,7 +16,7 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }));
 const read = (content: string | Buffer, name = 'run.yaml') => {
   writeFileSync(join(folder, name), content);
-  return readRunFile(join(folder, name));
+  return readRunFile(join(folder, name)) as ReadDocument<RunSpec>;
 };
 
 it('applies merge keys, so that each task requests a shared approval', () => {

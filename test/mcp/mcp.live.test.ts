@@ -129,7 +129,12 @@ it('without RabbitMQ, shares sessions with the fleet and explains why it cannot 
   const ann = await callerOver(new StdioClientTransport({ command: process.execPath, args: [PROGRAM], env }), '2026');
   try {
     await ann.call('swarm.join_session', { session_id: 'slow', topic: 'Slow checkout', focus: 'errors' });
-    await ann.call('swarm.post_finding', { session_id: 'slow', category: 'observation', content: '502', confidence: 1 });
+    await ann.call('swarm.post_finding', {
+      session_id: 'slow',
+      category: 'observation',
+      content: '502',
+      confidence: 1,
+    });
     expect((await w.client.sessions.at('slow').findings()).findings).toMatchObject([{ by: 'ann', content: '502' }]);
     expect(await ann.refused('swarm.claim_task', { capabilities: ['review'] })).toContain('needs RabbitMQ');
   } finally {

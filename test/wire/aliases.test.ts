@@ -9,7 +9,8 @@ import { type Caller, serving } from '../support/http.js';
 const ROOT = '/api/v1/collaboration';
 let client: Client;
 let api: Caller;
-const post = async (path: string, body: unknown, headers = {}) => (await api.ask(`POST ${path}`, { body, headers })).body;
+const post = async (path: string, body: unknown, headers = {}) =>
+  (await api.ask(`POST ${path}`, { body, headers })).body;
 const get = async (path: string) => (await api.ask(`GET ${path}`)).body;
 const register = (id: string) => post('/register', { agent_id: id, agent_name: id, capabilities: [{ name: 'code' }] });
 
@@ -30,7 +31,9 @@ afterEach(async () => {
 });
 
 it('submits a task with its own id, and publishes its events under both names', async () => {
-  const [created, assigned, completed] = await Promise.all(['task.created', 'task.assigned', 'task.completed'].map(first));
+  const [created, assigned, completed] = await Promise.all(
+    ['task.created', 'task.assigned', 'task.completed'].map(first),
+  );
   const constraints = { timeout: '5m', requires_approval: null };
   const task = { id: 't-1', type: 'echo', priority: 8, assigned_to: null, parameters: { password: 'x' }, constraints };
   expect(await post('/api/v1/tasks', task)).toMatchObject({ id: 't-1' });

@@ -375,7 +375,8 @@ export const settings = z.object({
     .default('')
     .meta({ description: 'Origins whose web pages may call the HTTP API, separated by commas; `*`: any origin.' }),
   MUSTER_API_RATE: number(6000, 0, 10_000_000).meta({
-    description: 'Requests per minute for each principal or unauthenticated address, per API process; 0: unlimited. The claims, heartbeats and reports of HTTP agents have a separate limit, 100 times as high.',
+    description:
+      'Requests per minute for each principal or unauthenticated address, per API process; 0: unlimited. The claims, heartbeats and reports of HTTP agents have a separate limit, 100 times as high.',
   }),
   MUSTER_HEALTH_POLL_MS: number(15_000, 0, 3_600_000).meta({
     description: 'Health check interval for agents with a base_url; 0: never.',
