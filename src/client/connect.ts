@@ -1,7 +1,8 @@
 // connect(): connects to RabbitMQ and Redis if they are configured. Otherwise everything runs in memory, and is lost
 // when the process exits.
-import { absentBus } from '../base/bus/absent-bus.js';
+
 import type { Redis } from 'ioredis';
+import { absentBus } from '../base/bus/absent-bus.js';
 import { openBus } from '../base/bus/bus.js';
 import { errorMessage } from '../base/errors/record.js';
 import { clientTls } from '../base/net/tls.js';
@@ -227,16 +228,18 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
   };
   const first = redisAs('', { onState: onStore, signal });
   const opening = [
-    config.AMQP_URL === undefined ? Promise.resolve(absentBus) : openBus({
-      urls: config.AMQP_URL.split(','),
-      tls: { ...tls },
-      name: connection,
-      maxPayloadBytes: config.MUSTER_MAX_PAYLOAD + 65_536,
-      topology: config.MUSTER_TOPOLOGY,
-      sendUserId: config.MUSTER_IDENTITY !== 'off',
-      onProblem: (where, error) => emitToAll('loop.failed', { loop: `bus ${where}`, error: errorMessage(error) }),
-      signal,
-    }),
+    config.AMQP_URL === undefined
+      ? Promise.resolve(absentBus)
+      : openBus({
+          urls: config.AMQP_URL.split(','),
+          tls: { ...tls },
+          name: connection,
+          maxPayloadBytes: config.MUSTER_MAX_PAYLOAD + 65_536,
+          topology: config.MUSTER_TOPOLOGY,
+          sendUserId: config.MUSTER_IDENTITY !== 'off',
+          onProblem: (where, error) => emitToAll('loop.failed', { loop: `bus ${where}`, error: errorMessage(error) }),
+          signal,
+        }),
     first,
     redisAs('-notices', { signal }),
     first.then((redis) =>

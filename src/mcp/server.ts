@@ -1,5 +1,5 @@
 // The MCP server: lists the tools under names that the client accepts, and runs them.
-import { absentBus, brokerRequired } from '../base/bus/absent-bus.js';
+
 import {
   CLIENT_INFO_META_KEY,
   type McpRequestContext,
@@ -9,6 +9,7 @@ import {
 } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import { reportFailure } from '../base/async/service.js';
+import { absentBus, brokerRequired } from '../base/bus/absent-bus.js';
 import { TimedOut } from '../base/errors/errors.js';
 import { MusterError } from '../base/errors/muster-error.js';
 import { errorRecord } from '../base/errors/record.js';

@@ -184,7 +184,12 @@ const sendTask = operation({
     if (after !== undefined && after.length > 0) refuseTogether(spec, idempotencyKey);
     else if (spec.key !== undefined)
       throw InvalidInput('The task', "'key' names a task within a run; also set 'after', or omit 'key'");
-    const { id, deduplicated } = await submitTask(client.instance, spec, origin, { idempotencyKey, after, parent, id: chosen });
+    const { id, deduplicated } = await submitTask(client.instance, spec, origin, {
+      idempotencyKey,
+      after,
+      parent,
+      id: chosen,
+    });
     return { id, deduplicated };
   },
 });

@@ -66,7 +66,9 @@ export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
   },
   TaskSubmission: {
     aliases: { type: 'capability' },
-    nested: { constraints: { widened: { timeout: { type: 'string', schema: duration.transform((ms) => ms / 1000) } } } },
+    nested: {
+      constraints: { widened: { timeout: { type: 'string', schema: duration.transform((ms) => ms / 1000) } } },
+    },
   },
   VoteSpec: {
     aliases: { proposal: { of: 'question', schema: objectAsText }, timeout: { of: 'timeout_ms', schema: duration } },

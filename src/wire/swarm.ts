@@ -58,12 +58,10 @@ const refinement = z
   });
 
 /** The value of the key `swarm`, parsed to a pattern. */
-export const swarm = z
-  .discriminatedUnion('type', [investigation, refinement])
-  .transform((given) => ({
-    pattern: given.type,
-    ...(given.type === 'parallel_investigation' ? ofInvestigation(given) : ofRefinement(given)),
-  }));
+export const swarm = z.discriminatedUnion('type', [investigation, refinement]).transform((given) => ({
+  pattern: given.type,
+  ...(given.type === 'parallel_investigation' ? ofInvestigation(given) : ofRefinement(given)),
+}));
 
 export const isSwarmFile = (value: unknown): boolean => isFields(value) && 'swarm' in value;
 

@@ -1,6 +1,6 @@
 // Parses argument and option values: durations, times, names, numbers, and JSON from the command line, a file or stdin.
 // Throws INVALID_INPUT with the option's name.
-import { DURATION_HINT, durationMs } from '../../base/time/duration.js';
+
 import { createReadStream } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
 import type { z } from 'zod';
@@ -9,6 +9,7 @@ import { readFileText } from '../../base/files/read-file.js';
 import { parseJson } from '../../base/json/parse.js';
 import { name, taskId } from '../../base/names.js';
 import { type PriorityInput, priorityInput } from '../../base/priority.js';
+import { DURATION_HINT, durationMs } from '../../base/time/duration.js';
 import { timestamp } from '../../base/time/timestamp.js';
 import { explain, problemsOf } from '../../base/validation/problems.js';
 

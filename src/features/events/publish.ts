@@ -3,10 +3,10 @@
 // wait for the result. A new subscriber announces itself with a broadcast, which ends all muting.
 // Every event is numbered, even if it is not sent, so that the event feed can detect gaps.
 
-import { secondNameOf, withEventAliases } from '../../wire/events.js';
 import type { Bus } from '../../base/bus/port.js';
 import { broadcastAddress, eventKey, exchangeName } from '../../base/bus/topology.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
+import { secondNameOf, withEventAliases } from '../../wire/events.js';
 import { EVENT_NAMES, type EventName, type EventRecord } from '../catalog.js';
 import type { Emitter } from '../emitter.js';
 

@@ -1,6 +1,7 @@
 // Rules of the event feed: which events a reader receives, and where it resumes after a disconnect. Pure functions.
-import { secondNameOf } from '../../wire/events.js';
+
 import { splitTaskId } from '../../base/names.js';
+import { secondNameOf } from '../../wire/events.js';
 import type { FeedPlace } from './store.js';
 
 /** An event must match all given fields. */

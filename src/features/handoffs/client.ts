@@ -156,7 +156,11 @@ export class Handoffs {
     const fits = Buffer.byteLength(JSON.stringify(whole)) <= MAX_METADATA;
     const metadata = fits ? whole : { handoff: id, capability, context_omitted: true };
     const message = await thread.send(reason, { type: 'handoff', metadata, idempotencyKey });
-    this.#instance.emitter.emit('agent.handoff.requested', { handoff: id, task, capability, from, agent, reason }, { thread: thread.id });
+    this.#instance.emitter.emit(
+      'agent.handoff.requested',
+      { handoff: id, task, capability, from, agent, reason },
+      { thread: thread.id },
+    );
     return { id, number, thread: thread.id, message: message.id };
   }
 

@@ -277,7 +277,12 @@ export async function submitTask(
   { taskCommands, ports, config, offerWatch }: Instance,
   spec: SingleTaskSpec,
   caller: Origin | undefined,
-  how: { readonly after?: readonly string[]; readonly idempotencyKey?: string; readonly parent?: string; readonly id?: string },
+  how: {
+    readonly after?: readonly string[];
+    readonly idempotencyKey?: string;
+    readonly parent?: string;
+    readonly id?: string;
+  },
 ): Promise<TaskHandle> {
   const origin = how.parent === undefined ? caller : await originOfParent(ports.tasks, how.parent, caller);
   const run = how.after === undefined || how.after.length === 0 ? undefined : runOf(how.after);

@@ -296,12 +296,16 @@ export class TaskCommands {
     const assigns = !adopted && !isRestoredChild && dispatcher.assigns;
     const answer = await tasks.submit(task, this.#context(task.id, origin, { adopted, counts }), digest, assigns);
     if (answer.outcome === 'accepted') {
-      emitter.emit('task.submitted', {
-        task: task.id,
-        capability: task.capability,
-        priority: PRIORITIES[task.priority],
-        ...(origin.parent !== undefined && { parent: origin.parent }),
-      }, { message: task.body });
+      emitter.emit(
+        'task.submitted',
+        {
+          task: task.id,
+          capability: task.capability,
+          priority: PRIORITIES[task.priority],
+          ...(origin.parent !== undefined && { parent: origin.parent }),
+        },
+        { message: task.body },
+      );
       if (answer.ready !== undefined && !adopted) dispatcher.dispatch([answer.ready]);
     } else if (!adopted) {
       outcomes.unexpect(task.id);

@@ -82,7 +82,14 @@ export interface Message extends MessageRecord {
   reply(text: string, options?: Omit<SendOptions, 'to'>): Promise<Message>;
 }
 
-const THREAD_OPTIONS: NamesOf<ThreadOptions> = { with: true, task: true, ticket: true, type: true, metadata: true, idempotencyKey: true };
+const THREAD_OPTIONS: NamesOf<ThreadOptions> = {
+  with: true,
+  task: true,
+  ticket: true,
+  type: true,
+  metadata: true,
+  idempotencyKey: true,
+};
 const SEND_OPTIONS: NamesOf<SendOptions> = { to: true, type: true, metadata: true, idempotencyKey: true };
 const FILTER: NamesOf<ThreadFilter> = { agent: true, task: true, ticket: true, status: true, limit: true };
 
@@ -199,7 +206,8 @@ export class Threads {
       const answer = await ports.threads.send(id, { ...content, from }, idempotencyKey ?? key);
       if (!('number' in answer)) throw notSent(answer.outcome, { id, to, idempotencyKey });
       const message = toMessageId(id, answer.number);
-      if (answer.outcome === 'sent') emitter.emit('agent.message.sent', { thread: id, message, from, to, type }, content);
+      if (answer.outcome === 'sent')
+        emitter.emit('agent.message.sent', { thread: id, message, from, to, type }, content);
       return answer.number;
     });
     const [stored] = await ports.threads.messages(id, number - 1, 1);

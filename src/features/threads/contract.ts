@@ -20,12 +20,12 @@ const participants = z
   .max(MAX_PARTICIPANTS - 1)
   .meta({ description: 'The participants other than the caller: agent ids, or names as they appear in the journal.' });
 const metadata = z
-    .record(z.string(), json)
-    .refine((data) => Buffer.byteLength(JSON.stringify(data)) <= MAX_METADATA, {
-      error: `it is larger than ${MAX_METADATA} bytes as JSON; send a reference instead`,
-    })
-    .optional()
-    .meta({ description: 'Machine-readable JSON.' });
+  .record(z.string(), json)
+  .refine((data) => Buffer.byteLength(JSON.stringify(data)) <= MAX_METADATA, {
+    error: `it is larger than ${MAX_METADATA} bytes as JSON; send a reference instead`,
+  })
+  .optional()
+  .meta({ description: 'Machine-readable JSON.' });
 
 /** The input for opening a thread. */
 export const threadSpec = z.strictObject({

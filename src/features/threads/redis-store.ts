@@ -76,7 +76,16 @@ export class RedisThreadStore implements ThreadStore {
 
   async open(thread: NewThread): ReturnType<ThreadStore['open']> {
     const { id, subject, task, ticket, digest, participants, type, metadata } = thread;
-    const args = [id, subject, task ?? '', ticket ?? '', digest ?? '', jsonForLua(participants), type ?? '', JSON.stringify(metadata) ?? ''];
+    const args = [
+      id,
+      subject,
+      task ?? '',
+      ticket ?? '',
+      digest ?? '',
+      jsonForLua(participants),
+      type ?? '',
+      JSON.stringify(metadata) ?? '',
+    ];
     return (await this.#run('open', args)) as 'opened' | 'repeated' | 'conflict';
   }
 

@@ -1,11 +1,11 @@
 // `muster events`: prints live events until Ctrl-C or --count. With --after it starts with stored events.
 
-import { withoutEventAliases } from '../../../wire/events.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { eventId, isTopicPattern } from '../../../base/names.js';
 import type { Client } from '../../../client/client.js';
 import { FeedReader } from '../../../features/events/reader.js';
 import { feedSelector } from '../../../features/tasks/tree-view/feed-selector.js';
+import { withoutEventAliases } from '../../../wire/events.js';
 import { readAs, readCount, readTaskId } from '../../input/option-values.js';
 import { type Output, paint } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';

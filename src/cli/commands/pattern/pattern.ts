@@ -1,5 +1,5 @@
 // `muster pattern ...`: lists, prints, checks and runs patterns.
-import { isSwarmFile, patternOfSwarm } from '../../../wire/swarm.js';
+
 import { statSync } from 'node:fs';
 import { checkedInput } from '../../../agent/workflow/run-patterns.js';
 import { findPath } from '../../../base/json/yaml.js';
@@ -9,6 +9,7 @@ import type { Pattern } from '../../../features/patterns/contract.js';
 import { patternNames, patternOf, patternText } from '../../../features/patterns/files.js';
 import { RUN_PATTERN } from '../../../features/patterns/run.js';
 import { rootOptions } from '../../../features/tasks/client.js';
+import { isSwarmFile, patternOfSwarm } from '../../../wire/swarm.js';
 import { readDuration, readInputOnce } from '../../input/option-values.js';
 import { readDocument } from '../../input/read-document.js';
 import { readRootOptions } from '../../input/root-options.js';
@@ -31,7 +32,9 @@ function readWithText(
 ): { readonly pattern: Pattern; readonly written: string } {
   if (!isFile(given)) return { pattern: patternOf(given), written: patternText(given) };
   const check = (value: unknown, source: string): Pattern =>
-    isSwarmFile(value) ? checkPattern(patternOfSwarm(value)) : checkPattern(value, { input, offsetOf: (path) => findPath(source, path) });
+    isSwarmFile(value)
+      ? checkPattern(patternOfSwarm(value))
+      : checkPattern(value, { input, offsetOf: (path) => findPath(source, path) });
   const { content, notes, text: written } = readDocument(given, check);
   for (const note of notes) output.note(note);
   return { pattern: content, written };
@@ -87,7 +90,12 @@ export async function patternRun(
 }
 
 /** Submits a pattern, and with --wait prints its result. */
-export async function startPattern(output: Output, pattern: Pattern, passed: unknown, options: Options): Promise<number> {
+export async function startPattern(
+  output: Output,
+  pattern: Pattern,
+  passed: unknown,
+  options: Options,
+): Promise<number> {
   const input = checkedInput(pattern, passed);
   const root = rootOptions(readRootOptions(options));
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');

@@ -216,7 +216,8 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
       let completed: MusterEvents['task.completed'] = { task, capability, attempt, agent, duration_ms, ...place };
       if (workflow_type !== undefined) completed = { ...completed, workflow_type };
       emitter.emit('task.completed', undoes === undefined ? completed : { ...completed, undoes }, {
- output: verdict.isBlob === true ? undefined : verdict.output });
+        output: verdict.isBlob === true ? undefined : verdict.output,
+      });
       break;
     }
     case 'retry':
