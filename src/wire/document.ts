@@ -20,8 +20,8 @@ export function documentAliases(schemas: Readonly<Record<string, Schema>>): Reco
 }
 
 function or(schema: Schema, type: string): Schema {
-  const { description, default: initial, ...rest } = schema;
-  return { description, default: initial, anyOf: [...(rest.anyOf ?? [rest]), { type }] };
+  const { description, ...rest } = schema;
+  return { description, default: rest.default, anyOf: [...(rest.anyOf ?? [rest]), { type }] };
 }
 
 function ofRequest({ aliases = {}, widened = {}, nested = {}, derived }: BodyAliases, schema: Schema): Schema {

@@ -18,7 +18,7 @@ import { listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.
 const SPELLINGS = ['auto', 'dots', 'underscores'] as const;
 
 export async function mcp(output: Output, _words: readonly (string | undefined)[], options: Options): Promise<number> {
-  const config = loadConfig({ ...process.env, MUSTER_SIGNALS: 'off' }, process.cwd(), { allowsRedisOnly: true });
+  const config = loadConfig(undefined, undefined, { allowsRedisOnly: true });
   const { AGENT_ID, SWARM_BACKEND: backend = 'redis', MUSTER_MCP_NAMES, MUSTER_MCP_OPERATIONS } = config;
   if (backend !== 'redis' && backend !== 'memory')
     throw InvalidConfig(`SWARM_BACKEND: ${quote(backend)} is neither redis nor memory`);
@@ -31,7 +31,7 @@ export async function mcp(output: Output, _words: readonly (string | undefined)[
   const operations = [...new Set([...listed, ...[options.tool ?? []].flat().map(String)])].filter((id) => id !== '');
   if (backend === 'redis' && config.REDIS_URL === undefined) liveConfig();
   const interruption = listenForInterrupt();
-  const client = await openClient(config, { name: 'mcp', memory: backend === 'memory' });
+  const client = await openClient({ ...config, MUSTER_SIGNALS: 'off' }, { name: 'mcp', memory: backend === 'memory' });
   try {
     const served = await serveMcp({ client, agentId, port, names, operations, inMemory: backend === 'memory' });
     if (served.url === undefined) output.note(`${agentId} serves MCP over stdio`);
