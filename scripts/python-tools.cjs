@@ -5,10 +5,10 @@ const { homedir } = require('node:os');
 const { join } = require('node:path');
 
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'muster');
-/** Debian 12 lacks Pydantic 2, OpenTelemetry and ruff, so the tests that need them fail there with a hint. */
+/** Debian 12 lacks Pydantic 2, OpenTelemetry and ruff, so the tests that need them are reported as skipped there. */
 const TEST_TOOLS = {
   name: 'python',
-  imports: 'httpx, pytest',
+  imports: 'httpx, pytest, hatchling, pip',
   conda: ['httpx', 'pydantic', 'opentelemetry-sdk', 'pytest', 'mypy', 'ruff', 'hatchling', 'pip'],
   debian: ['python3-httpx', 'python3-pydantic', 'python3-pytest', 'python3-hatchling', 'python3-pip', 'mypy'],
 };

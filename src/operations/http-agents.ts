@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { type AttemptRef, type HttpAgents, httpAgentsOf } from '../agent/http/agents.js';
 import { MusterError } from '../base/errors/muster-error.js';
-import { adviceFields, reportedAdvice } from '../base/errors/reported-advice.js';
+import { httpAdviceFields, reportedAdvice } from '../base/errors/reported-advice.js';
 import { innerErrors } from '../base/errors/schema.js';
 import { json } from '../base/json/value.js';
 import { agentName, taskId } from '../base/names.js';
@@ -85,7 +85,7 @@ const failure = takes(
       ...innerErrors,
     }),
     retryable: z.boolean().default(true).meta({ description: 'Set to false to fail the task without a retry.' }),
-    ...adviceFields,
+    ...httpAdviceFields,
   }),
 );
 const release = takes('Release', fence.extend({}));

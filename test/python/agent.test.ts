@@ -27,7 +27,7 @@ async function held(capability = 'hold') {
 
 beforeAll(async () => {
   fleet = await world({ settings: { MUSTER_HEARTBEAT_MS: HEARTBEAT_MS, MUSTER_DRAIN_MS: 0 } });
-  fleet.note('py', ['hold', 'spin', 'block', 'slow', 'fail', 'report']);
+  fleet.note('py', ['hold', 'spin', 'block', 'slow', 'fail', 'fork', 'report']);
   await fleet.manager();
   http = await serving(await fleet.connect('api'));
 });
@@ -47,6 +47,7 @@ describe('a running agent', () => {
   test.each([
     ['plain', { status: 'dead', reason: 'attempts_exhausted', attempt: 2, error: { code: 'ValueError' } }],
     ['exit', { status: 'dead', reason: 'attempts_exhausted', error: { code: 'SystemExit' } }],
+    ['unprintable', { status: 'dead', reason: 'attempts_exhausted', error: { message: 'Unprintable' } }],
     ['final', { status: 'dead', reason: 'not_retryable', attempt: 1, error: { message: 'No.' } }],
     ['listed', { status: 'dead', reason: 'not_retryable', attempt: 1 }],
     ['throttled', { status: 'completed', attempt: 3 }],
@@ -58,12 +59,16 @@ describe('a running agent', () => {
     expect(await outcome('slow')).toMatchObject({ status: 'dead', reason: 'timeout' });
   });
 
+  test('a handler can terminate the processes that it has forked', async () => {
+    expect(await outcome('fork')).toMatchObject({ status: 'completed' });
+  });
+
   test('stores progress, log lines and spending', async () => {
     const { id } = await fleet.client.submit('report', {}, { budget: { usd: 5 } });
     expect(await fleet.client.result(id)).toBeGreaterThan(1);
     expect(fleet.seen('task.progressed', { task: id })).toMatchObject([{ fraction: 0.5, note: 'half' }]);
     expect((await http.ask(`GET /api/v1/tasks/${id}/logs`)).body.items).toMatchObject([
-      { level: 'info', message: 'Read 2 files', fields: { repo: 'muster' } },
+      { level: 'info', message: 'Read 2 files', fields: { repo: 'muster', ns: ['9223372036854775807'] } },
       { level: 'warn', message: 'Slow' },
     ]);
   });

@@ -3,14 +3,27 @@
 import asyncio
 import os
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
+from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
-from opentelemetry import trace
-from opentelemetry.sdk.trace import TracerProvider
 
-from muster import Agent, AsyncClient, Chunk, Client, Context, Reset, Retry, SyncContext, TaskCancelled, TaskFailed
+from muster import (
+    Agent,
+    AsyncClient,
+    Chunk,
+    Client,
+    Context,
+    Flow,
+    Reset,
+    Retry,
+    SyncContext,
+    TaskCancelled,
+    TaskFailed,
+)
+from muster._settings import find_endpoint
 from muster.errors import InvalidConfig, InvalidInput, TaskNotFound, WaitTimeout
 
 agent = Agent("pat")
@@ -55,6 +68,20 @@ async def echo(value: str, times: int = 1) -> str:
     return value * times
 
 
+lookups: list[None] = []
+
+
+@agent.workflow
+async def lookup(flow: Flow) -> int:
+    def find() -> None:
+        lookups.append(None)
+        raise KeyError("k")
+
+    with suppress(KeyError):
+        await flow.step("find", find, retry=Retry(base=0.001, never_retry=[LookupError]))
+    return len(lookups)
+
+
 @pytest.fixture(scope="module")
 def client() -> Iterator[Client]:
     with agent, Client(os.environ["MUSTER_API_URL"]) as client:
@@ -62,11 +89,29 @@ def client() -> Iterator[Client]:
 
 
 def test_results_have_the_requested_type(client: Client) -> None:
-    task = client.submit("add", {"a": 1, "b": 2}, idempotency_key="k", priority="high", timeout=30, deadline=60)
+    task = client.submit("add", {"a": 1, "b": 2}, priority="high", timeout=30, deadline=60)
     assert client.result(task) == {"total": 3}
     assert client.result(task, Sum) == Sum(3)
     tasks = client.submit_many("add", [{"a": a} for a in range(150)], labels={"team": "core"})
     assert [client.result(task, Sum).total for task in tasks] == list(range(150))
+
+
+def test_a_submission_with_a_key_can_be_repeated(client: Client) -> None:
+    deadline = datetime.now() + timedelta(hours=1)
+    assert len({client.submit("add", {"a": 1}, idempotency_key="größe\n", deadline=deadline) for _ in range(2)}) == 1
+    with pytest.raises(InvalidInput, match="pass a datetime"):
+        client.submit("add", {"a": 1}, idempotency_key="k", deadline=60)
+
+
+def test_a_step_is_not_retried_for_a_subclass_of_a_listed_exception(client: Client) -> None:
+    assert client.call("lookup") == 1
+
+
+def test_a_key_from_a_file_never_appears_in_an_error() -> None:
+    assert find_endpoint(None, "secret\n").api_key == "secret"
+    with pytest.raises(InvalidConfig) as refused:
+        AsyncClient(api_key="sec\nret")
+    assert "sec" not in str(refused.value)
 
 
 def test_a_run_passes_results_to_dependents(client: Client) -> None:
@@ -109,9 +154,10 @@ def test_a_stream_has_the_chunks_of_the_attempt_that_counted(client: Client) -> 
 
 
 def test_a_handler_submits_within_its_tree_and_trace(client: Client) -> None:
-    with TracerProvider().get_tracer("test").start_as_current_span("caller") as span:
+    provider = pytest.importorskip("opentelemetry.sdk.trace").TracerProvider()
+    with provider.get_tracer("test").start_as_current_span("caller") as span:
         task = client.submit("delegate")
-    trace_id = trace.format_trace_id(span.get_span_context().trace_id)
+    trace_id = f"{span.get_span_context().trace_id:032x}"
     child, traceparent = client.result(task)
     assert client.task(child)["parent"] == task
     assert trace_id in traceparent and trace_id in client.task(child)["traceparent"]

@@ -65,6 +65,29 @@ def test_a_sole_dataclass_model_or_positional_parameter_is_the_whole_input() -> 
         call(order, {**stored, "tags": ["a", 1]})
 
 
+def test_a_union_of_records_is_the_whole_input_and_loses_no_field() -> None:
+    @dataclass
+    class Text:
+        text: str
+
+    @dataclass
+    class Link:
+        text: str
+        url: str
+
+    def f(part: Text | Link | None = None) -> str:
+        return type(part).__name__
+
+    assert [call(f, value) for value in ({"text": "a"}, {"text": "a", "url": "b"}, {})] == ["Text", "Link", "NoneType"]
+    assert schema_of(list[Text] | list[Link]).parse([{"text": "a", "url": "b"}], "It") == [Link("a", "b")]
+
+
+def test_numbers_and_times_as_other_languages_write_them() -> None:
+    assert schema_of(float).parse(12345678901234567000, "It") == 1.2345678901234567e19
+    for fraction, microsecond in (("5", 500_000), ("123456789", 123_456)):
+        assert schema_of(datetime).parse(f"2030-01-02T00:00:00.{fraction}Z", "It").microsecond == microsecond
+
+
 @pytest.mark.parametrize(
     ("returns", "value"), [(int, "a"), (Review, {"prNumber": 0}), (Any, float("nan")), (Any, object())]
 )

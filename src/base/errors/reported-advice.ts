@@ -19,7 +19,14 @@ export const adviceFields = {
     .meta({ description: 'With rate_limited: a limit of the task to pause for the whole fleet.' }),
 };
 
-type Reported = z.infer<z.ZodObject<typeof adviceFields>> & { readonly retryable?: boolean | undefined };
+export const httpAdviceFields = {
+  ...adviceFields,
+  classes: z.array(z.string().min(1).max(128)).max(32).optional().meta({
+    description: 'The class of the exception and its base classes. `retry_on` and `never_retry` match them too.',
+  }),
+};
+
+type Reported = z.infer<z.ZodObject<typeof httpAdviceFields>> & { readonly retryable?: boolean | undefined };
 
 export function reportedAdvice({ retryable, retry_after_seconds: seconds, ...reported }: Reported): RetryAdvice {
   return {
@@ -27,5 +34,6 @@ export function reportedAdvice({ retryable, retry_after_seconds: seconds, ...rep
     retryAfterMs: seconds === undefined ? undefined : seconds * 1000,
     rateLimited: reported.rate_limited,
     pauseLimit: reported.pause_limit,
+    classes: reported.classes,
   };
 }

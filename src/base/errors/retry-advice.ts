@@ -15,7 +15,12 @@ export interface RetryAdvice {
   readonly pauseLimit?: string | undefined;
   /** The status of the response. Retry policies match it as the code `HTTP_<status>`. */
   readonly status?: number | undefined;
+  /** The classes of an HTTP agent's exception. Retry policies match them like its code. */
+  readonly classes?: readonly string[] | undefined;
 }
+
+/** The property with `classes` on an error that stands for an HTTP agent's exception. */
+export const ERROR_CLASSES = 'musterClasses';
 
 /** Chains of causes may be long or cyclic. */
 const MAX_CAUSES = 10;
@@ -44,6 +49,7 @@ export function adviceOf(thrown: unknown, nowMs: number): RetryAdvice {
     isInferred: (rateLimited === undefined && response?.rateLimited) || undefined,
     pauseLimit: first('pauseLimit', isString),
     status: response?.status,
+    classes: first(ERROR_CLASSES, Array.isArray),
   };
 }
 

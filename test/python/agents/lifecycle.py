@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import multiprocessing
 import os
 import sys
 import time
@@ -46,13 +47,31 @@ async def slow() -> None:
     await asyncio.Event().wait()
 
 
-@agent.capability(retry=Retry(max_attempts=2, base=0.001, never_retry=[KeyError]))
+@agent.capability
+def fork() -> None:
+    with multiprocessing.get_context("fork").Pool(1) as pool:
+        pool.apply(os.getpid)
+        pool.apply_async(time.sleep, [600]).wait(0.1)
+
+
+class Unprintable(Exception):
+    def __str__(self) -> str:
+        raise RuntimeError
+
+    @property
+    def response(self) -> None:
+        raise RuntimeError
+
+
+@agent.capability(retry=Retry(max_attempts=2, base=0.001, never_retry=[LookupError]))
 def fail(how: str, context: SyncContext) -> str:
     if how == "throttled" and context.attempt < 3:
         response = httpx.Response(429, headers={"retry-after": "0.01"}, request=httpx.Request("GET", "/"))
         response.raise_for_status()
     if how == "exit":
         sys.exit(3)
+    if how == "unprintable":
+        raise Unprintable
     errors = {"plain": ValueError("🙂" * 3000), "final": NonRetryable("No."), "listed": KeyError("k")}
     if how in errors:
         raise errors[how]
@@ -62,7 +81,7 @@ def fail(how: str, context: SyncContext) -> str:
 @agent.capability
 def report(context: SyncContext) -> float:
     context.progress(0.5, "half")
-    context.log.info("Read %d files", 2, extra={"repo": "muster"})
+    context.log.info("Read %d files", 2, extra={"repo": "muster", "ns": [2**63 - 1]})
     logging.getLogger("library").warning("Slow")
     with context.reserve(usd=4):
         pass

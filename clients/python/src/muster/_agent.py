@@ -6,6 +6,7 @@ import asyncio
 import inspect
 import logging
 import math
+import os
 import signal
 import threading
 from collections.abc import Callable, Coroutine, Mapping, Sequence
@@ -189,12 +190,19 @@ class Agent:
             number: signal.signal(number, lambda *_: loop.call_soon_threadsafe(self._on_signal))
             for number in ((signal.SIGTERM, signal.SIGINT) if is_main else ())
         }
+
+        def restore_signals() -> None:
+            while previous:
+                signal.signal(*previous.popitem())
+
+        # A process that a handler forks would ignore SIGTERM, and multiprocessing would wait for it indefinitely.
+        if hasattr(os, "register_at_fork"):
+            os.register_at_fork(after_in_child=restore_signals)
         try:
             log.info("Agent '%s' is running: %s", self.id, ", ".join(self._offers))
             await asyncio.wait([self._serving])
         finally:
-            for number, handler in previous.items():
-                signal.signal(number, handler)
+            restore_signals()
             await self.stop()
 
     def _on_signal(self) -> None:

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import math
+import string
 import time
 import uuid
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar, overload
+from urllib.parse import quote
 
 from ._blocking import Blocking, LoopThread, blocking
 from ._json import present
-from ._options import TaskOptions, task_body
+from ._options import TaskOptions, require_repeatable, task_body
 from ._schema import schema_of
 from ._settings import find_endpoint
 from ._stream import Chunk, Reset, read_stream
@@ -64,6 +66,7 @@ class AsyncClient:
         **options: Unpack[TaskOptions],
     ) -> str:
         """Submits a task and returns its id. Submissions with the same `idempotency_key` create one task."""
+        require_repeatable(options, idempotency_key)
         created = await self._create("/api/v1/tasks", task_body(capability, input, options), idempotency_key)
         return str(created["id"])
 
@@ -78,6 +81,7 @@ class AsyncClient:
         """Submits one task per input, as one run, and returns their ids in the same order."""
         if not inputs:
             return []
+        require_repeatable(options, idempotency_key)
         shared = task_body(capability, None, options)
         run = {name: shared.pop(name) for name in ("labels", "budget", "on_budget_spent", "parent") if name in shared}
         tasks = [{**shared, **present(parameters=input)} for input in inputs]
@@ -99,7 +103,7 @@ class AsyncClient:
 
     async def _create(self, path: str, body: dict[str, Any], key: str | None) -> Any:
         # A key makes the retry after a lost response safe.
-        headers = {"idempotency-key": key or uuid.uuid4().hex}
+        headers = {"idempotency-key": quote(key, safe=string.punctuation) if key else uuid.uuid4().hex}
         return await self._transport.call("POST", path, {**present(parent=self._parent), **body}, headers=headers)
 
     @overload

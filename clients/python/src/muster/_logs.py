@@ -49,4 +49,9 @@ def _field(value: object) -> object:
         text = json.dumps(value, allow_nan=False, default=str)
     except (TypeError, ValueError):
         return repr(value)[:_MAX_CHARACTERS]
-    return value if isinstance(value, int | float) else json.loads(text) if len(text) <= _MAX_CHARACTERS else "[large]"
+    return json.loads(text, parse_int=_integer) if len(text) <= _MAX_CHARACTERS else "[large]"
+
+
+def _integer(digits: str) -> int | str:
+    """The API refuses a whole batch of lines for one integer that it would round, such as time.time_ns()."""
+    return int(digits) if abs(int(digits)) <= 2**53 else digits

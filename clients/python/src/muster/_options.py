@@ -7,11 +7,12 @@ from typing import Any, Literal, TypedDict
 
 from ._json import present
 from ._time import Duration, instant, milliseconds, seconds
+from .errors import InvalidInput
 
 
 @dataclass(frozen=True, kw_only=True)
 class Retry:
-    """A retry policy. `retry_on` and `never_retry` list error codes or exception classes, which match by name."""
+    """A retry policy. `retry_on` and `never_retry` list error codes or exception classes, with their subclasses."""
 
     max_attempts: int | None = None
     base: Duration | None = None
@@ -26,16 +27,17 @@ class Retry:
             base_ms=None if self.base is None else milliseconds(self.base),
             factor=self.factor,
             cap_ms=None if self.cap is None else milliseconds(self.cap),
-            retry_on=[_code(error) for error in self.retry_on] or None,
-            never_retry=[_code(error) for error in self.never_retry] or None,
+            retry_on=[code_of(error) for error in self.retry_on] or None,
+            never_retry=[code_of(error) for error in self.never_retry] or None,
         )
 
 
-def _code(error: str | type[BaseException]) -> str:
+def code_of(error: str | type) -> str:
+    """The name by which retry policies know an exception class."""
     if isinstance(error, str):
         return error
     code = getattr(error, "code", None)
-    return code if isinstance(code, str) else error.__name__
+    return code if isinstance(code, str) and code else error.__name__
 
 
 class TaskOptions(TypedDict, total=False):
@@ -58,6 +60,13 @@ class TaskOptions(TypedDict, total=False):
     on_budget_spent: Literal["fail", "ask"]
     parent: str
     detached: bool
+
+
+def require_repeatable(options: TaskOptions, idempotency_key: str | None) -> None:
+    """A duration from now is another time in each submission, so the API would refuse the key when it is repeated."""
+    for name in ("not_before", "deadline"):
+        if idempotency_key and not isinstance(options.get(name), datetime | None):
+            raise InvalidInput(f"With an idempotency key, '{name}' must be the same each time. Next: pass a datetime.")
 
 
 def task_body(capability: str, input: object, options: TaskOptions) -> dict[str, Any]:

@@ -3,11 +3,13 @@
 import dataclasses
 import functools
 import json
+import re
+import sys
 import types
 from collections.abc import Callable, Mapping, Sequence
 from datetime import date, datetime
 from enum import Enum
-from typing import Any, Literal, Union, get_args, get_origin, get_type_hints, is_typeddict
+from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints, is_typeddict
 from uuid import UUID
 
 from ._json import dumps
@@ -67,15 +69,25 @@ def schema_of(hint: Any) -> Schema:
 
 
 def is_record(hint: Any) -> bool:
-    """Whether the type describes a whole JSON object."""
+    """Whether the type describes a whole JSON object, or one of several, or None."""
     kind = get_origin(hint) or hint
+    if kind is Annotated:
+        return is_record(get_args(hint)[0])
+    if kind in (Union, types.UnionType):
+        return all(option is type(None) or is_record(option) for option in get_args(hint))
     is_typed_dict = hasattr(kind, "__required_keys__")
     return kind in (dict, Mapping) or is_typed_dict or dataclasses.is_dataclass(kind) or hasattr(kind, "model_fields")
 
 
+def _datetime(text: str) -> datetime:
+    # Python 3.10 reads neither "Z" nor fractions of other than three or six digits.
+    padded = re.sub(r"\.(\d+)", lambda match: f".{match[1]:0<6.6}", text)
+    return datetime.fromisoformat(padded.replace("Z", "+00:00"))
+
+
 _SCALARS = {str: "string", int: "integer", float: "number", bool: "boolean", type(None): "null"}
 _FORMATS: dict[type, tuple[str, Callable[[str], Any]]] = {
-    datetime: ("date-time", lambda text: datetime.fromisoformat(text.replace("Z", "+00:00"))),
+    datetime: ("date-time", _datetime),
     date: ("date", date.fromisoformat),
     UUID: ("uuid", UUID),
 }
@@ -127,8 +139,10 @@ def _expect(value: Any, kind: type, name: str, path: str) -> None:
 def _scalar(kind: type) -> Schema:
     def parse(value: Any, path: str) -> Any:
         # JSON has one type of number.
-        if (kind, type(value)) in ((float, int), (int, float)) and kind(value) == value:
-            return kind(value)
+        if (kind, type(value)) == (float, int) and abs(value) <= sys.float_info.max:
+            return float(value)
+        if (kind, type(value)) == (int, float) and value.is_integer():
+            return int(value)
         _expect(value, kind, _SCALARS[kind], path)
         return value
 
@@ -161,7 +175,8 @@ def _choice(choices: list[tuple[Any, Any]]) -> Schema:
 def _union(options: list[Schema]) -> Schema:
     def parse(value: Any, path: str) -> Any:
         problems = []
-        for option in options:
+        # A record ignores unknown fields, so the option that ignores the fewest comes first.
+        for option in sorted(options, key=lambda option: _ignored(option.json, value)):
             try:
                 return option._parse(value, path)
             except Mismatch as mismatch:
@@ -169,6 +184,19 @@ def _union(options: list[Schema]) -> Schema:
         raise Mismatch("", ", or ".join(problems))
 
     return Schema({"anyOf": [option.json for option in options]}, parse)
+
+
+def _ignored(schema: JsonSchema, value: Any) -> int:
+    """How many fields of the value, at any depth, the schema does not have."""
+    if "anyOf" in schema:
+        return min(_ignored(option, value) for option in schema["anyOf"])
+    if isinstance(value, list) and "items" in schema:
+        return sum(_ignored(schema["items"], part) for part in value)
+    if isinstance(value, dict) and "additionalProperties" in schema:
+        return sum(_ignored(schema["additionalProperties"], part) for part in value.values())
+    if isinstance(value, dict) and (fields := schema.get("properties")) is not None:
+        return sum(_ignored(fields[name], part) if name in fields else 1 for name, part in value.items())
+    return 0
 
 
 def _list(item: Schema) -> Schema:

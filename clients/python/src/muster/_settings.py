@@ -22,7 +22,11 @@ def find_endpoint(url: str | None, api_key: str | None) -> Endpoint:
         )
     if not url.startswith(("http://", "https://")):
         raise InvalidConfig("The URL of the Muster API must start with http:// or https://.")
-    return Endpoint(url.rstrip("/"), api_key or os.environ.get("MUSTER_API_KEY") or None)
+    # A key from a file often ends with a newline. httpx would refuse the header, and quote the key in its error.
+    key = (api_key or os.environ.get("MUSTER_API_KEY") or "").strip()
+    if not (key.isascii() and key.isprintable()):
+        raise InvalidConfig("The API key contains a line break or a character that is not ASCII.")
+    return Endpoint(url.strip().rstrip("/"), key or None)
 
 
 def _local_url() -> str | None:

@@ -41,8 +41,9 @@ class Signature:
             else:
                 inputs.append(parameter)
         self._whole: str | None = None
+        self._default: Any = inspect.Parameter.empty
         if len(inputs) == 1 and (inputs[0].kind is inputs[0].POSITIONAL_ONLY or is_record(hints.get(inputs[0].name))):
-            self._whole = inputs[0].name
+            self._whole, self._default = inputs[0].name, inputs[0].default
             self.input = schema_of(hints.get(self._whole, Any))
         else:
             self.input = _fields(inputs, hints) if inputs else schema_of(Any)
@@ -50,7 +51,9 @@ class Signature:
 
     async def call(self, value: Any, context: object) -> Any:
         """Validates the input and calls the function, in a thread unless it is async. Returns the validated result."""
-        parsed = self.input.parse(value, f"The input of '{self.name}'")
+        # A task without an input has the input {}.
+        is_omitted = self._default is not inspect.Parameter.empty and value == {}
+        parsed = self._default if is_omitted else self.input.parse(value, f"The input of '{self.name}'")
         args, kwargs = [], {}
         for parameter in self._parameters:
             name = parameter.name

@@ -1,7 +1,7 @@
 // Translates between the history of a task, and the completions and failures that HTTP agents see.
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { reportedAdvice } from '../../../base/errors/reported-advice.js';
-import { adviceOf } from '../../../base/errors/retry-advice.js';
+import { adviceOf, ERROR_CLASSES } from '../../../base/errors/retry-advice.js';
 import type { Json } from '../../../base/json/value.js';
 import { byPlace, type Numbered, type Progress, placeOf, type StepEntry } from '../../../features/workflows/history.js';
 import { errorOf } from '../../durable/failures.js';
@@ -19,6 +19,7 @@ export function thrownBy(failure: Failure): Error {
   const { message, ...error } = failure.error;
   return Object.assign(new Error(message), { stack: undefined }, error, reportedAdvice(failure), {
     data: failure.data,
+    [ERROR_CLASSES]: failure.classes,
   });
 }
 

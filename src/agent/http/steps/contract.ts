@@ -1,7 +1,7 @@
 // The bodies with which HTTP agents run durable steps. See docs/integrations/http-workflows.md.
 import { z } from 'zod';
 import { retryPolicy } from '../../../base/async/retry.js';
-import { adviceFields } from '../../../base/errors/reported-advice.js';
+import { httpAdviceFields } from '../../../base/errors/reported-advice.js';
 import { innerErrors } from '../../../base/errors/schema.js';
 import { json } from '../../../base/json/value.js';
 import { name } from '../../../base/names.js';
@@ -31,7 +31,7 @@ const failure = z.strictObject({
   }),
   data: json.optional().meta({ description: 'Returned with the error, so that the agent can rebuild its exception.' }),
   retryable: z.boolean().default(true),
-  ...adviceFields,
+  ...httpAdviceFields,
 });
 export type Failure = z.output<typeof failure>;
 

@@ -114,9 +114,10 @@ export function policyOf({ message, offered }: Pick<SettleContext, 'message' | '
  *   no                    no                 false        no
  *   no                    no                 otherwise    yes
  */
-export function shouldRetry({ error, status, retryable }: Failure, policy: RetryPolicy): boolean {
+export function shouldRetry({ error, status, classes = [], retryable }: Failure, policy: RetryPolicy): boolean {
+  const aliases = status === undefined ? classes : [...classes, `HTTP_${status}`];
   const isIn = (codes: readonly string[] | undefined): boolean =>
-    isNamedIn(codes, error) || (status !== undefined && codes?.includes(`HTTP_${status}`) === true);
+    isNamedIn(codes, error) || aliases.some((alias) => codes?.includes(alias));
   return !isIn(policy.never_retry) && (retryable || isIn(policy.retry_on));
 }
 
