@@ -27,7 +27,7 @@ async function held(capability = 'hold') {
 
 beforeAll(async () => {
   fleet = await world({ settings: { MUSTER_HEARTBEAT_MS: HEARTBEAT_MS, MUSTER_DRAIN_MS: 0 } });
-  fleet.note('py', ['hold', 'spin', 'block', 'slow', 'fail', 'fork', 'report']);
+  fleet.note('py', ['hold', 'spin', 'block', 'slow', 'fail', 'fork', 'flood', 'delegate', 'report']);
   await fleet.manager();
   http = await serving(await fleet.connect('api'));
 });
@@ -73,7 +73,14 @@ describe('a running agent', () => {
     ]);
   });
 
-  test.each(['hold', 'spin'])('stops the handler %s when its task is cancelled', async (capability) => {
+  test('keeps the last of too many log lines', async () => {
+    const { id } = await outcome('flood');
+    expect((await http.ask(`GET /api/v1/tasks/${id}/logs?limit=1`)).body.items).toMatchObject([
+      { message: 'Line 1500' },
+    ]);
+  });
+
+  test.each(['hold', 'spin', 'delegate'])('stops the handler %s when its task is cancelled', async (capability) => {
     const { id } = await held(capability);
     await fleet.client.cancel(id);
     await python.printed(`cancelled ${id}`);

@@ -37,6 +37,22 @@ def spin(context: SyncContext) -> None:
 
 
 @agent.capability
+def delegate(context: SyncContext) -> None:
+    child = context.client.submit("hold", requires_approval=True, detached=True)
+    print("holding", context.id)
+    try:
+        context.client.result(child)
+    finally:
+        print("cancelled", context.id)
+
+
+@agent.capability
+async def flood(context: Context) -> None:
+    for number in range(2500):
+        context.log.info("Line %d", number)
+
+
+@agent.capability
 async def block(seconds: float, context: Context) -> int:
     time.sleep(seconds)
     return context.attempt

@@ -19,6 +19,9 @@ Inner = TypeVar("Inner")
 class Blocking(Generic[Inner]):
     """The synchronous face of an object that lives on the event loop of another thread."""
 
+    _aborted: "asyncio.Future[BaseException] | None" = None
+    """If set, calls raise its result as soon as it has one."""
+
     def __init__(self, inner: Inner, loop: asyncio.AbstractEventLoop) -> None:
         self._inner = inner
         self._loop = loop
@@ -31,7 +34,7 @@ class Blocking(Generic[Inner]):
             raise RuntimeError(
                 f"This {type(self).__name__} belongs to a parent process. Next: create a Client after the fork."
             )
-        return wait_on(self._loop, call)
+        return wait_on(self._loop, call if self._aborted is None else _unless(self._aborted, call))
 
     def _iterate(self, items: AsyncGenerator[R, None]) -> Iterator[R]:
         async def step() -> list[R]:
@@ -45,6 +48,18 @@ class Blocking(Generic[Inner]):
         finally:
             if self._loop.is_running():
                 asyncio.run_coroutine_threadsafe(items.aclose(), self._loop)
+
+
+async def _unless(aborted: "asyncio.Future[BaseException]", call: Coroutine[Any, Any, R]) -> R:
+    task = asyncio.create_task(call)
+    try:
+        waits: list[asyncio.Future[Any]] = [task, aborted]
+        await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+        if not task.done():
+            raise aborted.result()
+        return task.result()
+    finally:
+        await cancel(task)
 
 
 def blocking(

@@ -166,7 +166,10 @@ class SyncContext(TaskInfo, SyncDurable, Blocking[Context]):
     @property
     def client(self) -> Client:
         """A client whose submissions join this task's tree, budget and trace."""
-        return Client._within(self, self._inner.client)
+        client = Client._within(self, self._inner.client)
+        # A thread that waits for a result cannot check `cancelled`, and would keep its slot.
+        client._aborted = self._attempt.aborted
+        return client
 
     progress = blocking(Context.progress)
     emit = blocking(Context.emit)

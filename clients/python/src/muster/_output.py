@@ -61,9 +61,10 @@ class Output:
             await self.flush()
 
     def log(self, line: str) -> None:
-        """Adds a line in JSON. Logging never waits, so lines are dropped while the buffer is full."""
-        if len(self._buffers["logs"]) < _MAX_BUFFERED:
-            self._add("logs", line)
+        """Adds a line in JSON. Logging never waits, so a full buffer drops its oldest line, as the task's log does."""
+        if len(self._buffers["logs"]) >= _MAX_BUFFERED:
+            self._buffers["logs"].popleft()
+        self._add("logs", line)
 
     async def flush(self) -> None:
         """Waits until everything is stored. Raises if chunks were refused."""
