@@ -59,7 +59,9 @@ test('it installs from a wheel and from a git URL, and hello world finds `muster
   });
   for (const command of ['init -q', 'add .', '-c user.name=test -c user.email=test@example.com commit -qm test'])
     execFileSync('git', command.split(' '), { cwd: repository });
-  await pip('install', '--target', 'from-git', `muster @ git+${pathToFileURL(repository)}#subdirectory=clients/python`);
+  // Older versions of pip refuse a URL without a host.
+  const url = `file://localhost${pathToFileURL(repository).pathname}`;
+  await pip('install', '--target', 'from-git', `muster @ git+${url}#subdirectory=clients/python`);
 
   const fleet = await world();
   fleet.note('greeter', ['greet']);

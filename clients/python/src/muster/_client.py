@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import math
-import string
 import time
-import uuid
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar, overload
-from urllib.parse import quote
 
 from ._blocking import Blocking, LoopThread, blocking
 from ._json import present
@@ -19,7 +16,7 @@ from ._settings import find_endpoint
 from ._stream import Chunk, Reset, read_stream
 from ._threads import SyncThreads
 from ._time import Duration, seconds
-from ._transport import Transport, segment
+from ._transport import Transport, idempotent, segment
 from ._votes import SyncVotes
 from .errors import TaskCancelled, TaskFailed, WaitTimeout
 
@@ -105,8 +102,7 @@ class AsyncClient(Messaging):
         return str(created["workflow_id"])
 
     async def _create(self, path: str, body: dict[str, Any], key: str | None) -> Any:
-        # A key makes the retry after a lost response safe.
-        headers = {"idempotency-key": quote(key, safe=string.punctuation) if key else uuid.uuid4().hex}
+        headers = idempotent(key)
         return await self._transport.call("POST", path, {**present(parent=self._parent), **body}, headers=headers)
 
     @overload

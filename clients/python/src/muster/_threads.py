@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import uuid
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -11,7 +10,7 @@ from typing import Any
 from ._blocking import Blocking, blocking
 from ._json import present
 from ._time import parse_instant
-from ._transport import Transport, segment
+from ._transport import Transport, idempotent, segment
 
 _PATH = "/api/v1/collaboration"
 
@@ -93,7 +92,7 @@ class Threads:
         await self._transport.call("POST", f"{_PATH}/threads/{segment(thread)}/close")
 
     async def _create(self, path: str, body: Mapping[str, Any], key: str | None) -> Any:
-        headers = {"idempotency-key": key or uuid.uuid4().hex}
+        headers = idempotent(key)
         return await self._transport.call("POST", f"{_PATH}/{path}", body, headers=headers)
 
     async def _list(self, path: str) -> list[Message]:

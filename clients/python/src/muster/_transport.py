@@ -4,7 +4,9 @@ import asyncio
 import json
 import logging
 import random
+import string
 import time
+import uuid
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextvars import ContextVar
 from typing import Any
@@ -37,6 +39,11 @@ for _name in ("httpx", "httpx._client", "httpcore.connection", "httpcore.http11"
 def segment(value: str) -> str:
     """Escapes an id for use in a path."""
     return quote(value, safe="")
+
+
+def idempotent(key: str | None) -> dict[str, str]:
+    """The header that makes the retry after a lost response safe. A header can contain only ASCII."""
+    return {"idempotency-key": quote(key, safe=string.punctuation) if key else uuid.uuid4().hex}
 
 
 class Transport:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import time
-import uuid
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -13,7 +12,7 @@ from typing import Any, Literal
 from ._blocking import Blocking, blocking
 from ._json import present
 from ._time import Duration, milliseconds, parse_instant, seconds
-from ._transport import Transport, segment
+from ._transport import Transport, idempotent, segment
 from .errors import WaitTimeout
 
 Choice = Literal["yes", "no", "abstain"]
@@ -77,7 +76,7 @@ class Votes:
         """Opens a vote. It ends once the remaining ballots cannot change its result, or after `timeout`."""
         body = present(question=question, voters=voters, quorum=quorum, threshold=threshold)
         body["timeout_ms"] = milliseconds(timeout)
-        headers = {"idempotency-key": idempotency_key or uuid.uuid4().hex}
+        headers = idempotent(idempotency_key)
         return vote_of(await self._transport.call("POST", _PATH, body, headers=headers))
 
     async def cast(self, vote: Vote | str, ballot: Ballot | Choice) -> None:
