@@ -108,7 +108,7 @@ describeInBrowser('the execution screen', () => {
     const tasks = Array.from({ length: 300 }, (_, i) => ({
       key: `page-${i}`,
       capability: 'work',
-      parameters: i % 100 === 50 ? { error: `torn ${i}` } : {},
+      parameters: (i % 100 === 50 ? { error: `torn ${i}` } : {}) as Record<string, string>,
     }));
     const { id } = await client.run({ tasks });
     const { page, faults, tree, rows, row, selected } = await open(`${id}.page-50`);
