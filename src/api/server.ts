@@ -2,8 +2,8 @@
 // passes through these steps:
 // authenticate (recording any failure) -> rate limit -> reject if unauthenticated -> read the body ->
 // check permissions and schemas -> handler.
-import type { Socket } from 'node:net';
 
+import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { Forbidden, MethodNotAllowed, RateLimited, RouteNotFound } from '../base/errors/http-errors.js';
 import { errorRecord } from '../base/errors/record.js';
@@ -17,6 +17,7 @@ import { allowedCapabilities, forbiddenCapability, missingPermission } from '../
 import type { Authenticator } from '../features/access/store.js';
 import { holderOf } from '../features/access/stream-tokens.js';
 import { callerOf, namedAgent, originOf } from './actor.js';
+import { translateRequest, translateResponse } from './aliases.js';
 import { addBodyParsers, JSON_TYPE } from './body-parsers.js';
 import { allowOrigins } from './cors.js';
 import { linger } from './linger.js';
@@ -217,7 +218,7 @@ class Server {
     const attributes = { 'http.request.method': route.method, 'http.route': route.path, 'muster.operation': route.id };
     return withSpan('server', `${route.method} ${route.path}`, state.traceparent, attributes, async (own) => {
       try {
-        const call = this.#check(
+        const call = await this.#check(
           route,
           request,
           { ...state, traceparent: own ?? state.traceparent },
@@ -225,7 +226,7 @@ class Server {
         );
         const response = await route.handle(call);
         watchDelivery(request, reply, response);
-        return sendResponse(reply, route, await redactFor(call.principal, route, response));
+        return sendResponse(reply, route, await redactFor(call.principal, route, translateResponse(route, response)));
       } catch (error) {
         const status = this.sendError(error, request, reply).statusCode;
         if (status >= 500) failSpan(error);
@@ -235,20 +236,25 @@ class Server {
   }
 
   /** Checks permissions and input. Throws FORBIDDEN, INVALID_INPUT or UNSUPPORTED_MEDIA_TYPE. */
-  #check(route: Route, request: FastifyRequest, state: RequestState, signal: AbortSignal): Call<never, never, never> {
+  async #check(
+    route: Route,
+    request: FastifyRequest,
+    state: RequestState,
+    signal: AbortSignal,
+  ): Promise<Call<never, never, never>> {
     const { client, services } = this.#deps;
     const principal = state.principal ?? ANONYMOUS;
     // Check permissions first, so that unauthorized callers learn nothing from validation errors.
     requirePermission(route, principal);
-    requireNamedAgent(route, principal, namedAgent(request.headers));
+    const { body: sent, headers } = await translateRequest(route, request, client.instance);
+    requireNamedAgent(route, principal, namedAgent(headers));
     const read = (schema: Route['body'], value: unknown, what: string): unknown =>
       schema === undefined ? undefined : validate(schema, value ?? {}, what);
     const params = read(route.params, { ...(request.params as object) }, 'The path');
     const query = read(route.query, { ...(request.query as object) }, 'The query');
     checkBodyType(route, request);
-    const body =
-      route.bodyType === undefined ? read(route.body, request.body ?? emptyBody(route), 'The body') : request.body;
-    const { headers, ip: address } = request;
+    const body = route.bodyType === undefined ? read(route.body, sent ?? emptyBody(route), 'The body') : sent;
+    const { ip: address } = request;
     const { traceparent } = state;
     const input = { params, query, body, headers, address, principal };
     const call = {

@@ -1,4 +1,5 @@
 // The MCP server: lists the tools under names that the client accepts, and runs them.
+
 import {
   CLIENT_INFO_META_KEY,
   type McpRequestContext,
@@ -8,6 +9,7 @@ import {
 } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import { reportFailure } from '../base/async/service.js';
+import { absentBus, brokerRequired } from '../base/bus/absent-bus.js';
 import { TimedOut } from '../base/errors/errors.js';
 import { MusterError } from '../base/errors/muster-error.js';
 import { errorRecord } from '../base/errors/record.js';
@@ -86,6 +88,7 @@ export function mcpServers(options: McpOptions): (request?: McpRequestContext) =
       const tool = byName.get(name);
       if (tool === undefined) throw unknownTool(name, tools);
       try {
+        if (tool.needsBroker === true && options.client.instance.ports.bus === absentBus) throw brokerRequired(name);
         const given = converters.get(tool)!.convert(sent);
         const input = tool.checksInput === true ? given : validate(tool.input, given, `The input of ${name}`);
         const answer = await withTimeout(options, name, context.mcpReq.signal, (signal) =>
