@@ -1,10 +1,11 @@
 """Calls the HTTP API, retries during outages, and converts error responses to exceptions."""
 
-import asyncio
 import json
 import logging
 import random
+import string
 import time
+import uuid
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextvars import ContextVar
 from typing import Any
@@ -13,6 +14,7 @@ from urllib.parse import quote
 import httpx
 
 from ._json import dumps, present
+from ._loop import pause
 from ._settings import Endpoint
 from ._tracing import current_traceparent
 from .errors import ApiUnavailable, MusterError, Suspended, error_of
@@ -37,6 +39,11 @@ for _name in ("httpx", "httpx._client", "httpcore.connection", "httpcore.http11"
 def segment(value: str) -> str:
     """Escapes an id for use in a path."""
     return quote(value, safe="")
+
+
+def idempotent(key: str | None) -> dict[str, str]:
+    """The header that makes the retry after a lost response safe. A header can contain only ASCII."""
+    return {"idempotency-key": quote(key, safe=string.punctuation) if key else uuid.uuid4().hex}
 
 
 class Transport:
@@ -119,7 +126,7 @@ class Transport:
                 raise error
             if is_first:
                 log.warning("Retrying %s %s: %s", method, path, error)
-            await asyncio.sleep(delay)
+            await pause(delay)
             backoff = min(backoff * 2, _MAX_BACKOFF)
 
     async def _exchange(self, request: httpx.Request, stream: bool) -> httpx.Response:

@@ -5,6 +5,7 @@ import { eventId, isTopicPattern } from '../../../base/names.js';
 import type { Client } from '../../../client/client.js';
 import { FeedReader } from '../../../features/events/reader.js';
 import { feedSelector } from '../../../features/tasks/tree-view/feed-selector.js';
+import { withoutEventAliases } from '../../../wire/events.js';
 import { readAs, readCount, readTaskId } from '../../input/option-values.js';
 import { type Output, paint } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -80,7 +81,8 @@ async function printStored(client: Client, output: Output, filter: Filter, max: 
   }
 }
 
-function eventText({ event, at, source, ...rest }: Shown): string {
+function eventText(shown: Shown): string {
+  const { event, at, source, ...rest } = withoutEventAliases(shown);
   const fields = Object.entries(rest).map(([name, value]) => {
     const shown = typeof value === 'string' ? value : JSON.stringify(value);
     return `${paint.dim(`${name}=`)}${shown}`;
