@@ -10,7 +10,9 @@ import { count } from './format.js';
 import { useLoad } from './load.js';
 import { Replay, ReplayProgress } from './replay.js';
 import { address, at, go, setQuery } from './router.js';
-import type { Page } from './types.js';
+import type { Page, ResponseOf } from './types.js';
+import { shortId } from './work/rows.js';
+import type { listDeadLetters } from '../operations/dead-letters.js';
 
 export function Failures() {
   const { path, query } = address.value;
@@ -106,7 +108,7 @@ const PAGE = 20;
 
 function Group({ group, letter, reload }: GroupProps) {
   const shown = Number(address.value.query.get('shown') ?? PAGE);
-  const letters = useLoad<Page<DeadLetter>>(`/api/v1/dead-letters?fingerprint=${group.fingerprint}&limit=${shown}`);
+  const letters = useLoad<ResponseOf<typeof listDeadLetters>>(`/api/v1/dead-letters?fingerprint=${group.fingerprint}&limit=${shown}`);
   // Keep showing the previous list until the longer one arrives.
   const listed = useRef(letters);
   if (letters.data !== undefined || letters.problem !== undefined) listed.current = letters;
@@ -151,10 +153,11 @@ function Group({ group, letter, reload }: GroupProps) {
           return (
             <div class="letters">
               <ul class="rows" aria-label="Dead letters">
-                {items.map(({ id, task, died_at: at }) => (
+                {items.map(({ id, task, path, capability, died_at: at }) => (
                   <li key={id} class={id === chosen || task === chosen ? 'chosen' : ''}>
-                    <button type="button" class="link" data-row onClick={() => choose(id)}>
-                      <span class="mono">{id}</span> <Ago at={at} />
+                    <button type="button" class="link" title={id} data-row onClick={() => choose(id)}>
+                      <span>{path ?? capability}</span> <Ago at={at} />
+                      <span class="mono soft">{shortId(id)}</span>
                     </button>
                   </li>
                 ))}

@@ -9,7 +9,7 @@ import type { AgentRecord } from '../features/registry/contract.js';
 import type { Schedule } from '../features/schedules/contract.js';
 import type { listJournal } from '../operations/journal.js';
 import type { listQueues } from '../operations/queues.js';
-import { API_UNREACHABLE, caller, get } from './api.js';
+import { API_UNREACHABLE, get, mayOperate } from './api.js';
 import { Action, Ago, ask, CloseBreaker, formatTime, Mark, post, Table } from './components.js';
 import { count, duration, type Mark as MarkKind } from './format.js';
 import { type Loaded, useLoad } from './load.js';
@@ -36,7 +36,7 @@ export function Fleet() {
       <Limits />
       <Locks />
       <Schedules />
-      {(caller.value?.role === 'operator' || caller.value?.role === 'admin') && <Journal />}
+      {mayOperate() && <Journal />}
     </>
   );
 }
@@ -355,12 +355,12 @@ function Journal() {
       none="No manual changes yet."
       wide={[4, 5]}
       head={['Time', 'Actor', 'Action', 'Reason', 'Outcome']}
-      row={({ id, at: when, actor, action, object, reason, outcome }) => (
+      row={({ id, at: when, actor, actor_label: label, action, object, reason, outcome }) => (
         <tr key={id}>
           <td>
             <Ago at={when} />
           </td>
-          <td>{actor}</td>
+          <td title={actor}>{label ?? actor}</td>
           <td>
             {action} <span class="mono">{object}</span>
           </td>

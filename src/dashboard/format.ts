@@ -1,6 +1,6 @@
 // Formats numbers, times and states for the dashboard. Pure functions.
 
-import { RUN_PATTERN } from '../features/patterns/run.js';
+import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import type { Task, TaskState } from '../features/tasks/contract.js';
 import { RESUMED, undoneBy } from '../features/tasks/rules/of-workflow.js';
 

@@ -138,7 +138,7 @@ function Bar({ place }: { readonly place: string }) {
       )}
       {key.value !== undefined && (
         <span class="soft">
-          {caller.value !== undefined && `${caller.value.name}, ${caller.value.role} `}
+          {caller.value !== undefined && `${caller.value.label ?? caller.value.name}, ${caller.value.role} `}
           <button type="button" class="small" onClick={endSession}>
             Sign out
           </button>

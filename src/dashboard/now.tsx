@@ -1,5 +1,6 @@
 // The overview screen: current problems, their causes and the buttons that fix them.
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
+import { recount } from './approvals/count.js';
 import type { CapabilityState, Need, NeedKind, Overview } from '../features/overview/contract.js';
 import {
   Action,
@@ -38,6 +39,8 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
 
 export function Now() {
   const overview = useLoad<Overview>('/api/v1/overview');
+  // The navigation bar must agree with this screen.
+  useEffect(() => overview.data && recount(), [overview.data?.total]);
   return (
     <WithData of={overview} title="Now">
       {(data) => (

@@ -1,11 +1,11 @@
 // The event emitter. Each service emits an event once, and logs, metrics, traces and the event feed subscribe. Without
 // listeners an emit costs one comparison. An exception in a listener affects neither the emitter nor other listeners.
 
-import { redactText } from '../base/telemetry/redact.js';
+import { redactLabels, redactText } from '../base/telemetry/redact.js';
 import { type Cancel, type Clock, isoTime } from '../base/time/clock.js';
 import type { EventName, EventRecord, MusterEvents } from './catalog.js';
 
-/** The fields of events that hold free text, which may contain secrets. The other fields are names, ids and numbers. */
+/** The fields of events that hold free text, which may contain secrets. So may `labels`. */
 const TEXT_FIELDS = ['error', 'problem', 'note', 'why', 'reason'] as const;
 
 export type EventListener = (record: EventRecord) => void;
@@ -43,6 +43,7 @@ export function createEmitter(source: string, clock: Clock): Emitter {
       const text = record[field];
       if (typeof text === 'string') record[field] = redactText(text);
     }
+    if (record.labels !== undefined) record.labels = redactLabels(record.labels as Record<string, string>);
     return record as unknown as EventRecord;
   }
 

@@ -40,7 +40,7 @@ const stats = gives(
 export const deadLettersOf = ({ client, actor }: Caller): Promise<DeadLetters> =>
   DeadLetters.of(client.instance, actor);
 
-const listDeadLetters = operation({
+export const listDeadLetters = operation({
   id: 'listDeadLetters',
   path: 'GET /api/v1/dead-letters',
   command: 'dlq list',

@@ -4,6 +4,9 @@ import { fromCursor, pageQuery, toCursor } from '../base/paging.js';
 import { timestamp } from '../base/time/timestamp.js';
 import { gives, page } from '../base/validation/named-schemas.js';
 import { ENTRY_SOURCES, entriesAfter, lastEntries } from '../features/journal/search.js';
+import type { JournalEntry } from '../features/journal/store.js';
+import { keyLabelsOf } from '../features/overview/key-labels.js';
+import type { OverviewStore } from '../features/overview/store.js';
 import { storeQuery } from './operation.js';
 
 const entry = gives(
@@ -12,6 +15,7 @@ const entry = gives(
     id: z.string(),
     at: z.string(),
     actor: z.string(),
+    actor_label: z.string().optional().meta({ description: "The label of the actor's API key, or the user name in their token." }),
     action: z.string(),
     object: z.string(),
     reason: z.string().optional(),
@@ -45,17 +49,26 @@ export const listJournal = storeQuery({
   output: page('JournalPage', entry),
   answer: 'A page of entries.',
   errors: [],
-  async run({ journal }, { limit, cursor, since, ...texts }) {
+  async run({ journal, overviews }, { limit, cursor, since, ...texts }) {
     // More than 19 digits may not fit in 64 bits, and Redis would reject the id.
     const after = fromCursor('journal', z.string().regex(/^\d{1,19}-\d{1,19}$/), cursor);
     const filter = { ...texts, since: since === undefined ? undefined : Date.parse(since) };
     if (after === undefined) {
-      const items = await lastEntries(journal, filter, limit);
+      const items = await withLabels(overviews, await lastEntries(journal, filter, limit));
       return { items, next: toCursor('journal', items.at(-1)?.id ?? '0-0') };
     }
     const { entries, upTo } = await entriesAfter(journal, filter, after, limit);
-    return { items: entries, next: toCursor('journal', upTo) };
+    return { items: await withLabels(overviews, entries), next: toCursor('journal', upTo) };
   },
 });
+
+/** Only the entries of successful operations store a label, so those of keys are also looked up. */
+async function withLabels(overviews: OverviewStore, entries: readonly JournalEntry[]) {
+  const ofKeys = await keyLabelsOf(overviews, entries.map(({ actor }) => actor));
+  return entries.map((entry): JournalEntry & { readonly actor_label?: string } => {
+    const label = entry.details?.actor_label ?? ofKeys.get(entry.actor);
+    return typeof label === 'string' ? { ...entry, actor_label: label } : entry;
+  });
+}
 
 export const operations = [listJournal];

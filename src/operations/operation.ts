@@ -85,7 +85,7 @@ export interface Caller {
   readonly client: Client;
   /** The name in journal entries. */
   readonly actor: string;
-  /** The label of the caller's API key. */
+  /** The caller's name for display: the label of an API key, or the user name in a token. */
   readonly label?: string | undefined;
   /** The origin of the tasks that the operation submits. */
   readonly origin?: Origin;
@@ -172,5 +172,7 @@ export function perform<In>(
 ): Promise<unknown> {
   const change = operation.changes?.(given, caller);
   if (change === undefined) return work();
-  return journaled(caller.client.instance, { actor: caller.actor, ...change }, work);
+  const { client, actor, label } = caller;
+  const details = label === undefined ? change.details : { ...change.details, actor_label: label };
+  return journaled(client.instance, { actor, ...change, details }, work);
 }

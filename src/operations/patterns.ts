@@ -6,7 +6,7 @@ import { gives, takes } from '../base/validation/named-schemas.js';
 import { checkPattern } from '../features/patterns/check.js';
 import { pattern } from '../features/patterns/contract.js';
 import { patternNames, patternOf } from '../features/patterns/files.js';
-import { RUN_PATTERN } from '../features/patterns/run.js';
+import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import { rootOptions } from '../features/tasks/client.js';
 import { parentTask, rootFields } from '../features/tasks/contract.js';
 import { ownersOfParent } from '../features/tasks/parent.js';

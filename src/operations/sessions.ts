@@ -254,13 +254,11 @@ const listActions = storeQuery({
 const decided = (
   verb: string,
   { session_id, action_id }: z.output<typeof ofAction>,
-  { label }: Caller,
   reason?: string,
 ): Change => ({
   action: `session.${verb}`,
   object: `${session_id}/${action_id}`,
   reason,
-  ...(label !== undefined && { details: { label } }),
 });
 
 const approveAction = operation({
@@ -274,7 +272,7 @@ const approveAction = operation({
   output: action,
   answer: 'The action.',
   errors: ['SESSION_NOT_FOUND', 'ACTION_NOT_FOUND', 'ACTION_DECIDED'],
-  changes: (given, caller) => decided('approve', given, caller, given.note),
+  changes: (given) => decided('approve', given, given.note),
   run: ({ client }, { session_id: id, action_id: number }) => client.sessions.at(id).approve(number),
 });
 
@@ -289,7 +287,7 @@ const rejectAction = operation({
   output: action,
   answer: 'The action.',
   errors: ['SESSION_NOT_FOUND', 'ACTION_NOT_FOUND', 'ACTION_DECIDED'],
-  changes: (given, caller) => decided('reject', given, caller, given.reason),
+  changes: (given) => decided('reject', given, given.reason),
   run: ({ client }, { session_id: id, action_id: number, reason }) => client.sessions.at(id).reject(number, reason),
 });
 

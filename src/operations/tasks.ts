@@ -138,13 +138,10 @@ const decided = (
   outcome: 'approved' | 'refused',
   { task_id: id, key, question }: { task_id: string; key?: string | undefined; question?: string | undefined },
   reason: string | undefined,
-  { label }: Caller,
 ): Change => ({
   ...changed(action, id),
   ...(reason !== undefined && { reason }),
-  ...((key ?? question ?? label) !== undefined && {
-    details: { key, question: question && redactText(question), label },
-  }),
+  ...((key ?? question) !== undefined && { details: { key, question: question && redactText(question) } }),
   hadEffect: (done) => Object(done)[outcome],
 });
 
@@ -206,7 +203,7 @@ const listTasks = storeQuery({
       description: 'The agent, or the instance, that runs the task or ran it last.',
     }),
     text: z.string().min(1).max(500).optional().meta({
-      description: 'A case-insensitive substring of the id, capability, step name, label values or error message.',
+      description: 'A case-insensitive substring of the id, capability, pattern or step name, label values or error message.',
     }),
   }),
   output: taskPage,
@@ -352,7 +349,7 @@ export const approveTask = operation({
   output: approved,
   answer: 'Whether the task was approved, and its state.',
   errors: ['TASK_NOT_FOUND'],
-  changes: (given, caller) => decided('task.approve', 'approved', given, given.note, caller),
+  changes: (given) => decided('task.approve', 'approved', given, given.note),
   async run({ client, actor: by }, { task_id: id, ...how }) {
     return { id, approved: await client.approve(id, { ...how, by }), status: await statusOf(client, id) };
   },
@@ -375,7 +372,7 @@ export const refuseTask = operation({
   output: refused,
   answer: 'Whether the approval was refused, and the state of the task.',
   errors: ['TASK_NOT_FOUND'],
-  changes: (given, caller) => decided('task.refuse', 'refused', given, given.reason, caller),
+  changes: (given) => decided('task.refuse', 'refused', given, given.reason),
   async run({ client, actor: by }, { task_id: id, ...how }) {
     return { id, refused: await client.refuse(id, { ...how, by }), status: await statusOf(client, id) };
   },

@@ -92,3 +92,19 @@ it('treats the same function added twice as two listeners', () => {
   emitter.emit('task.ready', ready);
   expect(listener).toHaveBeenCalledTimes(1);
 });
+
+it('redacts secrets in labels, and leaves the given labels unchanged', () => {
+  const emitter = createEmitter(
+    'manager',
+    clockAt(() => noon),
+  );
+  const listener = jest.fn();
+  emitter.on(listener);
+  const labels = Object.freeze({ team: 'web', api_key: 'k', hook: 'https://ann:pw@example.org/' });
+  emitter.emit('cost.recorded', { task: 't', root: 't', capability: 'c', used: { usd: 1 }, labels });
+  expect(listener.mock.calls[0][0].labels).toEqual({
+    team: 'web',
+    api_key: '[redacted]',
+    hook: 'https://[redacted]@example.org/',
+  });
+});

@@ -9,7 +9,7 @@ import { unreadDecisions } from '../../features/patterns/decisions.js';
 import { GateClosed } from '../../features/patterns/errors.js';
 import { merge } from '../../features/patterns/merge.js';
 import { ancestors, dependenciesOf, type Steps } from '../../features/patterns/order.js';
-import { RUN_PATTERN } from '../../features/patterns/run.js';
+import { RUN_PATTERN } from '../../features/tasks/rules/of-pattern.js';
 import { fill, holds, type Scope, textOf } from '../../features/patterns/template.js';
 import { TRUTH, type Truth, VERSION_1_TRUTH } from '../../features/patterns/truth.js';
 import { parametersSchema } from '../../features/registry/short-schema.js';

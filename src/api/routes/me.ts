@@ -15,9 +15,10 @@ export const showCaller = route({
   responses: { 200: { description: 'The caller.', schema: gives('Caller', caller) } },
   errors: [],
   async handle({ principal, client, services: { authenticator }, headers, address }) {
-    const { kind, roles, agent, capabilities, expiresAt } = principal;
+    const { kind, label, roles, agent, capabilities, expiresAt } = principal;
     return ok({
       name: actorOf(principal, client.instance.config),
+      label,
       kind,
       role: highestRole(roles),
       agent,

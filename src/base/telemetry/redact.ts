@@ -94,6 +94,21 @@ function redactAssignment(_: string, name: string, separator: string, value: str
   return name + separator + (isCount || hasOnlyCounts ? value : REDACTED);
 }
 
+/** Too short for a key with a known prefix, and without the punctuation or spaces that other secrets in text need. */
+const PLAIN_LABEL = /^[\w.-]{0,22}$/;
+
+/** The labels of a task, for its events. Returns the same object if nothing is hidden, since this runs for every attempt. */
+export function redactLabels(labels: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  let shown = labels;
+  for (const name in labels) {
+    const value = labels[name]!;
+    const isSecret = SECRET_NAME.test(name) || isLogin(name, value);
+    const text = isSecret ? REDACTED : PLAIN_LABEL.test(value) ? value : redactText(value);
+    if (text !== value) shown = { ...shown, [name]: text };
+  }
+  return shown;
+}
+
 interface ErrorText {
   readonly message: string;
   readonly stack?: string;

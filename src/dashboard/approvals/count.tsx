@@ -8,11 +8,20 @@ import { caller, get } from '../api.js';
 const POLL_MS = 10_000;
 
 /** undefined if it is unknown. */
-export const waiting = signal<number | undefined>(undefined);
+const waiting = signal<number | undefined>(undefined);
+
+let requests = 0;
+
+/** Shows a count, and discards the responses to earlier requests, which may arrive later. */
+export function setWaiting(total: number | undefined): void {
+  requests++;
+  waiting.value = total;
+}
 
 export function recount(): void {
+  const request = ++requests;
   const show = (found?: Inbox): void => {
-    waiting.value = found?.total;
+    if (request === requests) setWaiting(found?.total);
   };
   // If this fails, the screen's own request shows the error.
   get<Inbox>('/api/v1/approvals/inbox?limit=1').then(show, () => show());

@@ -11,7 +11,7 @@ import { Conversation } from '../panel/conversation.js';
 import { Value } from '../panel/value.js';
 import { address, at, setQuery } from '../router.js';
 import { commandOf, KIND_LABELS, requestsOf, wordingOf } from './answer.js';
-import { waiting } from './count.js';
+import { setWaiting } from './count.js';
 import { ApprovalForm } from './form.js';
 import { History } from './history.js';
 
@@ -43,7 +43,7 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
   const list = useRef<HTMLUListElement>(null);
   const detail = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    if (inbox.data !== undefined) waiting.value = inbox.data.total;
+    if (inbox.data !== undefined) setWaiting(inbox.data.total);
     // The selection is kept in the URL, so that another request never replaces the one that the user is reading.
     if (selected !== undefined && !query.has('item')) setQuery({ item: selected.id });
   }, [inbox.data, query]);

@@ -1,6 +1,7 @@
 // Creates, rotates and revokes API keys. Each action is written to the journal first, and does not happen if that write
 // fails.
 
+import { isLabel } from './rules.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { name } from '../../base/names.js';
 import type { Clock, Names } from '../../base/time/clock.js';
@@ -44,7 +45,6 @@ const ID_LENGTH = 10;
 /** An attempt fails if another process changes the key concurrently. */
 const REVOKE_TRIES = 20;
 const BOUND = `1 to ${MAX_CAPABILITIES} capabilities by name, or '${ANY}' alone for any`;
-const LABEL = /^[^\p{C}]{1,80}$/u;
 
 export class ApiKeys {
   readonly #deps: ApiKeysDeps;
@@ -59,7 +59,7 @@ export class ApiKeys {
    */
   async create(request: KeyRequest): Promise<{ readonly record: KeyView; readonly key: string }> {
     const { store, clock, names, actor } = this.#deps;
-    if (!LABEL.test(request.label)) throw InvalidInput('The label', 'use 1 to 80 printable characters');
+    if (!isLabel(request.label)) throw InvalidInput('The label', 'use 1 to 80 printable characters');
     if (request.role === 'agent' && !name.safeParse(request.agent).success)
       throw InvalidInput('The key', "a key with the role 'agent' is bound to one agent; specify its id");
     const capabilities = bound.safeParse(request.capabilities).data;

@@ -26,7 +26,7 @@ export interface Principal {
   readonly id: string;
   /** key: an API key. token: a signed token. local: no credentials, since only this machine can reach the port. */
   readonly kind: 'key' | 'token' | 'local';
-  /** The label of an API key. It is for display, and need not be unique. */
+  /** The label of an API key, or the user name in a token. It is for display, and need not be unique. */
   readonly label?: string;
   readonly roles: readonly Role[];
   /** For the role 'agent': the one agent that the caller may act for. */
@@ -64,6 +64,7 @@ export const highestRole = (roles: readonly Role[]): Role => ROLES.findLast((one
 /** The response of `GET /api/v1/me`. */
 export const caller = z.strictObject({
   name: z.string().meta({ description: 'The name of the caller in the journal.' }),
+  label: z.string().optional().meta({ description: 'The label of the API key, or the user name in the token.' }),
   kind: z.enum(['key', 'token', 'local']).meta({
     description: 'key: with an API key. token: with a token. local: without credentials, from the same machine.',
   }),

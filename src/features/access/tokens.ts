@@ -1,6 +1,7 @@
 // Verifies the signature, issuer, audience and validity period of OpenID Connect tokens (JWT), and extracts the
 // principal.
 import type { TokenError } from 'fast-jwt';
+import { isLabel } from './rules.js';
 import { AGENT_PATTERN } from '../../base/names.js';
 import { loadError } from '../../base/process/packages.js';
 import { ANY, type Principal, ROLES, type Role } from './contract.js';
@@ -21,6 +22,8 @@ export interface TokenRules {
 /** Tolerance for clock skew. */
 const TOLERANCE_MS = 30_000;
 const MAX_CHARACTERS = 8192;
+/** A subject is often an opaque id, so the first of these claims names the user. */
+const NAME_CLAIMS = ['preferred_username', 'email', 'name'];
 const MAX_SUBJECT = 128;
 
 type Verify = (token: string) => Readonly<Record<string, unknown>>;
@@ -127,9 +130,11 @@ export class Tokens {
       throw Unauthenticated(`the token's subject is not a string of 1 to ${MAX_SUBJECT} characters`);
     const agent = at(claims, this.#rules.agentClaim);
     const isAgent = typeof agent === 'string' && AGENT_PATTERN.test(agent);
+    const label = NAME_CLAIMS.map((name) => claims[name]).find(isLabel);
     return {
       id: sub,
       kind: 'token',
+      ...(label !== undefined && { label }),
       roles: rolesOf(at(claims, this.#rules.rolesClaim)),
       ...(isAgent ? { agent } : {}),
       // Always a number: tokens without it are refused.

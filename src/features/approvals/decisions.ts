@@ -40,7 +40,7 @@ export async function readDecisions(
   const [tasks, paths] = await Promise.all([stores.tasks.findTreeTasks(ids), readPaths(stores.tasks, ids)]);
   const names = new Map(tasks.map((task) => [task.id, paths.get(task.id) ?? ownName(task)]));
   const items = entries.map(async (entry): Promise<PastDecision> => {
-    const { id, at, actor: by, action, object, reason, details: { label } = {} } = entry;
+    const { id, at, actor: by, action, object, reason, details: { actor_label: label } = {} } = entry;
     const subject = action.startsWith('task.') ? ofTask(entry, names) : await ofAction(stores, object);
     return {
       id,

@@ -14,14 +14,15 @@ import { handlerQuestions, startQuestion } from './questions.js';
 
 type Stores = Pick<StoreReader, 'tasks' | 'sessions' | 'overviews' | 'now'>;
 
+const EXACT_COUNT = 100;
+
 const positionOf = ({ id, since }: InboxItem): string => chronologicalKey({ id, openedAt: Date.parse(since) });
 
 /** `after` and `next` are positions. */
 export async function readInbox(stores: Stores, limit: number, after?: string): Promise<Inbox> {
-  const [page, actions, counted, now] = await Promise.all([
+  const [page, actions, now] = await Promise.all([
     stores.tasks.approvals(limit, after),
     actionItems(stores),
-    stores.overviews.countApprovals(),
     stores.now(),
   ]);
   const named = await withPaths(stores.tasks, page.tasks, ({ id }) => id);
@@ -33,7 +34,14 @@ export async function readInbox(stores: Stores, limit: number, after?: string): 
   const items = all.slice(0, limit);
   const next = all.length > limit ? positionOf(items.at(-1)!) : page.next;
   const hasAllTasks = after === undefined && page.next === undefined;
-  return { items, total: (hasAllTasks ? tasks.flat().length : counted) + actions.length, ...(next && { next }) };
+  const counted = hasAllTasks ? tasks.flat().length : await countTasks(stores);
+  return { items, total: counted + actions.length, ...(next && { next }) };
+}
+
+/** The index also has expired and withdrawn questions, so its size is used only for a long list. */
+async function countTasks({ tasks, overviews }: Stores): Promise<number> {
+  const { tasks: first, next } = await tasks.approvals(EXACT_COUNT);
+  return next === undefined ? first.length : overviews.countApprovals();
 }
 
 /** Empty if the task's questions were answered since it was listed. */

@@ -1,5 +1,6 @@
 // Reads the data for the overview. Only a bounded part of each index is read, however much is stored.
 
+import { keyLabelsOf } from './key-labels.js';
 import { agentOf } from '../../base/instances.js';
 import { systemClock } from '../../base/time/clock.js';
 import { pendingActions } from '../sessions/pending.js';
@@ -86,31 +87,20 @@ export class FleetReader {
       paused,
       breakers: states,
       locks,
-      keyLabels: await keyLabelsOf(stores, [...paused.values(), ...states.flatMap(({ state }) => state ?? [])]),
+      keyLabels: await keyLabelsOf(overviews, [...[...paused.values()].map(({ by }) => by), ...states.map(({ state }) => state?.by)]),
       ...failures,
       servers,
       reserved: await readReserved(overviews, waiting, nowMs),
       successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
       approvals: await withPaths(tasks, asking.tasks, ({ id }) => id),
-      approvalCount,
+      // The index also counts expired and withdrawn questions.
+      approvalCount: asking.next === undefined ? asking.tasks.length : approvalCount,
       actions,
       votes,
       stopped: triggers.filter(({ stoppedAt }) => stoppedAt !== undefined),
       minutes,
     };
   }
-}
-
-async function keyLabelsOf(
-  { overviews }: StoreReader,
-  changes: readonly { readonly by?: string | undefined }[],
-): Promise<Fleet['keyLabels']> {
-  const labels = new Map<string, string>();
-  for (const actor of new Set(changes.map(({ by = '' }) => by))) {
-    const label = actor.startsWith('key:') ? await overviews.keyLabel(actor.slice('key:'.length)) : undefined;
-    if (label !== undefined) labels.set(actor, label);
-  }
-  return labels;
 }
 
 /** Votes that wait for people: voters who are not registered as agents. */

@@ -1,6 +1,6 @@
 // Reads what a list shows about one root, without reading its tree.
 import type { BudgetStore } from '../budgets/store.js';
-import { RUN_PATTERN } from '../patterns/run.js';
+import { patternNameOf, RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import type { Run, Task } from '../tasks/contract.js';
 import { isOfRoot } from '../tasks/records.js';
 import { withoutStepIds } from '../tasks/rules/error-line.js';
@@ -45,8 +45,8 @@ export async function describeRoot({ tasks, budgets }: SearchStores, id: string)
 
 async function nameOf(tasks: TaskStore, own: readonly Task[], single: Task | undefined): Promise<string> {
   if (single?.capability === RUN_PATTERN) {
-    const input = (await tasks.find(single.id))?.parameters as { pattern?: { pattern?: unknown } } | null | undefined;
-    if (typeof input?.pattern?.pattern === 'string') return input.pattern.pattern;
+    const name = patternNameOf((await tasks.find(single.id)) ?? single);
+    if (name !== undefined) return name;
   }
   const names = [...new Set(own.filter(isOfRoot).map(({ capability }) => capability))];
   return [...names.slice(0, MAX_NAMES), ...(names.length > MAX_NAMES ? ['…'] : [])].join(', ');

@@ -33,6 +33,7 @@ export function attemptFields(
 ): InTree | undefined {
   const place = inTree(id, root, step);
   if (labels === undefined) return place;
+  if (Object.keys(labels).length <= MAX_EVENT_LABELS) return { ...place, labels };
   return { ...place, labels: Object.fromEntries(Object.entries(labels).slice(0, MAX_EVENT_LABELS)) };
 }
 

@@ -8,6 +8,7 @@ import { viewUses } from '../limits/uses.js';
 import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskState } from './contract.js';
 import type { RUN, TASK } from './keys.js';
 import { type Lineage, pathOf } from './lineage.js';
+import { patternNameOf } from './rules/of-pattern.js';
 import { isConfirmed } from './rules/outbox.js';
 import type {
   Overdue,
@@ -228,10 +229,11 @@ export const isOfRoot = (task: Pick<Task, 'id' | 'root' | 'parent'>): boolean =>
 
 /** The strings that the filter `text` searches. */
 export function searchedStrings(
-  { id, capability, step = '', labels = {} }: Pick<Task, 'id' | 'capability' | 'step' | 'labels'>,
+  task: Pick<Task, 'id' | 'capability' | 'step' | 'labels'> & { readonly parameters?: unknown },
   error = '',
 ): string[] {
-  return [id, capability, step, error, ...Object.values(labels)];
+  const { id, capability, step = '', labels = {} } = task;
+  return [id, capability, patternNameOf(task) ?? '', step, error, ...Object.values(labels)];
 }
 
 /** Whether any of the strings contains `text`, ignoring case. */

@@ -2,7 +2,7 @@
 
 import { redactError } from '../../base/telemetry/redact.js';
 import { isoTime } from '../../base/time/clock.js';
-import { RUN_PATTERN } from '../patterns/run.js';
+import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import type { Task } from '../tasks/contract.js';
 import { runIdOfKey } from '../tasks/prepare.js';
 import { APPROVAL, EVENT } from '../tasks/rules/reserved-keys.js';

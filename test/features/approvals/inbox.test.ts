@@ -64,6 +64,21 @@ describe('over HTTP', () => {
   });
   const get = async (list: string) => (await http.ask(`GET /api/v1/approvals/${list}`)).body;
 
+  it('names the caller by label, in the journal too', async () => {
+    await http.ask('POST /api/v1/queues/deploy/pause');
+    expect((await http.ask('GET /api/v1/me')).body).toMatchObject({ name: 'key:k1', label: 'Dora' });
+    const { items } = (await http.ask('GET /api/v1/journal?of=operators')).body;
+    expect(items).toMatchObject([{ actor: 'key:k1', actor_label: 'Dora', action: 'queue.pause' }]);
+  });
+
+  it('does not count index entries that no longer wait', async () => {
+    await client.submit('deploy', {}, { requiresApproval: true });
+    const stores = storeReader(client.instance);
+    // Redis keeps the entry of an expired question until a read reaches it.
+    const overviews = Object.assign(Object.create(stores.overviews), { countApprovals: async () => 2 });
+    expect((await readInbox({ ...stores, overviews }, 1)).total).toBe(1);
+  });
+
   it('gives the open questions with their schemas, and records only decisions that had an effect', async () => {
     const publish = workflow('publish', (_, flow) =>
       Promise.all([

@@ -108,5 +108,12 @@ export function testExecutionList(stage: () => Stage): void {
           items: [expect.objectContaining({ id: 'root' })],
         });
     });
+
+    it('finds a pattern by its name, and no other task by its input', async () => {
+      const body = JSON.stringify({ parameters: { pattern: { pattern: 'majority_vote' } } });
+      for (const capability of ['run-pattern', 'other'])
+        await stage().store.submit(aTask(capability, { capability, body }), aContext({ root: capability }), 'd');
+      expect(await all({ limit: 5, text: 'MAJORITY' })).toEqual(['run-pattern majority_vote running']);
+    });
   });
 }

@@ -56,15 +56,17 @@ function filterOf(options: Options): JournalFilter {
   };
 }
 
-function row({ at, actor, action, object, outcome, details, reason }: JournalEntry): string[] {
-  return [paint.dim(at), actor, action, object, outcome, changeText(details ?? {}), reason ?? ''];
+function row(entry: JournalEntry & { readonly actor_label?: string }): string[] {
+  const { at, actor, actor_label: label, action, object, outcome, details, reason } = entry;
+  const who = label === undefined ? actor : `${label} (${actor})`;
+  return [paint.dim(at), who, action, object, outcome, changeText(details ?? {}), reason ?? ''];
 }
 
 type Details = NonNullable<JournalEntry['details']>;
 const MAX_CHANGE_LENGTH = 100;
 
 /** The changed fields, such as 'concurrency 5 -> 10', or other details. May be truncated; --json prints everything. */
-function changeText({ before, after, changes, ...rest }: Details): string {
+function changeText({ before, after, changes, actor_label: _, ...rest }: Details): string {
   const [old = {}, now = {}] = [before, after] as (Details | undefined)[];
   const differing = [...new Set([...Object.keys(old), ...Object.keys(now)])].map(
     (name) => `${name} ${valueText(old[name])} -> ${valueText(now[name])}`,

@@ -6,7 +6,7 @@ import { NAME_PATTERN } from '../../../base/names.js';
 import { checkPattern } from '../../../features/patterns/check.js';
 import type { Pattern } from '../../../features/patterns/contract.js';
 import { patternNames, patternOf, patternText } from '../../../features/patterns/files.js';
-import { RUN_PATTERN } from '../../../features/patterns/run.js';
+import { RUN_PATTERN } from '../../../features/tasks/rules/of-pattern.js';
 import { rootOptions } from '../../../features/tasks/client.js';
 import { readDuration, readInputOnce } from '../../input/option-values.js';
 import { readDocument } from '../../input/read-document.js';

@@ -22,6 +22,7 @@ import {
   toRun,
 } from '../records.js';
 import { QUESTION } from '../rules/approvals.js';
+import { RUN_PATTERN } from '../rules/of-pattern.js';
 import { isConfirmed } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
 import {
@@ -329,10 +330,13 @@ export class TaskQueries {
     const failed = ids.filter((_, i) => stored[i]![1] === 'dead' || stored[i]![1] === 'cancelled');
     const outcomes = failed.length === 0 ? [] : await this.redis.mget(failed.map((id) => this.keys.outcome(id)));
     const errorOf = new Map(failed.map((id, i) => [id, messageIn(outcomes[i], 'outcome')]));
+    const patterns = ids.filter((_, i) => stored[i]![0] === RUN_PATTERN);
+    const bodies = patterns.length === 0 ? [] : await this.redis.mget(patterns.map((id) => this.keys.body(id)));
+    const inputOf = new Map(patterns.map((id, i) => [id, JSON.parse(bodies[i] ?? '{}').parameters]));
     return ids.filter((id, i) => {
       const [capability, , error, step, labels] = stored[i]!;
       const task = { id, capability: capability ?? '', step: step ?? '', labels: JSON.parse(labels ?? '{}') };
-      return hasText(searchedStrings(task, errorOf.get(id) ?? messageIn(error, 'error')), text);
+      return hasText(searchedStrings({ ...task, parameters: inputOf.get(id) }, errorOf.get(id) ?? messageIn(error, 'error')), text);
     });
   }
 

@@ -1,2 +1,0 @@
-/** The capability that runs patterns. */
-export const RUN_PATTERN = 'run-pattern';
