@@ -62,6 +62,7 @@ export function Failures() {
                       <b>{group.count.toLocaleString('en')}</b>
                       <span>
                         <strong>{group.code}</strong>
+                        <span class="gist">{withoutStepIds(group.message)}</span>
                         <span class="soft">
                           {group.capabilities.join(', ')}, <Ago at={group.last_seen} />
                         </span>

@@ -287,9 +287,9 @@ function Locks() {
             {mode === 'shared' && <span class="soft">shared</span>}
           </td>
           <td>{holders[0] !== undefined && <Ago at={holders[0].since} />}</td>
-          <td class="right" title={line.map(({ agent }) => agent).join(', ')}>
+          <td class="right" title={line.map(({ agent, task }) => agent || task).join(', ')}>
             {waiting}
-            {line[0] !== undefined && <span class="soft">, next {line[0].agent}</span>}
+            {line[0]?.agent && <span class="soft">, next {line[0].agent}</span>}
           </td>
           <td class="right">
             <Action label="Release…" run={() => free(lock)} />

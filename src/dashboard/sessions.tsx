@@ -34,7 +34,7 @@ function AllSessions() {
             <Table
               label="Sessions"
               wide={[2, 5]}
-              head={['Session', 'Topic', 'State', ['Findings', 'right'], ['Actions', 'right'], 'Changed']}
+              head={['Session', 'Topic', 'State', ['Findings', 'right'], ['Actions', 'right'], ['Changed', 'right']]}
             >
               {items.map(({ id, topic, state, findings, actions, changed_at: changed }) => (
                 <tr key={id}>
@@ -49,7 +49,7 @@ function AllSessions() {
                   </td>
                   <td class="right">{findings}</td>
                   <td class="right">{actions}</td>
-                  <td>
+                  <td class="right soft">
                     <Ago at={changed} />
                   </td>
                 </tr>
@@ -119,8 +119,8 @@ function Session({ id }: { readonly id: string }) {
         <>
           <h1>{found.topic === '' ? id : found.topic}</h1>
           <p class="soft">
-            {count(found.findings, 'finding')} from {count(found.participants.length, 'participant')}, with a confidence
-            of {Math.round(found.confidence * 100)} %. Started <Ago at={found.started_at} /> by {found.started_by}.
+            {count(found.findings, 'finding')} from {count(found.participants.length, 'participant')}
+            {found.findings > 0 && `, with a confidence of ${Math.round(found.confidence * 100)} %`}. Started <Ago at={found.started_at} /> by {found.started_by}.
           </p>
           {found.outcome !== undefined && (
             <p class="why">
@@ -141,11 +141,15 @@ function Session({ id }: { readonly id: string }) {
               <WithData of={findings}>
                 {({ items }) => (
                   <>
-                    <ul class="rows">
-                      {items.map((finding) => (
-                        <FindingRow key={finding.id} finding={finding} />
-                      ))}
-                    </ul>
+                    {items.length === 0 ? (
+                      <p class="soft">No findings yet.</p>
+                    ) : (
+                      <ul class="rows">
+                        {items.map((finding) => (
+                          <FindingRow key={finding.id} finding={finding} />
+                        ))}
+                      </ul>
+                    )}
                     <FirstOf shown={items.length} total={found.findings} />
                   </>
                 )}

@@ -54,6 +54,11 @@ describe('a valid token', () => {
     });
   });
 
+  it('names the user by the first claim that can be shown', async () => {
+    const claims = { preferred_username: 'a\u202eb', email: 'ann@example.org', name: 'Ann' };
+    expect(await show(token({ claims }))).toMatchObject({ id: 'ann', label: 'ann@example.org' });
+  });
+
   it('can have its roles as a string, in a custom claim, or not at all', async () => {
     const rules = { issuer: server.url, audience: 'muster', agentClaim: 'agent_id', capabilitiesClaim: 'capabilities' };
     const of = async (rolesClaim: string, claims: Record<string, unknown>) =>

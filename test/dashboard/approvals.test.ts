@@ -1,5 +1,7 @@
 // The approvals inbox in a real browser.
+import { Annotation, interrupt, START, StateGraph } from '@langchain/langgraph';
 import { agent, type Client, capability, connect, workflow } from 'muster';
+import { graphCapability } from 'muster/langgraph';
 import type { Browser } from 'playwright-core';
 import { z } from 'zod';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../support/browser.js';
@@ -70,6 +72,28 @@ describeInBrowser('the approvals inbox', () => {
     await page.setViewportSize({ width: 400, height: 800 });
     expect([await inaccessible(page), faults.filter((fault) => !fault.includes('422'))]).toEqual([[], []]);
     await ann.stop();
+  });
+
+  it('shows the question of a graph to a viewer, and takes its answer from an operator', async () => {
+    const graph = new StateGraph(Annotation.Root({ title: Annotation<string>() }))
+      .addNode('name', () => ({ title: interrupt({ needs: 'a title' }) }))
+      .addEdge(START, 'name')
+      .compile();
+    const ann = await agent('ann', [graphCapability('publish', graph)]).start(client);
+    const task = await client.submit('publish', {});
+    const viewer = { id: 'k1', kind: 'key', label: 'Wall screen', roles: ['viewer'] } as const;
+    const readOnly = await serving(client, { authenticator: { authenticate: async () => viewer } });
+    const { page, faults } = await visit(browser, `${readOnly.api.url}/ui/approvals`);
+    const form = page.getByRole('region', { name: 'Approve this request?' });
+    await form.getByText('"needs": "a title"').waitFor();
+    await page.getByText('Deciding requires the operator role.').waitFor();
+    expect([await form.getByRole('button').count(), faults]).toEqual([0, []]);
+
+    await page.goto(`${http.api.url}/ui/approvals`);
+    await form.getByLabel('Answer').fill('Spring');
+    await form.getByRole('button', { name: 'Approve' }).click();
+    expect(await client.result(task)).toEqual({ title: 'Spring' });
+    await Promise.all([readOnly.stop(), ann.stop()]);
   });
 
   it('never puts another request, or a changed question, in the place of the one being read', async () => {

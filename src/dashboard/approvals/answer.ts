@@ -21,14 +21,18 @@ export const KIND_LABELS: Readonly<Record<Request['kind'], string>> = {
   action: 'Session action',
 };
 
-/** The question in words. The input of a tool call is separate, unless it was shortened. */
+/** A graph derives the key from the question and its id, and receives the comment as the answer. */
+export const isOfGraph = ({ kind, key }: Request): boolean => kind === 'question' && /\([0-9a-f]{8}\)$/.test(key);
+
+/** The question in words. The input of a tool call, or a question in JSON, is separate unless it was shortened. */
 export function wordingOf({ kind, key, question }: Request): { readonly text: string; readonly input?: unknown } {
   if (question === undefined) return { text: kind === 'start' ? 'Run this task?' : `Approve '${key}'?` };
-  const [, tool, input] = (kind === 'tool' && /^Call (\S+) with (.*)\?$/s.exec(question)) || [];
+  const [, tool, input = /^[{[]/.test(question) ? question : ''] = (kind === 'tool' && /^Call (\S+) with (.*)\?$/s.exec(question)) || [];
   try {
-    const value: unknown = JSON.parse(input ?? '');
+    const value: unknown = JSON.parse(input);
     // Parsing could hide a repeated field, or round a number.
-    return JSON.stringify(value) === input ? { text: `Call ${tool}?`, input: value } : { text: question };
+    if (JSON.stringify(value) !== input) return { text: question };
+    return { text: tool === undefined ? 'Approve this request?' : `Call ${tool}?`, input: value };
   } catch {
     return { text: question };
   }

@@ -4,7 +4,7 @@ import { call, mayOperate } from '../api.js';
 import { Action, ErrorMessage, formatTime } from '../components.js';
 import { Fields } from '../fields.js';
 import { fieldsOf, inputOf, jsonOf } from '../schema-form.js';
-import { callOf, KIND_LABELS, type Request, wordingOf } from './answer.js';
+import { callOf, isOfGraph, KIND_LABELS, type Request, wordingOf } from './answer.js';
 import './approvals.css';
 import { recount } from './count.js';
 
@@ -20,7 +20,7 @@ export function ApprovalForm({ request, onDecided }: Props) {
     <section class="approval" aria-label={text}>
       <p class="soft">
         {KIND_LABELS[request.kind]}
-        {request.kind === 'question' && request.question !== undefined && ` '${request.key}'`}
+        {request.kind === 'question' && request.question !== undefined && !isOfGraph(request) && ` '${request.key}'`}
         {risk !== undefined && ` · risk ${risk}`}
         {expiresAt !== undefined && ` · expires ${formatTime(expiresAt)}`}
       </p>
@@ -51,7 +51,7 @@ function Controls({ request, onDecided }: Props) {
   const decide = async (isApproved: boolean): Promise<void> => {
     if (!isApproved && comment.trim() === '') {
       commentField.current?.focus();
-      throw new Error('Give the reason for refusing as a comment.');
+      throw new Error('Give the reason for refusing.');
     }
     const { path, body } = callOf(request, {
       isApproved,
@@ -75,12 +75,12 @@ function Controls({ request, onDecided }: Props) {
         </label>
       )}
       <label>
-        Comment
+        {isOfGraph(request) && schema === undefined ? 'Answer' : 'Comment'}
         <textarea
           ref={commentField}
           rows={1}
           maxLength={1000}
-          placeholder="A note, an answer, or the reason for refusing"
+          placeholder={`${isOfGraph(request) ? 'The answer for the graph' : 'A note'}, or the reason for refusing`}
           value={comment}
           onInput={(event) => setComment(event.currentTarget.value)}
         />

@@ -1,7 +1,8 @@
 // One thread: its messages with their read receipts, its participants, and the task that it is about.
+import type { Task } from '../../features/tasks/contract.js';
 import type { MessageRecord, ThreadRecord, ThreadState } from '../../features/threads/contract.js';
 import { Ago, Command, Mark, WithData } from '../components.js';
-import { count, type Mark as MarkKind } from '../format.js';
+import { count, type Mark as MarkKind, titleOf } from '../format.js';
 import { useLoad } from '../load.js';
 import { address, at } from '../router.js';
 import type { Page } from '../types.js';
@@ -88,6 +89,15 @@ function Message({ message }: { readonly message: MessageRecord }) {
   );
 }
 
+function TaskLink({ id }: { readonly id: string }) {
+  const { data } = useLoad<Task>(`/api/v1/tasks/${encodeURIComponent(id)}?max_bytes=0`);
+  return (
+    <a href={at(['runs', id])}>
+      {data && titleOf(data)} <span class="mono">{shortId(id)}</span>
+    </a>
+  );
+}
+
 const About = ({ thread: { id, participants, task, ticket } }: { readonly thread: ThreadRecord }) => (
   <aside class="panel" aria-label="About this thread">
     <dl class="facts">
@@ -103,7 +113,7 @@ const About = ({ thread: { id, participants, task, ticket } }: { readonly thread
         <>
           <dt>Task</dt>
           <dd>
-            <a href={at(['runs', task])}>{shortId(task)}</a>
+            <TaskLink id={task} />
           </dd>
         </>
       )}

@@ -11,7 +11,7 @@ import { costOf, progressOf, stateOfExecution } from './rows.js';
 import { show, urlOf } from './view.js';
 
 const FIELDS: readonly Field[] = [
-  { name: 'text', label: 'Text', hint: 'Capability, id, label value or error' },
+  { name: 'text', label: 'Text', hint: 'Name, id, label value or error' },
   { name: 'state', label: 'State', options: EXECUTION_STATES },
   SINCE,
   CAPABILITY,
