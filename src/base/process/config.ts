@@ -375,7 +375,8 @@ export const settings = z.object({
     .default('')
     .meta({ description: 'Origins whose web pages may call the HTTP API, separated by commas; `*`: any origin.' }),
   MUSTER_API_RATE: number(6000, 0, 10_000_000).meta({
-    description: 'Requests per minute for each principal or unauthenticated address, per API process; 0: unlimited. The claims, heartbeats and reports of HTTP agents have a separate limit, 100 times as high.',
+    description:
+      'Requests per minute for each principal or unauthenticated address, per API process; 0: unlimited. The claims, heartbeats and reports of HTTP agents have a separate limit, 100 times as high.',
   }),
   MUSTER_HEALTH_POLL_MS: number(15_000, 0, 3_600_000).meta({
     description: 'Health check interval for agents with a base_url; 0: never.',
@@ -384,14 +385,11 @@ export const settings = z.object({
     'Comma-separated allowlist of hosts and networks (10.1.0.0/16) for agent health checks. Default: all except link-local and metadata addresses.',
   ),
   MUSTER_CALLBACK_HOSTS: hosts(
-    'Comma-separated allowlist of hosts and networks (10.1.0.0/16) for callbacks and trigger requests. Default: all except link-local and metadata addresses. If the API listens beyond loopback, private addresses and this machine are excluded too.',
+    'Comma-separated allowlist of hosts and networks (10.1.0.0/16) for callbacks, requests pushed to agents, and trigger requests. Default: all except link-local and metadata addresses. If the API listens beyond loopback, private addresses and this machine are excluded too.',
   ),
-  MUSTER_CALLBACK_SECRET: z
-    .string()
-    .min(16)
-    .max(500)
-    .optional()
-    .meta({ description: 'Secret for signing callbacks per Standard Webhooks (`whsec_...`, or any string).' }),
+  MUSTER_CALLBACK_SECRET: z.string().min(16).max(500).optional().meta({
+    description: 'Secret for signing callbacks and pushed requests per Standard Webhooks (`whsec_...`, or any string).',
+  }),
   MUSTER_LOG_LEVEL: z
     .enum(['trace', 'debug', 'info', 'warn', 'error', 'silent'])
     .default('warn')

@@ -4,18 +4,20 @@ from __future__ import annotations
 
 import math
 import time
-import uuid
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from ._blocking import Blocking, LoopThread, blocking
 from ._json import present
-from ._options import TaskOptions, task_body
+from ._messaging import Messaging
+from ._options import TaskOptions, require_repeatable, task_body
 from ._schema import schema_of
 from ._settings import find_endpoint
 from ._stream import Chunk, Reset, read_stream
+from ._threads import SyncThreads
 from ._time import Duration, seconds
-from ._transport import Transport, segment
+from ._transport import Transport, idempotent, segment
+from ._votes import SyncVotes
 from .errors import TaskCancelled, TaskFailed, WaitTimeout
 
 if TYPE_CHECKING:
@@ -26,7 +28,7 @@ T = TypeVar("T")
 _MAX_WAIT = 30
 
 
-class AsyncClient:
+class AsyncClient(Messaging):
     """A client for asyncio programs.
 
     `url` and `api_key` default to MUSTER_API_URL and MUSTER_API_KEY, and then to a `muster up` in this or a parent
@@ -64,6 +66,7 @@ class AsyncClient:
         **options: Unpack[TaskOptions],
     ) -> str:
         """Submits a task and returns its id. Submissions with the same `idempotency_key` create one task."""
+        require_repeatable(options, idempotency_key)
         created = await self._create("/api/v1/tasks", task_body(capability, input, options), idempotency_key)
         return str(created["id"])
 
@@ -78,6 +81,7 @@ class AsyncClient:
         """Submits one task per input, as one run, and returns their ids in the same order."""
         if not inputs:
             return []
+        require_repeatable(options, idempotency_key)
         shared = task_body(capability, None, options)
         run = {name: shared.pop(name) for name in ("labels", "budget", "on_budget_spent", "parent") if name in shared}
         tasks = [{**shared, **present(parameters=input)} for input in inputs]
@@ -98,8 +102,7 @@ class AsyncClient:
         return str(created["workflow_id"])
 
     async def _create(self, path: str, body: dict[str, Any], key: str | None) -> Any:
-        # A key makes the retry after a lost response safe.
-        headers = {"idempotency-key": key or uuid.uuid4().hex}
+        headers = idempotent(key)
         return await self._transport.call("POST", path, {**present(parent=self._parent), **body}, headers=headers)
 
     @overload
@@ -213,6 +216,18 @@ class Client(Blocking[AsyncClient]):
     refuse = blocking(AsyncClient.refuse)
     send_event = blocking(AsyncClient.send_event)
     artifact = blocking(AsyncClient.artifact)
+    request = blocking(AsyncClient.request)
+    gather = blocking(AsyncClient.gather)
+    broadcast = blocking(AsyncClient.broadcast)
+    publish = blocking(AsyncClient.publish)
+
+    @property
+    def votes(self) -> SyncVotes:
+        return SyncVotes(self._inner.votes, self._loop)
+
+    @property
+    def threads(self) -> SyncThreads:
+        return SyncThreads(self._inner.threads, self._loop)
 
     @overload
     def result(self, task: str, returns: type[T], *, timeout: Duration | None = None) -> T: ...

@@ -4,7 +4,9 @@ import asyncio
 import json
 import logging
 import random
+import string
 import time
+import uuid
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextvars import ContextVar
 from typing import Any
@@ -12,12 +14,15 @@ from urllib.parse import quote
 
 import httpx
 
-from ._json import dumps
+from ._json import dumps, present
 from ._settings import Endpoint
 from ._tracing import current_traceparent
 from .errors import ApiUnavailable, MusterError, Suspended, error_of
 
 log = logging.getLogger("muster")
+
+request_chain: ContextVar[str | None] = ContextVar("muster.chain", default=None)
+"""Set in the handler of a request. The API uses it to end cycles of requests."""
 
 Content = bytes | str | Callable[[], AsyncIterator[bytes]]
 """A request body. A function is called again for each retry."""
@@ -36,12 +41,21 @@ def segment(value: str) -> str:
     return quote(value, safe="")
 
 
-class Transport:
-    """Connections to the API, for use on one event loop. Failed calls are retried for `retry_for` seconds."""
+def idempotent(key: str | None) -> dict[str, str]:
+    """The header that makes the retry after a lost response safe. A header can contain only ASCII."""
+    return {"idempotency-key": quote(key, safe=string.punctuation) if key else uuid.uuid4().hex}
 
-    def __init__(self, endpoint: Endpoint, retry_for: float) -> None:
+
+class Transport:
+    """Connections to the API, for use on one event loop. Failed calls are retried for `retry_for` seconds.
+
+    With `agent`, calls are made under that agent's identity.
+    """
+
+    def __init__(self, endpoint: Endpoint, retry_for: float, agent: str | None = None) -> None:
         self.endpoint = endpoint
         self.retry_for = retry_for
+        self._agent = agent
         self._http = httpx.AsyncClient(
             base_url=endpoint.url,
             headers={"authorization": f"Bearer {endpoint.api_key}"} if endpoint.api_key else {},
@@ -86,6 +100,7 @@ class Transport:
         sent = {} if content is None else {"content-type": "application/json"}
         if traceparent := current_traceparent():
             sent["traceparent"] = traceparent
+        sent.update(present(**{"muster-agent": self._agent, "muster-chain": request_chain.get()}))
         sent.update(headers or {})
         give_up_at: float | None = None
         backoff = 0.1
