@@ -175,7 +175,7 @@ describe('every operation', () => {
     const { url } = await another({}, false);
     const { body } = await document.call(url, 'showCaller', { headers });
     const id = headers.authorization.split('_')[1];
-    expect(body).toEqual({ name: `key:${id}`, kind: 'key', role: 'viewer', open: false });
+    expect(body).toEqual({ name: `key:${id}`, label: 'a viewer', kind: 'key', role: 'viewer', open: false });
   });
 
   it('tasks', async () => {

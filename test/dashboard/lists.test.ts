@@ -131,10 +131,18 @@ describeInBrowser('the lists of the dashboard', () => {
       }
     },
   );
+
+  it('fits the form for a new task into 400 px, with a long capability name', async () => {
+    const { page } = await open(`submit?capability=${'transcribe-'.repeat(5)}audio`);
+    await page.setViewportSize({ width: 400, height: 800 });
+    await page.getByLabel('Capability').waitFor();
+    expect(await page.evaluate(BROKEN_WORDS)).toEqual([]);
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(400);
+  });
 });
 
 /** Runs in the browser: the words of up to 12 letters that span two lines. */
-const BROKEN_WORDS = `[...document.querySelectorAll('table *')].flatMap(({ childNodes }) => [...childNodes])
+const BROKEN_WORDS = `[...document.querySelectorAll('table *, .tabs *')].flatMap(({ childNodes }) => [...childNodes])
   .filter((node) => node.nodeType === Node.TEXT_NODE && !node.parentElement.closest('.mono'))
   .flatMap((node) => [...node.data.matchAll(/\\b[A-Za-z]{2,12}\\b/g)].filter((word) => {
     const range = new Range();

@@ -200,7 +200,7 @@ describeInBrowser('the dashboard screens', () => {
     await page.getByLabel('API key or token').fill(key);
     await page.getByRole('button', { name: 'Sign in' }).click();
     await page.getByRole('heading', { name: 'gate awaiting approval' }).waitFor();
-    await page.getByText(/^key:.*, viewer/).waitFor();
+    await page.getByText(/^vic, viewer/).waitFor();
     expect(
       await page
         .getByRole('complementary')
