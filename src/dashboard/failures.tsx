@@ -5,6 +5,7 @@ import type { DeadLetter, DeadLetterGroup, LetterChange } from '../features/dead
 import { withoutStepIds } from '../features/tasks/rules/error-line.js';
 import { DeadLetterPanel } from './dead-letter.js';
 import './failures.css';
+import type { listDeadLetters } from '../operations/dead-letters.js';
 import { Ago, WithData } from './components.js';
 import { count } from './format.js';
 import { useLoad } from './load.js';
@@ -12,7 +13,6 @@ import { Replay, ReplayProgress } from './replay.js';
 import { address, at, go, setQuery } from './router.js';
 import type { Page, ResponseOf } from './types.js';
 import { shortId } from './work/rows.js';
-import type { listDeadLetters } from '../operations/dead-letters.js';
 
 export function Failures() {
   const { path, query } = address.value;
@@ -109,7 +109,9 @@ const PAGE = 20;
 
 function Group({ group, letter, reload }: GroupProps) {
   const shown = Number(address.value.query.get('shown') ?? PAGE);
-  const letters = useLoad<ResponseOf<typeof listDeadLetters>>(`/api/v1/dead-letters?fingerprint=${group.fingerprint}&limit=${shown}`);
+  const letters = useLoad<ResponseOf<typeof listDeadLetters>>(
+    `/api/v1/dead-letters?fingerprint=${group.fingerprint}&limit=${shown}`,
+  );
   // Keep showing the previous list until the longer one arrives.
   const listed = useRef(letters);
   if (letters.data !== undefined || letters.problem !== undefined) listed.current = letters;

@@ -1,7 +1,7 @@
 // Formats numbers, times and states for the dashboard. Pure functions.
 
-import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import type { Task, TaskState } from '../features/tasks/contract.js';
+import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import { RESUMED, undoneBy } from '../features/tasks/rules/of-workflow.js';
 
 const SECOND = 1000;

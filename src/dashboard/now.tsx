@@ -1,7 +1,7 @@
 // The overview screen: current problems, their causes and the buttons that fix them.
 import { useEffect, useState } from 'preact/hooks';
-import { recount } from './approvals/count.js';
 import type { CapabilityState, Need, NeedKind, Overview } from '../features/overview/contract.js';
+import { recount } from './approvals/count.js';
 import {
   Action,
   Ago,

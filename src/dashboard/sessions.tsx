@@ -120,7 +120,8 @@ function Session({ id }: { readonly id: string }) {
           <h1>{found.topic === '' ? id : found.topic}</h1>
           <p class="soft">
             {count(found.findings, 'finding')} from {count(found.participants.length, 'participant')}
-            {found.findings > 0 && `, with a confidence of ${Math.round(found.confidence * 100)} %`}. Started <Ago at={found.started_at} /> by {found.started_by}.
+            {found.findings > 0 && `, with a confidence of ${Math.round(found.confidence * 100)} %`}. Started{' '}
+            <Ago at={found.started_at} /> by {found.started_by}.
           </p>
           {found.outcome !== undefined && (
             <p class="why">

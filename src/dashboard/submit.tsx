@@ -2,9 +2,9 @@
 import { useRef, useState } from 'preact/hooks';
 import type { Overview } from '../features/overview/contract.js';
 import type { Pattern } from '../features/patterns/contract.js';
-import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import type { AgentRecord } from '../features/registry/contract.js';
 import type { RootFields } from '../features/tasks/contract.js';
+import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import { WORKFLOW_TAG } from '../features/workflows/rules.js';
 import { call, Problem, thisApi } from './api.js';
 import { Action, Code, ErrorMessage, WithData } from './components.js';

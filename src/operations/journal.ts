@@ -15,7 +15,10 @@ const entry = gives(
     id: z.string(),
     at: z.string(),
     actor: z.string(),
-    actor_label: z.string().optional().meta({ description: "The label of the actor's API key, or the user name in their token." }),
+    actor_label: z
+      .string()
+      .optional()
+      .meta({ description: "The label of the actor's API key, or the user name in their token." }),
     action: z.string(),
     object: z.string(),
     reason: z.string().optional(),
@@ -64,7 +67,10 @@ export const listJournal = storeQuery({
 
 /** Only the entries of successful operations store a label, so those of keys are also looked up. */
 async function withLabels(overviews: OverviewStore, entries: readonly JournalEntry[]) {
-  const ofKeys = await keyLabelsOf(overviews, entries.map(({ actor }) => actor));
+  const ofKeys = await keyLabelsOf(
+    overviews,
+    entries.map(({ actor }) => actor),
+  );
   return entries.map((entry): JournalEntry & { readonly actor_label?: string } => {
     const label = entry.details?.actor_label ?? ofKeys.get(entry.actor);
     return typeof label === 'string' ? { ...entry, actor_label: label } : entry;

@@ -6,10 +6,10 @@ import { gives, takes } from '../base/validation/named-schemas.js';
 import { checkPattern } from '../features/patterns/check.js';
 import { pattern } from '../features/patterns/contract.js';
 import { patternNames, patternOf } from '../features/patterns/files.js';
-import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import { rootOptions } from '../features/tasks/client.js';
 import { parentTask, rootFields } from '../features/tasks/contract.js';
 import { ownersOfParent } from '../features/tasks/parent.js';
+import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import { operation, storeQuery } from './operation.js';
 
 const known = gives('Pattern', pattern);

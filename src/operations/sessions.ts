@@ -6,7 +6,7 @@ import type { Change } from '../features/journaled.js';
 import { toSession, toSummary } from '../features/sessions/client.js';
 import * as contract from '../features/sessions/contract.js';
 import { SessionNotFound } from '../features/sessions/errors.js';
-import { type Caller, operation, storeQuery } from './operation.js';
+import { operation, storeQuery } from './operation.js';
 
 const summary = gives('SessionSummary', contract.sessionSummary);
 const session = gives('Session', contract.session);
@@ -251,11 +251,7 @@ const listActions = storeQuery({
   },
 });
 
-const decided = (
-  verb: string,
-  { session_id, action_id }: z.output<typeof ofAction>,
-  reason?: string,
-): Change => ({
+const decided = (verb: string, { session_id, action_id }: z.output<typeof ofAction>, reason?: string): Change => ({
   action: `session.${verb}`,
   object: `${session_id}/${action_id}`,
   reason,

@@ -29,7 +29,7 @@ import { withRoot } from '../features/tasks/views/list.js';
 import { readyForWork } from '../features/tasks/views/ready.js';
 import { explain } from '../features/tasks/views/why.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
-import { type Caller, operation, storeQuery } from './operation.js';
+import { operation, storeQuery } from './operation.js';
 
 const storedTask = gives('Task', task);
 export const taskPage = page('TaskPage', storedTask);
@@ -203,7 +203,8 @@ const listTasks = storeQuery({
       description: 'The agent, or the instance, that runs the task or ran it last.',
     }),
     text: z.string().min(1).max(500).optional().meta({
-      description: 'A case-insensitive substring of the id, capability, pattern or step name, label values or error message.',
+      description:
+        'A case-insensitive substring of the id, capability, pattern or step name, label values or error message.',
     }),
   }),
   output: taskPage,

@@ -1,8 +1,8 @@
 // Selects the capabilities that a plan may use.
 import { InvalidInput } from '../base/errors/errors.js';
-import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import type { AgentRecord } from '../features/registry/contract.js';
 import type { JsonSchema } from '../features/registry/short-schema.js';
+import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import { PLAN_AND_RUN } from './contract.js';
 
 export interface Usable {

@@ -27,7 +27,8 @@ export const isOfGraph = ({ kind, key }: Request): boolean => kind === 'question
 /** The question in words. The input of a tool call, or a question in JSON, is separate unless it was shortened. */
 export function wordingOf({ kind, key, question }: Request): { readonly text: string; readonly input?: unknown } {
   if (question === undefined) return { text: kind === 'start' ? 'Run this task?' : `Approve '${key}'?` };
-  const [, tool, input = /^[{[]/.test(question) ? question : ''] = (kind === 'tool' && /^Call (\S+) with (.*)\?$/s.exec(question)) || [];
+  const [, tool, input = /^[{[]/.test(question) ? question : ''] =
+    (kind === 'tool' && /^Call (\S+) with (.*)\?$/s.exec(question)) || [];
   try {
     const value: unknown = JSON.parse(input);
     // Parsing could hide a repeated field, or round a number.

@@ -13,7 +13,10 @@ export function History({ children: tabs }: { readonly children: preact.Componen
   return (
     <>
       <h1>Past decisions</h1>
-      <p class="soft notice">Made in the dashboard, over HTTP, with the CLI, or by a rule. Decisions that programs make through the SDK are not listed.</p>
+      <p class="soft notice">
+        Made in the dashboard, over HTTP, with the CLI, or by a rule. Decisions that programs make through the SDK are
+        not listed.
+      </p>
       {tabs}
       <WithData of={page}>
         {({ items, next }) => (

@@ -1,7 +1,6 @@
 // Creates, rotates and revokes API keys. Each action is written to the journal first, and does not happen if that write
 // fails.
 
-import { isLabel } from './rules.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { agentName } from '../../base/names.js';
 import type { Clock, Names } from '../../base/time/clock.js';
@@ -10,6 +9,7 @@ import { MAX_CAPABILITIES } from '../registry/contract.js';
 import { ANY, bound, type Role } from './contract.js';
 import { KeyNotFound } from './errors.js';
 import type { KeyRecord, KeyStore } from './redis-store.js';
+import { isLabel } from './rules.js';
 import { KEY_ID, newSecret } from './secret.js';
 
 export interface KeyRequest {

@@ -48,4 +48,5 @@ const SHOWN = 10;
 const rankOf = ({ roles }: Principal): number => Math.max(-1, ...roles.map((role) => ROLES.indexOf(role)));
 
 /** Whether the value may be shown as the name of a caller. */
-export const isLabel = (value: unknown): value is string => typeof value === 'string' && /^[^\p{C}]{1,80}$/u.test(value);
+export const isLabel = (value: unknown): value is string =>
+  typeof value === 'string' && /^[^\p{C}]{1,80}$/u.test(value);

@@ -1,12 +1,12 @@
 // Verifies the signature, issuer, audience and validity period of OpenID Connect tokens (JWT), and extracts the
 // principal.
 import type { TokenError } from 'fast-jwt';
-import { isLabel } from './rules.js';
 import { AGENT_PATTERN } from '../../base/names.js';
 import { loadError } from '../../base/process/packages.js';
 import { ANY, type Principal, ROLES, type Role } from './contract.js';
 import { Unauthenticated } from './errors.js';
 import type { Issuer, SigningAlgorithm, SigningKey } from './issuer.js';
+import { isLabel } from './rules.js';
 
 export interface TokenRules {
   readonly issuer: string;

@@ -1,8 +1,8 @@
 // Reads the execution that a task or run belongs to.
 import { type Pattern, pattern } from '../patterns/contract.js';
-import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import type { StoreReader } from '../stores.js';
 import { isFinal, type Run } from '../tasks/contract.js';
+import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import type { TreeTask } from '../tasks/store-types.js';
 import { readMembers } from '../tasks/tree-view/read.js';
 import { findRoot } from '../tasks/views/list.js';

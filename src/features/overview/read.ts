@@ -1,6 +1,5 @@
 // Reads the data for the overview. Only a bounded part of each index is read, however much is stored.
 
-import { keyLabelsOf } from './key-labels.js';
 import { agentOf } from '../../base/instances.js';
 import { systemClock } from '../../base/time/clock.js';
 import { pendingActions } from '../sessions/pending.js';
@@ -8,6 +7,7 @@ import type { StoreReader } from '../stores.js';
 import { withPaths } from '../tasks/tree-view/paths.js';
 import { MINUTE_MS } from '../throughput/store.js';
 import { Failures } from './failures.js';
+import { keyLabelsOf } from './key-labels.js';
 import { ReadyCount } from './ready-count.js';
 import { type Fleet, MAX_NEEDS, MINUTES, type WaitingVote } from './rules.js';
 import type { ServerProblem } from './server-rules.js';
@@ -87,7 +87,10 @@ export class FleetReader {
       paused,
       breakers: states,
       locks,
-      keyLabels: await keyLabelsOf(overviews, [...[...paused.values()].map(({ by }) => by), ...states.map(({ state }) => state?.by)]),
+      keyLabels: await keyLabelsOf(overviews, [
+        ...[...paused.values()].map(({ by }) => by),
+        ...states.map(({ state }) => state?.by),
+      ]),
       ...failures,
       servers,
       reserved: await readReserved(overviews, waiting, nowMs),

@@ -1,9 +1,9 @@
 // Reads what a list shows about one root, without reading its tree.
 import type { BudgetStore } from '../budgets/store.js';
-import { patternNameOf, RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import type { Run, Task } from '../tasks/contract.js';
 import { isOfRoot } from '../tasks/records.js';
 import { withoutStepIds } from '../tasks/rules/error-line.js';
+import { patternNameOf, RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import { shorten } from '../tasks/rules/why-snapshot.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { ListedExecution } from './contract.js';

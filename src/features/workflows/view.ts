@@ -2,9 +2,9 @@
 
 import { redactError } from '../../base/telemetry/redact.js';
 import { isoTime } from '../../base/time/clock.js';
-import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import type { Task } from '../tasks/contract.js';
 import { runIdOfKey } from '../tasks/prepare.js';
+import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import { APPROVAL, EVENT } from '../tasks/rules/reserved-keys.js';
 import type { Values } from '../values/values.js';
 import type { Phase, Status, WorkflowState, WorkflowStep } from './contract.js';

@@ -336,7 +336,10 @@ export class TaskQueries {
     return ids.filter((id, i) => {
       const [capability, , error, step, labels] = stored[i]!;
       const task = { id, capability: capability ?? '', step: step ?? '', labels: JSON.parse(labels ?? '{}') };
-      return hasText(searchedStrings({ ...task, parameters: inputOf.get(id) }, errorOf.get(id) ?? messageIn(error, 'error')), text);
+      return hasText(
+        searchedStrings({ ...task, parameters: inputOf.get(id) }, errorOf.get(id) ?? messageIn(error, 'error')),
+        text,
+      );
     });
   }
 
