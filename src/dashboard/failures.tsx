@@ -5,12 +5,14 @@ import type { DeadLetter, DeadLetterGroup, LetterChange } from '../features/dead
 import { withoutStepIds } from '../features/tasks/rules/error-line.js';
 import { DeadLetterPanel } from './dead-letter.js';
 import './failures.css';
+import type { listDeadLetters } from '../operations/dead-letters.js';
 import { Ago, WithData } from './components.js';
 import { count } from './format.js';
 import { useLoad } from './load.js';
 import { Replay, ReplayProgress } from './replay.js';
 import { address, at, go, setQuery } from './router.js';
-import type { Page } from './types.js';
+import type { Page, ResponseOf } from './types.js';
+import { shortId } from './work/rows.js';
 
 export function Failures() {
   const { path, query } = address.value;
@@ -60,6 +62,7 @@ export function Failures() {
                       <b>{group.count.toLocaleString('en')}</b>
                       <span>
                         <strong>{group.code}</strong>
+                        <span class="gist">{withoutStepIds(group.message)}</span>
                         <span class="soft">
                           {group.capabilities.join(', ')}, <Ago at={group.last_seen} />
                         </span>
@@ -106,7 +109,9 @@ const PAGE = 20;
 
 function Group({ group, letter, reload }: GroupProps) {
   const shown = Number(address.value.query.get('shown') ?? PAGE);
-  const letters = useLoad<Page<DeadLetter>>(`/api/v1/dead-letters?fingerprint=${group.fingerprint}&limit=${shown}`);
+  const letters = useLoad<ResponseOf<typeof listDeadLetters>>(
+    `/api/v1/dead-letters?fingerprint=${group.fingerprint}&limit=${shown}`,
+  );
   // Keep showing the previous list until the longer one arrives.
   const listed = useRef(letters);
   if (letters.data !== undefined || letters.problem !== undefined) listed.current = letters;
@@ -151,10 +156,11 @@ function Group({ group, letter, reload }: GroupProps) {
           return (
             <div class="letters">
               <ul class="rows" aria-label="Dead letters">
-                {items.map(({ id, task, died_at: at }) => (
+                {items.map(({ id, task, path, capability, died_at: at }) => (
                   <li key={id} class={id === chosen || task === chosen ? 'chosen' : ''}>
-                    <button type="button" class="link" data-row onClick={() => choose(id)}>
-                      <span class="mono">{id}</span> <Ago at={at} />
+                    <button type="button" class="link" title={id} data-row onClick={() => choose(id)}>
+                      <span>{path ?? capability}</span> <Ago at={at} />
+                      <span class="mono soft">{shortId(id)}</span>
                     </button>
                   </li>
                 ))}

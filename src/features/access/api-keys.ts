@@ -9,6 +9,7 @@ import { MAX_CAPABILITIES } from '../registry/contract.js';
 import { ANY, bound, type Role } from './contract.js';
 import { KeyNotFound } from './errors.js';
 import type { KeyRecord, KeyStore } from './redis-store.js';
+import { isLabel } from './rules.js';
 import { KEY_ID, newSecret } from './secret.js';
 
 export interface KeyRequest {
@@ -44,7 +45,6 @@ const ID_LENGTH = 10;
 /** An attempt fails if another process changes the key concurrently. */
 const REVOKE_TRIES = 20;
 const BOUND = `1 to ${MAX_CAPABILITIES} capabilities by name, or '${ANY}' alone for any`;
-const LABEL = /^[^\p{C}]{1,80}$/u;
 
 export class ApiKeys {
   readonly #deps: ApiKeysDeps;
@@ -59,7 +59,7 @@ export class ApiKeys {
    */
   async create(request: KeyRequest): Promise<{ readonly record: KeyView; readonly key: string }> {
     const { store, clock, names, actor } = this.#deps;
-    if (!LABEL.test(request.label)) throw InvalidInput('The label', 'use 1 to 80 printable characters');
+    if (!isLabel(request.label)) throw InvalidInput('The label', 'use 1 to 80 printable characters');
     if (request.role === 'agent' && !agentName.safeParse(request.agent).success)
       throw InvalidInput('The key', "a key with the role 'agent' is bound to one agent; specify its id");
     const capabilities = bound.safeParse(request.capabilities).data;
