@@ -1,5 +1,6 @@
 // Posts requests to `<base_url>/agent-request` of HTTP agents, and relays their responses. The API processes share one
-// queue of such requests, and consume it once they know of such an agent. A request is posted at most once.
+// queue of such requests, and consume it once they know of an HTTP agent that serves requests. A request is posted at
+// most once. The queue also gets the requests that an agent failed to claim, which are declined here.
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { z } from 'zod';
@@ -15,7 +16,7 @@ import {
 import { onAbort } from '../base/async/on-abort.js';
 import { inBackground } from '../base/async/service.js';
 import type { IncomingMessage, Subscription } from '../base/bus/port.js';
-import { instanceOfPushKey, pushedRequestsTopology, pushQueue } from '../base/bus/topology.js';
+import { instanceOfPushKey, pushedRequestsTopology, pushQueue, UNCLAIMED_MS } from '../base/bus/topology.js';
 import { Closed, TimedOut } from '../base/errors/errors.js';
 import { errorMessage } from '../base/errors/record.js';
 import { agentOf } from '../base/instances.js';
@@ -26,7 +27,8 @@ import { type Watch, watch } from '../features/events/watch.js';
 import type { Instance } from '../features/instance.js';
 import type { AgentRecord } from '../features/registry/contract.js';
 import { responseEvent } from '../features/requests/contract.js';
-import { isPushed } from '../features/requests/delivery.js';
+import { isPushed, requestDelivery } from '../features/requests/delivery.js';
+import { BAD_RESPONSE, LOST } from '../features/requests/reply.js';
 import { webhookHeaders } from './webhook-signature.js';
 
 const MAX_POSTS = 1000;
@@ -34,7 +36,9 @@ const MAX_POSTS = 1000;
 const MIN_POSTS_PER_AGENT = 16;
 const MAX_TIMEOUT_MS = 3_600_000;
 /** With these statuses, the agent has not started the action. */
-const NOT_STARTED = new Set([404, 405, 429, 501, 503]);
+const NOT_STARTED = new Set([401, 403, 404, 405, 429, 501, 503]);
+
+const servesRequests = (agent: AgentRecord): boolean => agent.kind === 'http' && requestDelivery(agent) !== 'none';
 
 const answer = responseEvent.pick({ status: true, result: true }).extend({
   error: z
@@ -89,12 +93,12 @@ export class RequestPusher {
     };
     this.#unsubscribe ??= await ports.agents.onChange(
       (change) => {
-        if ('agent' in change && isPushed(change.agent)) recheck(true);
+        if ('agent' in change && servesRequests(change.agent)) recheck(true);
       },
       () => recheck(undefined),
     );
     if (this.#isNeeded === undefined && !this.#isStopped) {
-      const found = (await ports.agents.all()).some(isPushed);
+      const found = (await ports.agents.all()).some(servesRequests);
       this.#isNeeded ||= found;
     }
     if (this.#isNeeded && !this.#isStopped) {
@@ -110,18 +114,19 @@ export class RequestPusher {
   async #receive(message: IncomingMessage): Promise<void> {
     const relayed = readRequest(this.#instance, message);
     if (relayed === undefined) return;
-    const { agents } = this.#instance.ports;
     const holder = instanceOfPushKey(message.routingKey);
     if (holder === undefined) {
       if (relayed.request.target_agent !== '*') return;
-      const all = await agents.all();
-      for (const agent of all) if (isPushed(agent) && agent.status !== 'offline') this.#push(agent, relayed);
+      const offering = (await this.#instance.agents()).byCapability(relayed.request.action);
+      for (const agent of offering) if (isPushed(agent) && agent.status !== 'offline') this.#push(agent, relayed);
       return;
     }
     const id = agentOf(holder);
-    const agent = await agents.find(id);
-    if (agent?.instance === holder && isPushed(agent)) this.#push(agent, relayed);
-    else respondOrReport(this.#instance, id, relayed.reply_to, busy(id, 'it has left'));
+    const agent = await this.#instance.ports.agents.find(id);
+    const decline = (why: string): void => respondOrReport(this.#instance, id, relayed.reply_to, busy(id, why));
+    if (agent?.instance !== holder) decline('it has left');
+    else if (isPushed(agent)) this.#push(agent, relayed);
+    else decline(`it did not claim the request within ${UNCLAIMED_MS / 1000} s`);
   }
 
   #push(agent: AgentRecord, relayed: RelayedRequest): void {
@@ -188,7 +193,7 @@ export class RequestPusher {
         sent.once('response', (response) => {
           const status = response.statusCode ?? 0;
           if (NOT_STARTED.has(status)) return resolve(busy(agent, `POST /agent-request returned ${status}`));
-          if (status < 200 || status > 299) return resolve(failed('BAD_RESPONSE', `it returned ${status}`));
+          if (status < 200 || status > 299) return resolve(failed(BAD_RESPONSE, `it returned ${status}`));
           const chunks: Buffer[] = [];
           let bytes = 0;
           response.on('error', reject);
@@ -200,14 +205,14 @@ export class RequestPusher {
           response.once('end', () => {
             const read = readJson(Buffer.concat(chunks), undefined);
             const outcome = answer.safeParse('value' in read ? read.value : undefined).data;
-            resolve(outcome ?? failed('BAD_RESPONSE', 'the body is not an agent_response event'));
+            resolve(outcome ?? failed(BAD_RESPONSE, 'the body is not an agent_response event'));
           });
         });
         sent.end(body);
       });
     } catch (error) {
       return isConnected
-        ? failed('AGENT_LOST', `${errorMessage(error)}. It may have done the work`)
+        ? failed(LOST, `${errorMessage(error)}. It may have done the work`)
         : busy(agent, `its base_url is unreachable: ${errorMessage(error)}`);
     } finally {
       for (const cleanUp of cleanUps) cleanUp();

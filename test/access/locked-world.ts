@@ -16,6 +16,7 @@ export const ROSTER = {
   agents: [
     { id: 'ann', capabilities: ['work', 'review'] },
     { id: 'bob', capabilities: ['other'] },
+    { id: 'ops/cy', capabilities: ['relay'] },
     // May not submit any tasks.
     { id: 'cut', capabilities: ['lone'], submits: [] },
     { id: 'bus', capabilities: ['shout'], kind: 'bus' },
@@ -136,7 +137,7 @@ export class LockedWorld {
     const { user, password } = this.login(name);
     const as = (url: string): string => {
       const { protocol, host } = new URL(url);
-      return `${protocol}//${user}:${password}@${host}`;
+      return `${protocol}//${encodeURIComponent(user)}:${password}@${host}`;
     };
     const addresses = { AMQP_URL: as(this.services.amqpUrl!), REDIS_URL: as(this.services.redisUrl!) };
     const topology = name === 'manager' ? 'create' : 'check';

@@ -287,6 +287,15 @@ describe('within its permissions', () => {
     }
   });
 
+  it('agents whose ids have a slash get tasks, requests and replies', async () => {
+    const page = capability('page').handle((_, { agent }) => agent);
+    const relay = capability('relay').handle((_, context) => context.client.request('web-eu/1', 'page', {}));
+    await locked.w.join('web-eu/1', page, {}, locked.settings('pool.web'));
+    await locked.w.join('ops/cy', relay, {}, locked.settings('agent.ops/cy'));
+    expect(await client.result(await client.submit('relay', {}, { assignedTo: 'ops/cy' }))).toBe('web-eu/1');
+    expect(await client.request('ops/cy', 'relay', {})).toBe('web-eu/1');
+  });
+
   it('the program that deploy/ starts handles CLI commands alongside a manager', async () => {
     const as = (name: string): Record<string, string> => {
       const { user: MUSTER_USER, password: MUSTER_PASSWORD } = locked.login(name);

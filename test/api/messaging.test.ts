@@ -9,6 +9,7 @@ import { openAccess } from '../../src/features/access/open.js';
 import { RedisKeyStore } from '../../src/features/access/redis-store.js';
 import { keysFor } from '../../src/features/catalog.js';
 import type { RequestEvent } from '../../src/features/requests/contract.js';
+import { STRATEGIES } from '../../src/features/requests/rules.js';
 import { capability, connect } from '../../src/index.js';
 import { Chance } from '../../src/testing/index.js';
 import { eventually } from '../support/eventually.js';
@@ -72,6 +73,7 @@ interface Posted {
 async function listen(handle: (request: RequestEvent, response: ServerResponse) => void) {
   const posted: Posted[] = [];
   const server = createServer(async (request, response) => {
+    if (request.method === 'GET') return void response.end('ok');
     const text = Buffer.concat(await request.toArray()).toString();
     posted.push({ path: request.url!, headers: request.headers, text });
     handle(JSON.parse(text), response);
@@ -130,6 +132,21 @@ describe('claimed requests', () => {
       await bus.publish({ exchange: `${fleet.prefix}.request`, routingKey: `request.${instance}`, body });
     }
     expect((await eventually<RelayedRequest>(() => claimRequest(agent), Boolean)).request.event_id).toBe('aged-0');
+  });
+
+  it('go to another agent if they are not claimed in time', async () => {
+    await register('ops/killed', { name: 'sum' });
+    await fleet.join(
+      'summer',
+      capability('sum').handle((_, { agent }) => agent),
+    );
+    const ask = () => fleet.client.request('any', 'sum', {}, { strategy: 'round-robin', timeoutMs: 20_000 });
+    await eventually(() => fleet.client.request('summer', 'sum').catch(() => undefined), Boolean);
+    const direct = fleet.client.request('ops/killed', 'sum').catch((error) => error.message);
+    await fleet.client.broadcast('sum', {});
+    expect(await Promise.all([ask(), ask()])).toEqual(['summer', 'summer']);
+    expect(await direct).toContain('did not claim the request');
+    expect(await post(one, `${of('ops/killed')}/requests/claim`, { wait_seconds: 1 })).toEqual({ requests: [] });
   });
 
   it('carry a chain that ends a cycle', async () => {
@@ -192,6 +209,27 @@ describe('pushed requests', () => {
       failed: 'ERROR',
     });
     expect(posted).toHaveLength(6);
+  });
+
+  it('do not disturb a fleet in which a base_url serves only health checks', async () => {
+    const { url, posted } = await listen((_, response) => response.end('ok'));
+    await register('legacy', { name: 'greet_all' }, { base_url: url });
+    await fleet.join(
+      'modern',
+      capability('greet_all').handle(() => 'hello'),
+    );
+    await eventually(() => fleet.client.request('modern', 'greet_all').catch(() => undefined), Boolean);
+    for (const strategy of STRATEGIES)
+      for (const _ of [1, 2, 3]) expect(await fleet.client.request('any', 'greet_all', {}, { strategy })).toBe('hello');
+    expect(posted).toEqual([]);
+    // An open breaker would be listed under `errors`.
+    for (let i = 0; i < 30; i++)
+      expect(await fleet.client.gather('all', 'greet_all', { i })).toEqual({
+        replies: { modern: 'hello' },
+        errors: {},
+        silent: ['legacy'],
+      });
+    expect(posted).toHaveLength(30);
   });
 
   it('obey MUSTER_CALLBACK_HOSTS', async () => {

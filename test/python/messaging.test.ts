@@ -108,6 +108,26 @@ it('gets an event again after a failure, and those published while it was down',
   expect(worked[0]).toEqual([1, ID]);
 });
 
+it('does not pass a handler the events of its former pattern', async () => {
+  const program = `
+import asyncio
+from muster import Agent, Event
+async def main():
+    for pattern in ("old.*", "new.#.done"):
+        agent, heard = Agent("changed"), asyncio.Event()
+        @agent.on(pattern)
+        async def listen(event: Event[None]):
+            print(event.topic)
+            heard.set()
+        async with agent:
+            if pattern != "old.*":
+                await agent.client.publish("old.one")
+                await agent.client.publish("new.done")
+                await heard.wait()
+asyncio.run(main())`;
+  expect(await runPython(['-c', program], { api: http.api.url })).toBe('new.done\n');
+});
+
 it('finishes its requests on SIGTERM, and declines new ones', async () => {
   const running = fleet.client.request(ID, 'slow_stop');
   await python.printed('slow stop began');

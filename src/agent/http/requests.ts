@@ -38,8 +38,8 @@ export class HttpRequests {
       throw InvalidInput('The agent card', "request_delivery: 'push' needs a base_url");
     if (delivery === 'none' || config.MUSTER_TOPOLOGY !== 'create') return;
     const prefix = config.MUSTER_PREFIX;
-    const topology = delivery === 'push' ? pushedRequestsTopology(prefix) : claimedRequestsTopology(prefix, holder);
-    await ports.bus.declare(topology, 'once');
+    await ports.bus.declare(pushedRequestsTopology(prefix), 'once');
+    if (delivery === 'claim') await ports.bus.declare(claimedRequestsTopology(prefix, holder), 'once');
   }
 
   /** Waits for requests. Rejects with INVALID_INPUT, FORBIDDEN, OVERLOADED or TOPOLOGY_MISSING. */

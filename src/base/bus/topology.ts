@@ -84,6 +84,8 @@ const INBOX_EXPIRES_MS = 24 * 3_600_000;
 const INSTANCE_MAX_LENGTH = 100_000;
 const REQUESTS_MAX_LENGTH = 10_000;
 const REQUESTS_EXPIRE_MS = 5 * 60_000;
+/** How long a request waits for an HTTP agent to claim it. */
+export const UNCLAIMED_MS = 5000;
 const FEED_MAX_LENGTH = 100_000;
 const FEED_EXPIRES_MS = 24 * 3_600_000;
 
@@ -352,21 +354,28 @@ export function broadcastTopology(prefix: string, instance: string): Topology {
   };
 }
 
-/** The requests and broadcasts that one instance of an HTTP agent claims, through any API process. */
+/**
+ * The requests and broadcasts that one instance of an HTTP agent claims, through any API process. Those that it does not
+ * claim in time move to the queue of pushed requests, whose consumer tells their callers to try another agent.
+ */
 export const claimedRequestsTopology = (prefix: string, instance: string): Topology =>
-  requestsTopology(prefix, requestQueue(prefix, instance), requestKey(instance));
+  requestsTopology(prefix, requestQueue(prefix, instance), requestKey(instance), {
+    'x-message-ttl': UNCLAIMED_MS,
+    'x-dead-letter-exchange': exchangeName(prefix, 'request'),
+    'x-dead-letter-routing-key': pushKey(instance),
+  });
 
 /** The requests and broadcasts that API processes post to HTTP agents. */
 export const pushedRequestsTopology = (prefix: string): Topology =>
   requestsTopology(prefix, pushQueue(prefix), pushKey('*'));
 
 /** The broker deletes the queue when it has had no consumer for a while. */
-function requestsTopology(prefix: string, queue: string, key: string): Topology {
+function requestsTopology(prefix: string, queue: string, key: string, more: QueueArguments = {}): Topology {
   const limits = { 'x-max-length': REQUESTS_MAX_LENGTH, 'x-overflow': 'drop-head', 'x-expires': REQUESTS_EXPIRE_MS };
   const exchange = exchangeName(prefix, 'request');
   return {
     exchanges: [],
-    queues: [{ name: queue, kind: 'quorum', arguments: { ...keptQueueArguments(), ...limits } }],
+    queues: [{ name: queue, kind: 'quorum', arguments: { ...keptQueueArguments(), ...limits, ...more } }],
     bindings: [key, BROADCAST_KEY, ''].map((routingKey) => ({ exchange, queue, routingKey })),
   };
 }

@@ -30,6 +30,8 @@ export interface BrokerUser {
 /** Matches no name, and only the empty routing key. */
 const NOTHING = '^$';
 const NAME = '[a-z0-9_-]+';
+/** An agent id, or the name of an instance. */
+const ID = '[a-z0-9_/-]+';
 const SUFFIX = '-[a-z0-9]{6}';
 /**
  * Event routing keys: at most eight words after the first, and no suffix that looks like a task's key. Otherwise a user
@@ -60,7 +62,7 @@ export function agentsUser(prefix: string, { id, pool }: Pick<RosterAgent, 'id' 
 }
 
 /** Matches an agent's own id; for a pool, all ids that its agents may have. */
-const idsOf = ({ id, pool }: RosterAgent): string => (pool ? `${id}-${NAME}` : id);
+const idsOf = ({ id, pool }: RosterAgent): string => (pool ? `${id}-${ID}` : id);
 
 function fullAgent(prefix: string, agent: RosterAgent): BrokerUser {
   const { capabilities, submits } = agent;
@@ -130,7 +132,7 @@ function otherUser(prefix: string, user: RosterUser): BrokerUser {
       const kept = `${quoted(prefix)}\\.(dlq\\.${NAME}|unrouted)`;
       // Since 4.2.6, RabbitMQ shows a queue's length only to users with some permission on it. Write permission does
       // not allow reading its messages.
-      const counted = `${quoted(prefix)}\\.(task\\.${NAME}\\.p[0-3]|inbox\\.${NAME}|letters|rescue)`;
+      const counted = `${quoted(prefix)}\\.(task\\.${NAME}\\.p[0-3]|inbox\\.${ID}|letters|rescue)`;
       return {
         name,
         configure: whole(own),
@@ -157,7 +159,7 @@ function otherUser(prefix: string, user: RosterUser): BrokerUser {
         read: whole(own, exchanges(prefix, 'request', 'reply', 'event')),
         topics: [
           topic(prefix, 'task', `^task\\.${NAME}\\.p[0-3]$`, NOTHING),
-          topic(prefix, 'assigned', `^${NAME}$`, NOTHING),
+          topic(prefix, 'assigned', `^${ID}$`, NOTHING),
           topic(prefix, 'request', anyKey('request'), `^(${ownKeys('request', instances)}|${BROADCAST_KEY})?$`),
           topic(prefix, 'reply', NOTHING, `^${ownKeys('reply', instances)}$`),
           topic(prefix, 'event', EVENT, '^event\\.'),
@@ -185,7 +187,7 @@ function topic(prefix: string, kind: ExchangeKind, write: string, read: string):
  */
 const ownKeys = (kind: 'request' | 'reply', instances: readonly string[]): string =>
   `(${kind}\\.)?${oneOf(instances)}${SUFFIX}`;
-const anyKey = (kind: 'request' | 'reply'): string => `^(${kind}\\.|${NAME}$)`;
+const anyKey = (kind: 'request' | 'reply'): string => `^(${kind}\\.|${ID}$)`;
 /** The queues of a process: its mailbox, and those of its subscriptions. */
 const ownQueues = (prefix: string, instances: readonly string[]): string =>
   `${quoted(prefix)}\\.(instance\\.${oneOf(instances)}${SUFFIX}|sub\\.${oneOf(instances)}${SUFFIX}${SUFFIX})`;

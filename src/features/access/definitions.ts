@@ -82,7 +82,7 @@ export function script(users: readonly BrokerUser[], vhost: string): string {
     'passwords=$(cat)',
     'add_user() {',
     '  ctl list_users --formatter=csv | grep -q "^\\"$1\\"" && return',
-    '  printf "%s\\n" "$passwords" | sed -n "s/^$1 //p" | ctl add_user "$1"',
+    '  printf "%s\\n" "$passwords" | sed -n "s|^$1 ||p" | ctl add_user "$1"',
     '}',
     '',
     ...lines,

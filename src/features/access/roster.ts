@@ -2,7 +2,7 @@
 // or derived from the registry.
 import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
-import { name } from '../../base/names.js';
+import { agentName, name } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
 import type { AgentRecord } from '../registry/contract.js';
 import { isOfPool } from './identity.js';
@@ -14,7 +14,7 @@ import { isOfPool } from './identity.js';
 export const USER_ROLES = ['manager', 'operator', 'publisher', 'provisioner'] as const;
 
 const rosterAgent = z.strictObject({
-  id: name,
+  id: agentName,
   /** One user for any number of agents, whose ids start with this id and a hyphen. */
   pool: z.boolean().default(false),
   capabilities: z.array(name).min(1).max(200),

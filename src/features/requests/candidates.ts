@@ -6,7 +6,7 @@ import { agentBreaker } from '../breakers/rules.js';
 import type { Instance } from '../instance.js';
 import type { AgentRecord } from '../registry/contract.js';
 import type { Registry } from '../registry/registry.js';
-import { candidateOf } from './delivery.js';
+import { candidateOf, isPresumed } from './delivery.js';
 import { NoAgentAvailable } from './errors.js';
 import type { Candidate } from './reply.js';
 import { explainSkipped, route, STRATEGIES, type Strategy } from './rules.js';
@@ -41,8 +41,10 @@ export async function candidatesFor(
   const { order, skipped } = route(loaded, balance.routing(strategy, target, action, loaded, ports.random));
   if (order.length === 0)
     throw NoAgentAvailable(`'${target}'`, explainSkipped(skipped) + suggestion(registry, target, action));
-  if (strategy === 'round-robin') balance.remember(target, action, order[0]!.agent_id);
-  const inTurn = [...order].sort((a, b) => Number(tried.has(b.agent_id)) - Number(tried.has(a.agent_id)));
+  const preferred = [...order].sort((a, b) => Number(isPresumed(a)) - Number(isPresumed(b)));
+  if (strategy === 'round-robin') balance.remember(target, action, preferred[0]!.agent_id);
+  const isFirst = (agent: AgentRecord): boolean => tried.has(agent.agent_id) && !isPresumed(agent);
+  const inTurn = preferred.sort((a, b) => Number(isFirst(b)) - Number(isFirst(a)));
   return inTurn.map(candidateOf);
 }
 

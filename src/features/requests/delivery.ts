@@ -9,7 +9,13 @@ export const requestDelivery = ({ request_delivery, base_url }: AgentCard): 'cla
 /** Whether the API posts requests to this agent. */
 export const isPushed = (agent: AgentRecord): boolean => agent.kind === 'http' && requestDelivery(agent) === 'push';
 
+/**
+ * Whether only its `base_url` suggests that the agent serves requests. It may have that for health checks alone, so it
+ * is tried last, and its failure to answer is not held against it.
+ */
+export const isPresumed = (agent: AgentRecord): boolean => isPushed(agent) && agent.request_delivery === undefined;
+
 export function candidateOf(agent: AgentRecord): Candidate {
   const candidate = { agentId: agent.agent_id, instance: agent.instance };
-  return isPushed(agent) ? { ...candidate, isPushed: true } : candidate;
+  return isPushed(agent) ? { ...candidate, isPushed: true, isPresumed: isPresumed(agent) } : candidate;
 }

@@ -8,12 +8,18 @@ import { RequestTimeout } from './errors.js';
 /** The error code of an agent that is full, draining or stopping. The caller tries the next agent. */
 export const BUSY = 'AGENT_BUSY';
 
+/** The error codes of a pushed request whose connection broke, or whose answer was not a response event. */
+export const LOST = 'AGENT_LOST';
+export const BAD_RESPONSE = 'BAD_RESPONSE';
+
 /** An agent that may get the request. */
 export interface Candidate {
   readonly agentId: string;
   readonly instance: string;
   /** An API process posts the request to the agent. */
   readonly isPushed?: true;
+  /** See isPresumed(). */
+  readonly isPresumed?: boolean;
 }
 
 /** returned: no queue took the message. lost: the agent was lost. aborted: the caller gave up. */
@@ -31,9 +37,15 @@ export interface SentRequest {
   readonly isWhole: boolean;
 }
 
+/** Whether a pushed request ended without a response event from the agent. */
+export const isUnanswered = (reply: ResponseEvent | 'timeout'): boolean =>
+  reply === 'timeout' || reply.status === 'timeout' || [BUSY, LOST, BAD_RESPONSE].includes(reply.error?.code ?? '');
+
 /** How a reply counts for the breakers. A timeout does not count if earlier agents had used up part of the time. */
 export function countedResult(reply: Reply, { candidate, action, timeoutMs, isWhole }: SentRequest): CountedResult {
   if (reply === 'returned' || reply === 'lost' || reply === 'aborted') return ['released'];
+  // These breakers also stop tasks, which an agent that serves no requests must keep getting.
+  if (candidate.isPresumed && isUnanswered(reply)) return ['released'];
   if (reply === 'timeout')
     return isWhole ? ['failed', errorRecord(RequestTimeout(candidate.agentId, action, timeoutMs))] : ['released'];
   const { status, error } = reply;

@@ -15,7 +15,7 @@ import { Balance, countsForLatency } from './balance.js';
 import type { RequestBreakers } from './breakers.js';
 import type { RequestEvent, ResponseEvent } from './contract.js';
 import { NoAgentAvailable, RequestFailed, RequestTimeout } from './errors.js';
-import { BUSY, type Candidate, countedResult, type Reply, type SentRequest } from './reply.js';
+import { BUSY, type Candidate, countedResult, isUnanswered, LOST, type Reply, type SentRequest } from './reply.js';
 import type { Strategy } from './rules.js';
 
 export const DEFAULT_REQUEST_TIMEOUT_MS = 300_000;
@@ -156,7 +156,7 @@ export class Requests {
       if (response === 'lost') {
         finish('error');
         const why = 'the agent was lost before it replied. It may have done the work';
-        throw RequestFailed(target, action, why, { details: { code: 'AGENT_LOST', agent: candidate.agentId } });
+        throw RequestFailed(target, action, why, { details: { code: LOST, agent: candidate.agentId } });
       }
       if (response.status !== 'success' && response.error?.code === BUSY) {
         refusals.push(response.error.message);
@@ -251,7 +251,7 @@ export class Requests {
         const response = await this.#sendUnderBreaker(sent, options);
         const { agentId: agent } = candidate;
         if (response === 'blocked') errors[agent] = this.#deps.breakers.refusal({ capability: action, agent }).message;
-        else if (typeof response === 'string') silent.push(candidate.agentId);
+        else if (typeof response === 'string' || (candidate.isPresumed && isUnanswered(response))) silent.push(agent);
         else if (response.status === 'success') replies[candidate.agentId] = response.result;
         else errors[candidate.agentId] = response.error?.message ?? 'no message';
       }),

@@ -6,6 +6,7 @@ import asyncio
 import functools
 import inspect
 import math
+import re
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -72,6 +73,8 @@ class Subscription:
         self._handler = handler
         self._pattern = pattern
         self._shared = shared
+        wildcards = {"*": r"\.[^.]+", "#": r"(?:\.[^.]+)*"}
+        self._topics = re.compile("".join(wildcards.get(word, re.escape(f".{word}")) for word in pattern.split(".")))
         self._concurrency = concurrency
         self._takes_event = (get_origin(handler.hint) or handler.hint) is Event
         self._data = schema_of((*get_args(handler.hint), Any)[0] if self._takes_event else handler.hint)
@@ -115,6 +118,9 @@ class Subscription:
 
     async def _handle(self, session: Session, event: Mapping[str, Any]) -> str:
         topic = event["event"]
+        # The broker keeps the patterns of earlier versions of the handler. A group's other members may still need them.
+        if not self._shared and not self._topics.fullmatch(f".{topic}"):
+            return "done"
         fields = {name: value for name, value in event.items() if name not in ("event", "at", "source")}
         try:
             is_published = "data" in fields or fields.keys() <= {"root"}
