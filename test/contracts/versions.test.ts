@@ -5,7 +5,7 @@ import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
 import fc from 'fast-check';
 import { CONTRACTS, schemaOf } from '../../src/features/contracts.js';
-import { type Schema, schemaChanges } from '../support/schema-changes.js';
+import { type Schema, schemaChanges, withoutSlashes } from '../support/schema-changes.js';
 import type { TaskRecording } from '../upgrade/recording.js';
 import { RELEASES, readFixture } from '../upgrade/releases.js';
 
@@ -269,9 +269,12 @@ describe.each(RELEASES)('release %s', (release) => {
 
     it('requires no field that this version omits, and vice versa', () => {
       expect(schemaChanges({ schema: before }, { schema: schemaNow(name) }, 'sent')).toEqual([]);
-      // Several limits, weights and capitals are sent only by those who use them, which requires an upgraded fleet.
+      // Several limits, weights, capitals and agent ids with slashes are sent only by those who use them, which requires
+      // an upgraded fleet.
       const comparable = (schema: Schema): Schema =>
-        JSON.parse(JSON.stringify(schema, (key, value) => (['limits', 'tenant'].includes(key) ? {} : value)));
+        JSON.parse(
+          withoutSlashes(JSON.stringify(schema, (key, value) => (['limits', 'tenant'].includes(key) ? {} : value))),
+        );
       const back = schemaChanges({ schema: comparable(schemaNow(name)) }, { schema: comparable(before) }, 'sent');
       // The previous version ignores fields that it does not know.
       expect(back.filter((change) => !change.endsWith('is gone'))).toEqual([]);
