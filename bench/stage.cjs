@@ -95,15 +95,20 @@ function showBriefly(name, stderr) {
     });
 }
 
-/** The CPU time of another process and its reaped children in microseconds, or NaN if it is unavailable. */
-function cpuOf(pid) {
+/** The CPU time of another process in microseconds, or NaN if it is unavailable. */
+const cpuOf = (pid) => statUs(pid, 11);
+/** The same for the children of this process that have exited. */
+const cpuOfExited = () => statUs(process.pid, 13);
+
+/** `first`: the index of a user time, which the system time follows. */
+function statUs(pid, first) {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    return (Number(fields[11]) + Number(fields[12])) * CLOCK_TICK_US;
+    return (Number(fields[first]) + Number(fields[first + 1])) * CLOCK_TICK_US;
   } catch {
     return Number.NaN;
   }
 }
 
-module.exports = { cpuOf, environment, Stage };
+module.exports = { cpuOf, cpuOfExited, environment, Stage };

@@ -73,6 +73,18 @@ describe('over HTTP', () => {
     expect((await ann.one({ validate_input: false })).parameters).toEqual({ sacks: 'seven' });
   });
 
+  test('claims from a deep backlog return each task once, the urgent ones first', async () => {
+    const submitAll = async (count: number, priority: 'P0' | 'P2') => {
+      const ids = [];
+      for (let i = 0; i < count; i++) ids.push((await client.submit('mill', { sacks: i }, { priority })).id);
+      return ids;
+    };
+    const [usual, urgent] = [await submitAll(250, 'P2'), await submitAll(3, 'P0')];
+    const claims = [await ann.claim({ max: 100 }), await ann.claim({ max: 100 }), await ann.claim({ max: 100 })];
+    expect(claims.map((tasks) => tasks.length)).toEqual([100, 100, 53]);
+    expect(claims.flat().map(({ id }) => id)).toEqual([...urgent, ...usual]);
+  });
+
   test('each entry of a batch of results is applied or refused independently', async () => {
     const held = [];
     for (let i = 0; i < 5; i++) held.push(await submit().then(() => ann.one()));

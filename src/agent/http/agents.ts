@@ -22,11 +22,12 @@ import { type AgentRecord, agentCard } from '../../features/registry/contract.js
 import { AgentNotFound, AgentReplaced } from '../../features/registry/errors.js';
 import { findAgent } from '../../features/registry/manage.js';
 import { failedWith } from '../../features/tasks/attempts/settle.js';
-import { heldAttempt, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
+import { settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { reportsOf } from '../../features/tasks/bus-only/reports.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { LeaseLost, TaskNotFound } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
+import type { RunningAttempt } from '../../features/tasks/store-types.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
 import { bindReturns, declareAgentQueues } from '../intake/agent-queues.js';
 import { HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
@@ -231,17 +232,15 @@ export class HttpAgents {
     const text = JSON.stringify(output) ?? 'null';
     const { values } = this.#instance;
     if (values.isLarge(text)) await values.checkSize(`The result of task '${attempt.task}'`, text);
-    const task = await this.#instance.ports.tasks.find(attempt.task);
+    const { tasks } = this.#instance.ports;
+    const running = await tasks.runningAttempt(attempt.task);
+    const task = running === undefined ? await tasks.find(attempt.task) : undefined;
     // The token that completed the task marks a retried request. Any other token belongs to another attempt, and is
     // rejected below.
     if (task?.status === 'completed' && isHttpInstanceOf(task.agent, attempt.agent)) {
-      if ((await this.#instance.ports.tasks.token(attempt.task, task.agent, 'completed')) === attempt.token) return;
+      if ((await tasks.token(attempt.task, task.agent, 'completed')) === attempt.token) return;
     }
-    const end = { kind: 'returned', output: text } as const;
-    // The store checks the token. The usual result has no effect before that, so it needs no check of its own.
-    if (task?.attempt === 1 && task.status === 'running' && isOwn(task.agent, attempt) && !values.isLarge(text))
-      return this.#settleHeld(attempt, { task, holder: task.agent, token: attempt.token }, end);
-    await this.#settle(attempt, end);
+    await this.#settleRunning(attempt, running, { kind: 'returned', output: text });
   }
 
   /**
@@ -282,15 +281,19 @@ export class HttpAgents {
   }
 
   async #settle(attempt: AttemptRef, end: AttemptEnd): Promise<void> {
-    return this.#settleHeld(attempt, await this.#held(attempt), end);
+    return this.#settleRunning(attempt, await this.#instance.ports.tasks.runningAttempt(attempt.task), end);
   }
 
-  async #settleHeld(attempt: AttemptRef, { task, token, holder }: LockingAttempt, end: AttemptEnd): Promise<void> {
+  async #settleRunning(attempt: AttemptRef, held: RunningAttempt | undefined, end: AttemptEnd): Promise<void> {
+    if (held?.token !== attempt.token || !isOwn(held.holder, attempt)) {
+      // Reports why.
+      await this.#held(attempt);
+      throw LeaseLost(attempt.task);
+    }
     // An earlier attempt may have requested a handoff that got no response.
-    if (task.attempt > 1) await new Handoffs(this.#instance, attempt.agent).closeExpired(task.id);
-    const held = await heldAttempt(this.#instance.ports.tasks, task, holder, { attempt: task.attempt, token });
-    if ((await settleFor(await settleForDeps(this.#instance), held, end)) === 'stale') throw LeaseLost(attempt.task);
-    this.#freeLocks(holder, task.id);
+    if (held.attempt > 1) await new Handoffs(this.#instance, attempt.agent).closeExpired(held.id);
+    if ((await settleFor(await settleForDeps(this.#instance), held, end)) === 'stale') throw LeaseLost(held.id);
+    this.#freeLocks(held.holder, held.id);
   }
 
   /**

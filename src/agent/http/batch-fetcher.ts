@@ -5,8 +5,6 @@ import type { Delivery } from '../../base/bus/port.js';
 import type { TaskQueues } from '../../features/tasks/dispatch/packs/unpacker.js';
 import type { RoundRobin } from '../intake/round-robin.js';
 
-/** A connection has this many channels for concurrent gets. */
-const MAX_STEP = 32;
 const ALL_CLASSES = [true, true, true, true];
 
 /** A message that has been fetched, or the queue from which to fetch one. */
@@ -28,7 +26,7 @@ export class BatchFetcher {
   /** Up to `max` messages; none if the queues are empty. Rejects only if it has fetched nothing. */
   async next(max: number, skipped: ReadonlySet<string>): Promise<Delivery[]> {
     for (;;) {
-      const slots = await this.#plan(Math.min(max, MAX_STEP), skipped);
+      const slots = await this.#plan(max, skipped);
       const deliveries = await this.#fill(slots);
       if (deliveries.length > 0 || slots.length === 0) return deliveries;
     }
@@ -71,8 +69,9 @@ export class BatchFetcher {
   }
 
   async #take(queue: string, count: number): Promise<Delivery[]> {
+    const depth = count + (this.#depths.get(queue) ?? 0);
     this.#depths.delete(queue);
-    const { deliveries, remaining } = await this.#queues.take(queue, count);
+    const { deliveries, remaining } = await this.#queues.take(queue, count, depth);
     this.#depths.set(queue, deliveries.length === 0 ? 0 : remaining);
     return [...deliveries];
   }

@@ -46,6 +46,7 @@ const BY_ID = [
   'progress',
   'question',
   'retire',
+  'runningAttempt',
   'runTasks',
   'token',
   'waitOf',

@@ -163,7 +163,8 @@ export function prepareRun(
   shared: Inherited & Pick<TaskMessage, 'submitted_by'> = {},
 ): NewTask[] {
   const taken = new Set(spec.tasks.map((task) => task.key).filter((key) => key !== undefined));
-  const keyed = spec.tasks.map((task) => ({ ...task, key: task.key ?? freeKey(task.capability, taken) }));
+  const freeKey = freeKeys(taken);
+  const keyed = spec.tasks.map((task) => ({ ...task, key: task.key ?? freeKey(task.capability) }));
   const dependencies = keyed.map((task) =>
     (task.after ?? []).map((edge) => {
       const named = typeof edge === 'string' ? { task: edge } : edge;
@@ -198,11 +199,17 @@ export function withFreeKeys(spec: RunSpec, names: Names): RunSpec {
   };
 }
 
-function freeKey(capability: string, taken: Set<string>): string {
-  let key = capability;
-  for (let n = 2; taken.has(key); n++) key = `${capability.slice(0, 55)}-${n}`;
-  taken.add(key);
-  return key;
+/** Generates 'build', 'build-2' and so on. Each search continues the previous one, which keeps a large run linear. */
+function freeKeys(taken: Set<string>): (capability: string) => string {
+  const next = new Map<string, number>();
+  return (capability) => {
+    let key = capability;
+    let n = next.get(capability) ?? 2;
+    while (taken.has(key)) key = `${capability.slice(0, 55)}-${n++}`;
+    next.set(capability, n);
+    taken.add(key);
+    return key;
+  };
 }
 
 /** Merges duplicate dependencies, keeping the strictest rule. */

@@ -15,6 +15,7 @@ import type {
   PastAttemptTimes,
   RunCursor,
   RunFilter,
+  RunningAttempt,
   TreeTask,
   TreeTaskDetails,
 } from './store-types.js';
@@ -104,6 +105,23 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     after,
     submitted_at: iso(fields.submitted_at)!,
     ...(Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)) as Partial<Task>),
+  };
+}
+
+export function toRunningAttempt(id: string, fields: TaskFields, body: string | null): RunningAttempt | undefined {
+  if (fields.state !== 'running') return undefined;
+  return {
+    id,
+    capability: fields.capability!,
+    attempt: fields.attempt!,
+    token: fields.token!,
+    holder: fields.holder!,
+    failedAttempts: fields.failed_attempts ?? 0,
+    maxAttempts: fields.max_attempts!,
+    body: body ?? '{}',
+    startedAt: iso(fields.started_at),
+    root: fields.root,
+    pausable: viewUses(fields.limit).limits ?? [],
   };
 }
 

@@ -418,6 +418,17 @@ export interface Overdue {
   readonly body: string;
 }
 
+export interface RunningAttempt
+  extends Pick<
+    Overdue,
+    'id' | 'capability' | 'attempt' | 'token' | 'holder' | 'failedAttempts' | 'maxAttempts' | 'body'
+  > {
+  readonly startedAt?: string | undefined;
+  readonly root?: string | undefined;
+  /** The limits of the task. An agent without Redis may be untrusted, so it can pause no others. */
+  readonly pausable?: readonly string[];
+}
+
 /**
  * `code` is the error code and defaults to the reason. With `onlyReady`, a task in any other state is unchanged and the
  * result is 'already_final'.

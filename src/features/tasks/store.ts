@@ -34,6 +34,7 @@ import type {
   RetireAnswer,
   RunCursor,
   RunFilter,
+  RunningAttempt,
   RunOutcome,
   RunPage,
   SettleAnswer,
@@ -193,6 +194,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   find(id: string): Promise<Task | undefined>;
   /** The message body as stored. */
   body(id: string): Promise<string | undefined>;
+  /** What settling needs to know of a task, or undefined if it is not running. Concurrent calls share a round trip. */
+  runningAttempt(id: string): Promise<RunningAttempt | undefined>;
   /** The handler's question for this approval. */
   question(id: string, approval: string): Promise<string | undefined>;
   /** The ids of the tasks that `holder` is running. */

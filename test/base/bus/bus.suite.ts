@@ -1,5 +1,7 @@
 // Contract tests for every Bus, in memory and on RabbitMQ. A world is one broker and the processes connected to it.
+import { consumeOnce } from '../../../src/base/bus/consume-once.js';
 import type { Bus, ConsumeOptions, Delivery, OutgoingMessage, Topology } from '../../../src/base/bus/port.js';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { eventually } from '../../support/eventually.js';
 
 export interface BusWorld {
@@ -22,6 +24,9 @@ export interface BusFeatures {
 }
 
 type Queue = Topology['queues'][number];
+
+/** Its timers never fire. */
+const patientClock = { ...systemClock, after: () => () => undefined };
 
 export function testBus(name: string, make: () => Promise<BusWorld>, features: BusFeatures): void {
   describe(`the bus on ${name}`, () => {
@@ -738,6 +743,21 @@ export function testBus(name: string, make: () => Promise<BusWorld>, features: B
         for (const delivery of [pulled!, ...deliveries]) delivery.ack();
         await seen(1, 0);
         expect((await bus.get(queue))?.behind).toBe(0);
+      });
+
+      it('gives a short-lived consumer the first messages, and leaves the others untouched', async () => {
+        const queue = await aQueue();
+        await put(queue, '1', '2', '3', '4', '5');
+        const fetch = async (count: number) => {
+          const deliveries = await consumeOnce(bus, patientClock, queue, count);
+          for (const delivery of deliveries) delivery.ack();
+          return deliveries.map(({ message }) => [message.body.toString(), message.redelivered]);
+        };
+        expect(await fetch(2)).toEqual(['1', '2'].map((body) => [body, false]));
+        expect(await fetch(3)).toEqual(['3', '4', '5'].map((body) => [body, false]));
+        expect(await consumeOnce(bus, systemClock, queue, 2)).toEqual([]);
+        await put(queue, '6');
+        expect((await bus.get(queue))?.message.redelivered).toBe(false);
       });
 
       it('removes a queue permanently', async () => {

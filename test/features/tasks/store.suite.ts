@@ -1,5 +1,6 @@
 // Contract tests for every TaskStore, in memory and on Redis. This file covers tasks and attempts; the store-*.suite.ts
 // files cover the rest. Each test has a separate store and a manual clock.
+import { heldAttempt } from '../../../src/features/tasks/attempts/settle-on-behalf.js';
 import type { NewTask } from '../../../src/features/tasks/store-types.js';
 import {
   aContext,
@@ -200,6 +201,16 @@ function testClaiming(stage: () => Stage): void {
       expect(await stage().store.find('s')).toMatchObject({ status: 'running', agent: 'ann-1', attempt: 1 });
       expect(await stage().store.token('s', 'ann-1')).toBe(grant.token);
       expect(await stage().store.token('s', 'ben-1')).toBeUndefined();
+    });
+
+    it('reads running attempts concurrently, and no task in another state', async () => {
+      const { store } = stage();
+      for (const id of ['waits', 'runs', 'done']) await stage().submit(id, { maxAttempts: 7 });
+      const [runs, done] = [await stage().claim('runs'), await stage().claim('done')];
+      await store.settle({ ...done, holder: 'ann-1', verdict: { do: 'complete', output: '1' } });
+      const read = await Promise.all(['never', 'waits', 'runs', 'done'].map((id) => store.runningAttempt(id)));
+      const expected = await heldAttempt(store, (await store.find('runs'))!, 'ann-1', runs);
+      expect(read).toEqual([undefined, undefined, expected, undefined]);
     });
 
     it('grants to only one of many claimants', async () => {

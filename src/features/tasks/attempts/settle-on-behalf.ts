@@ -12,7 +12,7 @@ import type { Task, TaskMessage } from '../contract.js';
 import { breakerResult, isRepeat } from '../rules/attempt-result.js';
 import type { AttemptEnd } from '../rules/verdict.js';
 import type { TaskStore } from '../store.js';
-import type { Grant, Overdue } from '../store-types.js';
+import type { Grant, RunningAttempt } from '../store-types.js';
 import { dispatchReleased, type EndedAttempt, type SettleDeps, settleAttempt } from './settle.js';
 
 /** Returns the retry policy that an agent declares for a capability, if the registry knows it. */
@@ -35,25 +35,13 @@ export interface SettleForDeps extends SettleDeps {
   readonly counted: OnSettled;
 }
 
-/** A running attempt, read from the store. */
-export interface HeldAttempt
-  extends Pick<
-    Overdue,
-    'id' | 'capability' | 'attempt' | 'token' | 'holder' | 'failedAttempts' | 'maxAttempts' | 'body'
-  > {
-  readonly startedAt?: string | undefined;
-  readonly root?: string | undefined;
-  /** The limits of the task. An agent without Redis may be untrusted, so it can pause no others. */
-  readonly pausable?: readonly string[];
-}
-
 /** Reads the attempt that `holder` is running. `task` may have been read before the attempt began. */
 export async function heldAttempt(
   tasks: TaskStore,
   task: Task,
   holder: string,
   { attempt, token }: Pick<Grant, 'attempt' | 'token'>,
-): Promise<HeldAttempt> {
+): Promise<RunningAttempt> {
   const { id, capability, failed_attempts: failedAttempts, max_attempts: maxAttempts } = task;
   const body = (await tasks.body(id)) ?? '{}';
   const startedAt = attempt === task.attempt ? task.started_at : undefined;
@@ -73,7 +61,11 @@ export async function heldAttempt(
 }
 
 /** Settles an attempt on behalf of its agent. Rejects with the errors of settleAttempt(). */
-export async function settleFor(deps: SettleForDeps, held: HeldAttempt, end: AttemptEnd): Promise<'settled' | 'stale'> {
+export async function settleFor(
+  deps: SettleForDeps,
+  held: RunningAttempt,
+  end: AttemptEnd,
+): Promise<'settled' | 'stale'> {
   const { capability, holder, startedAt } = held;
   const began = startedAt === undefined ? undefined : Date.parse(startedAt);
   const message = JSON.parse(held.body) as TaskMessage;

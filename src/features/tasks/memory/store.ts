@@ -45,6 +45,7 @@ import {
   runTasks,
   treeTasks,
   viewRun,
+  viewRunningAttempt,
   viewTask,
   waitingForApproval,
 } from './views.js';
@@ -392,6 +393,11 @@ class MemoryTaskStore implements TaskStore {
 
   async body(id: string): Promise<string | undefined> {
     return this.#model.tasks.get(id)?.task.body;
+  }
+
+  async runningAttempt(id: string): ReturnType<TaskStore['runningAttempt']> {
+    const record = this.#model.tasks.get(id);
+    return record && viewRunningAttempt(record);
   }
 
   async held(holder: string): Promise<readonly string[]> {

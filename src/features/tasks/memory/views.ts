@@ -12,6 +12,7 @@ import {
   runOfOne,
   type StoredTask,
   toRun,
+  toRunningAttempt,
   toTask,
   toTreeDetails,
   toTreeTask,
@@ -25,6 +26,7 @@ import {
   type PageFilter,
   type RunCursor,
   type RunFilter,
+  type RunningAttempt,
   type RunPage,
   type TaskCursor,
   type TaskFilter,
@@ -56,6 +58,9 @@ export function viewTask(model: TaskModel, record: TaskRecord): Task {
     dispatchAt: model.ready[task.priority].get(task.id),
   });
 }
+
+export const viewRunningAttempt = (record: TaskRecord): RunningAttempt | undefined =>
+  toRunningAttempt(record.task.id, { ...fieldsOf(record), token: record.token }, record.task.body);
 
 /** The fields that the task's hash would have in Redis. */
 function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'] {

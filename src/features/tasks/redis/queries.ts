@@ -1,6 +1,7 @@
 // The read-only methods of the Redis TaskStore.
 
 import type { Redis } from 'ioredis';
+import { batched } from '../../../base/async/batch.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { readHash } from '../../../base/redis/fields.js';
@@ -67,6 +68,9 @@ export class TaskQueries {
   protected readonly redis: Redis;
   protected readonly keys: Keys;
   readonly #tasks: TaskReader;
+  readonly runningAttempt: TaskStore['runningAttempt'] = batched(PAGE, (ids) =>
+    query('runningAttempt', () => this.#tasks.runningAttempts(ids)),
+  );
 
   constructor(redis: Redis, keys: Keys) {
     this.redis = redis;

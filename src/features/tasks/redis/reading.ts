@@ -4,7 +4,8 @@ import { readHash } from '../../../base/redis/fields.js';
 import type { Keys } from '../../catalog.js';
 import type { Task } from '../contract.js';
 import { TASK } from '../keys.js';
-import { toDependency, toTask } from '../records.js';
+import { toDependency, toRunningAttempt, toTask } from '../records.js';
+import type { RunningAttempt } from '../store-types.js';
 
 const CLASSES = [0, 1, 2, 3] as const;
 
@@ -39,6 +40,13 @@ export class TaskReader {
       const { error: _, ...task } = toTask(id, { ...stored, body: null, outcome: null });
       return { task, bytes: body + outcome };
     });
+  }
+
+  async runningAttempts(ids: readonly string[]): Promise<(RunningAttempt | undefined)[]> {
+    const pipeline = this.#redis.pipeline().mget(ids.map((id) => this.#keys.body(id)));
+    for (const id of ids) pipeline.hgetall(this.#keys.task(id));
+    const [bodies, ...hashes] = (await replies(pipeline)) as [(string | null)[], ...Record<string, string>[]];
+    return ids.map((id, n) => toRunningAttempt(id, readHash(TASK, hashes[n]!), bodies[n] ?? null));
   }
 
   /** Reads the tasks that exist. `ask` adds two commands for each task; their replies are in `bodies`. */

@@ -2,6 +2,7 @@
 
 import { RETRY_DELAY_MS } from '../../../../base/async/retry-call.js';
 import { inBackground, reportFailure } from '../../../../base/async/service.js';
+import { consumeOnce } from '../../../../base/bus/consume-once.js';
 import { LADDER_UNIT_MS } from '../../../../base/bus/delay-ladder.js';
 import { COPY_HEADER } from '../../../../base/bus/names.js';
 import type {
@@ -23,6 +24,8 @@ import { Packer } from './packer.js';
 
 /** Up to RabbitMQ 4.2, each requeue counts towards the delivery limit of 20. */
 const MAX_REQUEUES = 10;
+/** For fewer messages, the additional round trips of a consumer outweigh its savings. */
+const MIN_CONSUMED = 32;
 
 export const isNearDeliveryLimit = ({ message }: Delivery): boolean =>
   Number(message.headers['x-delivery-count']) >= MAX_REQUEUES;
@@ -39,9 +42,9 @@ export interface TaskQueues extends Pick<Bus, 'consume' | 'inspect'> {
   get(queue: string): Promise<Delivery | undefined>;
   /**
    * Fetches up to `max` tasks concurrently. Each request costs the broker a write, so request one if the queue may be
-   * empty.
+   * empty. `depth`: the caller's estimate of the tasks in the queue, which makes a large fetch from a backlog cheaper.
    */
-  take(queue: string, max: number): Promise<Batch>;
+  take(queue: string, max: number, depth?: number): Promise<Batch>;
 }
 
 export interface UnpackerDeps {
@@ -80,7 +83,7 @@ export class Unpacker implements TaskQueues {
     }
   }
 
-  async take(queue: string, max: number): Promise<Batch> {
+  async take(queue: string, max: number, depth = 0): Promise<Batch> {
     const deliveries: Delivery[] = [];
     const unpacked = (): number => this.#buffers.get(queue)?.size ?? 0;
     const takeUnpacked = (): void => {
@@ -95,13 +98,7 @@ export class Unpacker implements TaskQueues {
     if (deliveries.length > 0) return { deliveries, remaining: unpacked() + 1 };
 
     const expectedSize = this.#packSizes.get(queue) ?? 1;
-    const gets = Array.from({ length: Math.ceil(max / expectedSize) }, () => this.#deps.bus.get(queue));
-    const results = await Promise.allSettled(gets);
-    const messages = results.flatMap((result) => (result.status === 'fulfilled' ? (result.value ?? []) : []));
-    const failure = results.find((result) => result.status === 'rejected');
-    // Received messages must reach the caller. A persistent failure surfaces in the next call.
-    if (failure !== undefined && messages.length === 0) throw failure.reason;
-    messages.sort((a, b) => b.behind - a.behind);
+    const { deliveries: messages, remaining } = await this.#fetch(queue, Math.ceil(max / expectedSize), depth);
     // Halved instead of reset, because unpacked retries are interleaved with packs.
     let size = Math.floor(expectedSize / 2);
     for (const message of messages) {
@@ -112,7 +109,25 @@ export class Unpacker implements TaskQueues {
     if (size > 1) this.#packSizes.set(queue, size);
     else this.#packSizes.delete(queue);
     takeUnpacked();
-    return { deliveries, remaining: (messages.at(-1)?.behind ?? 0) + unpacked() };
+    return { deliveries, remaining: remaining + unpacked() };
+  }
+
+  /** Like take(), but counts messages. */
+  async #fetch(queue: string, count: number, depth: number): Promise<Batch> {
+    const { bus, clock } = this.#deps;
+    // The margin is for other processes, which read the same queue.
+    if (count >= MIN_CONSUMED && depth >= 2 * count) {
+      const deliveries = await consumeOnce(bus, clock, queue, count);
+      // Only a get can tell that the queue is empty.
+      if (deliveries.length > 0) return { deliveries, remaining: deliveries.length === count ? depth - count : 1 };
+    }
+    const results = await Promise.allSettled(Array.from({ length: count }, () => bus.get(queue)));
+    const deliveries = results.flatMap((result) => (result.status === 'fulfilled' ? (result.value ?? []) : []));
+    const failure = results.find((result) => result.status === 'rejected');
+    // Received messages must reach the caller. A persistent failure surfaces in the next call.
+    if (failure !== undefined && deliveries.length === 0) throw failure.reason;
+    deliveries.sort((a, b) => b.behind - a.behind);
+    return { deliveries, remaining: deliveries.at(-1)?.behind ?? 0 };
   }
 
   async consume(
