@@ -10,14 +10,14 @@ import {
   undoResponse,
 } from '../agent/http/steps/contract.js';
 import type { HostRequest } from '../agent/http/steps/host.js';
-import { name, taskId } from '../base/names.js';
+import { agentName, taskId } from '../base/names.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import { handoffTerms } from '../features/handoffs/contract.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import { instance, token } from './http-agents.js';
 import { type Caller, operation } from './operation.js';
 
-const params = z.strictObject({ agent_id: name, task_id: taskId });
+const params = z.strictObject({ agent_id: agentName, task_id: taskId });
 const fence = z.strictObject({ token, instance });
 type Given = z.output<typeof params> & z.output<typeof fence>;
 

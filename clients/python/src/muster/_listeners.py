@@ -1,0 +1,74 @@
+"""The decorators with which an agent listens to topics, thread messages and votes."""
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
+
+from ._delivery import Handler, Subscription, answer_votes, receive_messages
+from ._jobs import Jobs
+from ._session import Session
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+
+class Listeners:
+    """Each handler takes one value, and optionally an AsyncClient (in a `def`, a Client) that acts as the agent."""
+
+    def __init__(self) -> None:
+        self._serving: asyncio.Task[None] | None = None
+        self._subscriptions: dict[str, Subscription] = {}
+        self._on_message: Handler | None = None
+        self._on_vote: Handler | None = None
+
+    def on(self, pattern: str, /, *, group: str | None = None, concurrency: int = 1) -> Callable[[F], F]:
+        """Subscribes to the topics that match the pattern, in which "*" is one word and "#" any number.
+
+        The handler takes the event's data, or an Event. The subscription is named after the handler, and keeps events
+        while the agent is down. Agents with the same `group` share one subscription instead. An event whose handler
+        raises is delivered again, up to 20 times.
+        """
+        if callable(pattern):
+            raise TypeError('on() needs a pattern. Next: write @agent.on("build.*").')
+
+        def register(function: F) -> F:
+            name = group or function.__name__.strip("_").lower()
+            handler = self._handler(function, self._subscriptions.get(name), f"the subscription '{name}'")
+            self._subscriptions[name] = Subscription(handler, pattern, name, group is not None, concurrency)
+            return function
+
+        return register
+
+    def on_message(self, function: F, /) -> F:
+        """Passes each unread Message to the handler, and then marks it as read. A returned string is sent as a reply.
+
+        A message whose handler raises is delivered again after 30 seconds.
+        """
+        self._on_message = self._handler(function, self._on_message, "messages")
+        return function
+
+    def on_vote(self, function: F, /) -> F:
+        """Passes each Vote that awaits the agent's ballot to the handler, and casts what it returns.
+
+        That is a Ballot, "yes", "no", "abstain", a bool, or None for no ballot. If it raises, it is called again later.
+        """
+        self._on_vote = self._handler(function, self._on_vote, "votes")
+        return function
+
+    def _handler(self, function: Callable[..., Any], existing: object, what: str) -> Handler:
+        if self._serving is not None:
+            raise RuntimeError(f"The agent is already running. Next: define '{function.__name__}' before starting it.")
+        if existing is not None:
+            raise ValueError(f"The agent already has a handler for {what}.")
+        return Handler(function)
+
+    async def _subscribe(self, session: Session) -> None:
+        for subscription in self._subscriptions.values():
+            await subscription.create(session)
+
+    def _listen(self, session: Session, jobs: Jobs) -> list[Coroutine[Any, Any, None]]:
+        loops = [subscription.run(session, jobs) for subscription in self._subscriptions.values()]
+        if self._on_message is not None:
+            loops.append(receive_messages(self._on_message, session, jobs))
+        if self._on_vote is not None:
+            loops.append(answer_votes(self._on_vote, session, jobs))
+        return loops
