@@ -193,6 +193,34 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       expect(await world.until(world.client.handoffs.list(id))).toHaveLength(2);
     });
 
+    it('does not delay the question of a budget that another tool has spent', async () => {
+      await offer(expert);
+      const code: Code = (ai, context) =>
+        ask(ai, 'transfer delegate', {
+          transfer: toolOf(() => context.handOff(expert, { reason: 'money', ask: true })),
+          delegate: toolOf(async () => {
+            await delay(100);
+            await context.spend({ tokens: 100_000 });
+            return ask(ai, 'a', {});
+          }),
+        });
+      const id = await run(code, { budget: { tokens: 100_000 }, onBudgetSpent: 'ask' });
+      expect(await world.until(world.client.task(id))).toMatchObject({ status: 'suspended' });
+      expect(await world.until(world.client.budgets.get(id))).toMatchObject({ status: 'asking' });
+    });
+
+    it('continues to wait for its response when another tool is rate-limited', async () => {
+      await offer(expert);
+      const id = await run((ai, context) => {
+        const request = () => context.handOff(expert, { reason: 'money', ask: true, expiresMs: 60_000 });
+        const transfer = toolOf(async () => (await request()).reason);
+        const busy = () => (context.attempt === 1 ? Promise.reject(new RateLimitedError('busy')) : 'done');
+        return ask(ai, 'transfer transfer limited', { transfer, limited: toolOf(() => delay(100).then(busy)) });
+      });
+      const ended = await world.until(world.client.result(id), HOUR);
+      expect(ended).toBe('nobody answered in time,nobody answered in time,done');
+    });
+
     it('receives the response to each of its requests', async () => {
       await offer(expert);
       const id = await run(async (ai, context) => {
@@ -230,6 +258,26 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
     };
     expect(await result(await run(code))).toBe('first,second');
   });
+
+  it.each(['waits', 'begins to wait', 'calls a model'])(
+    'does not record the fallback of a tool that %s when another tool is rate-limited',
+    async (what) => {
+      const code: Code = (ai, context) => {
+        const slow = scripted(() => delay(200).then(() => 'answer'));
+        const work = async () => {
+          if (what === 'calls a model') return ask(ai, 'a', {}, [], slow);
+          if (what === 'begins to wait') await delay(200);
+          return context.sleep('rest', 1000).then(() => 'answer');
+        };
+        const busy = () => (context.attempt === 1 ? Promise.reject(new RateLimitedError('busy')) : 'done');
+        return ask(ai, 'careful limited', {
+          careful: toolOf(() => work().catch(() => 'fallback')),
+          limited: toolOf(() => delay(100).then(busy)),
+        });
+      };
+      expect(await result(await run(code))).toBe('answer,done');
+    },
+  );
 
   it.each(['waits', 'calls a model'])('fails when its code throws while a tool %s', async (what) => {
     const code: Code = (ai, context) => {

@@ -137,6 +137,8 @@ export class Execution implements Engine {
    */
   readonly #thrown = new Map<string, unknown>();
   readonly #nested: NestedSteps;
+  /** The steps of a plain handler whose code has received the interruption. Their ends are not recorded. */
+  readonly #disturbed = new Set<string>();
   #lastDelivered: Numbered<StepEntry> | undefined;
   readonly #overtaking: Overtaking;
   readonly #replay: ReplayTracker | undefined;
@@ -191,7 +193,7 @@ export class Execution implements Engine {
         });
       },
       failure: (name, error) => this.#failure(name, error),
-      finish: (step, end, at) => this.#finish(step, end, at),
+      finish: (step, end, at) => (this.#disturbed.has(step.name) ? Promise.resolve() : this.#finish(step, end, at)),
     });
     this.#nested = new NestedSteps(history.progress, (name) => this.#code.abandon(name));
     const observer = new Observer(host, history, view);
@@ -251,18 +253,19 @@ export class Execution implements Engine {
 
   begin<T>(step: Step<T>): Promise<T> {
     if (this.#interruption !== undefined && this.#workflow === undefined)
-      return Promise.reject(this.#interruption.error);
+      return this.#disturb(this.#interruption.error);
     const ended = this.#isOver
       ? this.#askAfterEnd(step)
       : (this.#asked.get(step.name)?.ended ?? this.#ask(this.#workflow?.scoped(step) ?? step));
-    return ended.then((entry) => {
+    const read = (entry: StepEntry): T | Promise<T> => {
       if (entry.error === undefined) return step.read(entry);
       const { name } = entry;
       step.onFailed?.();
       const error = this.#thrown.has(name) ? this.#thrown.get(name) : errorOf(entry, this.#classes);
       this.#failures.add(name, error);
       throw error;
-    });
+    };
+    return ended.then(read, this.#disturb);
   }
 
   expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T> {
@@ -302,7 +305,7 @@ export class Execution implements Engine {
   abort(error: unknown): Promise<never> {
     this.#aborted ??= { error };
     this.#interrupt(error);
-    return this.#workflow === undefined ? this.interrupted : this.#halt();
+    return this.#workflow === undefined ? this.interrupted.catch(this.#disturb) : this.#halt();
   }
 
   /** A step that was undone must take effect again, so the keys that its code passes to `context` must be new too. */
@@ -377,7 +380,7 @@ export class Execution implements Engine {
     this.#host.effects.abandonEnclosing();
     const halted = this.#halt();
     this.#suspender.update();
-    return this.#workflow === undefined ? this.interrupted : halted;
+    return this.#workflow === undefined ? this.interrupted.catch(this.#disturb) : halted;
   }
 
   /**
@@ -512,6 +515,19 @@ export class Execution implements Engine {
     if (within !== undefined) this.#nested.abandon(within);
     return never();
   }
+
+  /**
+   * Passes the interruption to the code of a plain handler. What the steps around that code then throw or return is
+   * not their own outcome, so they run again in the next attempt.
+   */
+  readonly #disturb = (error: unknown): Promise<never> => {
+    const within = this.#enclosingStep();
+    if (within !== undefined) {
+      for (const name of [within, ...this.#nested.around(within)]) this.#disturbed.add(name);
+      this.#nested.abandon(within);
+    }
+    return Promise.reject(error);
+  };
 
   /** The name of the step whose code is calling. */
   #enclosingStep(): string | undefined {
