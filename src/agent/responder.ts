@@ -20,6 +20,7 @@ import { type Chain, chainIn } from '../features/requests/chain.js';
 import type { RequestEvent, ResponseEvent } from '../features/requests/contract.js';
 import { BUSY } from '../features/requests/reply.js';
 import { serveSpan } from '../features/spans.js';
+import { type Untrusted, untrustedFrom } from '../features/tasks/untrusted/contract.js';
 import { type Context, type Log, Workspace } from './attempt/context.js';
 import type { Offer } from './capability.js';
 import type { requestSteps } from './durable/request-steps.js';
@@ -211,6 +212,7 @@ class RequestContext implements Context {
   readonly agent: string;
   readonly priority: Priority;
   readonly log: Log;
+  untrusted: Untrusted | undefined;
   readonly #deps: ResponderDeps;
   #abort: AbortController | undefined;
   #abortReason: Error | undefined;
@@ -271,6 +273,10 @@ class RequestContext implements Context {
     const holder = { priority: toClass(this.priority), signal: this.signal };
     const client = this.#deps.client.onBehalfOf({ traceparent: this.traceparent, ...this.#origin }, undefined, holder);
     return client.locks.acquire(lock, work, options);
+  };
+
+  readonly markUntrusted = async (source: string): Promise<void> => {
+    this.untrusted ??= untrustedFrom(source);
   };
 
   async dependencies(): Promise<Record<string, unknown>> {

@@ -192,6 +192,7 @@ export class Client {
       this.#workflows = new Workflows(this.#instance, {
         ...this.#participant,
         submit: (capability, input, options) => this.submit(capability, input, options),
+        untrusted: () => this.#origin?.untrusted,
       });
     }
     return this.#workflows;
@@ -652,7 +653,7 @@ export class Client {
   /** Publishes an event to a topic, such as 'build.finished'. Succeeds even if there are no subscribers. */
   async publish(topic: string, data: unknown): Promise<void> {
     this.#checkOpen();
-    await publishTopic(this.#instance, topic, data, { root: this.#origin?.root });
+    await publishTopic(this.#instance, topic, data, { root: this.#origin?.root, untrusted: this.#origin?.untrusted });
   }
 
   /**

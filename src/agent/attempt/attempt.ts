@@ -33,6 +33,7 @@ import { originBelow } from '../../features/tasks/lineage.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
+import { type Untrusted, untrustedFrom } from '../../features/tasks/untrusted/contract.js';
 import type { Values } from '../../features/values/values.js';
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
 import { type HandlerLog, mutedWhile } from '../../telemetry/handler-log.js';
@@ -120,6 +121,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   readonly #onLent: () => void;
   #lender: SlotLender | undefined;
   #steps: TaskSteps | undefined;
+  #untrusted: Untrusted | undefined;
   #clientWaits = 0;
   #suspended: AttemptEnd | undefined;
   #isFailureCountReset = false;
@@ -664,6 +666,14 @@ export class Attempt implements Context, EndedAttempt, Host {
   get root(): string {
     return this.#task.root;
   }
+
+  get untrusted(): Untrusted | undefined {
+    return this.#untrusted ?? this.#task.message.untrusted;
+  }
+
+  readonly markUntrusted = async (source: string): Promise<void> => {
+    this.#untrusted = this.untrusted ?? untrustedFrom(source);
+  };
 
   /** A copy, because descendants inherit the message's labels. */
   get labels(): Context['labels'] {

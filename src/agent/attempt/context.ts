@@ -1,4 +1,5 @@
 // The context that a handler receives: its task, an AbortSignal, a workspace, progress reporting, steps and a client.
+
 import { mkdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -17,6 +18,7 @@ import type { Emitter } from '../../features/emitter.js';
 import type { Handoff } from '../../features/handoffs/contract.js';
 import type { LockOptions } from '../../features/locks/client.js';
 import type { HeldLock } from '../../features/locks/keeper.js';
+import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
 import type { Vote } from '../../features/votes/contract.js';
 import type { Log } from '../../telemetry/handler-log.js';
 import type { ResultOptions } from '../durable/context-steps.js';
@@ -35,6 +37,16 @@ export interface Context {
   readonly key: string;
   /** The task's labels, including inherited ones. Empty for requests. */
   readonly labels: Readonly<Record<string, string>>;
+  /**
+   * Set if the task came from outside the fleet, or has read the result of such a task. What the handler submits,
+   * sends, publishes and returns then carries the mark. See docs/guides/untrusted.md.
+   */
+  readonly untrusted: Untrusted | undefined;
+  /**
+   * Marks the task as untrusted. Call it before the handler uses text from outside, such as a web page. `source` says
+   * where that came from, such as 'web:example.com'. A task keeps its first mark. Resolves once the mark is stored.
+   */
+  markUntrusted(this: void, source: string): Promise<void>;
   /** P0 to P3. */
   readonly priority: Priority;
   /** The attempt number, starting at 1. */

@@ -8,6 +8,7 @@ import { encodeBody } from '../../base/json/encode.js';
 import { isTopic, isTopicPattern, NAME_PATTERN } from '../../base/names.js';
 import { EVENT_NAMES } from '../catalog.js';
 import type { Instance } from '../instance.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { announceSubscriber, EVENT_NUMBER } from './publish.js';
 import { RESERVED_NAMES } from './rules.js';
 
@@ -22,6 +23,8 @@ export interface TopicEvent {
   readonly root?: string;
   /** The caller, if it was published over HTTP. */
   readonly by?: string;
+  /** Set if untrusted work published it. */
+  readonly untrusted?: Untrusted;
   readonly [field: string]: unknown;
 }
 /**
@@ -36,7 +39,7 @@ export async function publishTopic(
   instance: Instance,
   topic: string,
   data: unknown,
-  about: Pick<TopicEvent, 'root' | 'by'> = {},
+  about: Pick<TopicEvent, 'root' | 'by' | 'untrusted'> = {},
 ): Promise<void> {
   if (!isTopic(topic)) {
     throw InvalidInput(

@@ -74,6 +74,7 @@ import type {
   SubmitContext,
 } from './store-types.js';
 import { withoutDebounce } from './unique.js';
+import type { Untrusted } from './untrusted/contract.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {
@@ -101,6 +102,8 @@ export interface Origin {
   readonly labels?: Labels | undefined;
   readonly budgeted?: boolean | undefined;
   readonly tenant?: string | undefined;
+  /** Marks the new tasks; see untrustedFrom(). */
+  readonly untrusted?: Untrusted | undefined;
 }
 
 /** Stored with a task, so that an agent can later prove that it started a workflow. */
@@ -181,7 +184,7 @@ export class TaskCommands {
     checkBudgetTerms(spec);
     const submitted_by = submitterOf(origin);
     checkLabels(origin.labels, spec.labels);
-    const isPlain = submitted_by === undefined && origin.parent === undefined && spec.labels === undefined;
+    const isPlain = (submitted_by ?? origin.parent ?? origin.untrusted ?? spec.labels) === undefined;
     const template = isPlain ? spec : { ...withTenant(spec, origin), ...inherit(origin, spec.labels), submitted_by };
     let task = prepareTask(id, template, origin.traceparent, NO_LIMITS);
     if (oversize(task, this.#deps.limits) !== undefined)

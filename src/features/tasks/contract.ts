@@ -11,6 +11,7 @@ import { timestamp } from '../../base/time/timestamp.js';
 import { budgetFields } from '../budgets/contract.js';
 import { lockName } from '../locks/contract.js';
 import { inputRef, valueRef } from '../values/contract.js';
+import { untrusted } from './untrusted/contract.js';
 
 /** All task states; the last three are final. 'dispatched' is a ready task whose message the broker confirmed. */
 export const TASK_STATES = [
@@ -254,6 +255,7 @@ export const taskMessage = z.looseObject({
   }),
   labels: labels.optional().meta({ description: 'The labels of the task, including inherited ones.' }),
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),
+  untrusted: untrusted.optional(),
   traceparent: traceparent.optional(),
 });
 export type TaskMessage = z.infer<typeof taskMessage>;
@@ -337,6 +339,7 @@ export const task = z.strictObject({
   labels: labels.optional().meta({ description: 'The labels of the task, including inherited ones.' }),
   detached: z.boolean().optional().meta({ description: 'True if a cancellation from above stops at this task.' }),
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),
+  untrusted: untrusted.optional(),
   assigned_to: z.string().optional(),
   agent: z.string().optional().meta({ description: 'The instance that runs the task, or ran it last.' }),
   waiting_for: z.array(z.string()).meta({

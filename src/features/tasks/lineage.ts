@@ -5,9 +5,19 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { show, splitTaskId } from '../../base/names.js';
 import type { Origin } from './commands.js';
 import { type Labels, MAX_ANCESTORS, type TaskMessage } from './contract.js';
+import { passedOn } from './untrusted/contract.js';
 
 /** The message fields that a task inherits. They do not distinguish two submissions. */
-export const INHERITED = ['parent', 'root', 'hops', 'ancestors', 'detached_ancestor', 'labels', 'budgeted'] as const;
+export const INHERITED = [
+  'parent',
+  'root',
+  'hops',
+  'ancestors',
+  'detached_ancestor',
+  'labels',
+  'budgeted',
+  'untrusted',
+] as const;
 export type Inherited = Pick<TaskMessage, (typeof INHERITED)[number]>;
 export type Lineage = Inherited & Pick<TaskMessage, 'step' | 'detached'>;
 type Tenanted = Pick<TaskMessage, 'tenant'>;
@@ -68,6 +78,7 @@ export function originBelow(
     labels: message.labels,
     budgeted: message.budgeted,
     tenant: message.tenant,
+    untrusted: message.untrusted && passedOn(id, message.untrusted),
   };
 }
 
@@ -77,7 +88,7 @@ export const withTenant = <Spec extends Tenanted>(spec: Spec, { tenant }: Origin
 
 /** The fields of a task that `origin` submits with the labels `own`. An inherited label keeps its value. */
 export function inherit(origin: Origin, own: Labels | undefined): Inherited {
-  const { parent, ancestors, detachedAncestor, budgeted } = origin;
+  const { parent, ancestors, detachedAncestor, budgeted, untrusted } = origin;
   const labels = origin.labels === undefined ? own : { ...own, ...origin.labels };
   return {
     parent,
@@ -86,6 +97,7 @@ export function inherit(origin: Origin, own: Labels | undefined): Inherited {
     detached_ancestor: detachedAncestor,
     labels: labels === undefined || Object.keys(labels).length === 0 ? undefined : labels,
     budgeted,
+    untrusted,
   };
 }
 

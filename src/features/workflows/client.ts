@@ -11,6 +11,7 @@ import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
 import type { SubmitOptions, TaskHandle } from '../tasks/client.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.js';
 import { conversationKey, entryNumber, messageKey, STATUSES, stepName } from './contract.js';
 import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
@@ -60,6 +61,8 @@ export interface Conversation extends Omit<SubmitOptions, 'idempotencyKey' | 'un
 
 export interface WorkflowsDeps extends Participant {
   readonly submit: (capability: string, input: unknown, options: SubmitOptions) => Promise<TaskHandle>;
+  /** The mark of the caller, which its events and messages carry. */
+  readonly untrusted: () => Untrusted | undefined;
 }
 
 /** A workflow, or its task. */
@@ -75,13 +78,15 @@ export class Workflows {
   readonly #identity: string;
   readonly #isAgent: boolean;
   readonly #submit: WorkflowsDeps['submit'];
+  readonly #untrusted: WorkflowsDeps['untrusted'];
 
   /** Use client.workflows. */
-  constructor(instance: Instance, { identity, isAgent, submit }: WorkflowsDeps) {
+  constructor(instance: Instance, { identity, isAgent, submit, untrusted }: WorkflowsDeps) {
     this.#instance = instance;
     this.#identity = identity;
     this.#isAgent = isAgent;
     this.#submit = submit;
+    this.#untrusted = untrusted;
   }
 
   /**
@@ -245,7 +250,7 @@ export class Workflows {
    */
   async send(workflow: WorkflowRef, event: string, data: unknown = null): Promise<boolean> {
     const topic = checkedTopic(event, 'The event');
-    return sendMessage(this.#instance, idOf(workflow), { to: 'event', topic, data, agent: this.#identity });
+    return sendMessage(this.#instance, idOf(workflow), { to: 'event', topic, data, ...this.#sender });
   }
 
   /**
@@ -256,7 +261,7 @@ export class Workflows {
     checkOptions('workflows.post', options, { idempotencyKey: true });
     const key = validate(messageKey.optional(), options.idempotencyKey, 'The idempotency key');
     const topic = checkedTopic(inbox, 'The inbox');
-    return sendMessage(this.#instance, idOf(workflow), { to: 'inbox', topic, data, agent: this.#identity, key });
+    return sendMessage(this.#instance, idOf(workflow), { to: 'inbox', topic, data, ...this.#sender, key });
   }
 
   /**
@@ -292,6 +297,10 @@ export class Workflows {
         await sleep(this.#instance.ports.clock, Math.min(2 ** tries, MAX_RETRY_MS));
       }
     }
+  }
+
+  get #sender(): { agent: string; untrusted: Untrusted | undefined } {
+    return { agent: this.#identity, untrusted: this.#untrusted() };
   }
 
   async #setPaused(id: string, isPaused: boolean): Promise<StoredWorkflow> {

@@ -2,7 +2,9 @@
 //
 // Times in entries are Unix times in ms by the clock of the task store, so that they are comparable with the end times
 // of tasks and votes.
+
 import type { ErrorRecord } from '../../base/errors/record.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { ValueRef } from '../values/contract.js';
 import type { RecordedDecision, StateData, StepKind } from './contract.js';
 
@@ -81,6 +83,7 @@ export interface MessageEntry {
   readonly at: number;
   readonly data: unknown;
   readonly agent: string;
+  readonly untrusted?: Untrusted | undefined;
 }
 
 /**
