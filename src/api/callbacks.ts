@@ -9,12 +9,12 @@ import { Overloaded } from '../base/errors/http-errors.js';
 import { MusterError } from '../base/errors/muster-error.js';
 import { errorMessage } from '../base/errors/record.js';
 import { type AddressRules, guardedLookup, urlProblem } from '../base/net/addresses.js';
+import { webhookHeaders } from '../base/net/webhook-signature.js';
 import { withSpan } from '../base/telemetry/tracing.js';
 import type { Cancel } from '../base/time/clock.js';
 import type { Client } from '../client/client.js';
 import type { ResponseEvent } from '../features/requests/contract.js';
 import { RequestFailed } from '../features/requests/errors.js';
-import { webhookHeaders } from './webhook-signature.js';
 
 const MAX_PENDING = 1000;
 /** Prevents a caller with a slow server from blocking other callers' callbacks. */
@@ -133,7 +133,7 @@ export class Callbacks {
       config,
       ports: { clock },
     } = this.#client.instance;
-    const headers = { ...webhookHeaders(config, clock, id, body), traceparent };
+    const headers = { ...webhookHeaders(config.MUSTER_CALLBACK_SECRET, clock, id, body), traceparent };
     return new Promise((resolve, reject) => {
       const send = url.protocol === 'https:' ? requestHttps : requestHttp;
       const sent: ClientRequest = send(url, { method: 'POST', headers, lookup: guardedLookup(this.#rules) });

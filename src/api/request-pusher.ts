@@ -22,6 +22,7 @@ import { errorMessage } from '../base/errors/record.js';
 import { agentOf } from '../base/instances.js';
 import { readJson } from '../base/json/parse.js';
 import { type AddressRules, guardedLookup, urlProblem } from '../base/net/addresses.js';
+import { webhookHeaders } from '../base/net/webhook-signature.js';
 import type { Cancel } from '../base/time/clock.js';
 import { type Watch, watch } from '../features/events/watch.js';
 import type { Instance } from '../features/instance.js';
@@ -29,7 +30,6 @@ import type { AgentRecord } from '../features/registry/contract.js';
 import { responseEvent } from '../features/requests/contract.js';
 import { isPushed, requestDelivery } from '../features/requests/delivery.js';
 import { BAD_RESPONSE, LOST } from '../features/requests/reply.js';
-import { webhookHeaders } from './webhook-signature.js';
 
 const MAX_POSTS = 1000;
 /** As for an SDK agent, the limit is the agent's capacity if that is greater. */
@@ -162,7 +162,7 @@ export class RequestPusher {
     const { ports, config } = this.#instance;
     const body = Buffer.from(JSON.stringify(request));
     const headers = {
-      ...webhookHeaders(config, ports.clock, request.event_id, body),
+      ...webhookHeaders(config.MUSTER_CALLBACK_SECRET, ports.clock, request.event_id, body),
       traceparent,
       'muster-chain': chain,
     };

@@ -1,5 +1,5 @@
 // Objects that all requests of one API process share.
-import { addressRules } from '../base/net/addresses.js';
+import { callbackRules } from '../base/net/addresses.js';
 import type { Client } from '../client/client.js';
 import type { Authenticator } from '../features/access/store.js';
 import type { Exposition } from '../telemetry/exposition.js';
@@ -19,7 +19,7 @@ export interface Services {
 /** `isLocal`: the API listens on loopback only, so it may post to loopback addresses. */
 export async function openServices(client: Client, authenticator: Authenticator, isLocal: boolean): Promise<Services> {
   const live = await openLiveEvents(client.instance, authenticator);
-  const hosts = addressRules('MUSTER_CALLBACK_HOSTS', client.instance.config.MUSTER_CALLBACK_HOSTS, isLocal);
+  const hosts = callbackRules(client.instance.config, isLocal);
   return {
     callbacks: new Callbacks(client, hosts),
     pusher: new RequestPusher(client.instance, hosts),

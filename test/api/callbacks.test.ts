@@ -7,7 +7,6 @@ import { Webhook } from 'standardwebhooks';
 import { z } from 'zod';
 import { capability } from '../../src/agent/capability.js';
 import { Callbacks } from '../../src/api/callbacks.js';
-import { webhookSignature } from '../../src/api/webhook-signature.js';
 import {
   type AddressRules,
   addressProblem,
@@ -15,6 +14,7 @@ import {
   guardedLookup,
   urlProblem,
 } from '../../src/base/net/addresses.js';
+import { webhookSignature } from '../../src/base/net/webhook-signature.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import type { ResponseEvent } from '../../src/features/requests/contract.js';
 import { ManualWorld } from '../../src/testing/index.js';

@@ -167,3 +167,7 @@ export function guardedLookup(rules: AddressRules): LookupFunction {
     });
   };
 }
+
+/** The rules for callbacks and other outgoing calls. `isLocal` allows loopback and private addresses by default. */
+export const callbackRules = (config: { readonly MUSTER_CALLBACK_HOSTS: string }, isLocal: boolean): AddressRules =>
+  addressRules('MUSTER_CALLBACK_HOSTS', config.MUSTER_CALLBACK_HOSTS, isLocal);

@@ -1,15 +1,14 @@
 // Signs webhooks per the Standard Webhooks specification: `v1,` followed by the base64 HMAC-SHA256 of
 // `<webhook-id>.<webhook-timestamp>.<body>`. Multiple signatures are separated by spaces.
 import { createHmac } from 'node:crypto';
-import type { Config } from '../base/process/config.js';
-import type { Clock } from '../base/time/clock.js';
+import type { Clock } from '../time/clock.js';
 
 const PREFIX = 'whsec_';
 /** Padded base64, which the Standard Webhooks libraries accept as a secret. */
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})+(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
-/** The headers of a JSON body that the API posts. It is signed if MUSTER_CALLBACK_SECRET is set. */
-export function webhookHeaders({ MUSTER_CALLBACK_SECRET: secret }: Config, clock: Clock, id: string, body: Buffer) {
+/** The headers of a JSON body that Muster posts. It is signed if there is a secret. */
+export function webhookHeaders(secret: string | undefined, clock: Clock, id: string, body: Buffer) {
   const timestamp = String(Math.floor(clock.now() / 1000));
   return {
     'content-type': 'application/json',
