@@ -12,6 +12,7 @@ import { validate } from '../base/validation/validate.js';
 import type { CapabilityContract, CapabilityOptions } from '../client/contract.js';
 import { toRecord } from '../features/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../features/breakers/contract.js';
+import { exposure } from '../features/exposure/contract.js';
 import type { CapabilityRecord } from '../features/registry/contract.js';
 import type { Context } from './attempt/context.js';
 import { requireZod } from './require-zod.js';
@@ -26,6 +27,7 @@ const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
   timeoutMs: true,
   retry: true,
   breaker: true,
+  expose: true,
 };
 
 /** A capability. `In` is the input that callers pass, and `Out` the result that they receive. */
@@ -52,7 +54,7 @@ export interface Offer {
   invoke(input: unknown, context: Context): Promise<unknown>;
 }
 
-/** Defines a capability. Throws INVALID_INPUT if the name, the retry policy or the breaker options are invalid. */
+/** Defines a capability. Throws INVALID_INPUT if the name, a schema or another option is invalid. */
 export function capability<
   In extends z.ZodType = z.ZodType<z.core.util.JSONType>,
   Out extends z.ZodType = z.ZodType<z.core.util.JSONType>,
@@ -69,6 +71,7 @@ export function capability<
   if (options.retry !== undefined) validate(retryPolicy, options.retry, `The retry policy of '${name}'`);
   if (options.breaker !== undefined && options.breaker !== false)
     validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
+  if (options.expose !== undefined) validate(exposure, options.expose, `The option 'expose' of '${name}'`);
   return {
     name,
     options: options as never,
@@ -98,6 +101,7 @@ function offer(
       tags: [...(options.tags ?? [])],
       retry: options.retry,
       ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
+      ...(options.expose === undefined ? {} : { expose: options.expose }),
     },
     timeoutMs: options.timeoutMs,
     breaker: options.breaker,

@@ -2,6 +2,7 @@
 import type { z } from 'zod';
 import type { RetryPolicy } from '../base/async/retry.js';
 import type { BreakerLimits } from '../features/breakers/contract.js';
+import type { Exposure } from '../features/exposure/contract.js';
 
 export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, Chunk extends z.ZodType = z.ZodType> {
   /** A zod schema for the handler's input, checked before every attempt. Default: any JSON. */
@@ -25,6 +26,11 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, 
    * failures. false disables the breaker (docs/guides/breakers.md).
    */
   readonly breaker?: false | BreakerLimits;
+  /**
+   * The protocols over which callers outside the fleet may start the capability, such as ['a2a', 'mcp']. With
+   * `{ protocols, budget }`, each of their tasks gets that budget. Default: none.
+   */
+  readonly expose?: Exposure;
 }
 
 /** `In` is the caller's input type, and `Out` the caller's result type. An agent adds the handler. */

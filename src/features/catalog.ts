@@ -43,6 +43,7 @@ import { replayKeys } from './dead-letters/replays/keys.js';
 import * as subscriptionErrors from './events/errors.js';
 import { eventKeys } from './events/keys.js';
 import type * as eventMetrics from './events/metrics.js';
+import * as exposureErrors from './exposure/errors.js';
 import * as graphErrors from './graphs/errors.js';
 import { graphEvents } from './graphs/events.js';
 import { graphKeys } from './graphs/keys.js';
@@ -118,6 +119,7 @@ const errors = [
   // Its other errors are variants of PAYLOAD_TOO_LARGE.
   { InputUnavailable },
   handoffErrors,
+  exposureErrors,
   graphErrors,
   threadErrors,
   riskErrors,

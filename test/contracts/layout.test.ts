@@ -59,6 +59,7 @@ const FEATURES = [
   'graphs',
   'workflows',
   'triggers',
+  'exposure',
   'autonomy',
   'overview',
   'search',

@@ -5,10 +5,11 @@ import { agentName, name } from '../../base/names.js';
 import { MAX_CAPABILITIES } from '../registry/contract.js';
 
 /**
- * viewer: reads. agent: also acts as an agent under its own id, submits tasks and sends requests. operator: also
- * operates the fleet. admin: also performs irreversible actions and manages access.
+ * guest: only calls exposed capabilities, which a viewer may not. viewer: reads. agent: does both, acts as an agent
+ * under its own id, submits tasks and sends requests. operator: also operates the fleet. admin: also performs
+ * irreversible actions and manages access.
  */
-export const ROLES = ['viewer', 'agent', 'operator', 'admin'] as const;
+export const ROLES = ['guest', 'viewer', 'agent', 'operator', 'admin'] as const;
 export type Role = (typeof ROLES)[number];
 export const role = z.enum(ROLES);
 
@@ -58,7 +59,7 @@ export interface Owners {
   readonly are: string;
 }
 
-/** The highest role includes the others. */
+/** For display. Callers without a role are refused before it is shown. */
 export const highestRole = (roles: readonly Role[]): Role => ROLES.findLast((one) => roles.includes(one)) ?? ROLES[0];
 
 /** The response of `GET /api/v1/me`. */

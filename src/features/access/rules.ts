@@ -1,11 +1,13 @@
-// Authorization. Each role includes the lower ones. An agent may act only for itself, and offer only the capabilities
-// it was granted.
+// Authorization. Each role includes the lower ones, except that a viewer is not a guest. An agent may act only for
+// itself, and offer only the capabilities it was granted.
 import { type Owners, type Principal, ROLES, type Role } from './contract.js';
 
 /** The permission that the caller lacks, or undefined. `agent`: the agent to act for, if the action concerns one. */
 export function missingPermission(principal: Principal, needed: Role, agent?: string): string | undefined {
   const rank = rankOf(principal);
-  if (rank < ROLES.indexOf(needed)) return `it needs the role '${needed}'`;
+  // A guest starts work, which a viewer must not.
+  const lacksGuest = needed === 'guest' && isOnly(principal, 'viewer') && !principal.roles.includes('guest');
+  if (lacksGuest || rank < ROLES.indexOf(needed)) return `it needs the role '${needed}'`;
   // An operator may act for any agent, an agent only for itself.
   if (agent === undefined || needed !== 'agent' || rank >= ROLES.indexOf('operator')) return undefined;
   if (principal.agent === agent) return undefined;

@@ -5,6 +5,7 @@ import { retryPolicy } from '../../base/async/retry.js';
 import { json } from '../../base/json/value.js';
 import { agentName, name } from '../../base/names.js';
 import { breakerRecord } from '../breakers/contract.js';
+import { exposure } from '../exposure/contract.js';
 
 export const capabilityRecord = z.looseObject({
   name,
@@ -27,6 +28,7 @@ export const capabilityRecord = z.looseObject({
     description:
       "Overrides the circuit breaker settings. 'ignore' lists error codes that do not count as failures. false disables the breakers.",
   }),
+  expose: exposure.optional(),
 });
 export type CapabilityRecord = z.infer<typeof capabilityRecord>;
 

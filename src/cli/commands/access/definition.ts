@@ -10,7 +10,7 @@ export function registerAccess(program: Command): void {
     keys
       .command('create')
       .description('create a key and print it; it is shown only once')
-      .requiredOption('--role <role>', 'viewer, agent, operator or admin')
+      .requiredOption('--role <role>', 'guest, viewer, agent, operator or admin')
       .requiredOption('--label <text>', 'what the key is for')
       .option('--agent <id>', "with the role 'agent': the id of the agent that may use the key")
       .option(

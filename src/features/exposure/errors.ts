@@ -1,0 +1,8 @@
+// Errors that callers outside the fleet receive.
+import { defineError } from '../../base/errors/muster-error.js';
+
+export const NotExposed = defineError(
+  'NOT_EXPOSED',
+  { status: 404, retryable: false },
+  (name: string, protocol: string) => `No capability '${name}' is exposed over ${protocol}. Check the name.`,
+);
