@@ -135,6 +135,11 @@ export const InvalidConfig = defineError(
   { status: 500, retryable: false, exit: 'usage' },
   (problems: string) => `The settings are not valid: ${problems}. Nothing was started; correct them.`,
 );
+export const SecretUnavailable = defineError(
+  'SECRET_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (problem: string, next: string) => `A secret cannot be read: ${problem}. Next: ${next}.`,
+);
 export const PackageMissing = defineError(
   'PACKAGE_MISSING',
   { status: 501, retryable: false },

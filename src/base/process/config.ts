@@ -390,6 +390,15 @@ export const settings = z.object({
   MUSTER_CALLBACK_SECRET: z.string().min(16).max(500).optional().meta({
     description: 'Secret for signing callbacks and pushed requests per Standard Webhooks (`whsec_...`, or any string).',
   }),
+  MUSTER_ALLOWED_SECRETS: z
+    .string()
+    .max(4000)
+    .regex(/^(\w+(\s*,\s*\w+)*)?$/, 'must be a comma-separated list of environment variables')
+    .default('')
+    .meta({
+      description:
+        'Comma-separated environment variables that definitions may name as secrets, besides those that start with `MUSTER_SECRET_`.',
+    }),
   MUSTER_LOG_LEVEL: z
     .enum(['trace', 'debug', 'info', 'warn', 'error', 'silent'])
     .default('warn')

@@ -13,6 +13,10 @@ const URL_PASSWORD = /:\/\/[^\s/?#@:]*:((?:(?!:\/\/)\S)+)@/g;
 
 type Variables = Readonly<Record<string, unknown>>;
 
+/** Whether definitions may name this variable as a secret. `listed` is MUSTER_ALLOWED_SECRETS. */
+export const isSecretVariable = (name: string, listed: string): boolean =>
+  name.startsWith('MUSTER_SECRET_') || listed.split(',').some((one) => one.trim() === name);
+
 /** Returns a function like redactText() that also hides the secrets among these variables and settings. */
 export function redactorFor(...sources: readonly Variables[]): (text: string) => string {
   let hidden: readonly string[] | undefined;
@@ -24,14 +28,17 @@ export function redactorFor(...sources: readonly Variables[]): (text: string) =>
 
 /** The longest first, since one secret may contain another. */
 function secretsOf(sources: readonly Variables[]): string[] {
-  const secrets = sources.flatMap((variables) => Object.entries(variables).flatMap(secretsIn));
+  const listed = sources.map((variables) => variables.MUSTER_ALLOWED_SECRETS ?? '').join(',');
+  const secrets = sources.flatMap((variables) => Object.entries(variables).flatMap((one) => secretsIn(one, listed)));
   const spellings = new Set(secrets.filter(({ length }) => length >= MIN_LENGTH).flatMap(spellingsOf));
   return [...spellings].sort((a, b) => b.length - a.length);
 }
 
-function secretsIn([name, value]: readonly [string, unknown]): string[] {
+function secretsIn([name, value]: readonly [string, unknown], listed: string): string[] {
   if (typeof value !== 'string') return [];
   const passwords = [...value.matchAll(URL_PASSWORD)].flatMap(([, password]) => [password!, unescaped(password!)]);
+  // Such a variable may hold several secrets during a rotation.
+  if (isSecretVariable(name, listed)) return [...value.split(/\s+/), ...passwords];
   const isSecret = (isSecretName(name) || /_KEY$/.test(name)) && !ABOUT_A_SECRET.test(name);
   // Such as PWD and GOOGLE_APPLICATION_CREDENTIALS.
   const isFile = isSecret && isAbsolute(value) && existsSync(value);
