@@ -44,6 +44,7 @@ import * as subscriptionErrors from './events/errors.js';
 import { eventKeys } from './events/keys.js';
 import type * as eventMetrics from './events/metrics.js';
 import * as exposureErrors from './exposure/errors.js';
+import { exposureKeys } from './exposure/keys.js';
 import * as graphErrors from './graphs/errors.js';
 import { graphEvents } from './graphs/events.js';
 import { graphKeys } from './graphs/keys.js';
@@ -154,6 +155,7 @@ export const KEYS = {
   ...budgetKeys,
   ...costKeys,
   ...modelKeys,
+  ...exposureKeys,
   ...graphKeys,
   ...threadKeys,
   ...throughputKeys,

@@ -18,6 +18,7 @@ import { MemoryDeadLetterStore, MemoryLetterWorld } from './dead-letters/memory-
 import { MemoryReplayStore } from './dead-letters/replays/memory-store.js';
 import type { Emitter } from './emitter.js';
 import { MemoryFeed } from './events/memory-store.js';
+import { MemoryGuestStore } from './exposure/memory-store.js';
 import { MemoryGraphStore } from './graphs/memory-store.js';
 import type { Ports } from './instance.js';
 import { MemoryJournal } from './journal/memory-store.js';
@@ -70,6 +71,7 @@ export class MemoryWorld {
   readonly throughput: MemoryThroughputStore;
   readonly autonomy: MemoryAutonomyStore;
   readonly risks: MemoryRiskStore;
+  readonly guests = new MemoryGuestStore();
   readonly routing: MemoryRoutingStore;
   readonly triggers = new MemoryTriggerStore();
   readonly feed: MemoryFeed;
@@ -189,6 +191,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     throughput: world.throughput,
     autonomy: world.autonomy,
     risks: world.risks,
+    guests: world.guests,
     routing: world.routing,
     triggers: world.triggers,
     overviews: new MemoryOverviewStore(world.tasks, world.letters),

@@ -18,6 +18,7 @@ import type { SyncStore } from './coordination/store.js';
 import type { CostStore } from './costs/store.js';
 import type { ReplayStore } from './dead-letters/replays/store.js';
 import type { DeadLetterStore } from './dead-letters/store.js';
+import type { GuestStore } from './exposure/store.js';
 import type { GraphStore } from './graphs/store.js';
 import type { Journal } from './journal/store.js';
 import type { LimitStore } from './limits/store.js';
@@ -85,6 +86,7 @@ export interface Stores {
   /** Rules that approve tasks automatically. */
   readonly risks: RiskStore;
   /** Learned routing statistics. */
+  readonly guests: GuestStore;
   readonly routing: RoutingStore;
   readonly triggers: TriggerStore;
   readonly overviews: OverviewStore;
@@ -253,6 +255,10 @@ export function redisStores(connections: StoreConnections): Stores {
       const { RedisRiskStore } =
         require('./autonomy/risk/redis-store.js') as typeof import('./autonomy/risk/redis-store.js');
       return new RedisRiskStore(redis, keys);
+    }),
+    guests: atFirstUse(() => {
+      const { RedisGuestStore } = require('./exposure/redis-store.js') as typeof import('./exposure/redis-store.js');
+      return new RedisGuestStore(redis, keys);
     }),
     routing: atFirstUse(() => {
       const { RedisRoutingStore } =

@@ -105,6 +105,7 @@ const capability = {
   tags: ['t'],
   retry,
   breaker,
+  expose: ['mcp'],
 };
 const card = {
   agent_id: 'ann',

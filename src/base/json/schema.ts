@@ -86,3 +86,22 @@ export function compileSchema(schema: string): Check {
     return rest > 0 ? [...problems.slice(0, MAX_PROBLEMS), `and ${rest} more`] : problems;
   };
 }
+
+const MAX_SCHEMAS = 1000;
+
+/** Checks payloads, and keeps the compiled schemas. */
+export class SchemaChecks {
+  /** By the JSON text of the schema, least recently used first. */
+  readonly #compiled = new Map<string, Check>();
+
+  /** Lists what is wrong with a payload. */
+  check(schema: object, payload: unknown): readonly string[] {
+    const text = JSON.stringify(schema);
+    if (text === '{}') return [];
+    const check = this.#compiled.get(text) ?? compileSchema(text);
+    this.#compiled.delete(text);
+    this.#compiled.set(text, check);
+    if (this.#compiled.size > MAX_SCHEMAS) this.#compiled.delete(this.#compiled.keys().next().value!);
+    return check(payload);
+  }
+}

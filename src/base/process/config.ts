@@ -365,6 +365,9 @@ export const settings = z.object({
     .regex(/^[A-Za-z0-9.:_-]{1,253}$/, 'must be a host name or an address')
     .default('127.0.0.1')
     .meta({ description: 'Address the HTTP API listens on.' }),
+  MUSTER_GUEST_TASKS: number(100, 1, 1000).meta({
+    description: 'Maximum unfinished tasks that one caller may have started over A2A and MCP.',
+  }),
   MUSTER_API_STREAMS: number(500, 1, 100_000).meta({
     description: 'Maximum concurrent streams of live events and task output per API process.',
   }),

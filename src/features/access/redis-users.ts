@@ -114,6 +114,7 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'riskRules',
     'given',
     'trials',
+    'guestTasks',
     'routing',
     'routingModes',
     'triggers',

@@ -6,3 +6,10 @@ export const NotExposed = defineError(
   { status: 404, retryable: false },
   (name: string, protocol: string) => `No capability '${name}' is exposed over ${protocol}. Check the name.`,
 );
+
+export const TooManyTasks = defineError(
+  'TOO_MANY_TASKS',
+  { status: 429, retryable: true },
+  (max: number, oldest: string) =>
+    `This caller already has ${max} unfinished tasks, which is the limit (MUSTER_GUEST_TASKS). Nothing was started; wait for a task or cancel one, such as '${oldest}'.`,
+);

@@ -1,17 +1,25 @@
-// The capabilities that callers outside the fleet may start.
+// The capabilities that callers outside the fleet may start. A capability stays exposed while its agents restart.
 import type { Instance } from '../instance.js';
 import type { Protocol } from './contract.js';
 import { NotExposed } from './errors.js';
-import { type ExposedCapability, exposedBy } from './rules.js';
+import { currentRecords, type ExposedCapability, exposedAs } from './rules.js';
 
-/** Sorted by name. */
+/** Sorted by name. Rejects with STORE_UNAVAILABLE. */
 export async function listExposed(instance: Instance, protocol: Protocol): Promise<readonly ExposedCapability[]> {
-  return exposedBy((await instance.agents()).all(), protocol);
+  // In this order, so that an agent that stops in between is in both and not in neither.
+  const agents = (await instance.agents()).all();
+  const records = currentRecords(agents, await instance.ports.agents.leftExposed());
+  return [...records.values()]
+    .flatMap((one) => exposedAs(one, protocol) ?? [])
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Rejects with NOT_EXPOSED, also if there is no such capability. */
+/** Rejects with NOT_EXPOSED, also if there is no such capability, or with STORE_UNAVAILABLE. */
 export async function findExposed(instance: Instance, protocol: Protocol, name: string): Promise<ExposedCapability> {
-  const found = (await listExposed(instance, protocol)).find((capability) => capability.name === name);
+  const agents = (await instance.agents()).byCapability(name);
+  const left = agents.length > 0 ? [] : await instance.ports.agents.leftExposed();
+  const record = currentRecords(agents, left).get(name);
+  const found = record && exposedAs(record, protocol);
   if (found === undefined) throw NotExposed(name.slice(0, 128), protocol);
   return found;
 }

@@ -1,13 +1,20 @@
 // What one outside caller may do over one protocol: start exposed capabilities, and read and cancel its own tasks.
+import { InvalidInput } from '../../base/errors/errors.js';
+import { MusterError } from '../../base/errors/muster-error.js';
+import { SchemaChecks } from '../../base/json/schema.js';
 import { taskId } from '../../base/names.js';
 import type { Principal } from '../access/contract.js';
 import type { Instance } from '../instance.js';
 import { submitTask, toSpec } from '../tasks/client.js';
 import type { Labels, Task } from '../tasks/contract.js';
-import { TaskNotFound } from '../tasks/errors.js';
+import { IdempotencyConflict, TaskNotFound } from '../tasks/errors.js';
+import { idOfKey } from '../tasks/prepare.js';
+import { undoneBy } from '../tasks/rules/of-workflow.js';
+import { untrustedFrom } from '../tasks/untrusted/contract.js';
+import { admit, unfinished } from './admission.js';
 import { CALLER_LABEL, PROTOCOL_LABEL, type Protocol } from './contract.js';
 import { findExposed } from './exposed.js';
-import { isOwnedBy } from './rules.js';
+import { guestKey, isOwnedBy } from './rules.js';
 
 export interface GuestSubmitOptions {
   /** Scoped to the caller and the protocol. */
@@ -15,6 +22,8 @@ export interface GuestSubmitOptions {
   /** Further labels, which a repeated submission must repeat. */
   readonly labels?: Labels | undefined;
 }
+
+const schemas = new SchemaChecks();
 
 export class Guest {
   /** Such as 'key:a1b2', as in the journal. */
@@ -38,13 +47,36 @@ export class Guest {
     this.labels = { [CALLER_LABEL]: this.name, [PROTOCOL_LABEL]: protocol };
   }
 
-  /** Stores a task and resolves to its id. Rejects with NOT_EXPOSED, or with the errors of Client.submit. */
+  /**
+   * Stores a task and resolves to its id. Rejects with NOT_EXPOSED, TOO_MANY_TASKS, or the errors of Client.submit. An
+   * input that does not match the capability's schema is refused here, so that it leaves no dead letter.
+   */
   async submit(capability: string, input: unknown, options: GuestSubmitOptions = {}): Promise<string> {
-    const { budget } = await findExposed(this.#instance, this.#protocol, capability);
-    const spec = toSpec(capability, input, { budget, labels: { ...options.labels, ...this.labels } });
+    const instance = this.#instance;
+    const { budget, parameters } = await findExposed(instance, this.#protocol, capability);
+    const problems = undoneBy(input) === undefined ? schemas.check(parameters, input ?? {}) : ['$undo is reserved'];
+    if (problems.length > 0) throw InvalidInput(`The input of '${capability}'`, problems.join('; '));
+    const tenant = guestKey(this.name);
+    const labels = { ...options.labels, ...this.labels };
+    const spec = toSpec(capability, input, { budget, labels, tenant, limits: [tenant] });
     const caller = `${this.#protocol}:${this.name}`;
-    const origin = { traceparent: this.#traceparent, caller };
-    return (await submitTask(this.#instance, spec, origin, { idempotencyKey: options.idempotencyKey })).id;
+    const key = options.idempotencyKey ?? instance.ports.names.name(20);
+    const id = idOfKey(key, caller);
+    const isRepeat = options.idempotencyKey !== undefined && (await instance.ports.tasks.missing([id])).length === 0;
+    if (!isRepeat) await admit(instance, tenant, id);
+    const origin = { traceparent: this.#traceparent, caller, untrusted: untrustedFrom(caller) };
+    try {
+      return (await submitTask(instance, spec, origin, { id })).id;
+    } catch (error) {
+      throw error instanceof MusterError && error.code === 'IDEMPOTENCY_CONFLICT' ? IdempotencyConflict(key) : error;
+    }
+  }
+
+  /** The caller's unfinished tasks, oldest first. Large inputs are not loaded. */
+  async unfinished(): Promise<Task[]> {
+    const ids = await unfinished(this.#instance, guestKey(this.name));
+    const tasks = await Promise.all(ids.map((id) => this.#instance.ports.tasks.find(id)));
+    return tasks.filter((task): task is Task => task !== undefined && this.owns(task));
   }
 
   owns(task: Task): boolean {

@@ -1,4 +1,5 @@
-// Decides which capabilities are exposed, and who owns a task.
+// Decides which capabilities are exposed, who owns a task, and what its owner is told.
+import { digestOf } from '../../base/json/digest.js';
 import type { Amounts } from '../budgets/contract.js';
 import type { AgentRecord, CapabilityRecord } from '../registry/contract.js';
 import type { Task } from '../tasks/contract.js';
@@ -10,18 +11,19 @@ export interface ExposedCapability
   readonly budget?: Amounts | undefined;
 }
 
-/** Where agents describe a capability differently, the one that joined last decides. Sorted by name. */
-export function exposedBy(agents: readonly AgentRecord[], protocol: Protocol): ExposedCapability[] {
-  const oldestFirst = [...agents].sort((a, b) => a.updated_at.localeCompare(b.updated_at));
-  const latest = new Map(
-    oldestFirst.flatMap(({ capabilities }) => capabilities.map((one) => [one.name, one] as const)),
-  );
-  return [...latest.values()]
-    .flatMap((one) => exposedAs(one, protocol) ?? [])
-    .sort((a, b) => (a.name < b.name ? -1 : 1));
+/**
+ * By name. Where agents describe a capability differently, the one that joined last decides. `left`: the records of
+ * agents that have stopped, which count only if no agent offers the capability.
+ */
+export function currentRecords(
+  agents: readonly AgentRecord[],
+  left: readonly CapabilityRecord[],
+): ReadonlyMap<string, CapabilityRecord> {
+  const oldestFirst = [...agents].sort((a, b) => Date.parse(a.updated_at) - Date.parse(b.updated_at));
+  return new Map([...left, ...oldestFirst.flatMap(({ capabilities }) => capabilities)].map((one) => [one.name, one]));
 }
 
-function exposedAs(record: CapabilityRecord, protocol: Protocol): ExposedCapability | undefined {
+export function exposedAs(record: CapabilityRecord, protocol: Protocol): ExposedCapability | undefined {
   // Earlier versions stored unknown fields unchecked.
   const { data } = exposure.safeParse(record.expose ?? []);
   const { protocols, budget } =
@@ -34,3 +36,20 @@ function exposedAs(record: CapabilityRecord, protocol: Protocol): ExposedCapabil
 /** Descendants inherit the labels, but belong to the fleet. */
 export const isOwnedBy = ({ labels, parent }: Task, caller: string, protocol: Protocol): boolean =>
   parent === undefined && labels?.[CALLER_LABEL] === caller && labels[PROTOCOL_LABEL] === protocol;
+
+/** The tenant and limit key of a caller's tasks, such as 'guest:key:a1b2'. A name that does not fit is hashed. */
+export function guestKey(caller: string): string {
+  return `guest:${/^\w+:[\w.-]{1,48}$/.test(caller) ? caller : digestOf(caller).replace(/\W/g, '').slice(0, 32)}`;
+}
+
+/** A handler marks an error as meant for the caller by giving it a code with this prefix. */
+const PUBLIC = 'PUBLIC_';
+
+/** The error of a dead or cancelled task for its owner. Other messages may describe the fleet's internals. */
+export function publicError({ status, reason, error, capability }: Task): { code: string; message: string } {
+  if (status === 'cancelled')
+    return { code: 'CANCELLED', message: `The task was ${reason === 'refused' ? 'refused' : 'cancelled'}.` };
+  const { code = 'ERROR', message = '' } = error ?? {};
+  const isOwnInput = code === 'INVALID_INPUT' && message.startsWith(`The input of '${capability}'`);
+  return { code, message: isOwnInput || code.startsWith(PUBLIC) ? message : 'The task failed.' };
+}

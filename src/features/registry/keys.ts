@@ -27,6 +27,10 @@ export const registryKeys = {
     'zset; instance -> ms when its lease expires; 1 or 2: declared dead, and its tasks are being rescued; agents, managers, clients',
   ),
   agents: key('agents', 'hash; agent id -> JSON of its record without heartbeat and load'),
+  leftExposed: key(
+    'left-exposed',
+    'hash; capability -> ms when an agent that exposed it stopped, and JSON of its record; TTL 15 min',
+  ),
   owners: key('owners', 'hash; instance -> agent id'),
   offers: key(
     (capability: string) => `offers:${capability}`,

@@ -3,7 +3,8 @@
 -- it is shown as offline. A stopped instance that holds no tasks is removed immediately. Any other is declared dead,
 -- and a manager rescues its tasks.
 --
--- ARGV[3..]: agent, instance, reason: "stopped" | "lease_expired"
+-- ARGV[3..]: agent, instance, reason: "stopped" | "lease_expired", ms to keep exposed capabilities
+-- ARGV[7..]: name and JSON of each capability that a stopping agent exposes
 -- Reply: 1: the instance was the agent's current one; or it stopped, and an offline record was deleted | 0
 local agent, instance, reason = unpack(ARGV, 3, 5)
 local json = redis.call('HGET', AGENTS, agent)
@@ -22,6 +23,12 @@ for _, capability in ipairs(record.capabilities) do
   redis.call('HDEL', PREFIX .. ':offers:' .. capability.name, agent)
   redis.pcall('HDEL', PREFIX .. ':openings:' .. capability.name, agent)
   if was_online then redis.pcall('ZADD', QUEUES, 'GT', needed_until, capability.name) end
+end
+if was_online and reason == 'stopped' then
+  local exposed = PREFIX .. ':left-exposed'
+  for _, capability in ipairs(record.capabilities) do redis.pcall('HDEL', exposed, capability.name) end
+  for i = 7, #ARGV, 2 do redis.pcall('HSET', exposed, ARGV[i], ms(now) .. ' ' .. ARGV[i + 1]) end
+  if #ARGV > 6 then redis.pcall('PEXPIRE', exposed, ARGV[6]) end
 end
 if was_online then redis.pcall('ZADD', QUEUES, 'GT', needed_until, 'inbox:' .. agent) end
 redis.pcall('HDEL', LENT, instance)

@@ -4,10 +4,10 @@
 import { BUS_ONLY, keepsStoreConnection } from '../../base/instances.js';
 import type { Cancel, Random } from '../../base/time/clock.js';
 import { storedCard } from './card.js';
-import type { AgentCard, AgentRecord } from './contract.js';
+import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 import type { Choice, MemoryRegistryWorld, SilentCause } from './memory-world.js';
 import { ProcessWatch } from './process-watch.js';
-import type { AgentStore, InstanceBeat, Pause, RegistryChange } from './store.js';
+import { type AgentStore, type InstanceBeat, KEEP_EXPOSED_MS, type Pause, type RegistryChange } from './store.js';
 
 /** Per capability. */
 const MAX_CHOICES = 100;
@@ -67,6 +67,10 @@ export class MemoryAgentStore implements AgentStore {
     // hour.
     const awaitedMs = reason === 'lease_expired' && instance.startsWith(BUS_ONLY) ? 3_600_000 : 0;
     if (owned) for (const name of queues) world.needQueues(name, world.clock.now() + awaitedMs);
+    for (const record of owned && reason === 'stopped' ? capabilities : []) {
+      if (record.expose === undefined) world.leftExposed.delete(record.name);
+      else world.leftExposed.set(record.name, { record, at: world.clock.now() });
+    }
     world.lent.delete(instance);
     world.forgetOpenings(agent);
     world.reserved.delete(agent);
@@ -103,6 +107,11 @@ export class MemoryAgentStore implements AgentStore {
 
   async all(): Promise<readonly AgentRecord[]> {
     return [...this.#world.entries].map(([agent, entry]) => this.#world.record(agent, entry));
+  }
+
+  async leftExposed(): Promise<readonly CapabilityRecord[]> {
+    const since = this.#world.clock.now() - KEEP_EXPOSED_MS;
+    return [...this.#world.leftExposed.values()].filter(({ at }) => at > since).map(({ record }) => record);
   }
 
   async setDraining(agent: string, draining: boolean): Promise<boolean> {

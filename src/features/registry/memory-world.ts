@@ -5,7 +5,7 @@ import { notifyLater } from '../../base/async/notify-later.js';
 import { BUS_ONLY, isAlive } from '../../base/instances.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { AgentCard, AgentRecord } from './contract.js';
+import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 import type { Pause, RegistryChange } from './store.js';
 
 export type SilentCause = 'lease_expired' | 'agent_gone';
@@ -73,6 +73,7 @@ export class MemoryRegistryWorld {
   readonly #notify = notifyLater();
   readonly entries = new Map<string, Entry>();
   readonly leases = new Map<string, { endsAt: number; condemned?: SilentCause }>();
+  readonly leftExposed = new Map<string, { readonly record: CapabilityRecord; readonly at: number }>();
   readonly owners = new Map<string, string>();
   readonly beats = new Map<string, number>();
   /** By capability: when its queues were last needed, or until when a manager is deleting them. */

@@ -9,10 +9,10 @@ import { type Cancel, type Clock, type Random, systemClock, systemRandom } from 
 import type { Keys } from '../catalog.js';
 import { beat } from './beat.js';
 import { storedCard } from './card.js';
-import type { AgentCard, AgentRecord } from './contract.js';
+import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 import { type CachedRecord, openBreakers, type StoredRecord, upToDate } from './live-fields.js';
 import { ProcessWatch } from './process-watch.js';
-import type { AgentStore, InstanceBeat, Pause, RegistryChange } from './store.js';
+import { type AgentStore, type InstanceBeat, KEEP_EXPOSED_MS, type Pause, type RegistryChange } from './store.js';
 
 const script = (name: string) => loadScript('features/registry', name, ['common']);
 const scripts = {
@@ -87,9 +87,19 @@ export class RedisAgentStore implements AgentStore {
   }
 
   async leave(agentId: string, instance: string, reason: 'stopped' | 'lease_expired'): Promise<boolean> {
-    const left = (await this.#run('leave', [agentId, instance, reason])) === 1;
+    // Serialized here, because cjson would damage the schemas.
+    const offered = reason === 'stopped' ? ((await this.find(agentId))?.capabilities ?? []) : [];
+    const exposed = offered.flatMap((one) => (one.expose === undefined ? [] : [one.name, JSON.stringify(one)]));
+    const left = (await this.#run('leave', [agentId, instance, reason, KEEP_EXPOSED_MS, ...exposed])) === 1;
     await this.#changes.caughtUp();
     return left;
+  }
+
+  async leftExposed(): Promise<readonly CapabilityRecord[]> {
+    const stored = await withStoreErrors(() => this.#redis.hgetall(this.#keys.leftExposed), 'exposed capabilities');
+    const since = (this.#now?.() ?? this.#clock.now()) - KEEP_EXPOSED_MS;
+    const recent = Object.values(stored).filter((text) => Number.parseInt(text, 10) > since);
+    return recent.map((text) => JSON.parse(text.slice(text.indexOf(' '))) as CapabilityRecord);
   }
 
   beat(instance: string, leaseMs: number): Promise<InstanceBeat['outcome']> {

@@ -1,6 +1,6 @@
 // The registry store interface: agents, their leases and their queues. Implemented on Redis and in memory.
 import type { Cancel } from '../../base/time/clock.js';
-import type { AgentCard, AgentRecord } from './contract.js';
+import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 
 export type RegistryChange =
   | { readonly kind: 'joined' | 'changed'; readonly agent: AgentRecord }
@@ -36,6 +36,9 @@ export interface Pause {
   readonly since?: number;
 }
 
+/** How long a capability stays exposed after its last agent has stopped. */
+export const KEEP_EXPOSED_MS = 900_000;
+
 export interface AgentStore {
   /** Adds or updates an agent. A newer instance of the same agent replaces the older. Its lease starts now. */
   join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number): Promise<AgentRecord>;
@@ -45,6 +48,8 @@ export interface AgentStore {
   all(): Promise<readonly AgentRecord[]>;
   /** The current record of an agent, or undefined if there is none. */
   find(agentId: string): Promise<AgentRecord | undefined>;
+  /** The capabilities whose last agent to stop exposed them, and stopped within KEEP_EXPOSED_MS. */
+  leftExposed(): Promise<readonly CapabilityRecord[]>;
   setDraining(agentId: string, draining: boolean): Promise<boolean>;
   setHealth(agentId: string, health: AgentRecord['health_status']): Promise<boolean>;
   /** Pausing again with a reason replaces the details of the pause. Without a reason it changes nothing. */
