@@ -24,6 +24,8 @@ const SLOW = [
   'planner/killed.live.test.ts',
   'langgraph/store-away.live.test.ts',
   'mcp/mcp.live.test.ts',
+  'mcp/exposed-killed.live.test.ts',
+  'mcp/conformance.test.ts',
   // Long runs with random input.
   'agent/equivalence/',
   'api/fuzz.test.ts',

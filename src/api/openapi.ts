@@ -15,6 +15,7 @@ const RATE_HEADERS = ['ratelimit-limit', 'ratelimit-remaining', 'ratelimit-reset
 /** Tags of handwritten routes. The tags of operations are in src/operations/catalog.ts. */
 const HTTP_TAGS: Readonly<Record<string, string>> = {
   access: 'Authentication and permissions.',
+  mcp: 'Exposed capabilities as tools of the Model Context Protocol.',
   requests: 'Direct requests to agents. They are not stored.',
   events: 'Live events from the fleet.',
   health: 'Health and metrics of this process, and the description of this API.',

@@ -10,6 +10,7 @@ import { exportDeadLetters, importDeadLetters } from './routes/dead-letter-trans
 import { eventRoutes } from './routes/events.js';
 import { healthRoutes } from './routes/health.js';
 import { followLogs } from './routes/logs.js';
+import { callMcp } from './routes/mcp.js';
 import { showCaller } from './routes/me.js';
 import { requestRoutes } from './routes/requests.js';
 import { runResult, taskResult } from './routes/results.js';
@@ -18,7 +19,7 @@ import { streamTask } from './routes/stream.js';
 
 /** The routes in routes/, keyed by the id of the operation that precedes them in the reference. */
 const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
-  showOverview: [showCaller],
+  showOverview: [showCaller, callMcp],
   showTask: [taskResult],
   listLogs: [followLogs],
   listChunks: [streamTask],

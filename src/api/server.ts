@@ -23,7 +23,7 @@ import { allowOrigins } from './cors.js';
 import { linger } from './linger.js';
 import { toMusterError } from './problem.js';
 import { redactFor } from './redact-response.js';
-import { onRequestEnd } from './request-end.js';
+import { onRequestEnd, REQUEST_ENDED } from './request-end.js';
 import { onBodyTimeout, parserError, RECEIVE_TIMEOUT_MS } from './request-timeouts.js';
 import type { Call, Route, RouteResponse } from './route.js';
 import { checkBodyType, refuseSocket, sendProblem, sendResponse } from './send-response.js';
@@ -63,8 +63,6 @@ const AGENT_WORK =
 const AGENT_RATE_FACTOR = 100;
 const NODE_OPTIONS = { IncomingMessage: UpgradeFilter, headersTimeout: RECEIVE_TIMEOUT_MS };
 const REQUEST_ID = /^[A-Za-z0-9._:-]{1,128}$/;
-/** Like the default reason of abort(), but shared, because each new one captures a stack trace. */
-const REQUEST_ENDED = new DOMException('The request has ended', 'AbortError');
 /** The principal of requests to routes with the role 'anyone'. */
 const ANONYMOUS: Principal = { id: 'anyone', kind: 'local', roles: [] };
 

@@ -8,6 +8,8 @@ import {
   Server,
 } from '@modelcontextprotocol/server';
 import { z } from 'zod';
+import { ArgumentConverter, isUntyped, type JsonSchema } from '../api/mcp/arguments.js';
+import { structured, toolError } from '../api/mcp/results.js';
 import { reportFailure } from '../base/async/service.js';
 import { absentBus, brokerRequired } from '../base/bus/absent-bus.js';
 import { TimedOut } from '../base/errors/errors.js';
@@ -18,7 +20,6 @@ import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
 import type { Principal } from '../features/access/contract.js';
 import type { McpAgent } from './agent.js';
-import { ArgumentConverter, isUntyped, type JsonSchema } from './arguments.js';
 import { operationTools } from './operation-tools.js';
 import { SWARM_TOOLS, type Tool } from './tools.js';
 
@@ -94,11 +95,9 @@ export function mcpServers(options: McpOptions): (request?: McpRequestContext) =
         const answer = await withTimeout(options, name, context.mcpReq.signal, (signal) =>
           tool.run(options.agent, input as never, signal, principal),
         );
-        // Drops undefined fields, which JSON cannot represent.
-        const structured = JSON.parse(JSON.stringify(answer));
-        return { content: [{ type: 'text', text: JSON.stringify(structured) }], structuredContent: structured };
+        return structured(answer);
       } catch (error) {
-        return { content: [{ type: 'text', text: explain(options, name, error) }], isError: true };
+        return toolError(explain(options, name, error));
       }
     });
     return server;

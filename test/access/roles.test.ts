@@ -32,7 +32,7 @@ beforeAll(async () => {
   const { clock, names, journal } = ports;
   const store = new RedisKeyStore(fleet.redis, keysFor(fleet.prefix));
   const desk = new ApiKeys({ store, journal, clock, names, actor: 'tester' });
-  for (const role of ['viewer', 'operator', 'admin'] as const)
+  for (const role of ['guest', 'viewer', 'operator', 'admin'] as const)
     keys[role] = (await desk.create({ role, label: role })).key;
   const agentKey = async (agent: string, offered: string) =>
     (await desk.create({ role: 'agent', label: agent, agent, capabilities: [offered] })).key;
@@ -64,7 +64,7 @@ describe('roles', () => {
   it.each(ROLES)('%s is denied exactly the routes of higher roles', async (role) => {
     const refused: string[] = [];
     for (const route of guarded) if ((await probe(route, role)).status === 403) refused.push(route.id);
-    const higher: readonly string[] = ROLES.slice(ROLES.indexOf(role) + 1);
+    const higher: readonly string[] = [...ROLES.slice(ROLES.indexOf(role) + 1), ...(role === 'viewer' ? ['guest'] : [])];
     expect(refused).toEqual(guarded.filter((route) => higher.includes(route.role)).map(({ id }) => id));
   });
 

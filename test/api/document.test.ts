@@ -124,6 +124,14 @@ describe('every operation', () => {
     await main.ask('DELETE /agents/ops%2Ftalker');
   });
 
+  it('MCP', async () => {
+    const headers = { accept: 'application/json, text/event-stream' };
+    const body = { jsonrpc: '2.0', method: 'notifications/initialized' };
+    expect((await call('callMcp', { headers, body })).status).toBe(202);
+    expect((await call('callMcp', { headers, body: { jsonrpc: '2.0' } })).status).toBe(400);
+    expect((await call('callMcp', { headers: { accept: 'text/html' }, body })).status).toBe(406);
+  });
+
   it('overview', async () => {
     const { body: held } = await call('submitTask', {
       body: { capability: 'mill', constraints: { requires_approval: true } },

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { listExposed } from '../../src/features/exposure/exposed.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
@@ -53,6 +54,11 @@ describe('a running agent', () => {
     ['throttled', { status: 'completed', attempt: 3 }],
   ])('maps the exception of a %s failure to a retry decision', async (how, expected) => {
     expect(await outcome('fail', { how })).toMatchObject(expected);
+  });
+
+  test('exposes only the capabilities that ask for it', async () => {
+    const exposed = await listExposed(fleet.client.instance, 'mcp');
+    expect(exposed).toMatchObject([{ name: 'report', result: { type: 'number' } }]);
   });
 
   test("enforces a capability's timeout", async () => {

@@ -94,7 +94,7 @@ def fail(how: str, context: SyncContext) -> str:
     return "done"
 
 
-@agent.capability
+@agent.capability(expose=["mcp"])
 def report(context: SyncContext) -> float:
     context.progress(0.5, "half")
     context.log.info("Read %d files", 2, extra={"repo": "muster", "ns": [2**63 - 1]})

@@ -10,7 +10,7 @@ import os
 import signal
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from ._attempt import Attempt
 from ._blocking import LoopThread, cancel, wait_on
@@ -35,11 +35,14 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 F = TypeVar("F", bound=Callable[..., Any])
+Exposure = list[Literal["a2a", "mcp"]] | dict[str, Any]
 
 _STARTUP_RETRY = 30
 
 
-def _record(signature: Signature, description: str | None, tags: Sequence[str], retry: Retry | None) -> dict[str, Any]:
+def _record(
+    signature: Signature, description: str | None, tags: Sequence[str], retry: Retry | None, expose: Exposure | None
+) -> dict[str, Any]:
     """A capability in the agent's card."""
     return present(
         name=signature.name,
@@ -48,6 +51,7 @@ def _record(signature: Signature, description: str | None, tags: Sequence[str], 
         result=signature.output.json,
         tags=list(tags),
         retry=retry and retry.to_json(),
+        expose=expose,
     )
 
 
@@ -94,6 +98,7 @@ class Agent(Listeners):
         timeout: Duration | None = None,
         retry: Retry | None = None,
         tags: Sequence[str] = (),
+        expose: Exposure | None = None,
     ) -> Callable[[F], F]: ...
     def capability(
         self,
@@ -104,11 +109,13 @@ class Agent(Listeners):
         timeout: Duration | None = None,
         retry: Retry | None = None,
         tags: Sequence[str] = (),
+        expose: Exposure | None = None,
     ) -> Any:
         """Offers a function as a capability. Its name, docstring and type hints describe the capability.
 
         An `async def` runs on the event loop, and a `def` in a thread. `timeout` and `retry` apply to tasks that have
-        none of their own.
+        none of their own. `expose` offers it to callers outside the fleet: `["a2a", "mcp"]`, or
+        `{"protocols": ["mcp"], "budget": {"usd": 1}}`.
         """
         if callable(name):
             return self.capability()(name)
@@ -121,7 +128,7 @@ class Agent(Listeners):
                 given = context if signature.is_async else SyncContext(context)
                 return await context._steps.run(signature.call(attempt.task["parameters"], given))
 
-            record = _record(signature, description, tags, retry)
+            record = _record(signature, description, tags, retry, expose)
             self._offer(Offer(record, invoke, None if timeout is None else seconds(timeout)))
             return function
 
@@ -138,6 +145,7 @@ class Agent(Listeners):
         description: str | None = None,
         retry: Retry | None = None,
         tags: Sequence[str] = (),
+        expose: Exposure | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
     ) -> Callable[[F], F]: ...
@@ -149,6 +157,7 @@ class Agent(Listeners):
         description: str | None = None,
         retry: Retry | None = None,
         tags: Sequence[str] = (),
+        expose: Exposure | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
     ) -> Any:
@@ -163,7 +172,8 @@ class Agent(Listeners):
 
         def register(function: F) -> F:
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})})
-            self._offer(Offer(_record(workflow.signature, description, [*tags, "workflow"], retry), workflow.invoke))
+            record = _record(workflow.signature, description, [*tags, "workflow"], retry, expose)
+            self._offer(Offer(record, workflow.invoke))
             return function
 
         return register

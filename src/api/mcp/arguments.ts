@@ -1,7 +1,7 @@
 // Converts the arguments of a tool call to the types of the tool's schema. Models and their clients send null or "" for
 // unused arguments, numbers as strings, and objects as JSON strings. A value is converted only if that is unambiguous;
 // validation reports everything else.
-import { readJson } from '../base/json/parse.js';
+import { readJson } from '../../base/json/parse.js';
 
 export interface JsonSchema {
   readonly type?: string | readonly string[];

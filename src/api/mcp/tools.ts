@@ -1,0 +1,88 @@
+// Describes exposed capabilities as MCP tools, and their tasks as tool results. Pure functions.
+import type { CallToolResult, Tool } from '@modelcontextprotocol/server';
+import { type ExposedCapability, publicError } from '../../features/exposure/rules.js';
+import { isFinal, type Task } from '../../features/tasks/contract.js';
+import { ArgumentConverter } from './arguments.js';
+import { structured, toolError } from './results.js';
+
+type Schema = Readonly<Record<string, unknown>>;
+
+/** Capability names have no capital letters, so these cannot collide with one. */
+export const GET_RESULT = 'getTaskResult';
+export const CANCEL = 'cancelTask';
+
+export function toolOf({ name, description, parameters, result = {} }: ExposedCapability): Tool {
+  return { name, description, inputSchema: inputSchemaOf(parameters), outputSchema: outputSchemaOf(result) };
+}
+
+const OF_TASK: Tool['inputSchema'] = {
+  type: 'object',
+  properties: { task_id: { type: 'string' } },
+  required: ['task_id'],
+};
+
+export const TASK_TOOLS: readonly Tool[] = [
+  {
+    name: GET_RESULT,
+    description: "Waits for a task whose status was 'working'. Call it again while the status stays 'working'.",
+    inputSchema: OF_TASK,
+    outputSchema: outputSchemaOf({}),
+    annotations: { readOnlyHint: true },
+  },
+  {
+    name: CANCEL,
+    description: 'Cancels a task that you started. A task that has already finished keeps its result.',
+    inputSchema: OF_TASK,
+    outputSchema: outputSchemaOf({}),
+    annotations: { idempotentHint: true },
+  },
+];
+
+/** The arguments of a tool are an object, so any other input is passed as the argument `input`. */
+const isWrapped = (parameters: Schema): boolean => parameters.type !== 'object' && Object.keys(parameters).length > 0;
+
+function inputSchemaOf(parameters: Schema): Tool['inputSchema'] {
+  if (!isWrapped(parameters)) return { ...parameters, type: 'object' };
+  return { type: 'object', properties: { input: nested(parameters, 'input') }, required: ['input'] };
+}
+
+/** The input of the capability for the arguments of a call. */
+export function inputOf({ parameters }: ExposedCapability, sent: Readonly<Record<string, unknown>>): unknown {
+  const given = new ArgumentConverter(inputSchemaOf(parameters) as Schema, true).convert(sent);
+  return isWrapped(parameters) ? given.input : given;
+}
+
+/** The result is one field, since a call that returns before its task has finished must match the schema too. */
+function outputSchemaOf(result: Schema): NonNullable<Tool['outputSchema']> {
+  const description = `working: the task continues. Do not repeat the call; pass task_id to ${GET_RESULT}.`;
+  return {
+    type: 'object',
+    properties: {
+      task_id: { type: 'string' },
+      status: { type: 'string', enum: ['completed', 'working', 'cancelled'], description },
+      result: nested(result, 'result'),
+      next: { type: 'string' },
+    },
+    required: ['task_id', 'status'],
+  };
+}
+
+/** The schema as a property of another. Its references are relative to the root, unless it has an `$id`. */
+function nested({ $schema: _, ...schema }: Schema, property: string) {
+  const moved = (key: string, value: unknown): unknown =>
+    key === '$ref' && typeof value === 'string' && schema.$id === undefined
+      ? value.replace(/^#(?=\/|$)/, `#/properties/${property}`)
+      : value;
+  return JSON.parse(JSON.stringify(schema, moved));
+}
+
+export const working = (id: string): CallToolResult =>
+  structured({ task_id: id, status: 'working', next: `Call ${GET_RESULT} with this task_id to get the result.` });
+
+export function resultOf(task: Task): CallToolResult {
+  const { id, status, result } = task;
+  if (!isFinal(status)) return working(id);
+  if (status === 'completed') return structured({ task_id: id, status, result });
+  const { code, message } = publicError(task);
+  return toolError(`${code}: ${message} (task ${id})`);
+}
