@@ -64,7 +64,10 @@ describe('roles', () => {
   it.each(ROLES)('%s is denied exactly the routes of higher roles', async (role) => {
     const refused: string[] = [];
     for (const route of guarded) if ((await probe(route, role)).status === 403) refused.push(route.id);
-    const higher: readonly string[] = [...ROLES.slice(ROLES.indexOf(role) + 1), ...(role === 'viewer' ? ['guest'] : [])];
+    const higher: readonly string[] = [
+      ...ROLES.slice(ROLES.indexOf(role) + 1),
+      ...(role === 'viewer' ? ['guest'] : []),
+    ];
     expect(refused).toEqual(guarded.filter((route) => higher.includes(route.role)).map(({ id }) => id));
   });
 

@@ -50,7 +50,9 @@ const OFFERS = [
 
   it.each(SCENARIOS)('passes %s', async (scenario) => {
     const args = [SUITE, 'server', '--url', `${http.api.url}/mcp`, '--scenario', scenario];
-    const printed = await new Promise((resolve) => execFile(process.execPath, args, (_, out, err) => resolve(out + err)));
+    const printed = await new Promise((resolve) =>
+      execFile(process.execPath, args, (_, out, err) => resolve(out + err)),
+    );
     expect(printed).toMatch(/Passed: ([1-9]\d*)\/\1, 0 failed/);
   });
 });

@@ -169,7 +169,10 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
       const first = await caller();
       const second = await caller(first.name);
       const cancel = new AbortController();
-      const cancelled = first.client.callTool({ name: 'hold', arguments: { gate: fresh() } }, { signal: cancel.signal });
+      const cancelled = first.client.callTool(
+        { name: 'hold', arguments: { gate: fresh() } },
+        { signal: cancel.signal },
+      );
       const id = await held(first.name);
       const kept = second.call('hold', { gate: first.name });
       await eventually(() => gates.has(first.name), Boolean);
@@ -260,7 +263,10 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
   it('keeps a capability while its agent restarts, and withdraws it when the agent no longer exposes it', async () => {
     const input = z.object({ months: z.array(z.int()).default([]) });
     const start = (options: object) =>
-      agent('season', capability('seasonal', { input, ...options }).handle(() => 'done')).start(client);
+      agent(
+        'season',
+        capability('seasonal', { input, ...options }).handle(() => 'done'),
+      ).start(client);
     const listed = async () => (await listExposed(client.instance, 'mcp')).find(({ name }) => name === 'seasonal');
     const first = await start({ expose });
     const before = await eventually(listed, Boolean);

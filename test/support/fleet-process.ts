@@ -223,7 +223,9 @@ async function main(): Promise<void> {
       process.on('message', (spec) => void submit(client, spec as RunSpec));
     } else {
       const offers = (member.can ?? []).map((name) =>
-        name === 'journey' ? workflow(name, travel as never) : capability(name, name === 'exposed' ? { expose: ['a2a', 'mcp'] } : {}).handle(work as never),
+        name === 'journey'
+          ? workflow(name, travel as never)
+          : capability(name, name === 'exposed' ? { expose: ['a2a', 'mcp'] } : {}).handle(work as never),
       );
       endsInOrder(await agent(member.id, offers, member.options).start(client));
     }
