@@ -12,7 +12,7 @@ import { validate } from '../base/validation/validate.js';
 import type { CapabilityContract, CapabilityOptions } from '../client/contract.js';
 import { toRecord } from '../features/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../features/breakers/contract.js';
-import { exposure } from '../features/exposure/contract.js';
+import { exposure, exposureOption } from '../features/exposure/contract.js';
 import type { CapabilityRecord } from '../features/registry/contract.js';
 import type { Context } from './attempt/context.js';
 import { requireZod } from './require-zod.js';
@@ -71,7 +71,7 @@ export function capability<
   if (options.retry !== undefined) validate(retryPolicy, options.retry, `The retry policy of '${name}'`);
   if (options.breaker !== undefined && options.breaker !== false)
     validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
-  if (options.expose !== undefined) validate(exposure, options.expose, `The option 'expose' of '${name}'`);
+  if (options.expose !== undefined) validate(exposureOption, options.expose, `The option 'expose' of '${name}'`);
   return {
     name,
     options: options as never,
@@ -101,7 +101,7 @@ function offer(
       tags: [...(options.tags ?? [])],
       retry: options.retry,
       ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
-      ...(options.expose === undefined ? {} : { expose: options.expose }),
+      ...(options.expose === undefined ? {} : { expose: exposure.parse(options.expose) }),
     },
     timeoutMs: options.timeoutMs,
     breaker: options.breaker,

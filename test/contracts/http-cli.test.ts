@@ -49,6 +49,7 @@ const ALONE: Readonly<Record<string, string>> = {
 
 /** Routes without a command, which only programs call. An operation indicates this by omitting its command. */
 const FOR_PROGRAMS: readonly string[] = [
+  'callMcp',
   'claimTasks',
   'claimRequests',
   'gatherReplies',

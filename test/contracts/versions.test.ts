@@ -105,7 +105,7 @@ const capability = {
   tags: ['t'],
   retry,
   breaker,
-  expose: ['mcp'],
+  expose: { protocols: ['mcp'], budget: { usd: 1 } },
 };
 const card = {
   agent_id: 'ann',
@@ -192,10 +192,10 @@ it('every contract is classified', () => {
 
 // ---------------------------------------------------------------- unknown fields are ignored
 
-/** All objects in a value, starting with the value itself. The keys of `labels` are users' data, not fields. */
+/** All objects in a value, starting with the value itself. The keys of `labels` and `budget` are users' data, not fields. */
 function objectsIn(value: unknown): Record<string, unknown>[] {
   if (typeof value !== 'object' || value === null) return [];
-  const inside = Object.entries(value).flatMap(([key, item]) => (key === 'labels' ? [] : objectsIn(item)));
+  const inside = Object.entries(value).flatMap(([key, item]) => (key === 'labels' || key === 'budget' ? [] : objectsIn(item)));
   return Array.isArray(value) ? inside : [value as Record<string, unknown>, ...inside];
 }
 

@@ -317,6 +317,10 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
   });
 });
 
+it.each([true, ['http'], { protocols: ['mcp'], budjet: { usd: 1 } }])('capability() refuses expose: %j', (wrong) => {
+  expect(() => capability('a', { expose: wrong as never })).toThrow("The option 'expose' of 'a'");
+});
+
 describe('on a manual clock', () => {
   let manual: ManualWorld;
   const card = agentCard.parse({ agent_id: 'idle', agent_name: 'Idle', capabilities: [{ name: 'slow', expose }] });

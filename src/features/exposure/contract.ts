@@ -1,22 +1,24 @@
 // How a capability is offered to callers outside the fleet. The exposure is part of the capability's record.
 import { z } from 'zod';
-import { amounts } from '../budgets/contract.js';
+import { type Amounts, amounts } from '../budgets/contract.js';
 
 export const PROTOCOLS = ['a2a', 'mcp'] as const;
 export type Protocol = (typeof PROTOCOLS)[number];
 
-const protocols = z.array(z.enum(PROTOCOLS)).max(PROTOCOLS.length).readonly();
+const protocols = z.array(z.enum(PROTOCOLS)).max(PROTOCOLS.length);
+const terms = z.strictObject({
+  protocols,
+  budget: amounts.optional().meta({ description: 'The budget of each task that an outside caller starts.' }),
+});
 
+/** In an agent's card, where unknown fields are kept. */
 export const exposure = z
-  .union([
-    protocols,
-    z.strictObject({
-      protocols,
-      budget: amounts.optional().meta({ description: 'The budget of each task that an outside caller starts.' }),
-    }),
-  ])
+  .union([protocols, terms.loose()])
   .meta({ description: 'The protocols over which outside callers may start the capability. Default: none.' });
-export type Exposure = z.infer<typeof exposure>;
+
+/** The option of capability(). */
+export const exposureOption = z.union([protocols, terms]);
+export type Exposure = readonly Protocol[] | { readonly protocols: readonly Protocol[]; readonly budget?: Amounts };
 
 /** The labels of a task that an outside caller started: the caller's name, and the protocol. */
 export const CALLER_LABEL = 'muster.caller';

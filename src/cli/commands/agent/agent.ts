@@ -1,5 +1,7 @@
 // `muster agent list|show|drain`: inspects and drains agents.
 
+import { PROTOCOLS } from '../../../features/exposure/contract.js';
+import { exposedAs } from '../../../features/exposure/rules.js';
 import { type AgentRecord, busySlots } from '../../../features/registry/contract.js';
 import { AgentNotFound } from '../../../features/registry/errors.js';
 import { matchAgents } from '../../../features/registry/search.js';
@@ -79,6 +81,7 @@ function agentText(agent: AgentRecord): string[] {
       ['joined', agent.created_at],
       ['address', agent.base_url],
       ['tags', agent.tags.length === 0 ? undefined : agent.tags.join(', ')],
+      ['exposed', exposedText(agent)],
       ['metadata', Object.keys(agent.metadata).length === 0 ? undefined : JSON.stringify(agent.metadata)],
     ]),
     '',
@@ -87,6 +90,15 @@ function agentText(agent: AgentRecord): string[] {
       agent.capabilities.map(({ name, cost_estimate, description }) => [name, cost_estimate ?? '', description]),
     ),
   ];
+}
+
+/** Such as 'review (a2a, mcp)'. */
+function exposedText({ capabilities }: AgentRecord): string | undefined {
+  const exposed = capabilities.flatMap((one) => {
+    const protocols = PROTOCOLS.filter((protocol) => exposedAs(one, protocol) !== undefined);
+    return protocols.length === 0 ? [] : [`${one.name} (${protocols.join(', ')})`];
+  });
+  return exposed.length === 0 ? undefined : exposed.join(', ');
 }
 
 export async function agentDrain(output: Output, [word]: Args, options: Options): Promise<number> {
