@@ -195,7 +195,9 @@ it('every contract is classified', () => {
 /** All objects in a value, starting with the value itself. The keys of `labels` and `budget` are users' data, not fields. */
 function objectsIn(value: unknown): Record<string, unknown>[] {
   if (typeof value !== 'object' || value === null) return [];
-  const inside = Object.entries(value).flatMap(([key, item]) => (key === 'labels' || key === 'budget' ? [] : objectsIn(item)));
+  const inside = Object.entries(value).flatMap(([key, item]) =>
+    key === 'labels' || key === 'budget' ? [] : objectsIn(item),
+  );
   return Array.isArray(value) ? inside : [value as Record<string, unknown>, ...inside];
 }
 
