@@ -1,0 +1,149 @@
+// Finds what there is to report. It reads the stores, because events can be lost.
+import { digestOf } from '../../base/json/digest.js';
+import { splitTaskId } from '../../base/names.js';
+import type { InboxItem } from '../approvals/contract.js';
+import { readInbox } from '../approvals/inbox.js';
+import { actionText } from '../approvals/rules.js';
+import { tenantOf } from '../breakers/contract.js';
+import { capabilityOf } from '../breakers/rules.js';
+import type { DeadLetter } from '../dead-letters/contract.js';
+import type { Ports } from '../instance.js';
+import type { LetterAt } from '../overview/store.js';
+import { isCausedByBudget } from '../tasks/budget/client.js';
+import { NOTIFY_CAPABILITY } from './contract.js';
+import { clip, type Occurrence } from './rules.js';
+
+const PAGE = 250;
+/** The time that risk rules get to approve a request before a person is asked. */
+const RISK_GRACE_MS = 2000;
+const MAX_TITLE = 200;
+const MAX_DETAIL = 1000;
+
+type Found = Omit<Occurrence, 'mark'> & { readonly identity: readonly unknown[] };
+
+const page = (...names: readonly string[]): string => names.map((name) => `/${encodeURIComponent(name)}`).join('');
+
+export class Sources {
+  readonly #ports: Ports;
+  readonly #hide: (text: string) => string;
+  /** By letterName(). A dead letter never changes, so each is loaded once. */
+  #letters = new Map<string, readonly Occurrence[]>();
+
+  constructor(ports: Ports, hide: (text: string) => string) {
+    this.#ports = ports;
+    this.#hide = hide;
+  }
+
+  /** Every request in the approvals inbox. */
+  async approvals(now: number): Promise<Occurrence[]> {
+    const { tasks, sessions, overviews } = this.#ports;
+    const found: Found[] = [];
+    let after: string | undefined;
+    do {
+      const { items, next } = await readInbox({ tasks, sessions, overviews, now: async () => now }, PAGE, after);
+      const ids = items.flatMap(({ type, id }) => (type === 'task' ? id : []));
+      const records = new Map((ids.length === 0 ? [] : await tasks.findTreeTasks(ids)).map((one) => [one.id, one]));
+      for (const item of items) {
+        const record = records.get(item.id);
+        found.push(...ofInbox(item, now, record?.capability, splitTaskId(record?.path[0] ?? item.id).run));
+      }
+      after = next;
+    } while (after !== undefined);
+    return found.map((one) => this.#finish(one));
+  }
+
+  /** The breakers that are not closed. Failed probes do not make a new occurrence. */
+  async breakers(): Promise<Occurrence[]> {
+    return (await this.#ports.breakers.list()).flatMap(({ name, state }) => {
+      if (state === undefined || state.state === 'closed') return [];
+      const at = state.openedAt ?? state.since;
+      const item = {
+        title: name,
+        detail: state.reason ?? state.error?.message,
+        page: page('fleet'),
+        command: `muster breaker show ${name}`,
+        capability: (tenantOf(name) ?? capabilityOf(name))?.capability,
+        breaker: name,
+      };
+      return this.#finish({ event: 'breaker.opened', source: 'breakers', identity: [name, at], at, item });
+    });
+  }
+
+  /** The dead letters from this time on. */
+  async letters(since: number): Promise<Occurrence[]> {
+    const listed = await this.#listLetters(since);
+    const missing = listed.filter((letter) => !this.#letters.has(letterName(letter)));
+    if (missing.length > 0)
+      for await (const some of this.#ports.letters.all({ since: missing.at(-1)!.diedAt, until: missing[0]!.diedAt }))
+        for (const letter of some) {
+          const occurrences = ofLetter(letter).map((one) => this.#finish(one));
+          this.#letters.set(letterName({ id: letter.id, diedAt: Date.parse(letter.died_at) }), occurrences);
+        }
+    // An entry that could not be loaded is no longer valid.
+    this.#letters = new Map(listed.map(letterName).map((name) => [name, this.#letters.get(name) ?? []]));
+    return [...this.#letters.values()].flat();
+  }
+
+  /** Newest first. */
+  async #listLetters(since: number): Promise<LetterAt[]> {
+    for (let limit = this.#letters.size + PAGE; ; limit *= 4) {
+      const newest = await this.#ports.overviews.newestLetters(limit);
+      if (newest.length < limit || newest.at(-1)!.diedAt < since) return newest.filter(({ diedAt }) => diedAt >= since);
+    }
+  }
+
+  /** Redacts before it shortens, since a part of a secret would not be recognized. */
+  #finish({ identity, item, ...rest }: Found): Occurrence {
+    const safe = (text: string | undefined, max: number) => text && clip(this.#hide(text), max);
+    const texts = {
+      title: safe(item.title, MAX_TITLE)!,
+      detail: safe(item.detail, MAX_DETAIL),
+      key: safe(item.key, MAX_TITLE),
+      code: safe(item.code, MAX_TITLE),
+    };
+    return { ...rest, mark: digestOf([rest.event, ...identity]), item: { ...item, ...texts } };
+  }
+}
+
+const letterName = ({ id, diedAt }: LetterAt): string => `${id}@${diedAt}`;
+
+function ofInbox(waiting: InboxItem, now: number, capability: string | undefined, root: string): Found[] {
+  const { id, name: title } = waiting;
+  const at = Date.parse(waiting.since);
+  const common = { event: 'approval.requested', source: 'inbox', at } as const;
+  const command = 'muster approvals';
+  if (waiting.type === 'action') {
+    const { session, action } = waiting;
+    const about = { kind: 'action', key: action.id, session };
+    const item = { title, detail: actionText(action), page: page('sessions', session), command, ...about };
+    return [{ ...common, identity: [id, at], item }];
+  }
+  return waiting.questions.flatMap(({ kind, key, question: detail, risk }): Found[] => {
+    const item = { title, detail, page: page('runs', id), command, capability, task: id, kind, key };
+    const approval = { ...common, identity: [id, key], isEarly: risk !== undefined && now - at < RISK_GRACE_MS, item };
+    return kind === 'budget' ? [approval, { ...approval, event: 'budget.spent', item: { ...item, root } }] : [approval];
+  });
+}
+
+function ofLetter({ id, task, run, root = run, capability, error, fingerprint, died_at }: DeadLetter): Found[] {
+  // Reporting a failed notification through the same receiver would never end.
+  if (capability === NOTIFY_CAPABILITY) return [];
+  const at = Date.parse(died_at);
+  const about = { detail: error.message, capability, task, code: error.code };
+  const dead: Found = {
+    event: 'task.dead',
+    source: 'letters',
+    identity: [id, at],
+    at,
+    group: `${capability} ${fingerprint}`,
+    item: {
+      ...about,
+      title: `${capability}: ${error.code}`,
+      page: page('failures', fingerprint),
+      command: `muster dlq show ${id}`,
+    },
+  };
+  if (root === undefined || !isCausedByBudget(error)) return [dead];
+  const item = { ...about, title: root, page: page('runs', root), command: `muster budget show ${root}`, root };
+  return [dead, { event: 'budget.spent', source: 'letters', identity: [root], at, item }];
+}
