@@ -54,6 +54,8 @@ export type { NamedLimit } from './features/limits/uses.js';
 export type { LockOptions, LockQuery, Locks } from './features/locks/client.js';
 export type { Lock, LockMode } from './features/locks/contract.js';
 export type { HeldLock } from './features/locks/keeper.js';
+export type { Notifications } from './features/notifications/client.js';
+export type { NotificationRule, NotificationRuleSpec, NotificationTest } from './features/notifications/contract.js';
 export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './features/output/contract.js';
 export type { LogLine, LogOptions } from './features/output/logs/contract.js';
 export { applyEntries } from './features/output/rules.js';

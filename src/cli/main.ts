@@ -23,6 +23,7 @@ import { registerLimits } from './commands/limit/definition.js';
 import { registerLocks } from './commands/lock/definition.js';
 import { registerManager } from './commands/manager/definition.js';
 import { registerMcp } from './commands/mcp/definition.js';
+import { registerNotifications } from './commands/notification/definition.js';
 import { registerOpen } from './commands/open/definition.js';
 import { registerPatterns } from './commands/pattern/definition.js';
 import { registerQueues } from './commands/queue/definition.js';
@@ -57,6 +58,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerThroughput,
     registerCost,
     registerAutonomy,
+    registerNotifications,
     registerTasks,
     registerRuns,
     registerSearch,

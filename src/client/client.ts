@@ -25,6 +25,7 @@ import type { Instance } from '../features/instance.js';
 import { Limits } from '../features/limits/client.js';
 import type { Locks } from '../features/locks/client.js';
 import type { LockHolder } from '../features/locks/keeper.js';
+import type { Notifications } from '../features/notifications/client.js';
 import type { StreamEntry, StreamOptions } from '../features/output/contract.js';
 import type { LogLine, LogOptions } from '../features/output/logs/contract.js';
 import type { StreamResponseOptions, StreamTokenOptions } from '../features/output/web/contract.js';
@@ -88,6 +89,7 @@ export class Client {
   #handoffs: Handoffs | undefined;
   #autonomy: Autonomy | undefined;
   #triggers: Triggers | undefined;
+  #notifications: Notifications | undefined;
   #artifacts: Artifacts | undefined;
   #locks: Locks | undefined;
   #sessions: Sessions | undefined;
@@ -173,6 +175,16 @@ export class Client {
       this.#triggers = new Triggers(this.#instance, this.identity);
     }
     return this.#triggers;
+  }
+
+  /** Rules that report approvals and failures to Slack or a webhook. */
+  get notifications(): Notifications {
+    if (this.#notifications === undefined) {
+      const { Notifications } =
+        require('../features/notifications/client.js') as typeof import('../features/notifications/client.js');
+      this.#notifications = new Notifications(this.#instance, this.identity);
+    }
+    return this.#notifications;
   }
 
   /** Autonomy settings: what the fleet may do without human approval. */

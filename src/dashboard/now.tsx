@@ -31,6 +31,7 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   breaker_open: 'alert',
   lock_wait: 'hold',
   trigger_stopped: 'alert',
+  notification_failing: 'alert',
   paused: 'hold',
   approval: 'ask',
   session_action: 'ask',

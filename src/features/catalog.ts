@@ -62,6 +62,9 @@ import type * as lockMetrics from './locks/metrics.js';
 import * as modelErrors from './models/errors.js';
 import { modelEvents } from './models/events.js';
 import { modelKeys } from './models/keys.js';
+import * as notificationErrors from './notifications/errors.js';
+import { notificationEvents } from './notifications/events.js';
+import { notificationKeys } from './notifications/keys.js';
 import * as outputErrors from './output/errors.js';
 import { outputKeys } from './output/keys.js';
 import { overviewEvents } from './overview/events.js';
@@ -127,6 +130,7 @@ const errors = [
   workflowErrors,
   patternErrors,
   triggerErrors,
+  notificationErrors,
   outputErrors,
 ];
 
@@ -164,6 +168,7 @@ export const KEYS = {
   ...routingKeys,
   ...workflowKeys,
   ...triggerKeys,
+  ...notificationKeys,
   ...outputKeys,
 };
 
@@ -198,6 +203,7 @@ export const EVENTS = {
   ...graphEvents,
   ...coordinationEvents,
   ...triggerEvents,
+  ...notificationEvents,
   ...costEvents,
   ...modelEvents,
   ...budgetEvents,

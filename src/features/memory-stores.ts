@@ -25,6 +25,7 @@ import { MemoryJournal } from './journal/memory-store.js';
 import { MemoryLimitStore } from './limits/memory-store.js';
 import { MemoryLockStore, MemoryLockWorld } from './locks/memory-store.js';
 import { MemoryAnswerCache } from './models/memory-store.js';
+import { MemoryNotificationStore } from './notifications/memory-store.js';
 import { MemoryOutputStore } from './output/memory-store.js';
 import { MemoryOverviewStore } from './overview/memory-store.js';
 import { MemoryAgentStore } from './registry/memory-store.js';
@@ -74,6 +75,7 @@ export class MemoryWorld {
   readonly guests = new MemoryGuestStore();
   readonly routing: MemoryRoutingStore;
   readonly triggers = new MemoryTriggerStore();
+  readonly notifications = new MemoryNotificationStore();
   readonly feed: MemoryFeed;
   readonly output: MemoryOutputStore;
   /** The number of clients and agents that use the world. It is removed with the last one. */
@@ -194,6 +196,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     guests: world.guests,
     routing: world.routing,
     triggers: world.triggers,
+    notifications: world.notifications,
     overviews: new MemoryOverviewStore(world.tasks, world.letters),
   };
 }

@@ -24,6 +24,7 @@ import type { Journal } from './journal/store.js';
 import type { LimitStore } from './limits/store.js';
 import type { LockStore } from './locks/store.js';
 import type { AnswerCache } from './models/store.js';
+import type { NotificationStore } from './notifications/store.js';
 import type { OutputStore } from './output/store.js';
 import type { OverviewStore } from './overview/store.js';
 import { RedisAgentStore } from './registry/redis-store.js';
@@ -89,6 +90,7 @@ export interface Stores {
   readonly guests: GuestStore;
   readonly routing: RoutingStore;
   readonly triggers: TriggerStore;
+  readonly notifications: NotificationStore;
   readonly overviews: OverviewStore;
 }
 
@@ -268,6 +270,11 @@ export function redisStores(connections: StoreConnections): Stores {
     triggers: atFirstUse(() => {
       const { RedisTriggerStore } = require('./triggers/redis-store.js') as typeof import('./triggers/redis-store.js');
       return new RedisTriggerStore(redis, keys);
+    }),
+    notifications: atFirstUse(() => {
+      const { RedisNotificationStore } =
+        require('./notifications/redis-store.js') as typeof import('./notifications/redis-store.js');
+      return new RedisNotificationStore(redis, keys);
     }),
     overviews: atFirstUse(() => {
       const { RedisOverviewStore } = require('./overview/redis-store.js') as typeof import('./overview/redis-store.js');

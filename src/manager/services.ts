@@ -12,6 +12,8 @@ import { replayRunner } from '../features/dead-letters/replays/runner.js';
 import { graphSweeper } from '../features/graphs/sweeper.js';
 import type { Instance } from '../features/instance.js';
 import { leftLocks, lockSweeper } from '../features/locks/sweeper.js';
+import { NotificationSender } from '../features/notifications/sender.js';
+import { notificationWatcher } from '../features/notifications/watcher.js';
 import { outputSweeper } from '../features/output/sweeper.js';
 import { serverWatch } from '../features/overview/server-watch.js';
 import { partitionExtender } from '../features/partitions/extender.js';
@@ -65,6 +67,8 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     replayRunner(instance),
     indexSyncOf(instance).service(),
     successRecorder(instance),
+    notificationWatcher(instance),
+    new NotificationSender(instance, settling),
     gateway(instance, settling),
     ...leftInboxes(instance),
     registryJournal(instance),

@@ -64,6 +64,12 @@ export const FEATURES: readonly Feature[] = [
     files: () => [require('./triggers.js')],
   },
   {
+    tag: 'notifications',
+    about: 'Rules that report approvals and failures to Slack or a webhook.',
+    command: 'notification',
+    files: () => [require('./notifications.js')],
+  },
+  {
     tag: 'queues',
     about: 'How many tasks wait for each capability, by priority; pausing a capability.',
     command: 'queue',

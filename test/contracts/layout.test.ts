@@ -64,6 +64,7 @@ const FEATURES = [
   'overview',
   'search',
   'approvals',
+  'notifications',
   'executions',
   'details',
   'partitions',

@@ -402,6 +402,15 @@ export const settings = z.object({
       description:
         'Comma-separated environment variables that definitions may name as secrets, besides those that start with `MUSTER_SECRET_`.',
     }),
+  MUSTER_DASHBOARD_URL: z
+    .string()
+    .max(500)
+    .regex(/^https?:\/\/[^\s@?#|<>]+$/, 'must be an http or https URL without a login or query')
+    .optional()
+    .meta({
+      description:
+        'The address at which people open the dashboard, for the links in notifications. Managers read it; `muster up` sets it.',
+    }),
   MUSTER_LOG_LEVEL: z
     .enum(['trace', 'debug', 'info', 'warn', 'error', 'silent'])
     .default('warn')

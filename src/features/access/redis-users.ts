@@ -118,6 +118,8 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'routing',
     'routingModes',
     'triggers',
+    'notifications',
+    'notified',
     'blobLocation',
   ] as const),
 ];

@@ -73,7 +73,12 @@ export async function post(
       response.destroy();
       if (status >= 200 && status < 300) return resolve(undefined);
       const retryable = status >= 500 || RETRIED_STATUS.has(status);
-      resolve({ problem: `the receiver responded with ${status}`, retryable, retryAfterMs, rateLimited: status === 429 });
+      resolve({
+        problem: `the receiver responded with ${status}`,
+        retryable,
+        retryAfterMs,
+        rateLimited: status === 429,
+      });
     });
     sent.end(body);
   });

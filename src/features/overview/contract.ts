@@ -11,6 +11,7 @@ export const NEED_KINDS = [
   'breaker_open',
   'lock_wait',
   'trigger_stopped',
+  'notification_failing',
   'server_degraded',
   'paused',
   'approval',
@@ -22,7 +23,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. trigger_stopped: a trigger reached its hourly limit and its condition still holds. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. server_degraded: a node, replica or Sentinel is down, or Redis may evict data.',
+      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. server_degraded: a node, replica or Sentinel is down, or Redis may evict data.',
   }),
   title: z.string().meta({ description: 'A one-sentence summary of the problem, without a full stop.' }),
   detail: z.string().optional().meta({

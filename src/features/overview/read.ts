@@ -55,6 +55,7 @@ export class FleetReader {
       servers,
       locks,
       actions,
+      notificationRules,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -71,6 +72,7 @@ export class FleetReader {
       this.#serverProblems(stores),
       stores.locks.list({}, MAX_LOCKS),
       pendingActions(stores.sessions),
+      stores.notifications.list(),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -100,6 +102,7 @@ export class FleetReader {
       approvalCount: asking.next === undefined ? asking.tasks.length : approvalCount,
       actions,
       votes,
+      notificationRules,
       stopped: triggers.filter(({ stoppedAt }) => stoppedAt !== undefined),
       minutes,
     };

@@ -5,6 +5,7 @@ import { tenantOf } from '../breakers/contract.js';
 import { capabilityOf } from '../breakers/rules.js';
 import type { BreakerChange } from '../breakers/store.js';
 import type { LockState } from '../locks/store.js';
+import { NOTIFY_CAPABILITY, problemOf, type StoredRule } from '../notifications/contract.js';
 import { type AgentRecord, busySlots } from '../registry/contract.js';
 import type { Pause } from '../registry/store.js';
 import type { PendingAction } from '../sessions/pending.js';
@@ -86,6 +87,7 @@ export interface Fleet {
   readonly actions: readonly PendingAction[];
   readonly votes: readonly WaitingVote[];
   readonly stopped: readonly StoredTrigger[];
+  readonly notificationRules: readonly StoredRule[];
   /** The throughput of the last MINUTES minutes, by capability. */
   readonly minutes: readonly ReadonlyMap<string, Counts>[];
 }
@@ -142,6 +144,7 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   breaker_open: 2,
   lock_wait: 2,
   trigger_stopped: 1,
+  notification_failing: 2,
   paused: 3,
   approval: 4,
   session_action: 4,
@@ -173,6 +176,7 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...serverNeeds(fleet),
     ...fleet.failures.map((group) => failureNeed(group, fleet)),
     ...fleet.stopped.map(stoppedNeed),
+    ...fleet.notificationRules.flatMap(notificationNeeds),
     ...unofferedNeeds(fleet, offers),
     ...stallsOf(fleet).map((stall) => stalledNeed(stall, fleet)),
     ...fleet.servers.map(degradedNeed),
@@ -266,7 +270,8 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet)
 function unofferedNeeds({ waiting }: Fleet, offers: Offers): Need[] {
   return [...waiting].flatMap(([capability, { tasks, isMore }]): Need[] => {
     const { agents = 0, offline = [] } = offers.get(capability) ?? {};
-    if (tasks === 0 || agents > 0) return [];
+    // Managers deliver notifications.
+    if (tasks === 0 || agents > 0 || capability === NOTIFY_CAPABILITY) return [];
     const title =
       offline.length === 0
         ? `No agent offers ${capability}`
@@ -448,6 +453,13 @@ function stoppedNeed({ spec: { name, most_per_hour }, lastReason, lastTask, stop
     trigger: name,
     command: `muster trigger resume ${name}`,
   };
+}
+
+function notificationNeeds(rule: StoredRule): Need[] {
+  const [{ name }, detail] = [rule.spec, problemOf(rule)];
+  if (detail === undefined) return [];
+  const title = `Notification rule ${name} cannot deliver`;
+  return [{ kind: 'notification_failing', title, detail, count: 1, command: `muster notification test ${name}` }];
 }
 
 const iso = (ms: number): string => new Date(ms).toISOString();

@@ -27,6 +27,7 @@ const QUIET: Fleet = {
   approvalCount: 0,
   votes: [],
   stopped: [],
+  notificationRules: [],
   minutes: Array.from({ length: 20 }, () => new Map()),
 };
 const agent = (agent_id: string, names: readonly string[], more: Partial<AgentRecord> = {}): AgentRecord =>

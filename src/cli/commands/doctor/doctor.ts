@@ -16,6 +16,7 @@ import { slotKey } from '../../../base/redis/slot.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Partitions } from '../../../client/partitions.js';
 import { keysFor } from '../../../features/catalog.js';
+import { NOTIFY_CAPABILITY } from '../../../features/notifications/contract.js';
 import { ReadyCount } from '../../../features/overview/ready-count.js';
 import { REDIS_CLI } from '../../../features/overview/server-rules.js';
 import { serverProblems } from '../../../features/overview/servers.js';
@@ -37,6 +38,7 @@ import {
 } from './findings.js';
 import { checkBrokerSettings, loginFindings } from './management.js';
 import { messageSizeFindings } from './message-size.js';
+import { notificationFindings } from './notifications.js';
 
 const TIMEOUT_MS = 4000;
 const MAX_LOCKS = 1000;
@@ -59,7 +61,11 @@ export async function doctor(output: Output): Promise<number> {
     try {
       if (store !== undefined) findings.push(await inspectBlobs(store.stores, config));
       if (store !== undefined)
-        findings.push(...(await inspectPartitions(store)), ...(await inspectFleet(config, store, bus)));
+        findings.push(
+          ...(await inspectPartitions(store)),
+          ...(await inspectFleet(config, store, bus)),
+          ...(await notificationFindings(store.stores)),
+        );
     } finally {
       store?.close();
       await bus?.close();
@@ -235,6 +241,8 @@ async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: 
   for (const agent of agents)
     for (const { name } of agent.capabilities) countOf(name).online += agent.status === 'offline' ? 0 : 1;
   for (const [name, classes] of ready.of) countOf(name).ready = classes.reduce((sum, one) => sum + one, 0);
+  // Managers deliver notifications.
+  if (counts.has(NOTIFY_CAPABILITY)) countOf(NOTIFY_CAPABILITY).online += managers.length;
   const capabilities: CapabilityInfo[] = [];
   const deadLetters: Record<string, number> = {};
   const messagesIn = async (queue: string): Promise<number> => (await bus?.inspect(queue))?.messages ?? 0;

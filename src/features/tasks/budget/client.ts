@@ -124,5 +124,5 @@ function checkRaise({ root, limits }: Budget, wanted: Amounts): void {
   }
 }
 
-const isCausedByBudget = ({ code, cause, errors = [] }: ErrorRecord): boolean =>
+export const isCausedByBudget = ({ code, cause, errors = [] }: ErrorRecord): boolean =>
   code === 'BUDGET_SPENT' || [...(cause === undefined ? [] : [cause]), ...errors].some(isCausedByBudget);
