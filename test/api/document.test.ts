@@ -647,6 +647,16 @@ describe('every operation', () => {
     expect((await call('removeTrigger', { path })).status).toBe(204);
   });
 
+  it('notifications', async () => {
+    const path = { name: 'ops' };
+    const body = { ...path, on: ['breaker.opened'], url_env: 'MUSTER_SECRET_UNSET', filters: { capabilities: ['no'] } };
+    fleet.note('manager', ['muster-notify']);
+    expect((await call('setNotificationRule', { path, body })).body).toMatchObject(body);
+    expect((await call('listNotificationRules')).body.items).toMatchObject([path]);
+    expect((await call('testNotificationRule', { path })).body.problem).toMatch(/MUSTER_SECRET_UNSET is not set/);
+    expect((await call('removeNotificationRule', { path })).status).toBe(204);
+  });
+
   it('patterns', async () => {
     const { items } = (await call('listPatterns')).body;
     const path = { pattern: items[0].pattern };
@@ -956,6 +966,7 @@ describe('every error', () => {
     startWorkflow: { type: 'mill' },
     runPattern: { pattern: 'never' },
     setTrigger: { name: 'never', when: { capability: 'mill' }, task: { capability: 'mill' } },
+    setNotificationRule: { name: 'never', on: ['task.dead'], url_env: 'MUSTER_SECRET_UNSET' },
     allowRisk: { risk: 0.5 },
     callApprovalWrong: { reason: 'a test' },
     setRouting: { mode: 'off' },
@@ -991,6 +1002,7 @@ describe('every error', () => {
       ['WORKFLOW_NOT_FOUND', []],
       ['PATTERN_NOT_FOUND', []],
       ['TRIGGER_NOT_FOUND', []],
+      ['NOTIFICATION_RULE_NOT_FOUND', []],
       ['RISK_RULE_NOT_FOUND', []],
       ['NOT_APPROVED_BY_RULE', []],
     ] as const)

@@ -50,6 +50,7 @@ function run(file: string, environment: Record<string, string> = {}): Promise<st
 const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agent: string, capability: string])[]])[] =
   [
     ['autonomy', [['keeper', 'restart']]],
+    ['notifications', [['manager', 'muster-notify']]],
     [
       'planner',
       [

@@ -111,22 +111,23 @@ async function startProcesses(
     MUSTER_PREFIX: options.prefix,
     MUSTER_METRICS_PORT: '0',
   };
+  let apiPort = withApi ? await chooseApiPort(log) : 0;
+  const dashboard = withApi && { MUSTER_DASHBOARD_URL: `http://${LOOPBACK}:${apiPort}` };
   const guard = startGuard({ directory: processesDirectory, keepData, graceMs: keepData ? GRACE_MS : 0 });
   const manager = new FleetProcess(
     guard,
     'manager',
     ['manager.js'],
-    { ...common, MUSTER_METRICS_PORT: withMetrics ? `${metricsPort}` : '0' },
+    { ...dashboard, ...common, MUSTER_METRICS_PORT: withMetrics ? `${metricsPort}` : '0' },
     log,
   );
   const processes = [
     manager,
     ...agents.map((id) => new FleetProcess(guard, id, ['reference-agent.js', id], common, log)),
   ];
-  let apiPort = 0;
   const startApi = async (): Promise<void> => {
     for (let starts = 1; ; starts++) {
-      apiPort = await chooseApiPort(log);
+      if (starts > 1) apiPort = await chooseApiPort(log);
       const env = { ...common, MUSTER_API_HOST: LOOPBACK, MUSTER_API_PORT: `${apiPort}` };
       const api = new FleetProcess(guard, 'api', ['api.js'], env, log);
       try {

@@ -118,7 +118,11 @@ export class NotificationSender implements Service {
     const { notification, seal } = data;
     const rule = await ports.notifications.find(notification.rule);
     if (rule === undefined) return result('its rule was removed');
-    if (!isSealed(rule, notification, seal)) throw forged();
+    if (!isSealed(rule, notification, seal)) {
+      // An earlier rule of this name had another key.
+      if (Date.parse(notification.at) < rule.setAt) return result('its rule was removed');
+      throw forged();
+    }
     const failed = await post(config, ports.clock, rule, notification);
     // A failure to record the status must not repeat the delivery.
     await this.#record(notification.rule, failed?.problem).catch((error) => reportFailure(emitter, LOOP, error));

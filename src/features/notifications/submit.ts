@@ -30,7 +30,12 @@ export async function submitNotification(
   const spec = toSpec(
     NOTIFY_CAPABILITY,
     { notification, seal: sealOf(rule, notification) },
-    { retry: RETRY, timeoutMs: 3 * POST_TIMEOUT_MS, deadlineMs: DEADLINE_MS, labels: { notification: rule.spec.name } },
+    {
+      retry: RETRY,
+      timeoutMs: 3 * POST_TIMEOUT_MS,
+      deadlineAt: new Date(Date.parse(notification.at) + DEADLINE_MS),
+      labels: { notification: rule.spec.name },
+    },
   );
   return (await submitTask(instance, spec, undefined, { idempotencyKey: `notification ${notification.id}` })).id;
 }

@@ -1,6 +1,7 @@
 // Decides what a replay would do with one dead letter, or why it would refuse. The store checks again during the
 // replay, because another process may have replayed the dead letter in the meantime.
 
+import { NOTIFY_CAPABILITY } from '../../notifications/contract.js';
 import type { Task } from '../../tasks/contract.js';
 import type { DeadLetter } from '../contract.js';
 
@@ -76,7 +77,10 @@ export function planLetter(seen: PlanInput): Planned {
     ...(revives > 0
       ? [`${revives} ${revives === 1 ? 'failed dependent task is' : 'failed dependent tasks are'} revived`]
       : []),
-    ...(offering === 0 && letter.source !== 'submit' && letter.source !== 'result'
+    ...(offering === 0 &&
+    letter.capability !== NOTIFY_CAPABILITY &&
+    letter.source !== 'submit' &&
+    letter.source !== 'result'
       ? [`no online agent offers '${letter.capability}', so the task will wait`]
       : []),
   ];

@@ -1,0 +1,151 @@
+// Notifications from occurrence to receiver, in memory.
+import { Webhook } from 'standardwebhooks';
+import { openBreaker } from '../../../src/features/breakers/manage.js';
+import { Watcher } from '../../../src/features/notifications/watcher.js';
+import { FleetReader } from '../../../src/features/overview/read.js';
+import { overviewOf } from '../../../src/features/overview/rules.js';
+import { storeReader } from '../../../src/features/stores.js';
+import { agent, type Client, capability, connect, type RunningAgent } from '../../../src/index.js';
+import { eventually } from '../../support/eventually.js';
+import { openReceiver, type Receiver, URL_TOKEN, url_env } from './support.js';
+
+const SECRET = `whsec_${Buffer.from('a signing secret for the tests').toString('base64')}`;
+const rule = { name: 'ops', url_env, group_ms: 0 };
+const settings = { MUSTER_LOG_LEVEL: 'silent', MUSTER_DASHBOARD_URL: 'https://muster.example' } as const;
+
+let client: Client;
+let worker: RunningAgent;
+let receiver: Receiver;
+beforeEach(async () => {
+  process.env.MUSTER_SECRET_TEST_KEY = SECRET;
+  receiver = await openReceiver();
+  client = await connect({ memory: true, settings });
+  worker = await agent('ann', [
+    capability('fail', { breaker: false }).handle(() => {
+      throw Object.assign(new Error(`no password=hunter2hunter2 at ${process.env[url_env]}`), { retryable: false });
+    }),
+    capability('ask').handle((_, context) => context.approval('ship', { question: 'Ship it?' })),
+    capability('spend').handle((_, context) => context.spend({ usd: 2 })),
+  ]).start(client);
+});
+afterEach(async () => {
+  await worker.stop();
+  await client.close();
+  receiver.close();
+  delete process.env.MUSTER_SECRET_TEST_KEY;
+});
+
+const items = (type: string) => receiver.posts.flatMap(({ body }) => (body.type === type ? body.data.items : []));
+const notifications = () => client.tasks({ capability: 'muster-notify' });
+const letters = (count: number) =>
+  eventually(
+    () => client.instance.ports.letters.count(),
+    (found) => found === count,
+  );
+/** Scans as further managers would. */
+const scan = () => Promise.all([1, 2, 3].map(() => new Watcher(client.instance).turn()));
+
+it('reports pending approvals but no earlier failures, once, with a valid signature', async () => {
+  await client.submit('fail');
+  await letters(1);
+  const start = await client.submit('deploy', {}, { requiresApproval: true });
+  const asking = await client.submit('ask');
+  await eventually(
+    () => client.approvals(),
+    ({ length }) => length === 2,
+  );
+  const spec = { ...rule, secret_env: 'MUSTER_SECRET_TEST_KEY' };
+  const died = (await client.instance.ports.overviews.newestLetters(1))[0]!.diedAt;
+  await eventually(
+    () => client.instance.ports.schedules.now(),
+    (now) => now > died,
+  );
+  await client.notifications.set({ ...spec, on: ['approval.requested', 'task.dead'] });
+  await scan();
+  await receiver.got('approval.requested', 2);
+  await client.notifications.set({ ...spec, on: ['approval.requested'] });
+  await scan();
+  expect(await notifications()).toHaveLength(1);
+  expect(items('approval.requested').sort((a) => (a.kind === 'start' ? -1 : 1))).toMatchObject([
+    { kind: 'start', capability: 'deploy', url: `https://muster.example/ui/runs/${start.id}` },
+    { kind: 'question', key: 'ship', detail: 'Ship it?', task: asking.id },
+  ]);
+  const [{ raw, headers, body }] = receiver.posts as [Receiver['posts'][number]];
+  expect(new Webhook(SECRET).verify(raw, headers)).toEqual(body);
+});
+
+it('announces each approval once, without any rule', async () => {
+  const heard: unknown[] = [];
+  client.instance.emitter.on((record) => void (record.event === 'approval.requested' && heard.push(record)));
+  const { id } = await client.submit('deploy', {}, { requiresApproval: true });
+  await scan();
+  await scan();
+  expect(heard).toMatchObject([{ task: id, kind: 'start', capability: 'deploy' }]);
+});
+
+it('groups and redacts failures, and reports breakers and each spent budget', async () => {
+  await client.notifications.set({ ...rule, on: ['task.dead', 'breaker.opened', 'budget.spent'], group_ms: 1500 });
+  await Promise.all(Array.from({ length: 50 }, () => client.submit('fail')));
+  const tasks = ['a', 'b'].map((key) => ({ key, capability: 'spend' }));
+  const run = await client.run({ tasks, budget: { usd: 1 } });
+  await openBreaker(client.instance, 'billing', { by: 'ann', reason: 'maintenance' });
+  await Promise.all([
+    receiver.got('task.dead', 52),
+    receiver.got('breaker.opened', 1),
+    receiver.got('budget.spent', 1),
+  ]);
+  expect(receiver.count('task.dead')).toBe(52);
+  expect(items('task.dead').length).toBeLessThan(10);
+  expect(items('budget.spent')).toMatchObject([{ root: run.id }]);
+  expect(items('breaker.opened')).toMatchObject([{ breaker: 'billing', detail: 'maintenance' }]);
+  expect(JSON.stringify(receiver.posts)).not.toMatch(new RegExp(`hunter2|${URL_TOKEN}`));
+});
+
+it('retries after Retry-After and after a server error, with the same id', async () => {
+  const statuses = [429, 503, 200];
+  receiver.respond = (response) => {
+    const status = statuses.shift()!;
+    response.writeHead(status, status === 429 ? { 'retry-after': '2' } : {}).end();
+  };
+  await client.notifications.set({ ...rule, on: ['task.dead'] });
+  await client.submit('fail');
+  await receiver.got('task.dead', 3);
+  const [first, second] = receiver.posts;
+  expect(second!.at - first!.at).toBeGreaterThanOrEqual(2000);
+  expect(new Set(receiver.posts.map(({ headers }) => headers['webhook-id'])).size).toBe(1);
+  await client.result((await notifications())[0]!.id);
+  expect((await client.notifications.list())[0]).not.toHaveProperty('problem');
+});
+
+it('shows a rule that cannot deliver, and does not report its dead notification', async () => {
+  receiver.respond = (response) => response.writeHead(302, { location: process.env[url_env]! }).end();
+  await client.notifications.set({ ...rule, on: ['task.dead'] });
+  await client.submit('fail');
+  await letters(2);
+  await scan();
+  expect([(await notifications()).length, receiver.posts.length]).toEqual([1, 1]);
+  const { needs } = overviewOf(await new FleetReader().read(storeReader(client.instance)));
+  expect(needs.find(({ kind }) => kind === 'notification_failing')?.detail).toBe('the receiver responded with 302');
+  expect(JSON.stringify([await notifications(), await client.notifications.list()])).not.toContain(URL_TOKEN);
+  expect(await client.notifications.test('ops')).toMatchObject({ delivered: false });
+  receiver.respond = (response) => response.end();
+  expect(await client.notifications.test('ops')).toMatchObject({ delivered: true });
+  expect((await client.notifications.list())[0]).not.toHaveProperty('problem');
+});
+
+it('refuses other variables, refused addresses, and notifications that no rule submitted', async () => {
+  const spec = { ...rule, on: ['task.dead' as const] };
+  for (const named of [{ url_env: 'REDIS_URL' }, { secret_env: 'REDIS_URL' }])
+    await expect(client.notifications.set({ ...spec, ...named })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+  await client.notifications.set(spec);
+  const at = new Date(Date.now() + 1000).toISOString();
+  const notification = { id: 'a', rule: 'ops', event: 'task.dead', at, count: 1, items: [] };
+  const forged = await client.submit('muster-notify', { notification, seal: '0'.repeat(64) });
+  expect(await client.outcome(forged)).toMatchObject({ status: 'dead', error: { code: 'INVALID_INPUT' } });
+
+  const remote = await connect({ memory: true, settings: { ...settings, MUSTER_API_HOST: '0.0.0.0' } });
+  await remote.notifications.set(spec);
+  await remote.close();
+  expect((await client.notifications.test('ops')).problem).toMatch(/refused: it is this machine/);
+  expect(receiver.posts).toEqual([]);
+});
