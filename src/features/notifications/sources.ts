@@ -1,4 +1,5 @@
 // Finds what there is to report. It reads the stores, because events can be lost.
+import type { ErrorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { splitTaskId } from '../../base/names.js';
 import type { InboxItem } from '../approvals/contract.js';
@@ -143,7 +144,7 @@ function ofLetter({ id, task, run, root = run, capability, error, fingerprint, d
       command: `muster dlq show ${id}`,
     },
   };
-  if (root === undefined || !isCausedByBudget(error)) return [dead];
+  if (root === undefined || !isCausedByBudget(error as ErrorRecord)) return [dead];
   const item = { ...about, title: root, page: page('runs', root), command: `muster budget show ${root}`, root };
   return [dead, { event: 'budget.spent', source: 'letters', identity: [root], at, item }];
 }
