@@ -5,6 +5,7 @@ export type { AgentOptions } from './agent/agent-options.js';
 export type { Context, Log } from './agent/attempt/context.js';
 export { type Capability, capability, type Handler, type Offer } from './agent/capability.js';
 export { type AgentDefinition, agent } from './agent/define.js';
+export type { AskCallerOptions } from './agent/durable/ask-caller.js';
 export type { Stored } from './agent/durable/values.js';
 export type { Decision, DecisionOptions } from './agent/durable/waits.js';
 export type {

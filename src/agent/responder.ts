@@ -301,6 +301,7 @@ class RequestContext implements Context {
   readonly sleep = this.#step('sleep');
   readonly approval = this.#step('approval');
   readonly decision = this.#step('decision');
+  readonly askCaller = this.#step('askCaller');
   readonly handOff = this.#step('handOff');
   readonly spend = async (): Promise<never> => {
     throw NotSupported('A request has no budget', 'Submit a task with a budget instead');

@@ -3,7 +3,7 @@
 import { Forbidden } from '../base/errors/http-errors.js';
 import { errorRecord } from '../base/errors/record.js';
 import type { Clock } from '../base/time/clock.js';
-import type { Principal } from '../features/access/contract.js';
+import type { Principal, Role } from '../features/access/contract.js';
 import { Unauthenticated } from '../features/access/errors.js';
 import { missingPermission } from '../features/access/rules.js';
 import type { Authenticator, Credentials } from '../features/access/store.js';
@@ -14,6 +14,8 @@ const RECHECK_MS = 5000;
 export interface AuthenticatedCaller {
   readonly credentials: Credentials;
   readonly principal: Principal;
+  /** The role that the stream needs. Default: viewer. */
+  readonly role?: Role;
 }
 interface Deps {
   readonly authenticator: Authenticator;
@@ -54,14 +56,14 @@ export function whileAllowed(
 /** The reason the caller may no longer read events, or undefined if access is still allowed. */
 async function accessError(
   { authenticator, clock }: Deps,
-  { credentials, principal }: AuthenticatedCaller,
+  { credentials, principal, role = 'viewer' }: AuthenticatedCaller,
   operation: string,
 ) {
   // A stream token cannot be revoked.
   if (principal.stream !== undefined)
     return clock.now() < principal.stream.expiresAt ? undefined : Unauthenticated('the stream token has expired');
   try {
-    const why = missingPermission(await authenticator.authenticate(credentials), 'viewer');
+    const why = missingPermission(await authenticator.authenticate(credentials), role);
     return why === undefined ? undefined : Forbidden(`'${operation}'`, why);
   } catch (error) {
     const { code } = errorRecord(error);

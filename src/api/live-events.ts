@@ -8,6 +8,7 @@ import { errorRecord } from '../base/errors/record.js';
 import { agentName, eventId, isTopicPattern, name, runId, taskId } from '../base/names.js';
 import { KEEPALIVE_MS, sseBody } from '../base/net/sse.js';
 import type { Clock } from '../base/time/clock.js';
+import { isOnly } from '../features/access/rules.js';
 import type { Authenticator } from '../features/access/store.js';
 import { AutonomyCounter } from '../features/autonomy/counter.js';
 import type { GaugeSources } from '../features/catalog.js';
@@ -25,6 +26,8 @@ import { type AuthenticatedCaller, whileAllowed } from './credential-recheck.js'
 
 /** Stream tokens go to untrusted browsers, and one of them must not use up MUSTER_API_STREAMS. */
 const MAX_STREAMS_OF_TOKEN = 10;
+/** So that one outside caller cannot use up MUSTER_API_STREAMS. */
+const MAX_STREAMS_OF_GUEST = 50;
 
 const topicPattern = z
   .string()
@@ -118,20 +121,23 @@ export async function openLiveEvents(
   // Without events, samples would make a busy fleet look idle.
   if (collector !== undefined) charts.start();
   const counts = { sse: 0, websocket: 0 };
-  /** The open streams of each stream token. */
-  const ofTokens = new Map<string, number>();
+  /** The open streams of each stream token and guest. */
+  const ofCallers = new Map<string, number>();
   const admit = (kind: StreamKind, operation: string, caller: AuthenticatedCaller, signal: AbortSignal) => {
     const { id, stream } = caller.principal;
     if (counts.sse + counts.websocket >= most) throw Overloaded('event streams', most);
-    if (stream !== undefined && ofTokens.get(id) === MAX_STREAMS_OF_TOKEN)
+    if (stream !== undefined && ofCallers.get(id) === MAX_STREAMS_OF_TOKEN)
       throw Overloaded('streams of this token', MAX_STREAMS_OF_TOKEN);
+    const isGuest = isOnly(caller.principal, 'guest') && stream === undefined;
+    if (isGuest && ofCallers.get(id) === MAX_STREAMS_OF_GUEST)
+      throw Overloaded('streams of this caller', MAX_STREAMS_OF_GUEST);
     if (signal.aborted) return signal;
     const count = (change: 1 | -1): void => {
       counts[kind] += change;
-      if (stream === undefined) return;
-      const open = (ofTokens.get(id) ?? 0) + change;
-      if (open === 0) ofTokens.delete(id);
-      else ofTokens.set(id, open);
+      if (stream === undefined && !isGuest) return;
+      const open = (ofCallers.get(id) ?? 0) + change;
+      if (open === 0) ofCallers.delete(id);
+      else ofCallers.set(id, open);
     };
     count(1);
     signal.addEventListener('abort', () => count(-1));

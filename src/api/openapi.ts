@@ -17,6 +17,7 @@ const HTTP_TAGS: Readonly<Record<string, string>> = {
   access: 'Authentication and permissions.',
   mcp: 'Exposed capabilities as tools of the Model Context Protocol.',
   requests: 'Direct requests to agents. They are not stored.',
+  a2a: 'Exposed capabilities as agents of the Agent2Agent protocol.',
   events: 'Live events from the fleet.',
   health: 'Health and metrics of this process, and the description of this API.',
 };

@@ -3,6 +3,7 @@
 import { FEATURES, operationsOf } from '../operations/catalog.js';
 import { routeOf } from './operation-route.js';
 import type { Route } from './route.js';
+import { a2aRoutes } from './routes/a2a.js';
 import { downloadArtifact, uploadArtifact } from './routes/artifacts.js';
 import { claimTasks } from './routes/claim.js';
 import { claimRequests } from './routes/claim-requests.js';
@@ -31,7 +32,7 @@ const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   releaseTask: eventRoutes,
   countDeadLetters: [exportDeadLetters],
   discardDeadLetters: [importDeadLetters],
-  repairAudit: healthRoutes,
+  repairAudit: [...a2aRoutes, ...healthRoutes],
 };
 
 export const ROUTES: readonly Route[] = FEATURES.flatMap((feature) =>

@@ -78,7 +78,7 @@ describe('roles', () => {
         .map(({ id }) => id)
         .sort();
     expect(ids(({ method, role }) => method !== 'GET' && role === 'viewer')).toEqual(['planReplay']);
-    expect(ids(({ method, role }) => method === 'GET' && role !== 'viewer' && role !== 'agent')).toEqual([
+    expect(ids(({ method, role }) => method === 'GET' && !['guest', 'viewer', 'agent'].includes(role))).toEqual([
       'audit',
       'exportDeadLetters',
       'listDecisions',

@@ -22,6 +22,7 @@ import { SESSION_LIMITS } from '../../src/features/sessions/store.js';
 import { MAX_PER_ORDER_KEY } from '../../src/features/tasks/rules/order.js';
 import { WORKFLOW } from '../../src/features/workflows/keys.js';
 import { MAX_BYTES } from '../../src/features/workflows/store.js';
+import { agent, connect } from '../../src/index.js';
 import { ManualWorld } from '../../src/testing/index.js';
 import { Documented, type Given } from '../support/documented.js';
 import { eventually } from '../support/eventually.js';
@@ -99,6 +100,35 @@ describe('every operation', () => {
     const page = await call('reference');
     expect(page.headers.get('content-security-policy')).toContain("default-src 'none'");
     for (const { id } of document.operations) expect(page.text).toContain(`id="${id}"`);
+  });
+
+  it('A2A', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'muster-a2a-'));
+    const settings = { MUSTER_LOG_LEVEL: 'silent', MUSTER_BLOBS: pathToFileURL(folder).href, MUSTER_GUEST_TASKS: 1 };
+    const client = await connect({ memory: true, settings });
+    const draw = capability('draw', { expose: ['a2a'] }).handle((input, context) =>
+      input === 'ask' ? context.askCaller('what', 'What?') : context.artifact('a.txt', 'a'),
+    );
+    const running = await agent('drawer', draw).start(client);
+    const { api } = await serving(client);
+    opened.push(
+      { stop: async () => rmSync(folder, { recursive: true }) },
+      { stop: () => client.close() },
+      running,
+      api,
+    );
+    const path = { capability: 'draw' };
+    const send = (text: string) => {
+      const message = { messageId: text, role: 'ROLE_USER', parts: [{ text }] };
+      const body = { jsonrpc: '2.0', id: 1, method: 'SendMessage', params: { message } };
+      return document.call(api.url, 'callA2a', { path, body, headers: { 'a2a-version': '1.0' } });
+    };
+    expect((await document.call(api.url, 'showA2aCard', { path })).body.name).toBe('draw');
+    expect((await document.call(api.url, 'showA2aCard', { path: { capability: 'x' } })).body.code).toBe('NOT_EXPOSED');
+    const file = { ...path, task_id: (await send('draw')).body.result.task.id, name: 'a.txt' };
+    expect((await document.call(api.url, 'downloadA2aArtifact', { path: file })).text).toBe('a');
+    await send('ask');
+    expect((await send('more')).body.code).toBe('TOO_MANY_TASKS');
   });
 
   it('requests, topics, messages and votes of an HTTP agent', async () => {

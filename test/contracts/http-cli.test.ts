@@ -49,6 +49,9 @@ const ALONE: Readonly<Record<string, string>> = {
 
 /** Routes without a command, which only programs call. An operation indicates this by omitting its command. */
 const FOR_PROGRAMS: readonly string[] = [
+  'showA2aCard',
+  'callA2a',
+  'downloadA2aArtifact',
   'claimTasks',
   'claimRequests',
   'gatherReplies',

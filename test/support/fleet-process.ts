@@ -69,6 +69,16 @@ export interface Member {
   readonly settings: Record<string, string | number>;
 }
 
+/** Asks its A2A caller. With the input 'hang', the first attempt runs until its process is killed. */
+const interview = capability('interview', { expose: ['a2a'] }).handle(async (input, context) => {
+  if (input === 'hang' && context.attempt === 1) {
+    await context.emit('lost');
+    await once(context.signal, 'abort');
+  }
+  await context.emit('Hello');
+  return `${input} ${await context.askCaller('name', 'Who are you?')}`;
+});
+
 async function work(input: unknown, context: Context): Promise<unknown> {
   const { id: task, attempt, token } = context;
   const line = { what: 'handler', task, attempt, token, pid: process.pid } as const;
@@ -223,9 +233,11 @@ async function main(): Promise<void> {
       process.on('message', (spec) => void submit(client, spec as RunSpec));
     } else {
       const offers = (member.can ?? []).map((name) =>
-        name === 'journey'
-          ? workflow(name, travel as never)
-          : capability(name, name === 'exposed' ? { expose: ['a2a', 'mcp'] } : {}).handle(work as never),
+        name === 'interview'
+          ? interview
+          : name === 'journey'
+            ? workflow(name, travel as never)
+            : capability(name, name === 'exposed' ? { expose: ['a2a', 'mcp'] } : {}).handle(work as never),
       );
       endsInOrder(await agent(member.id, offers, member.options).start(client));
     }

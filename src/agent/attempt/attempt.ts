@@ -454,6 +454,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   readonly sleep: Context['sleep'] = (key, time) => this.#step(({ steps }) => steps.sleep(key, time));
   readonly approval: Context['approval'] = (key, options) => this.#step(({ steps }) => steps.approval(key, options));
   readonly decision: Context['decision'] = (key, options) => this.#step(({ steps }) => steps.decision(key, options));
+  readonly askCaller: Context['askCaller'] = (...args) => this.#step(({ steps }) => steps.askCaller(...args));
   readonly handOff: Context['handOff'] = async (to, options) => {
     const declined = await this.#step(({ handOffs }) => handOffs.handOff(to, options));
     if (declined.by === undefined) await this.client.handoffs.closeExpired(this.id);

@@ -21,6 +21,7 @@ import type { HeldLock } from '../../features/locks/keeper.js';
 import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
 import type { Vote } from '../../features/votes/contract.js';
 import type { Log } from '../../telemetry/handler-log.js';
+import type { AskCallerOptions } from '../durable/ask-caller.js';
 import type { ResultOptions } from '../durable/context-steps.js';
 import type { HandOffOptions } from '../durable/hand-off.js';
 import type { Stored } from '../durable/values.js';
@@ -159,6 +160,16 @@ export interface Context {
    * Like approval(), but resolves to the full decision: the approver, the time, the comment and the data of `schema`.
    */
   decision<Data = unknown>(this: void, key: string, options?: DecisionOptions<Data>): Promise<Decision<Data>>;
+  /**
+   * Asks the A2A caller that started this task for input, and waits for the answer as a step. Resolves to undefined
+   * after `expiresMs`. Rejects with NOT_SUPPORTED in any other task, including subtasks. See docs/integrations/a2a.md.
+   */
+  askCaller<Answer = unknown>(
+    this: void,
+    key: string,
+    question: string,
+    options?: AskCallerOptions<Answer>,
+  ): Promise<Answer | undefined>;
   /**
    * Hands the task off to another capability. The task is queued for an agent that offers the capability, and keeps its
    * id and its recorded steps and effects. The attempt ends with SUSPENDED. With `ask`, the receiver must accept the

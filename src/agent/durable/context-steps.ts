@@ -7,9 +7,10 @@ import { checkOptions } from '../../base/validation/options.js';
 import type { Client } from '../../client/client.js';
 import { failureOfOutcome, outcomeOf } from '../../client/typed.js';
 import type { SubmitOptions, TaskHandle } from '../../features/tasks/client.js';
-import type { TaskOutcome } from '../../features/tasks/contract.js';
+import type { TaskMessage, TaskOutcome } from '../../features/tasks/contract.js';
 import type { Vote } from '../../features/votes/contract.js';
 import type { Context } from '../attempt/context.js';
+import { type AskCallerOptions, askCallerStep, withoutCaller } from './ask-caller.js';
 import { failedWith } from './failures.js';
 import { snapshotOf } from './snapshot.js';
 import { type ApprovalStep, beginExposed, type Engine, type StepEnd, type TaskStep } from './step.js';
@@ -40,6 +41,8 @@ export interface ContextStepsDeps {
   readonly id: string;
   readonly engine: Engine;
   readonly client: Client;
+  /** The message of that task. Unset if no step can start. */
+  readonly message?: Pick<TaskMessage, 'labels' | 'parent'>;
   /** The key under which a step is recorded. Default: the one that the code gives. */
   readonly scopedKey?: (key: string) => string;
 }
@@ -137,6 +140,15 @@ export class ContextSteps {
     return beginExposed(this.#deps.engine, () => this.#request(decisionStep('', this.#key(key), options)));
   }
 
+  askCaller<Answer>(key: string, question: string, options?: AskCallerOptions<Answer>): Promise<Answer | undefined> {
+    const { engine, message = {} } = this.#deps;
+    return beginExposed(engine, () => ({
+      // Without '#', so that an operator can send the event in the caller's place.
+      ...askCallerStep(shortKey(`caller:${this.#key(key)}`), question, options),
+      refusal: () => withoutCaller(message),
+    }));
+  }
+
   /** Another question or risk under the same key is another step. */
   #request<T>(step: ApprovalStep<T>): ApprovalStep<T> {
     const { key } = step;
@@ -183,7 +195,7 @@ export class ContextSteps {
 /** The members of a context that ContextSteps implements. */
 export type WaitingSteps = Pick<
   Context,
-  'subtask' | 'subtasks' | 'result' | 'vote' | 'sleep' | 'approval' | 'decision'
+  'subtask' | 'subtasks' | 'result' | 'vote' | 'sleep' | 'approval' | 'decision' | 'askCaller'
 >;
 
 /** Names a task after its step, unless the options name it. `number` is its position in a fan-out, from 1. */

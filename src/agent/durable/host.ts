@@ -30,7 +30,7 @@ export interface Host {
   readonly turn?: number | undefined;
   readonly agent: string;
   readonly capability: string;
-  readonly message: Pick<TaskMessage, 'budgeted' | 'priority' | 'retry'>;
+  readonly message: Pick<TaskMessage, 'budgeted' | 'labels' | 'parent' | 'priority' | 'retry'>;
   /** The trace context of the task's submission. */
   readonly traceparent: string;
   readonly client: Client;

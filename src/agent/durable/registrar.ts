@@ -145,7 +145,10 @@ export class Registrar {
     this.#subscriptions.clear();
   }
 
-  async #termsOf(step: WaitStep, replaces: boolean): Promise<Pick<WaitEntry, 'target' | 'inbox' | 'asked'>> {
+  async #termsOf(
+    step: WaitStep,
+    replaces: boolean,
+  ): Promise<Pick<WaitEntry, 'target' | 'inbox' | 'question' | 'asked'>> {
     const { host, history, view } = this.#deps;
     switch (step.kind) {
       case 'sleep':
@@ -153,6 +156,7 @@ export class Registrar {
       case 'lock':
         return { target: step.newTicket() };
       case 'event':
+        if (step.question !== undefined) return { question: step.question };
         return step.inbox === undefined ? {} : { inbox: step.inbox };
       case 'approval': {
         // An earlier request under this key must be neither answerable nor answered when the new one begins.

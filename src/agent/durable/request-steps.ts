@@ -33,6 +33,9 @@ export function requestSteps(id: string, client: Client): WaitingSteps & Pick<Co
     sleep: async (_key, time) => sleep(clock, checkSleep(time, clock.now())),
     approval,
     decision: approval,
+    askCaller: async () => {
+      throw NotSupported('A request cannot ask its caller', 'Respond with the question instead');
+    },
     handOff: async () => {
       throw NotSupported('A request cannot be handed over', 'Submit a task to the other agent instead');
     },

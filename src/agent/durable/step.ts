@@ -4,7 +4,7 @@ import type { RetryPolicy } from '../../base/async/retry.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { TaskOutcome } from '../../features/tasks/contract.js';
 import type { StateData } from '../../features/workflows/contract.js';
-import type { Asked, Progress, StepEntry, WaitEntry } from '../../features/workflows/history.js';
+import type { Asked, CallerQuestion, Progress, StepEntry, WaitEntry } from '../../features/workflows/history.js';
 import type { Context } from '../attempt/context.js';
 import type { Completion } from './completions.js';
 
@@ -54,6 +54,7 @@ export interface EventStep<T> extends TimedStep<T> {
   readonly kind: 'event';
   /** Set: it waits for the next message of this inbox. Unset: for the event that has the name of the step. */
   readonly inbox?: string;
+  readonly question?: CallerQuestion | undefined;
 }
 
 export interface ApprovalStep<T> extends TimedStep<T> {

@@ -67,9 +67,15 @@ export class TaskSteps {
   }
 
   #adopt(execution: Execution): OpenSteps {
-    const { id, client } = this.host;
+    const { id, client, message } = this.host;
     if (this.#skipsReplay) execution.skipReplay();
-    const steps = new ContextSteps({ id, engine: execution, client, scopedKey: (key) => execution.scopedKey(key) });
+    const steps = new ContextSteps({
+      id,
+      engine: execution,
+      client,
+      message,
+      scopedKey: (key) => execution.scopedKey(key),
+    });
     this.#open = { execution, steps, handOffs: new HandOffs(this.host, execution) };
     return this.#open;
   }

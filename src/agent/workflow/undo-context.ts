@@ -12,7 +12,7 @@ import type { SubtaskOptions } from '../durable/waits.js';
 
 const KEYED: readonly unknown[] = ['once', 'subtask', 'subtasks', 'sleep'] satisfies (keyof Context)[];
 /** The task is not suspended while it undoes a step, so a wait for a person would keep it in memory. */
-const ANSWERED: readonly unknown[] = ['approval', 'decision', 'handOff'] satisfies (keyof Context)[];
+const ANSWERED: readonly unknown[] = ['approval', 'decision', 'askCaller', 'handOff'] satisfies (keyof Context)[];
 
 export function undoContext(attempt: Attempt, step: string): Context {
   const scoped = async (key: string): Promise<string> => {

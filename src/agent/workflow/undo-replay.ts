@@ -149,7 +149,17 @@ class Replayer implements Engine {
     const { id, context } = this.#replay;
     const { ports, values } = context.client.instance;
     const steps = new ContextSteps({ id, engine: this, client: context.client });
-    const names = ['once', 'subtask', 'subtasks', 'result', 'vote', 'sleep', 'approval', 'decision'] as const;
+    const names = [
+      'once',
+      'subtask',
+      'subtasks',
+      'result',
+      'vote',
+      'sleep',
+      'approval',
+      'decision',
+      'askCaller',
+    ] as const;
     const replaced: Partial<Record<string | symbol, unknown>> = {
       __proto__: null,
       ...Object.fromEntries(names.map((name) => [name, steps[name].bind(steps)])),

@@ -3,12 +3,12 @@ import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { httpAgentsOf } from '../../agent/http/agents.js';
 import { agentName, taskId } from '../../base/names.js';
-import { artifact, artifactName, mediaType } from '../../features/artifacts/contract.js';
+import { type Artifact, artifact, artifactName, mediaType } from '../../features/artifacts/contract.js';
 import { ArtifactTooLarge } from '../../features/artifacts/errors.js';
 import { blobRef } from '../../features/blobs/contract.js';
 import { instance } from '../../operations/http-agents.js';
 import { BYTES_TYPE } from '../body-parsers.js';
-import { ok, route } from '../route.js';
+import { type Call, ok, type RouteResponse, route } from '../route.js';
 
 const STORE_ERRORS = ['NO_BLOB_STORE', 'BLOB_STORE_MISMATCH'];
 
@@ -34,22 +34,25 @@ export const downloadArtifact = route({
   },
   errors: ['TASK_NOT_FOUND', 'ARTIFACT_NOT_FOUND', 'BLOB_MISSING', 'BLOB_CORRUPT', ...STORE_ERRORS],
   async handle({ client, params, query }) {
-    const found = await client.artifacts.get(params.task_id, params.name, query.sha256);
-    const chunks = (await client.artifacts.read(found))[Symbol.asyncIterator]();
-    // Read before the headers are set, so that an early failure is an ordinary error response.
-    const first = await chunks.next();
-    const body = Readable.from({ [Symbol.asyncIterator]: () => chunks }, { objectMode: false });
-    if (first.done !== true) body.unshift(first.value);
-    // A handler chooses the content, so a browser must never run it in the origin of the dashboard.
-    const headers = {
-      'content-disposition': `attachment; filename*=UTF-8''${encodeFileName(found.name)}`,
-      'content-security-policy': "default-src 'none'; sandbox",
-      'content-length': String(found.size),
-      etag: `"${found.sha256}"`,
-    };
-    return { status: 200, body, headers };
+    return artifactResponse(client, await client.artifacts.get(params.task_id, params.name, query.sha256));
   },
 });
+
+export async function artifactResponse(client: Call['client'], found: Artifact): Promise<RouteResponse> {
+  const chunks = (await client.artifacts.read(found))[Symbol.asyncIterator]();
+  // Read before the headers are set, so that an early failure is an ordinary error response.
+  const first = await chunks.next();
+  const body = Readable.from({ [Symbol.asyncIterator]: () => chunks }, { objectMode: false });
+  if (first.done !== true) body.unshift(first.value);
+  // A handler chooses the content, so a browser must never run it in the origin of the dashboard.
+  const headers = {
+    'content-disposition': `attachment; filename*=UTF-8''${encodeFileName(found.name)}`,
+    'content-security-policy': "default-src 'none'; sandbox",
+    'content-length': String(found.size),
+    etag: `"${found.sha256}"`,
+  };
+  return { status: 200, body, headers };
+}
 
 export const uploadArtifact = route({
   method: 'PUT',

@@ -18,6 +18,13 @@ export interface Asked {
   readonly risk?: number;
 }
 
+/** A question for the A2A caller of a task. */
+export interface CallerQuestion {
+  readonly text: string;
+  /** The JSON Schema of the answer. */
+  readonly schema?: object | undefined;
+}
+
 /** A value as JSON, and the paths of its parts that JSON cannot represent, with their types. */
 export interface EncodedValue {
   readonly output?: unknown;
@@ -71,6 +78,8 @@ export interface WaitEntry {
   readonly target?: string;
   /** For an event: it is the next message of this inbox. */
   readonly inbox?: string;
+  /** For an event: the caller of the task may send it, as the answer to this question. */
+  readonly question?: CallerQuestion;
   readonly asked?: Asked;
   readonly undo?: true;
 }
@@ -82,6 +91,8 @@ export interface MessageEntry {
   readonly topic: string;
   readonly at: number;
   readonly data: unknown;
+  /** For the answer of an A2A caller: the id of its message. */
+  readonly messageId?: string;
   readonly agent: string;
   readonly untrusted?: Untrusted | undefined;
 }

@@ -20,7 +20,7 @@ export const WAKE_MS = 5000;
 const END_MS = 5000;
 const MAX_ERROR_CHARS = 2000;
 
-export interface NewMessage extends Pick<MessageEntry, 'to' | 'topic' | 'data' | 'agent' | 'untrusted'> {
+export interface NewMessage extends Pick<MessageEntry, 'to' | 'topic' | 'data' | 'messageId' | 'agent' | 'untrusted'> {
   /** A second message with this key is ignored. An event needs none, since each name can be sent once. */
   readonly key?: string | undefined;
 }

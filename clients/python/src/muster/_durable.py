@@ -15,11 +15,12 @@ from ._blocking import wait_on
 from ._json import present
 from ._locks import Lock, attempt_lock, workflow_lock
 from ._options import TaskOptions
+from ._schema import schema_of
 from ._step_code import Code, idempotency_key, not_supported, reader
 from ._steps import Steps
 from ._time import Duration, seconds
 from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, task_command
-from .errors import InvalidInput
+from .errors import InvalidInput, WaitTimeout
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -108,6 +109,16 @@ class Durable:
             raise InvalidInput(f"Approval '{key}' has asked another question. Next: give each question its own key.")
         return await _waits.approve(self._steps, name, key, question, risk, timeout, returns)
 
+    async def ask_caller(self, key: str, question: str, *, timeout: Duration | None = None, returns: Any = Any) -> Any:
+        """Asks the A2A caller that started this task, and returns the answer. Raises WaitTimeout."""
+        asked = present(text=question, schema=None if returns is Any else schema_of(returns).json)
+        name = f"caller:{_checked(key)}"
+        command = present(kind="event", name=name, question=asked, expires_seconds=optional_seconds(timeout))
+        completion = await self._steps.begin(command)
+        if completion.keys().isdisjoint({"output", "error"}):
+            raise WaitTimeout(f"The caller has not answered '{key}' in time.", retryable=False)
+        return reader(returns, key)(self._steps.output_of(completion))
+
     def lock(
         self, name: str, *, shared: bool = False, timeout: Duration | None = None
     ) -> AbstractAsyncContextManager[Lock]:
@@ -177,6 +188,7 @@ class SyncDurable:
     subtasks = _waiting(Durable.subtasks)
     sleep = _waiting(Durable.sleep)
     approve = _waiting(Durable.approve)
+    ask_caller = _waiting(Durable.ask_caller)
     hand_off = _waiting(Durable.hand_off)
 
     @property

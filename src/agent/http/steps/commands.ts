@@ -6,6 +6,7 @@ import { checkAcquireOptions } from '../../../features/locks/client.js';
 import { submitTask } from '../../../features/tasks/client.js';
 import { isInternal } from '../../../features/workflows/history.js';
 import { checkedState } from '../../../features/workflows/state.js';
+import { withoutCaller } from '../../durable/ask-caller.js';
 import { taskFailure } from '../../durable/context-steps.js';
 import type { Execution } from '../../durable/execution.js';
 import type { Acquired, LockTickets } from '../../durable/lock-tickets.js';
@@ -56,7 +57,8 @@ export class Commands {
     const refusal = kind === 'step' && command.ticket !== undefined ? undefined : lost;
     if (kind === 'unlock') return this.#unlock(command);
     if (kind !== 'lock') {
-      const step = { ...this.#stepOf(command), refusal };
+      const own = this.#stepOf(command);
+      const step = { ...own, refusal: () => refusal?.() ?? own.refusal?.() };
       return () => execution.begin(step);
     }
     const { lock, mode, wait_seconds, hold_seconds } = command;
@@ -85,8 +87,13 @@ export class Commands {
         const time = typeof command.until === 'number' ? command.until * 1000 : new Date(command.until);
         return sleepStep(name, name, time, host.client.instance.ports.clock.now());
       }
-      case 'event':
-        return { kind: 'event', name, read, inbox: command.inbox, limit: msOf(command.expires_seconds) };
+      case 'event': {
+        const { inbox, question, expires_seconds } = command;
+        const step = { kind: 'event', name, read, inbox, limit: msOf(expires_seconds) } as const;
+        if (question === undefined) return step;
+        if (inbox !== undefined) throw InvalidInput(`Step '${name}'`, 'it cannot have both an inbox and a question');
+        return { ...step, question, refusal: () => withoutCaller(host.message) };
+      }
       case 'approval': {
         const { key, question, risk, schema, expires_seconds } = command;
         const options = { question, risk, schema: schema && checkedBy(schema), expiresMs: msOf(expires_seconds) };

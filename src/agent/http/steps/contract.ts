@@ -8,6 +8,7 @@ import { name } from '../../../base/names.js';
 import { lockMode, lockName } from '../../../features/locks/contract.js';
 import { risk, singleTaskSpec } from '../../../features/tasks/contract.js';
 import { voteSpec } from '../../../features/votes/contract.js';
+import { questionText } from '../../durable/ask-caller.js';
 
 /** The maximum number of steps that are open concurrently. Every turn lists all of them. */
 const MAX_OPEN_STEPS = 2000;
@@ -76,6 +77,13 @@ const command = z.discriminatedUnion('kind', [
     inbox: z.string().min(1).max(90).optional().meta({
       description: 'Wait for the next message of this inbox, instead of the event that has the name of the step.',
     }),
+    question: z
+      .strictObject({
+        text: questionText,
+        schema: z.record(z.string(), json).optional().meta({ description: 'A JSON Schema for the answer.' }),
+      })
+      .optional()
+      .meta({ description: 'Instead of `inbox`: asks the A2A caller of the task, whose answer is the event.' }),
     expires_seconds,
   }),
   kind('approval', {

@@ -183,6 +183,7 @@ function nameOf(target: string, snapshot: StoredTaskSnapshot): string {
   const [, kind, id] = /^#(\w+):(.+)$/.exec(target) ?? [];
   if (kind === 'event') {
     const help = commandText(snapshot, ` ('${eventCommand(task, id!)}')`);
+    if (id!.startsWith('caller:')) return `the answer of its A2A caller, the event '${id}'${help}`;
     return id!.startsWith(RESUMED) ? `an operator to resume it${help}` : `the event '${id}'${help}`;
   }
   if (kind === 'inbox')

@@ -1,0 +1,70 @@
+// The questions that a task has asked its caller, and their answers, as its history records them.
+import type { Instance } from '../../features/instance.js';
+import type { Task } from '../../features/tasks/contract.js';
+import {
+  type CallerQuestion,
+  type Entry,
+  type MessageEntry,
+  Progress,
+  type WaitEntry,
+} from '../../features/workflows/history.js';
+import { adopt } from '../../features/workflows/ownership.js';
+
+const READ_BATCH = 5000;
+
+export interface Question extends CallerQuestion {
+  /** The position in the history. */
+  readonly number: number;
+  /** The event that answers it. */
+  readonly event: string;
+  /** Unix ms. */
+  readonly at: number;
+}
+
+/** An answer from inside the fleet has no `messageId`, and is not part of the dialogue. */
+export type Answer = MessageEntry & { readonly messageId: string };
+
+const questionOf = ({ step, at, question }: WaitEntry, number: number): Question[] =>
+  question === undefined ? [] : [{ ...question, number, event: step, at }];
+
+export class Dialogue {
+  /** Oldest first. */
+  readonly turns: (Question | Answer)[] = [];
+  readonly #instance: Instance;
+  readonly #progress = new Progress();
+
+  constructor(instance: Instance) {
+    this.#instance = instance;
+  }
+
+  /** Reads what the history has gained since the last call. */
+  async read(task: Task): Promise<this> {
+    const { workflows } = this.#instance.ports;
+    const history = await workflows.find(task.id);
+    if (history === undefined || !(await adopt(this.#instance, history, task))) return this;
+    while (this.#progress.length < history.entries) {
+      const page = await workflows.log(task.id, this.#progress.length, READ_BATCH);
+      if (page.length === 0) break;
+      for (const { text, at, number } of page) {
+        const entry = JSON.parse(text) as Entry;
+        this.#progress.add(entry, at);
+        if (entry.kind === 'wait') this.turns.push(...questionOf(entry, number));
+        if (entry.kind === 'message' && entry.messageId !== undefined) this.turns.push(entry as Answer);
+      }
+    }
+    return this;
+  }
+
+  /** The oldest question that can still be answered. Approvals and other events are never among them. */
+  get open(): Question | undefined {
+    const { waits, events } = this.#progress;
+    const now = this.#instance.ports.clock.now();
+    return [...waits.values()]
+      .filter(({ step, until = Infinity }) => now < until && !events.has(step))
+      .flatMap((wait) => questionOf(wait, wait.number))[0];
+  }
+
+  has(messageId: string): boolean {
+    return this.turns.some((turn) => 'messageId' in turn && turn.messageId === messageId);
+  }
+}

@@ -1,0 +1,138 @@
+// One task as its A2A caller sees it. Everything is read from the stores, so any API process shows the same.
+import { type Task as A2aTask, type Artifact, type Message, type Part, Role, type TaskStatus } from '@a2a-js/sdk';
+import { errorRecord } from '../../base/errors/record.js';
+import { listArtifacts } from '../../features/artifacts/client.js';
+import type { Instance } from '../../features/instance.js';
+import type { StreamEntry } from '../../features/output/contract.js';
+import { applyEntries } from '../../features/output/rules.js';
+import { readStreamPages } from '../../features/output/stream.js';
+import { isFinal, type Task } from '../../features/tasks/contract.js';
+import { TaskNotFound } from '../../features/tasks/errors.js';
+import { Dialogue } from './dialogue.js';
+import { partsOf, partsOfChunks, textPart, urlPart } from './parts.js';
+import { contextOf, MESSAGE_LABEL, messageOf, questionMessage, statusOf } from './status.js';
+
+/** The id of the artifact that holds the chunks. */
+export const STREAM = 'stream';
+/** Unlike a read without a cursor, a read from here returns every reset, so the next read starts after them. */
+const START = '0';
+
+const partsOfEntries = (entries: readonly StreamEntry[]): Part[] =>
+  partsOfChunks(applyEntries(entries).map(({ data }) => data));
+
+/** An artifact needs at least one part. */
+export const artifactOf = (artifactId: string, parts: Part[], name = artifactId): Artifact => ({
+  artifactId,
+  name,
+  description: '',
+  parts: parts.length > 0 ? parts : [textPart('')],
+  metadata: undefined,
+  extensions: [],
+});
+
+export interface ShowOptions {
+  /** The number of most recent messages. Default: all. */
+  readonly historyLength?: number | undefined;
+  readonly includeArtifacts?: boolean | undefined;
+}
+
+export class TaskView {
+  readonly instance: Instance;
+  readonly dialogue: Dialogue;
+  readonly #url: string;
+  #task: Task;
+  #cursor = START;
+
+  /** The caller must own the task. `url`: the endpoint of the capability. */
+  constructor(instance: Instance, task: Task, url: string) {
+    this.instance = instance;
+    this.dialogue = new Dialogue(instance);
+    this.#task = task;
+    this.#url = url;
+  }
+
+  get task(): Task {
+    return this.#task;
+  }
+
+  /** Reads the task again. Its input and result, which may be large, are read only once it has ended. */
+  async refresh(): Promise<void> {
+    const { tasks } = this.instance.ports;
+    const { id, parameters, parameters_blob } = this.#task;
+    const [outline] = (await tasks.page({ run: id, limit: 1, outline: true })).tasks;
+    const task =
+      outline === undefined || isFinal(outline.status)
+        ? await tasks.find(id)
+        : { ...outline, parameters, parameters_blob };
+    if (task === undefined) throw TaskNotFound(id);
+    this.#task = task;
+  }
+
+  async status(): Promise<TaskStatus> {
+    const task = this.#task;
+    const mayAsk = task.attempt > 0 && !isFinal(task.status);
+    return statusOf(task, mayAsk ? (await this.dialogue.read(task)).open : undefined);
+  }
+
+  /** The status is read first, so the artifacts include everything that was produced before it. */
+  async show({ historyLength = Infinity, includeArtifacts = true }: ShowOptions): Promise<A2aTask> {
+    const status = await this.status();
+    const chunks = includeArtifacts ? partsOfEntries(await this.#readStream(START)) : [];
+    const streamed = chunks.length === 0 ? [] : [artifactOf(STREAM, chunks)];
+    return {
+      id: this.#task.id,
+      contextId: contextOf(this.#task),
+      status,
+      artifacts: includeArtifacts ? [...streamed, ...(await this.results())] : [],
+      history: historyLength === 0 ? [] : (await this.#history()).slice(-historyLength),
+      metadata: undefined,
+    };
+  }
+
+  /** The chunks since the last call or show(). `replaces`: some were discarded, so these are all that count. */
+  async newChunks(): Promise<{ parts: Part[]; replaces: boolean }> {
+    const entries = await this.#readStream(this.#cursor);
+    const replaces = entries.some(({ type }) => type === 'reset');
+    return { parts: partsOfEntries(replaces ? await this.#readStream(START) : entries), replaces };
+  }
+
+  async #readStream(after: string): Promise<StreamEntry[]> {
+    const entries: StreamEntry[] = [];
+    try {
+      for await (const page of readStreamPages(this.instance, this.#task.id, { after, follow: false }))
+        for (const entry of page) entries.push(entry);
+    } catch (error) {
+      // Chunks expire before their task does.
+      if (errorRecord(error).code !== 'OUTPUT_GONE') throw error;
+      return [];
+    }
+    this.#cursor = entries.at(-1)?.cursor ?? after;
+    return entries;
+  }
+
+  /** The result and the files of a completed task. */
+  async results(): Promise<Artifact[]> {
+    const { id, status, result, result_blob } = this.#task;
+    if (status !== 'completed') return [];
+    const parts = partsOf((await this.instance.values.load({ result, result_blob })).result);
+    const files = (await listArtifacts(this.instance.ports.tasks, id)).map(({ name, type }) => {
+      const url = `${this.#url}/tasks/${id}/artifacts/${encodeURIComponent(name)}`;
+      return artifactOf(`file:${name}`, [urlPart(url, type, name)], name);
+    });
+    return parts.length === 0 ? files : [artifactOf('result', parts), ...files];
+  }
+
+  /** The caller's messages are rebuilt from the values that the task received. */
+  async #history(): Promise<Message[]> {
+    const task = this.#task;
+    const { values } = this.instance;
+    const sent = (id: string, value: unknown): Message => messageOf(task, Role.ROLE_USER, id, partsOf(value));
+    const { parameters } = await values.load({ parameters: task.parameters, parameters_blob: task.parameters_blob });
+    const history = [sent(task.labels?.[MESSAGE_LABEL] ?? task.id, parameters)];
+    for (const turn of task.attempt === 0 ? [] : (await this.dialogue.read(task)).turns)
+      history.push(
+        'event' in turn ? questionMessage(task, turn) : sent(turn.messageId, (await values.load(turn)).data),
+      );
+    return history;
+  }
+}
