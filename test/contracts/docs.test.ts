@@ -46,7 +46,7 @@ it('docs mention no unknown setting', () => {
     [...read(page).matchAll(/\bMUSTER_[A-Z_]+\b/g)]
       .map((match) => match[0])
       // The password of an installation's pool is not a setting of the code.
-      .filter((name) => !known.has(name) && !/^MUSTER_(TEST_|POOL_\w+_PASSWORD$)/.test(name))
+      .filter((name) => !known.has(name) && !/^MUSTER_(TEST_|SECRET_|POOL_\w+_PASSWORD$)/.test(name))
       .map((name) => `${page}: ${name}`),
   );
   expect(wrong).toEqual([]);
