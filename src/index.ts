@@ -5,6 +5,7 @@ export type { AgentOptions } from './agent/agent-options.js';
 export type { Context, Log } from './agent/attempt/context.js';
 export { type Capability, capability, type Handler, type Offer } from './agent/capability.js';
 export { type AgentDefinition, agent } from './agent/define.js';
+export type { AskCallerOptions } from './agent/durable/ask-caller.js';
 export type { Stored } from './agent/durable/values.js';
 export type { Decision, DecisionOptions } from './agent/durable/waits.js';
 export type {
@@ -54,6 +55,8 @@ export type { NamedLimit } from './features/limits/uses.js';
 export type { LockOptions, LockQuery, Locks } from './features/locks/client.js';
 export type { Lock, LockMode } from './features/locks/contract.js';
 export type { HeldLock } from './features/locks/keeper.js';
+export type { Notifications } from './features/notifications/client.js';
+export type { NotificationRule, NotificationRuleSpec, NotificationTest } from './features/notifications/contract.js';
 export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './features/output/contract.js';
 export type { LogLine, LogOptions } from './features/output/logs/contract.js';
 export { applyEntries } from './features/output/rules.js';

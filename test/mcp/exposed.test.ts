@@ -26,6 +26,8 @@ const tree: z.ZodType = z.object({
 });
 const fail = (code: string, message: string) => Object.assign(new Error(message), { code, retryable: false });
 const gates = new Map<string, () => void>();
+let count = 0;
+const fresh = (): string => `n${++count}`;
 
 const OFFERS = [
   capability('add', {
@@ -84,8 +86,6 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
   let client: Client;
   let http: Caller;
   const closing: (() => Promise<unknown>)[] = [];
-  let count = 0;
-  const fresh = (): string => `n${++count}`;
 
   beforeAll(async () => {
     const opened = await open();

@@ -9,14 +9,14 @@ const who = (roles: readonly Role[], agent?: string): Principal => ({
   ...(agent === undefined ? {} : { agent }),
 });
 
-it('grants each role the permissions of lower roles and none of higher roles', () => {
+it('grants each role the permissions of lower roles and none of higher roles, but a viewer is no guest', () => {
   for (const [has, role] of ROLES.entries())
     for (const [needs, needed] of ROLES.entries())
-      expect(missingPermission(who([role]), needed) === undefined).toBe(has >= needs);
+      expect(missingPermission(who([role]), needed) === undefined).toBe(has >= needs && !(role === 'viewer' && needed === 'guest'));
 });
 
 it('grants nothing without a role', () => {
-  expect(missingPermission(who([]), 'viewer')).toMatch(/viewer/);
+  for (const role of ROLES) expect(missingPermission(who([]), role)).toContain(role);
 });
 
 it('an agent acts only for itself, an operator for any agent', () => {
