@@ -9,6 +9,7 @@ import { claimRequests } from './routes/claim-requests.js';
 import { exportDeadLetters, importDeadLetters } from './routes/dead-letter-transfer.js';
 import { eventRoutes } from './routes/events.js';
 import { healthRoutes } from './routes/health.js';
+import { receiveHook } from './routes/hooks.js';
 import { followLogs } from './routes/logs.js';
 import { showCaller } from './routes/me.js';
 import { requestRoutes } from './routes/requests.js';
@@ -24,6 +25,7 @@ const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   listChunks: [streamTask],
   showWaterfall: [runResult, exportRun],
   cancelRun: requestRoutes,
+  removeTrigger: [receiveHook],
   listArtifacts: [downloadArtifact],
   dependencyResults: [uploadArtifact],
   agentHealth: [claimTasks, claimRequests],

@@ -6,7 +6,7 @@ import { UnsupportedMediaType } from '../base/errors/http-errors.js';
 import type { MusterError } from '../base/errors/muster-error.js';
 import { newTraceparent, traceIdOf } from '../base/telemetry/tracing.js';
 import type { Ports } from '../features/instance.js';
-import { JSON_TYPE } from './body-parsers.js';
+import { ANY_TYPE, JSON_TYPE } from './body-parsers.js';
 import { PROBLEM_TYPE, type Problem, problemOf } from './problem.js';
 import type { Route, RouteResponse } from './route.js';
 
@@ -19,7 +19,7 @@ export function checkBodyType({ body, bodyType }: Route, request: FastifyRequest
     request.headers['content-type']?.split(';', 1)[0]?.trim().toLowerCase(),
     bodyType ?? JSON_TYPE,
   ];
-  if (given !== wanted) throw UnsupportedMediaType(`of the type '${given}'`, wanted);
+  if (given !== wanted && wanted !== ANY_TYPE) throw UnsupportedMediaType(`of the type '${given}'`, wanted);
 }
 
 export function sendResponse(
@@ -41,7 +41,11 @@ export function sendProblem(
   request: { readonly id: string; readonly traceparent: string },
 ): FastifyReply {
   const problem = problemOf(error, request.id, traceIdOf(request.traceparent) ?? '');
-  const { allowed } = error.details as { allowed?: readonly string[] };
+  const { allowed, retry_after_seconds } = error.details as {
+    allowed?: readonly string[];
+    retry_after_seconds?: number;
+  };
+  if (retry_after_seconds !== undefined) reply.header('retry-after', retry_after_seconds);
   if (problem.status === 401) reply.header('www-authenticate', 'Bearer realm="muster"');
   if (allowed !== undefined) reply.header('allow', allowed.join(', '));
   if (problem.status === 503 && error.retryable) reply.header('retry-after', '1');

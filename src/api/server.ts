@@ -4,7 +4,7 @@
 // check permissions and schemas -> handler.
 
 import type { Socket } from 'node:net';
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
 import { Forbidden, MethodNotAllowed, RateLimited, RouteNotFound } from '../base/errors/http-errors.js';
 import { errorRecord } from '../base/errors/record.js';
 import { serverTls } from '../base/net/tls.js';
@@ -18,7 +18,7 @@ import type { Authenticator } from '../features/access/store.js';
 import { holderOf } from '../features/access/stream-tokens.js';
 import { callerOf, namedAgent, originOf } from './actor.js';
 import { translateRequest, translateResponse } from './aliases.js';
-import { addBodyParsers, JSON_TYPE } from './body-parsers.js';
+import { ANY_TYPE, addBodyParsers, addRawRoute, JSON_TYPE } from './body-parsers.js';
 import { allowOrigins } from './cors.js';
 import { linger } from './linger.js';
 import { toMusterError } from './problem.js';
@@ -111,13 +111,15 @@ export async function createServer(deps: ServerDeps): Promise<FastifyInstance> {
   app.setNotFoundHandler({ preHandler: app.rateLimit() }, (request) => server.notFound(request));
   const maxValue = await deps.client.instance.values.maxBytes();
   for (const route of deps.routes) {
-    app.route({
+    const options: RouteOptions = {
       ...(route.carriesValues && { bodyLimit: maxValue }),
       method: route.method,
       url: route.path.replace(/\{(\w+)\}/g, ':$1'),
       config: { muster: route, ...(route.role === 'anyone' ? { rateLimit: false as const } : {}) },
       handler: (request, reply) => server.serve(route, request, reply),
-    });
+    };
+    if (route.bodyType === ANY_TYPE) await addRawRoute(app, options);
+    else app.route(options);
   }
   return app;
 }
@@ -199,7 +201,7 @@ class Server {
   beforeBody(request: FastifyRequest, reply: FastifyReply): void {
     const { authError, route } = this.#stateOf(request);
     if (authError !== undefined) throw authError;
-    if (route?.bodyType !== undefined) return;
+    if (route?.bodyType !== undefined && route.bodyType !== ANY_TYPE) return;
     const onTimeout = (): void => this.sendParserError({ code: 'ERR_HTTP_REQUEST_TIMEOUT' }, request.raw.socket);
     onBodyTimeout(request, reply, this.#deps.client.instance.ports.clock, onTimeout);
   }

@@ -166,7 +166,7 @@ export class Client {
     return this.#artifacts;
   }
 
-  /** Triggers, which submit a task when something fails. */
+  /** Triggers, which start work when something fails, a webhook arrives or an event is published. */
   get triggers(): Triggers {
     if (this.#triggers === undefined) {
       const { Triggers } = require('../features/triggers/client.js') as typeof import('../features/triggers/client.js');

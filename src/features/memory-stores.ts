@@ -71,7 +71,7 @@ export class MemoryWorld {
   readonly autonomy: MemoryAutonomyStore;
   readonly risks: MemoryRiskStore;
   readonly routing: MemoryRoutingStore;
-  readonly triggers = new MemoryTriggerStore();
+  readonly triggers: MemoryTriggerStore;
   readonly feed: MemoryFeed;
   readonly output: MemoryOutputStore;
   /** The number of clients and agents that use the world. It is removed with the last one. */
@@ -124,6 +124,7 @@ export class MemoryWorld {
     this.threads = new MemoryThreadStore(this.clock, { ...retention, idleMs: options.threadIdleMs });
     this.throughput = new MemoryThroughputStore(this.clock);
     this.autonomy = new MemoryAutonomyStore(this.clock);
+    this.triggers = new MemoryTriggerStore(this.clock);
     this.risks = new MemoryRiskStore(this.clock);
     this.output = new MemoryOutputStore(this.tasks, this.clock);
     this.feed = new MemoryFeed(this.clock);

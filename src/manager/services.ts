@@ -28,6 +28,7 @@ import { leftInboxes } from '../features/tasks/recovery/left-inboxes.js';
 import { rescueAll, rescuer } from '../features/tasks/recovery/rescuer.js';
 import { rewindWatch } from '../features/tasks/recovery/rewind.js';
 import { threadArchiver } from '../features/threads/archiver.js';
+import { topicListener } from '../features/triggers/topic-listener.js';
 import { triggerWatcher } from '../features/triggers/watcher.js';
 import { voteCloser } from '../features/votes/closer.js';
 import { workflowKeeper } from '../features/workflows/keeper.js';
@@ -47,6 +48,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     treeSweeper(instance),
     scheduler(instance),
     triggerWatcher(instance),
+    topicListener(instance),
     voteCloser(instance),
     threadArchiver(instance),
     outputSweeper(instance),

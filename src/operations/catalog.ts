@@ -59,7 +59,7 @@ export const FEATURES: readonly Feature[] = [
   },
   {
     tag: 'triggers',
-    about: 'Tasks that are submitted when something fails.',
+    about: 'Work that starts when something fails, a webhook arrives or an event is published.',
     command: 'trigger',
     files: () => [require('./triggers.js')],
   },

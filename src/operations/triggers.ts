@@ -1,11 +1,20 @@
-// Operations on triggers: set, list, show, resume and remove them.
+// Operations on triggers: set, list, show, test, resume and remove them.
 import { z } from 'zod';
 import { pageByKey, pageQuery } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Change } from '../features/journaled.js';
-import { trigger, triggerName, triggerSpec } from '../features/triggers/contract.js';
+import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
+import {
+  type EventTrigger,
+  plan,
+  sampleEvent,
+  trigger,
+  triggerName,
+  triggerSpec,
+} from '../features/triggers/contract.js';
 import { TriggerNotFound } from '../features/triggers/errors.js';
-import { toTrigger } from '../features/triggers/rules.js';
+import { isWatched } from '../features/triggers/rules.js';
+import { allTriggers, findTrigger, tryTrigger } from '../features/triggers/views.js';
 import { operation, storeQuery } from './operation.js';
 
 const stored = gives('Trigger', trigger);
@@ -17,8 +26,12 @@ const changed = (action: string, name: string): Change => ({
   async state({ triggers }) {
     const found = await triggers.find(name);
     if (found === undefined) return undefined;
-    const { when, task, most_per_hour } = found.spec;
-    return { when, capability: task.capability, most_per_hour, stopped: found.stoppedAt !== undefined };
+    const { when, task } = found.spec;
+    const { capability } = task;
+    if (isWatched(found))
+      return { when, capability, most_per_hour: found.spec.most_per_hour, stopped: found.stoppedAt !== undefined };
+    const { trusted = false, most_per_minute } = found.spec as EventTrigger;
+    return { when, capability, trusted, most_per_minute };
   },
 });
 
@@ -27,16 +40,16 @@ export const setTrigger = operation({
   path: 'PUT /api/v1/triggers/{name}',
   command: 'trigger set',
   role: 'operator',
-  summary: 'Submit a task whenever something fails; replaces the trigger with this name',
+  summary: 'Start work on failures, webhooks or events; replaces the trigger with this name',
   description:
-    'A trigger watches either a URL for consecutive failures, or the failure rate of a capability. It submits no task while its previous task is unfinished. After `most_per_hour` tasks in an hour it stops until a person resumes it.',
+    'A trigger on a webhook or a topic starts work once for each matching delivery. A trigger on failures watches either a URL for consecutive failures, or the failure rate of a capability. It submits no task while its previous task is unfinished. After `most_per_hour` tasks in an hour it stops until a person resumes it.',
   params,
   input: takes('TriggerSpec', triggerSpec),
   output: stored,
   answer: 'The stored trigger.',
-  errors: ['PAYLOAD_TOO_LARGE'],
+  errors: ['PAYLOAD_TOO_LARGE', 'PATTERN_NOT_FOUND'],
   changes: ({ name }) => changed('trigger.set', name),
-  capabilities: ({ task }) => [task.capability],
+  capabilities: ({ task }) => [task.capability ?? RUN_PATTERN],
   run: ({ client, actor }, given) => client.triggers.set(given, actor),
 });
 
@@ -50,8 +63,7 @@ const listTriggers = storeQuery({
   output: page('TriggerPage', stored),
   answer: 'A page of triggers.',
   errors: [],
-  run: async ({ triggers }, at) =>
-    pageByKey('triggers', (await triggers.list()).map(toTrigger), ({ name }) => name, at),
+  run: async ({ triggers }, at) => pageByKey('triggers', await allTriggers(triggers), ({ name }) => name, at),
 });
 
 const showTrigger = storeQuery({
@@ -65,10 +77,24 @@ const showTrigger = storeQuery({
   answer: 'The trigger.',
   errors: ['TRIGGER_NOT_FOUND'],
   async run({ triggers }, { name }) {
-    const found = await triggers.find(name);
+    const found = await findTrigger(triggers, name);
     if (found === undefined) throw TriggerNotFound(name);
-    return toTrigger(found);
+    return found;
   },
+});
+
+export const testTrigger = storeQuery({
+  id: 'testTrigger',
+  path: 'POST /api/v1/triggers/{name}/test',
+  command: 'trigger test',
+  role: 'operator',
+  summary: 'Show what a trigger would do with a webhook or event, and start nothing',
+  params,
+  input: takes('SampleEvent', sampleEvent),
+  output: gives('TriggerPlan', plan),
+  answer: 'The task that it would start, what it would send, or why it would ignore the event.',
+  errors: ['TRIGGER_NOT_FOUND'],
+  run: ({ triggers }, { name, ...sample }) => tryTrigger(triggers, name, sample),
 });
 
 const resumeTrigger = operation({
@@ -98,4 +124,4 @@ const removeTrigger = operation({
   run: ({ client, actor }, { name }) => client.triggers.remove(name, actor),
 });
 
-export const operations = [setTrigger, listTriggers, showTrigger, resumeTrigger, removeTrigger];
+export const operations = [setTrigger, listTriggers, showTrigger, testTrigger, resumeTrigger, removeTrigger];

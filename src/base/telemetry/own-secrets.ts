@@ -37,8 +37,7 @@ function secretsOf(sources: readonly Variables[]): string[] {
 function secretsIn([name, value]: readonly [string, unknown], listed: string): string[] {
   if (typeof value !== 'string') return [];
   const passwords = [...value.matchAll(URL_PASSWORD)].flatMap(([, password]) => [password!, unescaped(password!)]);
-  // Such a variable may hold several secrets during a rotation.
-  if (isSecretVariable(name, listed)) return [...value.split(/\s+/), ...passwords];
+  if (isSecretVariable(name, listed)) return [value.trim(), ...passwords];
   const isSecret = (isSecretName(name) || /_KEY$/.test(name)) && !ABOUT_A_SECRET.test(name);
   // Such as PWD and GOOGLE_APPLICATION_CREDENTIALS.
   const isFile = isSecret && isAbsolute(value) && existsSync(value);

@@ -117,6 +117,10 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'routing',
     'routingModes',
     'triggers',
+    'triggerActivity',
+    'triggerLog',
+    'triggerReceipt',
+    'triggerRate',
     'blobLocation',
   ] as const),
 ];

@@ -6,6 +6,7 @@ import { pendingActions } from '../sessions/pending.js';
 import type { StoreReader } from '../stores.js';
 import { withPaths } from '../tasks/tree-view/paths.js';
 import { MINUTE_MS } from '../throughput/store.js';
+import { isWatched } from '../triggers/rules.js';
 import { Failures } from './failures.js';
 import { keyLabelsOf } from './key-labels.js';
 import { ReadyCount } from './ready-count.js';
@@ -100,7 +101,7 @@ export class FleetReader {
       approvalCount: asking.next === undefined ? asking.tasks.length : approvalCount,
       actions,
       votes,
-      stopped: triggers.filter(({ stoppedAt }) => stoppedAt !== undefined),
+      stopped: triggers.filter(isWatched).filter(({ stoppedAt }) => stoppedAt !== undefined),
       minutes,
     };
   }

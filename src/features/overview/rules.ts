@@ -14,7 +14,7 @@ import { count, list, shorten } from '../tasks/rules/why-snapshot.js';
 import type { WaitingForApproval } from '../tasks/store-types.js';
 import { addTo, nothing, typicalMs } from '../throughput/rules.js';
 import { ALL, type Counts } from '../throughput/store.js';
-import type { StoredTrigger } from '../triggers/store.js';
+import type { WatchedTrigger } from '../triggers/rules.js';
 import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
 import { lockWaitNeeds } from './lock-waits.js';
@@ -85,7 +85,7 @@ export interface Fleet {
   readonly approvalCount: number;
   readonly actions: readonly PendingAction[];
   readonly votes: readonly WaitingVote[];
-  readonly stopped: readonly StoredTrigger[];
+  readonly stopped: readonly WatchedTrigger[];
   /** The throughput of the last MINUTES minutes, by capability. */
   readonly minutes: readonly ReadonlyMap<string, Counts>[];
 }
@@ -437,7 +437,7 @@ function numbersOf(
   };
 }
 
-function stoppedNeed({ spec: { name, most_per_hour }, lastReason, lastTask, stoppedAt }: StoredTrigger): Need {
+function stoppedNeed({ spec: { name, most_per_hour }, lastReason, lastTask, stoppedAt }: WatchedTrigger): Need {
   return {
     kind: 'trigger_stopped',
     title: `Trigger ${name} stopped: its ${count(most_per_hour, 'task')} in an hour did not help`,

@@ -71,16 +71,18 @@ function evaluate(text: string, scope: Scope, truth: Truth): unknown {
   const { not, paths, compared } = parseExpression(text)!;
   let value: unknown;
   for (const path of paths) {
-    value = path.reduce<unknown>(
-      (at, name) =>
-        typeof at === 'object' && at !== null && Object.hasOwn(at, name) ? (at as Scope)[name] : undefined,
-      scope,
-    );
+    value = valueAt(scope, path);
     if (value !== undefined && value !== null) break;
   }
   if (compared !== undefined) value = ((value ?? null) === compared.with) === compared.isEqual;
   return not ? truth.not(value) : value;
 }
+
+export const valueAt = (value: unknown, path: readonly string[]): unknown =>
+  path.reduce<unknown>(
+    (at, name) => (typeof at === 'object' && at !== null && Object.hasOwn(at, name) ? (at as Scope)[name] : undefined),
+    value,
+  );
 
 export const textOf = (value: unknown): string =>
   value === undefined || value === null ? '' : typeof value === 'string' ? value : JSON.stringify(value);

@@ -1,21 +1,32 @@
-// client.triggers: tasks that managers submit when something fails.
+// client.triggers: work that starts when something fails, a webhook arrives or an event is published.
 
 import { InvalidInput } from '../../base/errors/errors.js';
-import { checkJson } from '../../base/json/encode.js';
-import { urlProblem } from '../../base/net/addresses.js';
 import { isLoopback } from '../../base/net/loopback.js';
+import { sleep } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
-import { checkBudgetTerms } from '../budgets/open.js';
 import type { Instance } from '../instance.js';
-import { prepareTask } from '../tasks/prepare.js';
-import { InputNotMovable } from '../values/errors.js';
-import { type Trigger, type TriggerSpec, triggerName, triggerSpec } from './contract.js';
+import { checkTrigger } from './check.js';
+import {
+  type CheckedTrigger,
+  type Plan,
+  type SampleEvent,
+  sampleEvent,
+  type Trigger,
+  type TriggerSpec,
+  triggerName,
+} from './contract.js';
 import { TriggerNotFound } from './errors.js';
-import { rulesOf } from './health-check.js';
-import { toTrigger } from './rules.js';
+import { isEventTrigger, isWatched, toTrigger } from './rules.js';
 import type { StoredTrigger } from './store.js';
+import { allTriggers, findTrigger, tryTrigger } from './views.js';
 
 const MAX_TRIGGERS = 500;
+/** How long set() waits for a manager to subscribe to a topic, and how often it checks. */
+const SUBSCRIBE_MS = 5000;
+const POLL_MS = 100;
+
+const topicOf = (spec: CheckedTrigger | undefined): string | undefined =>
+  spec !== undefined && 'topic' in spec.when ? spec.when.topic : undefined;
 
 export class Triggers {
   readonly #instance: Instance;
@@ -29,26 +40,25 @@ export class Triggers {
 
   /**
    * Stores or replaces a trigger. A replaced trigger keeps its task count, and resumes if it had stopped. Rejects with
-   * INVALID_INPUT, including for a URL that MUSTER_CALLBACK_HOSTS does not allow.
+   * INVALID_INPUT, including for a URL that MUSTER_CALLBACK_HOSTS does not allow. A topic trigger receives
+   * the events that are published after this resolves, unless its `problem` says that no manager has subscribed.
    */
   async set(spec: TriggerSpec, by = this.#identity): Promise<Trigger> {
-    checkJson(spec, 'The trigger');
-    const checked = validate(triggerSpec, spec, 'The trigger');
     const { config, ports, emitter } = this.#instance;
     // As with callbacks, remote users of the API must not be able to reach private networks through a manager.
     const isLocal = isLoopback(config.MUSTER_API_HOST);
-    const { name, when, task } = checked;
-    const problem = 'url' in when ? urlProblem(when.url, rulesOf(config, isLocal)) : undefined;
-    if (problem !== undefined) throw InvalidInput('The trigger', `url: ${problem}`);
-    checkBudgetTerms(task);
-    const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
-    prepareTask('trigger', task, `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`, limits);
+    const checked = checkTrigger(spec, config, isLocal);
+    const { name, task } = checked;
     for (;;) {
       const all = await ports.triggers.list();
       const before = all.find((one) => one.spec.name === name);
       if (before === undefined && all.length >= MAX_TRIGGERS)
         throw InvalidInput('The trigger', `the limit of ${MAX_TRIGGERS} triggers is reached; remove one first`);
-      const { fired = 0, firings = [], lastTask, endedAt } = before ?? {};
+      const continued = before !== undefined && isWatched(before) && !isEventTrigger(checked) ? before : undefined;
+      const { fired = 0, firings = [], lastTask, endedAt } = continued ?? {};
+      // The same topic keeps its queue, with the events that wait in it.
+      const { queue = ports.names.name(8), isSubscribed } =
+        topicOf(before?.spec) === topicOf(checked) ? (before ?? {}) : {};
       const next: StoredTrigger = {
         spec: checked,
         setBy: by,
@@ -59,29 +69,47 @@ export class Triggers {
         firings: before?.stoppedAt === undefined ? firings : [],
         ...(lastTask !== undefined && { lastTask }),
         ...(endedAt !== undefined && { endedAt }),
+        ...(topicOf(checked) !== undefined && { queue, isSubscribed }),
       };
       if (!(await ports.triggers.swap(name, before, next))) continue;
       emitter.emit('trigger.set', { trigger: name, capability: task.capability, by });
-      return toTrigger(next);
+      if (!isEventTrigger(checked)) return toTrigger(next);
+      return toTrigger(await this.#subscribed(next), (await ports.triggers.activity()).get(name));
     }
   }
 
-  /** Returns a trigger with its status, or undefined if it does not exist. */
+  /** Managers declare the queue of a topic, since other users of the broker may lack the permission. */
+  async #subscribed(stored: StoredTrigger): Promise<StoredTrigger> {
+    const { triggers, agents, clock } = this.#instance.ports;
+    if (stored.queue === undefined || stored.isSubscribed === true) return stored;
+    for (let waited = 0; waited < SUBSCRIBE_MS; waited += POLL_MS) {
+      await sleep(clock, POLL_MS);
+      if ((await triggers.find(stored.spec.name))?.isSubscribed === true) return { ...stored, isSubscribed: true };
+      if ([...(await agents.managers())].length === 0) break;
+    }
+    return stored;
+  }
+
+  /** Returns a trigger with its status and latest deliveries, or undefined if it does not exist. */
   async get(name: string): Promise<Trigger | undefined> {
-    const stored = await this.#instance.ports.triggers.find(name);
-    return stored === undefined ? undefined : toTrigger(stored);
+    return findTrigger(this.#instance.ports.triggers, name);
   }
 
   /** All triggers, sorted by name. */
   async list(): Promise<readonly Trigger[]> {
-    return (await this.#instance.ports.triggers.list()).map(toTrigger);
+    return allTriggers(this.#instance.ports.triggers);
+  }
+
+  /** Shows what a trigger would do with an event, and starts nothing. Rejects with TRIGGER_NOT_FOUND or INVALID_INPUT. */
+  async test(name: string, sample: SampleEvent): Promise<Plan> {
+    return tryTrigger(this.#instance.ports.triggers, name, validate(sampleEvent, sample, 'The sample'));
   }
 
   /** Resumes a stopped trigger. Rejects with TRIGGER_NOT_FOUND. */
   async resume(name: string, by = this.#identity): Promise<Trigger> {
     const next = await this.#change(name, ({ stoppedAt: _, ...rest }) => ({ ...rest, firings: [], failures: 0 }));
     this.#instance.emitter.emit('trigger.resumed', { trigger: name, by });
-    return toTrigger(next!);
+    return toTrigger(next!, (await this.#instance.ports.triggers.activity()).get(name));
   }
 
   /** Deletes a trigger, but not the tasks that it submitted. Rejects with TRIGGER_NOT_FOUND. */

@@ -1,7 +1,12 @@
-// Schemas of triggers: tasks that are submitted when something fails.
+// Schemas of triggers: work that starts when something fails, a webhook arrives or an event is published.
 import { z } from 'zod';
-import { identity, limitKeyWithWeight, name, taskId } from '../../base/names.js';
+import { json } from '../../base/json/value.js';
+import { identity, isTopicPattern, limitKeyWithWeight, name, taskId } from '../../base/names.js';
+import { secretName } from '../../base/process/secrets.js';
+import { type Pattern, pattern } from '../patterns/contract.js';
 import { scheduledTask } from '../schedules/contract.js';
+import { taskLabels } from '../tasks/contract.js';
+import { stepName } from '../workflows/contract.js';
 
 export const triggerName = name.meta({ description: 'The name of the trigger.' });
 
@@ -35,30 +40,156 @@ const whenFailing = z.strictObject({
     .meta({ description: 'The minimum number of attempts in the window.' }),
 });
 
+const scalar = z.union([z.string().max(1000), z.number(), z.boolean(), z.null()]);
+const match = z
+  .union(
+    [
+      z.string().trim().min(1).max(1000),
+      z.record(z.string().min(1).max(200), z.union([scalar, z.array(scalar).min(1).max(100)])),
+    ],
+    {
+      error: 'give a condition, or paths with their values, such as {"action":"opened"}',
+    },
+  )
+  .optional()
+  .meta({
+    description:
+      'Paths in the event, each with the value that it must have or a list of such values. Or a condition in the language of patterns.',
+  });
+
+export const WEBHOOK_FORMATS = ['github', 'standard'] as const;
+
+const whenWebhook = z.strictObject({
+  webhook: z
+    .enum(WEBHOOK_FORMATS)
+    .meta({ description: "How deliveries are signed: GitHub's way, or per Standard Webhooks." }),
+  secret_env: z
+    .union([secretName, z.array(secretName).min(1).max(4)], {
+      error: 'give the name of an environment variable, such as MUSTER_SECRET_GITHUB, or a list of up to 4',
+    })
+    .meta({ description: 'The environment variable of the API that holds the secret. Several during a rotation.' }),
+  types: z
+    .array(z.string().min(1).max(200))
+    .min(1)
+    .max(100)
+    .optional()
+    .meta({ description: "The event types to accept, such as 'pull_request'. Default: all." }),
+  match,
+});
+
+const whenTopic = z.strictObject({
+  topic: z
+    .string()
+    .refine(isTopicPattern, "use lower-case words joined by dots, '*' for one word, '#' for any number")
+    .meta({ description: "A topic, in which '*' stands for one word and '#' for any number." }),
+  match,
+});
+
+const template = z.string().min(1).max(1000);
+const someLabels = taskLabels.refine((given) => Object.keys(given).length > 0, { error: 'give at least one label' });
+const send = z.strictObject({
+  workflow: template.optional().meta({ description: 'The id of the recipient.' }),
+  labels: someLabels
+    .optional()
+    .meta({ description: 'Instead of an id: the newest unfinished workflow with these labels.' }),
+  event: template.optional().meta({ description: 'The event to send. A workflow receives each name once.' }),
+  inbox: template.optional().meta({ description: 'Instead of an event: the inbox to post to.' }),
+  data: json.optional().meta({ description: 'What the workflow receives. Default: the whole event.' }),
+});
+
+/** `send` after its templates are evaluated. */
+const topicOfWorkflow = stepName.refine((text) => !text.startsWith('#'), "it begins with '#'").optional();
+export const recipient = send.extend({ workflow: taskId.optional(), event: topicOfWorkflow, inbox: topicOfWorkflow });
+export type Recipient = z.output<typeof recipient>;
+
 interface UnionIssue {
   readonly input?: unknown;
   readonly errors?: readonly (readonly { readonly path: readonly PropertyKey[]; readonly message: string }[])[];
 }
 
-/** Reports the error in the kind of condition that the user intended. Zod reports only that neither kind matches. */
+/** Reports the error in the kind of condition that the user intended. Zod reports only that no kind matches. */
 function problemOf({ input, errors = [] }: UnionIssue): string {
-  const isUrl = typeof input === 'object' && input !== null && 'url' in input;
-  const [first] = errors[isUrl ? 0 : 1] ?? [];
+  const kind = ['url', 'capability', 'webhook', 'topic'].findIndex((field) => field in Object(input));
+  const [first] = errors[kind] ?? [];
   const where = first?.path.map(String).join('.') ?? '';
-  return `give the url of a health check, or a capability${first === undefined ? '' : ` (${where === '' ? '' : `${where}: `}${first.message})`}`;
+  return `give the url of a health check, a capability, a webhook or a topic${first === undefined ? '' : ` (${where === '' ? '' : `${where}: `}${first.message})`}`;
 }
 
 export const triggerSpec = z.strictObject({
   name: triggerName,
-  when: z.union([whenUrl, whenFailing], { error: problemOf }),
-  task: scheduledTask.meta({ description: 'The task to submit.' }),
-  most_per_hour: z.int().min(1).max(60).default(3).meta({
+  when: z.union([whenUrl, whenFailing, whenWebhook, whenTopic], { error: problemOf }),
+  task: scheduledTask.partial({ capability: true }).meta({
     description:
-      'The maximum number of tasks per hour. A trigger that would exceed it stops until an operator resumes it.',
+      'The task or workflow to submit. For a webhook or topic, `parameters`, `labels` and `order_key` may hold templates, and `parameters` defaults to the whole event.',
+  }),
+  pattern: z
+    .union([name, pattern])
+    .optional()
+    .meta({ description: 'Instead of `task.capability`: a pattern, or the name of a built-in one, to run.' }),
+  send: send.optional().meta({
+    description: 'Sends to a running workflow of `task.capability` instead of starting one. May hold templates.',
+  }),
+  trusted: z.boolean().optional().meta({ description: 'If true, the work of a webhook is not marked as untrusted.' }),
+  most_per_hour: z.int().min(1).max(60).optional().meta({
+    default: 3,
+    description:
+      'For triggers on failures: the maximum number of tasks per hour. A trigger that would exceed it stops until an operator resumes it.',
+  }),
+  most_per_minute: z.int().min(1).max(100_000).optional().meta({
+    description:
+      'For webhooks and topics: the rate limit, by default 600. Further webhooks are refused, and further events wait.',
   }),
 });
 export type TriggerSpec = z.input<typeof triggerSpec>;
-export type CheckedTrigger = z.output<typeof triggerSpec>;
+
+export interface FailureTrigger {
+  readonly name: string;
+  readonly when: z.output<typeof whenUrl | typeof whenFailing>;
+  readonly task: z.output<typeof scheduledTask>;
+  readonly most_per_hour: number;
+}
+
+export interface EventTrigger {
+  readonly name: string;
+  readonly when: z.output<typeof whenWebhook | typeof whenTopic>;
+  readonly task: z.output<typeof scheduledTask>;
+  readonly pattern?: Pattern;
+  readonly send?: z.output<typeof send>;
+  readonly trusted?: boolean;
+  readonly most_per_minute: number;
+}
+
+export type CheckedTrigger = FailureTrigger | EventTrigger;
+
+export const triggerDelivery = z.strictObject({
+  at: z.string(),
+  id: z.string().optional().meta({ description: 'The id of the delivery.' }),
+  type: z.string().optional().meta({ description: 'The event type, or the topic.' }),
+  outcome: z.enum(['started', 'sent', 'duplicate', 'ignored', 'limited', 'failed', 'refused']).meta({
+    description:
+      'ignored: it does not match. limited: it exceeded the rate limit. failed: it matches, but its work is invalid or has no recipient. refused: it could not be verified or read.',
+  }),
+  reason: z.string().optional(),
+  task: taskId.optional().meta({ description: 'The task that it started, or the workflow that received it.' }),
+});
+export type TriggerDelivery = z.infer<typeof triggerDelivery>;
+
+export const sampleEvent = z.strictObject({
+  event: json.meta({ description: 'The body of a webhook, or the data of an event on a topic.' }),
+  type: z.string().min(1).max(200).optional().meta({
+    description:
+      "The event type, or the topic. Default: the `type` in a standard webhook, or else the trigger's first.",
+  }),
+});
+export type SampleEvent = z.input<typeof sampleEvent>;
+
+/** What a trigger does with an event. */
+export const plan = z.discriminatedUnion('action', [
+  z.strictObject({ action: z.literal('ignore'), reason: z.string() }),
+  z.strictObject({ action: z.literal('start'), task: scheduledTask }),
+  z.strictObject({ action: z.literal('send'), send: recipient }),
+]);
+export type Plan = z.output<typeof plan>;
 
 export const TRIGGER_STATES = ['watching', 'working', 'stopped'] as const;
 
@@ -67,6 +198,11 @@ export const trigger = z.strictObject({
   task: scheduledTask
     .extend({ limits: z.array(limitKeyWithWeight).optional() })
     .meta({ description: 'The task to submit.' }),
+  most_per_hour: z.int().meta({ description: 'The maximum number of tasks per hour.' }),
+  path: z.string().optional().meta({ description: 'The path of the API that receives its webhooks.' }),
+  deliveries: z.array(triggerDelivery).optional().meta({
+    description: 'The latest webhooks or events, newest first. Not included in lists.',
+  }),
   status: z.enum(TRIGGER_STATES).meta({
     description: 'working: its last task has not ended, so it submits no other. stopped: an operator must resume it.',
   }),
@@ -75,7 +211,7 @@ export const trigger = z.strictObject({
   last_at: z.string().optional(),
   last_task: taskId.optional(),
   last_reason: z.string().optional().meta({ description: 'Why it submitted that task.' }),
-  problem: z.string().optional().meta({ description: 'Why the health check cannot run.' }),
+  problem: z.string().optional().meta({ description: 'Why the health check cannot run, or no events arrive.' }),
   stopped_at: z.string().optional(),
   set_by: identity,
   set_at: z.string(),

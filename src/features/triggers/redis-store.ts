@@ -3,9 +3,21 @@ import type { Redis } from 'ioredis';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
-import type { StoredTrigger, TriggerStore } from './store.js';
+import type { TriggerDelivery } from './contract.js';
+import {
+  type Activity,
+  type Admission,
+  LOG_LENGTHS,
+  logOf,
+  newestFirst,
+  type Receipts,
+  type StoredTrigger,
+  type TriggerStore,
+} from './store.js';
 
 const swap = loadScript('features/triggers', 'swap');
+const admit = loadScript('features/triggers', 'admit');
+const record = loadScript('features/triggers', 'record');
 
 export class RedisTriggerStore implements TriggerStore {
   readonly #redis: Redis;
@@ -30,5 +42,35 @@ export class RedisTriggerStore implements TriggerStore {
   async swap(...[name, from, to]: Parameters<TriggerStore['swap']>): Promise<boolean> {
     const [before, after] = [from, to].map((one) => (one === undefined ? '' : JSON.stringify(one))) as [string, string];
     return (await runScript(this.#redis, swap, [this.#keys.prefix, name, before, after])) === 1;
+  }
+
+  async admit(name: string, keys: readonly string[], perMinute: number): Promise<Admission> {
+    const reply = await runScript(this.#redis, admit, [this.#keys.prefix, name, perMinute, ...keys]);
+    const [outcome, value] = reply as [Admission['outcome'], string | number];
+    if (outcome === 'admitted') return { outcome };
+    return outcome === 'duplicate' ? { outcome, task: String(value) } : { outcome, retryInMs: Number(value) };
+  }
+
+  async record(name: string, delivery: TriggerDelivery, receipts?: Receipts): Promise<boolean> {
+    const log = logOf(delivery);
+    const entry = [JSON.stringify(delivery), log, LOG_LENGTHS[log]];
+    const kept = [delivery.task ?? '', receipts?.keepMs ?? 0, ...(receipts?.keys ?? [])];
+    return (await runScript(this.#redis, record, [this.#keys.prefix, name, ...entry, ...kept])) === 1;
+  }
+
+  async deliveries(name: string): Promise<TriggerDelivery[]> {
+    const read = (log: string) => this.#redis.lrange(this.#keys.triggerLog(name, log), 0, -1);
+    return newestFirst(await withStoreErrors(() => Promise.all(Object.keys(LOG_LENGTHS).map(read)), 'triggers'));
+  }
+
+  async activity(): Promise<ReadonlyMap<string, Activity>> {
+    const fields = await withStoreErrors(() => this.#redis.hgetall(this.#keys.triggerActivity), 'triggers');
+    const names = new Set(Object.keys(fields).map((field) => field.split(' ', 1)[0]!));
+    return new Map(
+      [...names].map((name) => [
+        name,
+        { fired: Number(fields[`${name} fired`]), last: JSON.parse(fields[`${name} last`]!) },
+      ]),
+    );
   }
 }

@@ -1,17 +1,45 @@
-// When a trigger submits a task, and when it stops. Pure functions.
+// When a trigger submits a task, when it stops, and how loops of triggers end. Pure functions.
 import { withLimitTexts } from '../limits/uses.js';
+import type { Labels } from '../tasks/contract.js';
 import { formatDuration } from '../tasks/rules/waterfall.js';
 import { MINUTE_MS } from '../throughput/store.js';
-import type { Trigger } from './contract.js';
-import type { StoredTrigger } from './store.js';
+import type { CheckedTrigger, EventTrigger, FailureTrigger, Trigger } from './contract.js';
+import type { Activity, StoredTrigger } from './store.js';
 
 const HOUR_MS = 3_600_000;
+
+export const isEventTrigger = (spec: CheckedTrigger): spec is EventTrigger => 'most_per_minute' in spec;
+
+export type WatchedTrigger = StoredTrigger<FailureTrigger>;
+export const isWatched = (trigger: StoredTrigger): trigger is WatchedTrigger => !isEventTrigger(trigger.spec);
+
+/** The labels of a webhook's or event's work: its trigger, and the triggers whose work caused the event. */
+export const TRIGGER_LABEL = 'trigger';
+export const CAUSES_LABEL = 'trigger_causes';
+/** The maximum length of a label. */
+const MAX_CAUSES_CHARS = 256;
+
+export const labelsOf = (name: string, causes: readonly string[]): Labels => ({
+  [TRIGGER_LABEL]: name,
+  ...(causes.length > 0 && { [CAUSES_LABEL]: causes.join(' ') }),
+});
+
+/** The triggers that led to a task with these labels, oldest first. */
+export const causesOf = (labels: Labels = {}): string[] =>
+  [labels[CAUSES_LABEL], labels[TRIGGER_LABEL]].flatMap((names) => names?.split(' ') ?? []);
+
+/** Each trigger appears at most once in a chain of causes, so every chain ends. */
+export function loopProblem(name: string, causes: readonly string[]): string | undefined {
+  if (causes.includes(name)) return `the trigger's own work caused it (${[...causes, name].join(' -> ')})`;
+  if (causes.join(' ').length > MAX_CAUSES_CHARS) return `a chain of ${causes.length} triggers caused it`;
+  return undefined;
+}
 
 /** 'hold': the task that it submitted has not ended. */
 export type Step = 'fire' | 'hold' | 'stop';
 
 /** What to do now that the condition holds. */
-export function stepOf({ spec, firings, lastTask, endedAt, stoppedAt }: StoredTrigger, now: number): Step {
+export function stepOf({ spec, firings, lastTask, endedAt, stoppedAt }: WatchedTrigger, now: number): Step {
   if (stoppedAt !== undefined || (lastTask !== undefined && endedAt === undefined)) return 'hold';
   return recent(firings, now).length >= spec.most_per_hour ? 'stop' : 'fire';
 }
@@ -20,12 +48,12 @@ const recent = (firings: readonly number[], now: number): number[] => firings.fi
 
 /** The state after the trigger's `n`th firing. Unchanged if another manager has already recorded it. */
 export function afterFiring(
-  trigger: StoredTrigger,
+  trigger: WatchedTrigger,
   n: number,
   task: string,
   reason: string,
   now: number,
-): StoredTrigger {
+): WatchedTrigger {
   if (trigger.fired >= n) return trigger;
   const { endedAt: _, ...rest } = trigger;
   const firings = [...recent(trigger.firings, now), now];
@@ -33,13 +61,13 @@ export function afterFiring(
 }
 
 /** The state after a health check. `error` is set if the check failed. */
-export function afterCheck(trigger: StoredTrigger, error: string | undefined): StoredTrigger {
+export function afterCheck(trigger: WatchedTrigger, error: string | undefined): WatchedTrigger {
   const { problem: _, ...rest } = trigger;
   return { ...rest, failures: error === undefined ? 0 : trigger.failures + 1 };
 }
 
 /** The reason to fire after a failed health check, or undefined if there are too few failures. */
-export function unhealthy({ spec: { when }, failures }: StoredTrigger, error: string): string | undefined {
+export function unhealthy({ spec: { when }, failures }: WatchedTrigger, error: string): string | undefined {
   if (!('url' in when) || failures < when.fails) return undefined;
   const { origin, pathname } = new URL(when.url);
   return `${origin}${pathname} failed ${failures} ${failures === 1 ? 'time' : 'times in a row'}: ${error}`;
@@ -51,7 +79,7 @@ export function unhealthy({ spec: { when }, failures }: StoredTrigger, error: st
  * with it, so that no failure is missed. Only minutes after the last task ended count, since earlier failures do not
  * show whether that task helped.
  */
-export function windowsOf({ spec: { when }, endedAt }: StoredTrigger, now: number): readonly MinuteRange[] {
+export function windowsOf({ spec: { when }, endedAt }: WatchedTrigger, now: number): readonly MinuteRange[] {
   if (!('capability' in when)) return [];
   const last = Math.floor(now / MINUTE_MS);
   const partial = Math.floor((now - when.within_ms) / MINUTE_MS);
@@ -64,7 +92,7 @@ type MinuteRange = readonly [first: number, last: number];
 
 /** The reason to fire for a capability's failure rate, or undefined if the condition does not hold. */
 export function failing(
-  { spec: { when } }: StoredTrigger,
+  { spec: { when } }: WatchedTrigger,
   { failed, all }: { readonly failed: number; readonly all: number },
 ): string | undefined {
   if (!('capability' in when) || all < when.at_least || failed * 100 <= when.failed_percent * all) return undefined;
@@ -72,7 +100,28 @@ export function failing(
   return `${percent} % of ${all} attempts of ${when.capability} failed in ${formatDuration(when.within_ms)}`;
 }
 
-export function toTrigger(stored: StoredTrigger): Trigger {
+/** `activity`: of a trigger on a webhook or a topic. */
+export function toTrigger(stored: StoredTrigger, activity?: Activity): Trigger {
+  return isWatched(stored) ? ofFailures(stored) : ofEvents(stored as StoredTrigger<EventTrigger>, activity);
+}
+
+function ofEvents({ spec, isSubscribed, setBy, setAt }: StoredTrigger<EventTrigger>, activity?: Activity): Trigger {
+  return {
+    ...spec,
+    task: withLimitTexts(spec.task),
+    most_per_hour: spec.most_per_minute * 60,
+    ...('webhook' in spec.when && { path: `/hooks/${spec.name}` }),
+    status: 'watching',
+    failures: 0,
+    fired: activity?.fired ?? 0,
+    ...(activity !== undefined && { last_at: activity.last.at, last_task: activity.last.task }),
+    ...('topic' in spec.when && isSubscribed !== true && { problem: 'no manager has subscribed to its topic yet' }),
+    set_by: setBy,
+    set_at: iso(setAt),
+  };
+}
+
+function ofFailures(stored: WatchedTrigger): Trigger {
   const { spec, failures, fired, firings, lastTask, lastReason, endedAt, problem, stoppedAt, setBy, setAt } = stored;
   const isWorking = lastTask !== undefined && endedAt === undefined;
   const lastAt = firings.at(-1);

@@ -1,9 +1,9 @@
 // The interface of the store of triggers.
-import type { CheckedTrigger } from './contract.js';
+import type { CheckedTrigger, TriggerDelivery } from './contract.js';
 
 /** Times are ms since 1970. */
-export interface StoredTrigger {
-  readonly spec: CheckedTrigger;
+export interface StoredTrigger<Spec extends CheckedTrigger = CheckedTrigger> {
+  readonly spec: Spec;
   readonly setBy: string;
   readonly setAt: number;
   /** Whether checks may reach loopback and private addresses, because the trigger's creator could reach them anyway. */
@@ -19,7 +19,41 @@ export interface StoredTrigger {
   readonly endedAt?: number;
   readonly problem?: string;
   readonly stoppedAt?: number;
+  /** For a topic trigger: the last part of its queue's name. It changes with the topic. */
+  readonly queue?: string;
+  /** Whether a manager has declared that queue. */
+  readonly isSubscribed?: boolean;
 }
+
+/** What identifies a delivery. One with any of the same keys is a duplicate for `keepMs`. */
+export interface Receipts {
+  readonly keys: readonly [string, ...string[]];
+  readonly keepMs: number;
+}
+
+export type Admission =
+  | { readonly outcome: 'admitted' }
+  | { readonly outcome: 'duplicate'; readonly task: string }
+  | { readonly outcome: 'limited'; readonly retryInMs: number };
+
+/** The deliveries that started work or reached a workflow: their number, and the latest. */
+export interface Activity {
+  readonly fired: number;
+  readonly last: TriggerDelivery;
+}
+
+/** Anyone can cause a refusal, so refusals have their own log and cannot displace verified deliveries. */
+export const LOG_LENGTHS = { deliveries: 50, refusals: 10 } as const;
+export const logOf = ({ outcome }: TriggerDelivery): keyof typeof LOG_LENGTHS =>
+  outcome === 'refused' ? 'refusals' : 'deliveries';
+
+/** Merges logs that are in order of arrival. */
+export const newestFirst = (logs: readonly (readonly string[])[]): TriggerDelivery[] =>
+  logs
+    .flat()
+    .map((text) => JSON.parse(text) as TriggerDelivery)
+    .reverse()
+    .sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
 
 /** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
 export interface TriggerStore {
@@ -28,4 +62,15 @@ export interface TriggerStore {
   find(name: string): Promise<StoredTrigger | undefined>;
   /** Compare-and-swap, where undefined means absent. Resolves to false if the stored trigger differs from `from`. */
   swap(name: string, from: StoredTrigger | undefined, to: StoredTrigger | undefined): Promise<boolean>;
+  /** Counts a delivery towards the limit of the current clock minute, unless it has a receipt. */
+  admit(name: string, keys: readonly string[], perMinute: number): Promise<Admission>;
+  /**
+   * Logs a delivery. With `receipts`, also stores them and counts the delivery; if one of them exists, does nothing and
+   * resolves to false.
+   */
+  record(name: string, delivery: TriggerDelivery, receipts?: Receipts): Promise<boolean>;
+  /** Newest first. */
+  deliveries(name: string): Promise<TriggerDelivery[]>;
+  /** By name. */
+  activity(): Promise<ReadonlyMap<string, Activity>>;
 }

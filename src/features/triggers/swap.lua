@@ -6,4 +6,10 @@ local prefix, name, from, to = unpack(ARGV)
 local triggers = prefix .. ':triggers'
 if (redis.call('HGET', triggers, name) or '') ~= from then return 0 end
 if to == '' then redis.call('HDEL', triggers, name) else redis.call('HSET', triggers, name, to) end
+-- Also when the name is used again, since earlier versions remove a trigger without its activity.
+if to == '' or from == '' then
+  local log = prefix .. ':trigger-log:' .. name
+  redis.call('DEL', log .. ':deliveries', log .. ':refusals')
+  redis.call('HDEL', prefix .. ':trigger-activity', name .. ' fired', name .. ' last')
+end
 return 1

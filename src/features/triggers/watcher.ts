@@ -1,4 +1,4 @@
-// Evaluates triggers and submits their tasks. Runs in one manager at a time. If two managers overlap, their submissions
+// Evaluates the triggers on failures and submits their tasks. Runs in one manager at a time. If two managers overlap, their submissions
 // share an idempotency key and create one task.
 import { setMaxListeners } from 'node:events';
 import { repeat, reportFailure, type Service } from '../../base/async/service.js';
@@ -7,8 +7,16 @@ import { submitTask } from '../tasks/client.js';
 import { isFinal } from '../tasks/contract.js';
 import { nothing } from '../throughput/rules.js';
 import { checkHealth, rulesOf } from './health-check.js';
-import { afterCheck, afterFiring, failing, stepOf, unhealthy, windowsOf } from './rules.js';
-import type { StoredTrigger } from './store.js';
+import {
+  afterCheck,
+  afterFiring,
+  failing,
+  isWatched,
+  stepOf,
+  unhealthy,
+  type WatchedTrigger,
+  windowsOf,
+} from './rules.js';
 
 const LOOP = 'triggers';
 const INTERVAL_MS = 1000;
@@ -18,7 +26,7 @@ const COUNT_MS = 5000;
 const TOLERANCE_MS = 50;
 
 /** A key that changes whenever the trigger is set, since its URL or interval may have changed. */
-const versionKey = ({ spec, setAt }: StoredTrigger): string => `${spec.name} ${setAt}`;
+const versionKey = ({ spec, setAt }: WatchedTrigger): string => `${spec.name} ${setAt}`;
 
 export function triggerWatcher(instance: Instance): Service {
   const { ports, emitter } = instance;
@@ -41,7 +49,7 @@ class Watcher {
     const { isLeader, ports, emitter } = this.#instance;
     // Copy this before listing: a check that ends in between changes its trigger, and the list may be stale.
     const busy = new Set(this.#checking);
-    const all = isLeader ? await ports.triggers.list() : [];
+    const all = isLeader ? (await ports.triggers.list()).filter(isWatched) : [];
     const watched = new Set(all.filter(({ stoppedAt }) => stoppedAt === undefined).map(versionKey));
     for (const trigger of this.#due.keys()) if (!watched.has(trigger)) this.#due.delete(trigger);
     if (all.length === 0) return;
@@ -60,7 +68,7 @@ class Watcher {
     }
   }
 
-  async #check(trigger: StoredTrigger, signal: AbortSignal): Promise<void> {
+  async #check(trigger: WatchedTrigger, signal: AbortSignal): Promise<void> {
     const { triggers, clock } = this.#instance.ports;
     const { name, when } = trigger.spec;
     if (trigger.stoppedAt !== undefined || (this.#due.get(versionKey(trigger)) ?? 0) > clock.monotonic()) return;
@@ -86,10 +94,10 @@ class Watcher {
   }
 
   async #checkUrl(
-    trigger: StoredTrigger,
+    trigger: WatchedTrigger,
     url: string,
     signal: AbortSignal,
-  ): Promise<readonly [seen: StoredTrigger, reason: string | undefined]> {
+  ): Promise<readonly [seen: WatchedTrigger, reason: string | undefined]> {
     const { config, ports } = this.#instance;
     const answer = await checkHealth(url, rulesOf(config, trigger.isLocal), ports.clock, signal);
     if ('refused' in answer)
@@ -103,7 +111,7 @@ class Watcher {
     return [seen, unhealthy(seen, answer.failed)];
   }
 
-  async #count(trigger: StoredTrigger): Promise<readonly [seen: StoredTrigger, reason: string | undefined]> {
+  async #count(trigger: WatchedTrigger): Promise<readonly [seen: WatchedTrigger, reason: string | undefined]> {
     const { throughput, schedules } = this.#instance.ports;
     const windows = windowsOf(trigger, await schedules.now());
     const { when } = trigger.spec;
@@ -122,7 +130,7 @@ class Watcher {
     return [trigger, reasons.find((reason) => reason !== undefined)];
   }
 
-  async #act(trigger: StoredTrigger, reason: string): Promise<void> {
+  async #act(trigger: WatchedTrigger, reason: string): Promise<void> {
     const { ports, emitter } = this.#instance;
     const { name, task } = trigger.spec;
     const now = await ports.schedules.now();
@@ -139,7 +147,7 @@ class Watcher {
     const { id } = await submitTask(this.#instance, task, undefined, { idempotencyKey });
     for (;;) {
       const current = await ports.triggers.find(name);
-      if (current === undefined) break;
+      if (current === undefined || !isWatched(current)) break;
       const next = afterFiring(current, number, id, reason, now);
       if (next === current) return;
       if (await ports.triggers.swap(name, current, next)) break;

@@ -1,17 +1,30 @@
 // Defines the commands `muster trigger ...`. A command without a description inherits its operation's summary.
 import type { Command } from 'commander';
-import { withAction } from '../../program/command.js';
+import { collect, withAction } from '../../program/command.js';
 import { withRootOptions } from '../../program/root-options.js';
 
 export function registerTriggers(program: Command): void {
-  const trigger = program.command('trigger').description('submit a task when something fails');
+  const trigger = program.command('trigger').description('start work on failures, webhooks or events');
   const module = () => import('./trigger.js');
   withAction(
     withRootOptions(
       trigger
         .command('set')
         .argument('<name>', 'the name of the trigger')
-        .requiredOption('-c, --capability <name>', 'the capability of the task to submit')
+        .option('-c, --capability <name>', 'the capability of the task to submit')
+        .option('--pattern <name>', 'instead of --capability: a built-in pattern to run')
+        .option('--webhook <format>', 'fire on signed deliveries to /hooks/NAME: github or standard')
+        .option(
+          '--secret-env <variable>',
+          "the API's variable with the webhook's secret; repeat it for a rotation",
+          collect,
+        )
+        .option('--type <type>', 'accept only this event type, such as pull_request; may be repeated', collect)
+        .option('--trusted', 'do not mark the work of the webhook as untrusted')
+        .option('--topic <topic>', "fire on the events of a topic; '*' is one word, '#' any number")
+        .option('--match <filter>', 'JSON with paths and their values, or a condition with templates')
+        .option('--send <json>', 'send to a running workflow of --capability instead of starting one')
+        .option('--most-per-minute <count>', 'the rate limit of a webhook or topic (default: 600)')
         .option('--url <url>', 'a URL that managers poll; any status outside 200 to 299 is a failure')
         .option('--fails <count>', 'fire after this many consecutive failures (default: 3)')
         .option('--every <duration>', 'the polling interval (default: 10s)')
@@ -19,7 +32,7 @@ export function registerTriggers(program: Command): void {
         .option('--percent <number>', 'fire when more than this percentage of attempts failed (default: 20)')
         .option('--within <duration>', 'the measurement window, 1m to 1h (default: 5m)')
         .option('--at-least <count>', 'minimum number of attempts in the window (default: 10)')
-        .option('-i, --input <json>', 'the input of the task: JSON, @file, or - for stdin (default: {})')
+        .option('-i, --input <json>', 'the input of the task: JSON, @file, or - for stdin (default: {}, or the event)')
         .option('-p, --priority <class>', 'P0 (most urgent) to P3, critical to low, or 1-10 (default: P2)')
         .option('--order-key <key>', 'run each task after all earlier tasks with this key have finished')
         .option('--most-per-hour <count>', 'stop the trigger after this many tasks in an hour (default: 3)'),
@@ -28,4 +41,16 @@ export function registerTriggers(program: Command): void {
     async () => (await module()).triggerSet,
   );
   withAction(trigger.command('list'), async () => (await module()).triggerList);
+  withAction(
+    trigger.command('show').argument('<name>', 'the name of the trigger'),
+    async () => (await module()).triggerShow,
+  );
+  withAction(
+    trigger
+      .command('test')
+      .argument('<name>', 'the name of the trigger')
+      .argument('<file>', 'the JSON body of a webhook or the data of an event, or - for stdin')
+      .option('--type <type>', "the event type or topic (default: the body's type, or the trigger's first)"),
+    async () => (await module()).triggerTest,
+  );
 }

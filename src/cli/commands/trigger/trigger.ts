@@ -1,14 +1,17 @@
-// `muster trigger set|list`: manages triggers, from which managers submit tasks when something fails.
+// `muster trigger set|list|show|test`: manages triggers, which start work on failures, webhooks or events.
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { parseJson } from '../../../base/json/parse.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import type { Trigger } from '../../../features/triggers/contract.js';
-import { toTrigger } from '../../../features/triggers/rules.js';
+import { TriggerNotFound } from '../../../features/triggers/errors.js';
+import { allTriggers, findTrigger, tryTrigger } from '../../../features/triggers/views.js';
 import { checked, perform } from '../../../operations/operation.js';
-import { setTrigger } from '../../../operations/triggers.js';
+import { setTrigger, testTrigger } from '../../../operations/triggers.js';
 import { readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
+import { knownApi } from '../../output/dashboard-address.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
-import { type Output, painted, table } from '../../output/output.js';
+import { type Output, painted, pairs, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
@@ -16,29 +19,46 @@ import { withClient, withStores } from '../../runtime/connections.js';
 
 type Args = readonly (string | undefined)[];
 
-const OF_URL = ['fails', 'every'];
-const OF_FAILING = ['percent', 'within', 'atLeast'];
+/** The options that select a kind of trigger, each with the options that only some kinds take. */
+const KINDS = {
+  url: ['fails', 'every'],
+  failing: ['percent', 'within', 'atLeast'],
+  webhook: ['secretEnv', 'type', 'match'],
+  topic: ['match'],
+} as const;
 
 export async function triggerSet(output: Output, [name]: Args, options: Options): Promise<number> {
   const priority = text(options, 'priority');
+  const [capability, pattern, input, send] = ['capability', 'pattern', 'input', 'send'].map((one) =>
+    text(options, one),
+  );
+  if ((capability === undefined) === (pattern === undefined))
+    throw InvalidInput('The trigger', 'use exactly one of --capability and --pattern');
+  const hasEvents = options.webhook !== undefined || options.topic !== undefined;
   const task = {
-    capability: readName(text(options, 'capability') ?? '', '--capability'),
-    parameters: readInput(text(options, 'input')),
+    capability: capability === undefined ? undefined : readName(capability, '--capability'),
+    parameters: hasEvents && input === undefined ? undefined : readInput(input),
     ...(priority !== undefined && { priority: readPriority(priority) }),
     order_key: text(options, 'orderKey'),
     ...readRootOptions(options),
   };
-  const max = count(options, 'mostPerHour');
-  const spec = { name, when: readWhen(options), task, ...(max !== undefined && { most_per_hour: max }) };
+  const spec = defined({
+    name,
+    when: readWhen(options),
+    task: defined(task),
+    pattern,
+    send: send && parseJson(send, '--send'),
+    trusted: options.trusted,
+    most_per_hour: count(options, 'mostPerHour'),
+    most_per_minute: count(options, 'mostPerMinute'),
+  });
   // Validate before connecting, so that invalid options fail immediately.
   const given = checked(setTrigger, spec, 'The trigger');
   return withClient(async (client) => {
     const trigger = await perform(setTrigger, cliCaller(client), given);
     await warnIfNoAgent(output, client, [trigger.task.capability]);
-    output.redactedResult(
-      trigger,
-      (shown) => `${shown.name} submits a task of ${shown.task.capability} when ${when(shown)}`,
-    );
+    if (trigger.problem !== undefined) output.note(`It receives no events until a manager runs: ${trigger.problem}.`);
+    output.redactedResult(withUrl(trigger), (shown) => `${shown.name} ${action(shown)} when ${when(shown)}`);
     return EXITS.ok.code;
   });
 }
@@ -46,27 +66,32 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
 /** 'atLeast' is typed as --at-least. */
 const flagOf = (option: string): string => `--${option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 
+const defined = (fields: object) =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+
 function readWhen(options: Options): object {
-  const [url, failing] = [text(options, 'url'), text(options, 'failing')];
-  if ((url === undefined) === (failing === undefined))
-    throw InvalidInput('The trigger', 'use exactly one of --url and --failing');
-  const others = (url === undefined ? OF_URL : OF_FAILING).filter((option) => options[option] !== undefined);
+  const [kind, second] = (Object.keys(KINDS) as (keyof typeof KINDS)[]).filter((one) => options[one] !== undefined);
+  if (kind === undefined || second !== undefined)
+    throw InvalidInput('The trigger', 'use exactly one of --url, --failing, --webhook and --topic');
+  const own: readonly string[] = KINDS[kind];
+  const others = [...new Set(Object.values(KINDS).flat())].filter(
+    (one) => options[one] !== undefined && !own.includes(one),
+  );
   if (others.length > 0)
-    throw InvalidInput(
-      'The trigger',
-      `${url === undefined ? '--failing' : '--url'} cannot be combined with ${others.map(flagOf).join(', ')}`,
-    );
-  const [every, within] = [text(options, 'every'), text(options, 'within')];
-  const given =
-    url !== undefined
-      ? { url, fails: count(options, 'fails'), every_ms: every && readDuration(every, '--every') }
-      : {
-          capability: failing,
-          failed_percent: count(options, 'percent'),
-          within_ms: within && readDuration(within, '--within'),
-          at_least: count(options, 'atLeast'),
-        };
-  return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
+    throw InvalidInput('The trigger', `--${kind} cannot be combined with ${others.map(flagOf).join(', ')}`);
+  const [every, within, match] = [text(options, 'every'), text(options, 'within'), text(options, 'match')];
+  const secrets = options.secretEnv as readonly string[] | undefined;
+  return defined({
+    [kind === 'failing' ? 'capability' : kind]: options[kind],
+    fails: count(options, 'fails'),
+    every_ms: every && readDuration(every, '--every'),
+    failed_percent: count(options, 'percent'),
+    within_ms: within && readDuration(within, '--within'),
+    at_least: count(options, 'atLeast'),
+    secret_env: secrets?.length === 1 ? secrets[0] : secrets,
+    types: options.type,
+    match: match?.trimStart().startsWith('{') ? parseJson(match, '--match') : match,
+  });
 }
 
 /** A non-numeric string is passed through for the schema to reject. */
@@ -76,7 +101,7 @@ function count(options: Options, option: string): number | string | undefined {
 }
 
 export async function triggerList(output: Output): Promise<number> {
-  const all = (await withStores(({ triggers }) => triggers.list())).map(toTrigger);
+  const all = (await withStores(({ triggers }) => allTriggers(triggers))).map(withUrl);
   output.redactedResult(all, (shown) =>
     all.length === 0
       ? "No triggers; 'muster trigger set' creates one."
@@ -85,7 +110,7 @@ export async function triggerList(output: Output): Promise<number> {
           shown.map((one) => [
             one.name,
             when(one),
-            one.task.capability,
+            one.send === undefined ? (patternOf(one) ?? one.task.capability) : `to ${one.task.capability}`,
             one.problem === undefined ? painted(one.status) : `cannot watch: ${one.problem}`,
             String(one.fired),
             one.last_task ?? '-',
@@ -95,7 +120,82 @@ export async function triggerList(output: Output): Promise<number> {
   return EXITS.ok.code;
 }
 
-function when({ when: what }: Trigger): string {
+export async function triggerShow(output: Output, [word = '']: Args): Promise<number> {
+  const name = readName(word, 'The trigger');
+  const trigger = await withStores(({ triggers }) => findTrigger(triggers, name));
+  if (trigger === undefined) throw TriggerNotFound(name);
+  output.redactedResult(withUrl(trigger), ({ deliveries = [], ...shown }) => [
+    ...pairs([
+      ['trigger', shown.name],
+      ['when', when(shown)],
+      ['match', jsonOf('match' in shown.when ? shown.when.match : undefined)],
+      ['secret', 'webhook' in trigger.when ? [trigger.when.secret_env].flat().join(', ') : undefined],
+      ['action', action(shown)],
+      ['input', jsonOf(shown.send ?? shown.task.parameters)],
+      ['trusted', shown.trusted === true ? 'yes' : undefined],
+      ['limit', shown.most_per_minute ? `${shown.most_per_minute} per minute` : `${shown.most_per_hour} per hour`],
+      ['state', painted(shown.status)],
+      ['problem', shown.problem],
+      ['fired', String(shown.fired)],
+      ['last task', shown.last_task],
+      ['last reason', shown.last_reason],
+      ['set', `${shown.set_at} by ${shown.set_by}`],
+    ]),
+    ...(deliveries.length === 0
+      ? []
+      : [
+          '',
+          ...table(
+            ['time', 'delivery', 'type', 'outcome', 'task or reason'],
+            deliveries.map((one) => [
+              one.at,
+              one.id ?? '-',
+              one.type ?? '-',
+              one.outcome,
+              one.reason ?? one.task ?? '',
+            ]),
+          ),
+        ]),
+  ]);
+  return EXITS.ok.code;
+}
+
+export async function triggerTest(output: Output, [word = '', file]: Args, options: Options): Promise<number> {
+  const name = readName(word, 'The trigger');
+  const { event, type } = checked(
+    testTrigger,
+    defined({ name, event: readInput(file === '-' ? file : `@${file}`), type: options.type }),
+    'The sample',
+  );
+  const plan = await withStores(({ triggers }) => tryTrigger(triggers, name, { event, type }));
+  output.redactedResult(plan, (shown) => {
+    if (shown.action === 'ignore') return `${name} would ignore it: ${shown.reason}`;
+    const [verb, what] = shown.action === 'send' ? ['send', shown.send] : ['submit', shown.task];
+    return [`${name} would ${verb}:`, JSON.stringify(what, null, 2)];
+  });
+  return EXITS.ok.code;
+}
+
+type Shown = Trigger & { readonly url?: string };
+
+const withUrl = (trigger: Trigger): Shown =>
+  trigger.path === undefined ? trigger : { ...trigger, url: new URL(trigger.path, knownApi()).href };
+
+const jsonOf = (value: unknown): string | undefined => (value === undefined ? undefined : JSON.stringify(value));
+
+const patternOf = ({ pattern }: Trigger): string | undefined =>
+  typeof pattern === 'object' ? pattern.pattern : pattern;
+
+function action(trigger: Trigger): string {
+  const { send, task, pattern } = trigger;
+  if (send !== undefined) return `sends ${send.event ?? send.inbox} to a workflow of ${task.capability}`;
+  return pattern === undefined ? `submits a task of ${task.capability}` : `runs the pattern ${patternOf(trigger)}`;
+}
+
+function when({ when: what, url }: Shown): string {
+  if ('webhook' in what)
+    return `${url} receives a ${what.webhook} webhook${what.types ? ` (${what.types.join(', ')})` : ''}`;
+  if ('topic' in what) return `${what.topic} is published`;
   return 'url' in what
     ? `${what.url} fails ${what.fails} times in a row`
     : `over ${what.failed_percent} % of ${what.capability} fail in ${formatDuration(what.within_ms)}`;

@@ -1,0 +1,88 @@
+// Validates the definition of a trigger, so that mistakes show when it is set and not when it fires.
+import { InvalidInput } from '../../base/errors/errors.js';
+import { checkJson } from '../../base/json/encode.js';
+import { urlProblem } from '../../base/net/addresses.js';
+import type { Config } from '../../base/process/config.js';
+import { secretNameProblem } from '../../base/process/secrets.js';
+import { validate } from '../../base/validation/validate.js';
+import { checkBudgetTerms } from '../budgets/open.js';
+import { checkPattern } from '../patterns/check.js';
+import { patternOf } from '../patterns/files.js';
+import { prepareTask } from '../tasks/prepare.js';
+import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
+import { InputNotMovable } from '../values/errors.js';
+import { type CheckedTrigger, type EventTrigger, type FailureTrigger, triggerSpec } from './contract.js';
+import { rulesOf } from './health-check.js';
+import { checkTemplates } from './plan.js';
+import { CAUSES_LABEL, TRIGGER_LABEL } from './rules.js';
+
+type Given = ReturnType<typeof triggerSpec.parse>;
+
+const DEFAULT_PER_HOUR = 3;
+const DEFAULT_PER_MINUTE = 600;
+
+const invalid = (problem: string) => InvalidInput('The trigger', problem);
+
+/** Throws INVALID_INPUT, PAYLOAD_TOO_LARGE or PATTERN_NOT_FOUND. `isLocal`: see StoredTrigger. */
+export function checkTrigger(spec: unknown, config: Config, isLocal: boolean): CheckedTrigger {
+  checkJson(spec, 'The trigger');
+  const given = validate(triggerSpec, spec, 'The trigger');
+  const { when } = given;
+  const checked =
+    'webhook' in when || 'topic' in when ? onEvents(given, when, config) : onFailures(given, when, config, isLocal);
+  checkBudgetTerms(checked.task);
+  const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
+  prepareTask('trigger', checked.task, `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`, limits);
+  return checked;
+}
+
+function onFailures(given: Given, when: FailureTrigger['when'], config: Config, isLocal: boolean): FailureTrigger {
+  const { name, most_per_hour = DEFAULT_PER_HOUR } = given;
+  const other = (['pattern', 'send', 'trusted', 'most_per_minute'] as const).find((one) => given[one] !== undefined);
+  if (other !== undefined) throw invalid(`${other}: only for triggers on a webhook or a topic`);
+  const problem = 'url' in when ? urlProblem(when.url, rulesOf(config, isLocal)) : undefined;
+  if (problem !== undefined) throw invalid(`url: ${problem}`);
+  return { name, when, task: taskOf(given), most_per_hour };
+}
+
+function onEvents(given: Given, when: EventTrigger['when'], config: Config): EventTrigger {
+  const { name, pattern, send, trusted, most_per_minute = DEFAULT_PER_MINUTE } = given;
+  if (given.most_per_hour !== undefined)
+    throw invalid('most_per_hour: only for triggers on failures; use most_per_minute');
+  if ('topic' in when && trusted !== undefined)
+    throw invalid('trusted: only for webhooks; a topic trigger passes on the mark of each event');
+  for (const secret of 'webhook' in when ? [when.secret_env].flat() : []) {
+    const problem = secretNameProblem(config, secret);
+    if (problem !== undefined) throw invalid(`when.secret_env: ${problem}`);
+  }
+  const task = taskOf(given);
+  const reserved = [TRIGGER_LABEL, CAUSES_LABEL].find((label) => task.labels?.[label] !== undefined);
+  if (reserved !== undefined) throw invalid(`task.labels: the trigger sets the label '${reserved}' itself`);
+  if (send !== undefined) checkSend(given, send);
+  const checked: EventTrigger = {
+    name,
+    when,
+    task,
+    ...(pattern !== undefined && { pattern: typeof pattern === 'string' ? patternOf(pattern) : checkPattern(pattern) }),
+    ...(send !== undefined && { send }),
+    ...(trusted !== undefined && { trusted }),
+    most_per_minute,
+  };
+  checkTemplates(checked);
+  return checked;
+}
+
+function taskOf({ task, pattern }: Given): CheckedTrigger['task'] {
+  const capability = task.capability ?? (pattern === undefined ? undefined : RUN_PATTERN);
+  if (capability === undefined) throw invalid('task.capability is missing');
+  if (pattern !== undefined && capability !== RUN_PATTERN) throw invalid('give either task.capability or pattern');
+  return { ...task, capability };
+}
+
+function checkSend({ task, pattern }: Given, send: NonNullable<Given['send']>): void {
+  const unused = pattern === undefined ? Object.keys(task).find((field) => field !== 'capability') : 'pattern';
+  if (unused !== undefined) throw invalid(`send starts no task, so it cannot be combined with ${unused}`);
+  if ((send.workflow === undefined) === (send.labels === undefined))
+    throw invalid('send: give either workflow or labels');
+  if ((send.event === undefined) === (send.inbox === undefined)) throw invalid('send: give either event or inbox');
+}

@@ -1,0 +1,164 @@
+// Passes the events of topics to their triggers. Each trigger has a durable queue, which all managers consume. An event
+// is acknowledged after its work is stored, so a backlog or a rate limit delays only that trigger.
+import { hash } from 'node:crypto';
+import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
+import { repeat, reportFailure, type Service } from '../../base/async/service.js';
+import { waitForAll } from '../../base/async/wait-for-all.js';
+import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
+import { subscriptionQueue } from '../../base/bus/topology.js';
+import { digestOf } from '../../base/json/digest.js';
+import { readJson } from '../../base/json/parse.js';
+import { taskId } from '../../base/names.js';
+import { sleep } from '../../base/time/clock.js';
+import { EVENT_NAMES } from '../catalog.js';
+import { EVENT_NUMBER } from '../events/publish.js';
+import { declareSubscription } from '../events/topics.js';
+import type { Instance } from '../instance.js';
+import { rootOfTask } from '../tasks/records.js';
+import { passedOn, untrusted, untrustedFrom } from '../tasks/untrusted/contract.js';
+import { deliver, entryOf, type Incoming } from './deliver.js';
+import { isEventTrigger } from './rules.js';
+import type { StoredTrigger } from './store.js';
+
+const LOOP = 'topic triggers';
+const INTERVAL_MS = 1000;
+/** At the lowest rate limit, the last of these is still acknowledged within the broker's timeout of 30 minutes. */
+const PREFETCH = 8;
+/** Deletes the queue of a trigger that was removed while no manager ran. */
+const QUEUE_EXPIRES_MS = 30 * 86_400_000;
+const RECEIPT_MS = 86_400_000;
+/** A trigger on `#` would otherwise react to its own deliveries. */
+const OF_DELIVERIES: readonly string[] = ['trigger.fired', 'trigger.failed'];
+
+export function topicListener(instance: Instance): Service {
+  const { ports, config, emitter } = instance;
+  const consumers = new Map<string, Consumer>();
+
+  const follow = async (queue: string, trigger: StoredTrigger, topic: string, signal: AbortSignal): Promise<void> => {
+    if (!consumers.has(queue)) {
+      await declareSubscription(instance, queue, topic, { isDurable: true, expiresMs: QUEUE_EXPIRES_MS });
+      const consumer = new Consumer(instance, trigger.spec.name);
+      await consumer.start(queue);
+      if (signal.aborted) return consumer.stop();
+      consumers.set(queue, consumer);
+    }
+    if (trigger.isSubscribed !== true)
+      await ports.triggers.swap(trigger.spec.name, trigger, { ...trigger, isSubscribed: true });
+  };
+  const remove = async (queue: string, consumer: Consumer): Promise<void> => {
+    await consumer.stop();
+    await ports.bus.removeQueue(queue);
+    consumers.delete(queue);
+  };
+  const turn = async (signal: AbortSignal): Promise<void> => {
+    const wanted = new Map<string, readonly [StoredTrigger, topic: string]>();
+    for (const trigger of await ports.triggers.list()) {
+      const { name, when } = trigger.spec;
+      if ('topic' in when)
+        wanted.set(subscriptionQueue(config.MUSTER_PREFIX, `trigger.${name}.${trigger.queue}`), [trigger, when.topic]);
+    }
+    if (signal.aborted) return;
+    await waitForAll([
+      ...[...wanted].map(([queue, [trigger, topic]]) => follow(queue, trigger, topic, signal)),
+      ...[...consumers].filter(([queue]) => !wanted.has(queue)).map(([queue, consumer]) => remove(queue, consumer)),
+    ]);
+  };
+
+  const loop = repeat(LOOP, turn, { clock: ports.clock, emitter, everyMs: INTERVAL_MS, reportsOnce: true });
+  return {
+    start: () => loop.start(),
+    async stop() {
+      await loop.stop();
+      const stopping = [...consumers.values()].map((consumer) => consumer.stop());
+      consumers.clear();
+      await Promise.all(stopping);
+    },
+  };
+}
+
+/** Handles the events of one trigger, one at a time. */
+class Consumer {
+  readonly #instance: Instance;
+  readonly #name: string;
+  readonly #held = new Set<Delivery>();
+  #subscription: Subscription | undefined;
+  #last: Promise<void> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(instance: Instance, name: string) {
+    this.#instance = instance;
+    this.#name = name;
+  }
+
+  async start(queue: string): Promise<void> {
+    this.#subscription = await this.#instance.ports.bus.consume(queue, { prefetch: PREFETCH }, (delivery) => {
+      this.#held.add(delivery);
+      this.#last = this.#last.then(() => this.#handle(delivery));
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#subscription?.cancel();
+    for (const delivery of this.#held) delivery.requeue();
+    this.#held.clear();
+  }
+
+  /** Holds the event while it must wait, since requeuing it would use up the queue's delivery limit. */
+  async #handle(delivery: Delivery): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    while (!this.#isStopped && !delivery.lost) {
+      const waitMs = await this.#try(delivery.message).catch((error) => {
+        if (!this.#isStopped) reportFailure(emitter, LOOP, error);
+        return RETRY_DELAY_MS;
+      });
+      if (waitMs === undefined) {
+        delivery.ack();
+        break;
+      }
+      // In short steps, so that no timer outlives the manager by much.
+      for (let left = waitMs; left > 0 && !this.#isStopped; left -= INTERVAL_MS)
+        await sleep(ports.clock, Math.min(left, INTERVAL_MS));
+    }
+    if (!this.#isStopped) this.#held.delete(delivery);
+  }
+
+  /** Resolves to the time to wait, or to undefined once the event is handled. */
+  async #try(message: IncomingMessage): Promise<number | undefined> {
+    const { triggers } = this.#instance.ports;
+    const type = message.routingKey.replace(/^event\./, '');
+    if (OF_DELIVERIES.includes(type)) return undefined;
+    const stored = await triggers.find(this.#name);
+    if (stored === undefined || !isEventTrigger(stored.spec) || !message.queue.endsWith(`.${stored.queue}`))
+      return undefined;
+    const read = readJson(message.body);
+    if ('problem' in read) {
+      const refusal = { outcome: 'refused', reason: 'its body cannot be read as JSON' } as const;
+      await triggers.record(this.#name, entryOf(this.#instance, { type }, refusal));
+      return undefined;
+    }
+    const id = digestOf([type, message.messageId, message.headers[EVENT_NUMBER], hash('sha256', message.body)]);
+    const receipts = { keys: [id], keepMs: RECEIPT_MS } as const;
+    const origin = await originOf(this.#instance, type, read.value);
+    return (await deliver(this.#instance, stored.spec, { id, type, event: read.value, receipts, ...origin })).retryInMs;
+  }
+}
+
+/** A published event names the root of its publisher, and carries its mark. Muster's own events name their task. */
+async function originOf(
+  { ports }: Instance,
+  type: string,
+  event: unknown,
+): Promise<Pick<Incoming, 'untrusted' | 'cause'>> {
+  const fields = (event ?? {}) as Readonly<Record<string, unknown>>;
+  const isOwn = (EVENT_NAMES as readonly string[]).includes(type);
+  const id = taskId.safeParse(isOwn ? (fields.task ?? fields.workflow ?? fields.root ?? fields.run) : fields.root).data;
+  const task =
+    id === undefined
+      ? undefined
+      : ((await ports.tasks.find(id)) ?? (await ports.tasks.page({ run: id, limit: 1 })).tasks[0]);
+  const cause = task && { root: rootOfTask(task), labels: task.labels };
+  if (fields.untrusted !== undefined)
+    return { cause, untrusted: untrusted.safeParse(fields.untrusted).data ?? untrustedFrom(`topic:${type}`) };
+  return { cause, untrusted: isOwn && task?.untrusted ? passedOn(task.id, task.untrusted) : undefined };
+}
