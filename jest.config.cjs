@@ -20,6 +20,7 @@ const SLOW = [
   'features/audit/audit.live.test.ts',
   'features/locks/failover.live.test.ts',
   'features/partitions/partitions.live.test.ts',
+  'features/triggers/events.live.test.ts',
   'langgraph/killed.live.test.ts',
   'planner/killed.live.test.ts',
   'langgraph/store-away.live.test.ts',
@@ -44,13 +45,15 @@ const common = {
   setupFiles: ['<rootDir>/test/support/seed.cjs'],
   transform: { '^.+\\.[tj]s$': swc },
   // OpenTelemetry's exporters call import(), which Jest does not support in CommonJS. swc replaces it with require().
-  transformIgnorePatterns: ['/node_modules/(?!@opentelemetry/otlp-exporter-base/)'],
+  // Octokit's package is only an ES module.
+  transformIgnorePatterns: ['/node_modules/(?!@opentelemetry/otlp-exporter-base/|@octokit/webhooks-methods/)'],
   // Sources import './x.js' as Node will see them after the build; Jest reads the .ts beside it.
   moduleNameMapper: {
     '^muster$': '<rootDir>/src/index.ts',
     '^muster/ai$': '<rootDir>/src/ai/index.ts',
     '^muster/langgraph$': '<rootDir>/src/langgraph/index.ts',
     '^muster/testing$': '<rootDir>/src/testing/index.ts',
+    '^@octokit/webhooks-methods$': '<rootDir>/node_modules/@octokit/webhooks-methods/dist-node/index.js',
     '^(\\.{1,2}/.*)\\.js$': '$1',
   },
   // What `npm start` leaves there has packages of its own.

@@ -23,12 +23,14 @@ import { MAX_PER_ORDER_KEY } from '../../src/features/tasks/rules/order.js';
 import { WORKFLOW } from '../../src/features/workflows/keys.js';
 import { MAX_BYTES } from '../../src/features/workflows/store.js';
 import { ManualWorld } from '../../src/testing/index.js';
+import { fromGitHub, GITHUB, useSecrets } from '../features/triggers/deliveries.js';
 import { Documented, type Given } from '../support/documented.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { TcpProxy } from '../support/tcp-proxy.js';
 import { type Settings, type World, world } from '../support/world.js';
 
+useSecrets();
 let fleet: World;
 let main: Caller;
 let document: Documented;
@@ -647,6 +649,21 @@ describe('every operation', () => {
     expect((await call('removeTrigger', { path })).status).toBe(204);
   });
 
+  it('webhooks', async () => {
+    const path = { name: 'hooked' };
+    const spec = { ...path, when: GITHUB, task: { capability: 'mill', labels: { text: '${event.text}' } } };
+    const deliver = async (...signed: Parameters<typeof fromGitHub>) =>
+      (await call('receiveWebhook', { path, ...(await fromGitHub(...signed)) })).status;
+    await call('setTrigger', { path, body: spec });
+    expect((await call('testTrigger', { path, body: { event: {} } })).body.action).toBe('start');
+    expect([await deliver({}), await deliver({})]).toEqual([202, 200]);
+    expect([await deliver({}, { secret: 'wrong' }), await deliver({ text: 'x'.repeat(300) })]).toEqual([401, 422]);
+    expect((await call('showTrigger', { path })).body.deliveries).toHaveLength(4);
+    await call('setTrigger', { path, body: { ...spec, when: { ...GITHUB, secret_env: 'MUSTER_SECRET_UNSET' } } });
+    expect(await deliver({})).toBe(503);
+    await call('removeTrigger', { path });
+  });
+
   it('patterns', async () => {
     const { items } = (await call('listPatterns')).body;
     const path = { pattern: items[0].pattern };
@@ -851,6 +868,8 @@ describe('every error', () => {
   const codesOf = ({ operation }: Documented['operations'][number]): string[] =>
     Object.values(operation.responses).flatMap(({ 'x-codes': codes = [] }) => codes);
   const naming = (code: string) => document.operations.filter((known) => codesOf(known).includes(code));
+  /** A webhook's trigger and signature are checked first. test/features/triggers/webhooks.test.ts covers its body. */
+  const parsing = (code: string) => naming(code).filter(({ id }) => id !== 'receiveWebhook');
   const meets = async (url: string, id: string, code: string, given: Given = {}) => {
     const answer = await document.call(url, id, { path: PATH, ...given });
     expect({ id, code: answer.body?.code, detail: answer.body?.detail }).toEqual({
@@ -872,7 +891,7 @@ describe('every error', () => {
       const query = { [lenient[id] ?? 'no_such_parameter']: -1 };
       if (operation.parameters.some((parameter) => parameter.in === 'query'))
         await meets(main.api.url, id, 'INVALID_INPUT', { query });
-      if (operation.requestBody !== undefined && id !== 'uploadArtifact')
+      if (operation.requestBody !== undefined && !['uploadArtifact', 'receiveWebhook'].includes(id))
         await meets(main.api.url, id, 'INVALID_INPUT', {
           body: known.id === 'importDeadLetters' ? 'no letter' : { no_such_field: 1 },
         });
@@ -880,16 +899,16 @@ describe('every error', () => {
   });
 
   it('a body that has the wrong type, is unreadable or is too large, on every route that has one', async () => {
-    for (const { id } of naming('UNSUPPORTED_MEDIA_TYPE'))
+    for (const { id } of parsing('UNSUPPORTED_MEDIA_TYPE'))
       await meets(main.api.url, id, 'UNSUPPORTED_MEDIA_TYPE', {
         body: 'a=1',
         headers: { 'content-type': 'text/plain' },
       });
-    for (const { id } of naming('UNREADABLE_REQUEST'))
+    for (const { id } of parsing('UNREADABLE_REQUEST'))
       await meets(main.api.url, id, 'UNREADABLE_REQUEST', { body: '{"a":' });
     const { url } = await another({ MUSTER_MAX_PAYLOAD: 10_000 });
     const large = JSON.stringify('x'.repeat(400_000));
-    for (const { id } of naming('PAYLOAD_TOO_LARGE'))
+    for (const { id } of parsing('PAYLOAD_TOO_LARGE'))
       await meets(url, id, 'PAYLOAD_TOO_LARGE', {
         body: large,
         ...(id === 'uploadArtifact' && { headers: { 'content-type': 'application/json' } }),
@@ -955,7 +974,8 @@ describe('every error', () => {
     completeSession: { outcome: 'x' },
     startWorkflow: { type: 'mill' },
     runPattern: { pattern: 'never' },
-    setTrigger: { name: 'never', when: { capability: 'mill' }, task: { capability: 'mill' } },
+    setTrigger: { name: 'never', when: { topic: 'mill' }, pattern: 'never', task: {} },
+    testTrigger: { event: {} },
     allowRisk: { risk: 0.5 },
     callApprovalWrong: { reason: 'a test' },
     setRouting: { mode: 'off' },

@@ -53,6 +53,7 @@ const FOR_PROGRAMS: readonly string[] = [
   'claimRequests',
   'gatherReplies',
   'uploadArtifact',
+  'receiveWebhook',
   'metrics',
   'showCaller',
   ...OPERATIONS.filter(({ command }) => command === undefined).map(({ id }) => id),

@@ -58,6 +58,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['releaser', 'plan-and-run'],
       ],
     ],
+    ['webhooks', [['herald', 'announce']]],
     ['breakers', [['cashier', 'charge']]],
     ['models', [['critic', 'rate']]],
     ['provider-errors', [['writer', 'ask']]],

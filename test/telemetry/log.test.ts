@@ -245,6 +245,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'task.rescued',
       'task.retrying',
       'task.unoffered',
+      'trigger.failed',
       'trigger.stopped',
       'workflow.recovered',
       'workflow.stranded',

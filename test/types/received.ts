@@ -668,6 +668,11 @@ type Loose<T> = [null] extends [T]
     ? { [K in keyof T]: T extends Record<K, T[K]> ? Loose<T[K]> : Loose<T[K]> | undefined }
     : T;
 
+/** Like a status, `when` may gain alternatives. The released ones keep their fields. */
+type OnFailures<T extends { when: unknown }> = Omit<T, 'when'> & {
+  when: Extract<T['when'], { url: string } | { capability: string }>;
+};
+
 type Returned<F extends (...args: never[]) => unknown> = Awaited<ReturnType<F>>;
 
 interface Now {
@@ -696,7 +701,7 @@ interface Now {
   readonly 'sessions.list': Returned<Client['sessions']['list']>[number];
   readonly 'session.ask': Returned<Session['ask']>;
   readonly 'handoffs.list': Returned<Client['handoffs']['list']>[number];
-  readonly 'triggers.list': Returned<Client['triggers']['list']>[number];
+  readonly 'triggers.list': OnFailures<Returned<Client['triggers']['list']>[number]>;
   readonly 'autonomy.shares': Returned<Client['autonomy']['shares']>;
   readonly 'autonomy.rules': Returned<Client['autonomy']['rules']>[number];
   readonly 'autonomy.routing': Returned<Client['autonomy']['routing']>[number];

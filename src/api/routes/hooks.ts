@@ -39,6 +39,9 @@ export const receiveHook = route({
     'UNREADABLE_REQUEST',
     'RATE_LIMITED',
     'SECRET_UNAVAILABLE',
+    'STORE_UNAVAILABLE',
+    'BROKER_UNAVAILABLE',
+    'THROTTLED',
   ],
   async handle({ client, params, headers, body, traceparent }) {
     const { retryInMs, ...delivered } = await receiveWebhook(client.instance, params.name, {

@@ -69,7 +69,7 @@ export function entryOf(
 
 /** An error of the server, such as a refused login, can be repaired and must not discard the event. */
 function failureOf(error: unknown): Delivered {
-  const isOfEvent = error instanceof MusterError && error.status > 401 && error.status < 500;
+  const isOfEvent = error instanceof MusterError && !error.retryable && error.status > 401 && error.status < 500;
   if (!isOfEvent) throw error;
   return { outcome: 'failed', reason: error.message };
 }

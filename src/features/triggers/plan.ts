@@ -17,7 +17,6 @@ export interface Arrival {
   readonly event: unknown;
 }
 
-// biome-ignore lint/suspicious/noTemplateCurlyInString: a template in the language of patterns.
 const WHOLE_EVENT = '${event}';
 const READABLE = /^(event(\..+)?|delivery(\.(id|type))?)$/;
 

@@ -6,6 +6,7 @@ import { repeat, reportFailure, type Service } from '../../base/async/service.js
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
 import { subscriptionQueue } from '../../base/bus/topology.js';
+import { MusterError } from '../../base/errors/muster-error.js';
 import { digestOf } from '../../base/json/digest.js';
 import { readJson } from '../../base/json/parse.js';
 import { taskId } from '../../base/names.js';
@@ -29,6 +30,8 @@ const QUEUE_EXPIRES_MS = 30 * 86_400_000;
 const RECEIPT_MS = 86_400_000;
 /** A trigger on `#` would otherwise react to its own deliveries. */
 const OF_DELIVERIES: readonly string[] = ['trigger.fired', 'trigger.failed'];
+
+const isOutage = (error: unknown): boolean => error instanceof MusterError && (error.retryable || error.status === 401);
 
 export function topicListener(instance: Instance): Service {
   const { ports, config, emitter } = instance;
@@ -108,14 +111,18 @@ class Consumer {
   async #handle(delivery: Delivery): Promise<void> {
     const { ports, emitter } = this.#instance;
     while (!this.#isStopped && !delivery.lost) {
-      const waitMs = await this.#try(delivery.message).catch((error) => {
-        if (!this.#isStopped) reportFailure(emitter, LOOP, error);
-        return RETRY_DELAY_MS;
-      });
-      if (waitMs === undefined) {
-        delivery.ack();
-        break;
+      let waitMs: number | undefined;
+      try {
+        waitMs = await this.#try(delivery.message);
+        if (waitMs === undefined) delivery.ack();
+      } catch (error) {
+        if (this.#isStopped) return;
+        reportFailure(emitter, LOOP, error);
+        if (isOutage(error)) waitMs = RETRY_DELAY_MS;
+        // The queue's delivery limit dead-letters an event that always fails.
+        else delivery.requeue('failed');
       }
+      if (waitMs === undefined) break;
       // In short steps, so that no timer outlives the manager by much.
       for (let left = waitMs; left > 0 && !this.#isStopped; left -= INTERVAL_MS)
         await sleep(ports.clock, Math.min(left, INTERVAL_MS));

@@ -8,17 +8,17 @@ import {
   stepOf,
   toTrigger,
   unhealthy,
+  type WatchedTrigger,
   windowsOf,
 } from '../../../src/features/triggers/rules.js';
-import type { StoredTrigger } from '../../../src/features/triggers/store.js';
 import { aTrigger } from './store.suite.js';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
-const ended = (trigger: StoredTrigger, endedAt: number): StoredTrigger => ({ ...trigger, endedAt });
+const ended = (trigger: WatchedTrigger, endedAt: number): WatchedTrigger => ({ ...trigger, endedAt });
 
 it('fires again only after its task has ended, and stops at its hourly limit', () => {
-  let trigger: StoredTrigger = aTrigger('shop');
+  let trigger: WatchedTrigger = aTrigger('shop');
   for (let n = 1; n <= 3; n++) {
     expect(stepOf(trigger, n * MINUTE)).toBe('fire');
     trigger = afterFiring(trigger, n, `t${n}`, 'it failed', n * MINUTE);
@@ -39,7 +39,7 @@ it('records a task once if two managers submitted it', () => {
 });
 
 it('requires consecutive failures', () => {
-  let trigger: StoredTrigger = aTrigger('shop', {}, { url: 'http://shop/health?token=secret', fails: 2 });
+  let trigger: WatchedTrigger = aTrigger('shop', {}, { url: 'http://shop/health?token=secret', fails: 2 });
   trigger = afterCheck(afterCheck(trigger, 'away'), undefined);
   trigger = afterCheck(trigger, 'away');
   expect(unhealthy(trigger, 'away')).toBeUndefined();

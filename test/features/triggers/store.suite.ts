@@ -1,15 +1,20 @@
 // Contract tests for every TriggerStore, in memory and on Redis.
-import { triggerSpec } from '../../../src/features/triggers/contract.js';
-import type { StoredTrigger, TriggerStore } from '../../../src/features/triggers/store.js';
+
+import { settings } from '../../../src/base/process/config.js';
+import { checkTrigger } from '../../../src/features/triggers/check.js';
+import type { FailureTrigger, TriggerDelivery } from '../../../src/features/triggers/contract.js';
+import type { WatchedTrigger } from '../../../src/features/triggers/rules.js';
+import { LOG_LENGTHS, type TriggerStore } from '../../../src/features/triggers/store.js';
+import { eventually } from '../../support/eventually.js';
 
 export interface TriggerWorld {
   readonly store: TriggerStore;
   close(): Promise<void>;
 }
 
-export const aTrigger = (name: string, over: Partial<StoredTrigger> = {}, when: object = { url: 'http://shop' }) =>
+export const aTrigger = (name: string, over: Partial<WatchedTrigger> = {}, when: object = { url: 'http://shop' }) =>
   ({
-    spec: triggerSpec.parse({ name, when, task: { capability: 'repair' } }),
+    spec: checkTrigger({ name, when, task: { capability: 'repair' } }, settings.parse({}), true) as FailureTrigger,
     setBy: 'ann',
     setAt: 1,
     isLocal: true,
@@ -17,7 +22,7 @@ export const aTrigger = (name: string, over: Partial<StoredTrigger> = {}, when: 
     fired: 0,
     firings: [],
     ...over,
-  }) satisfies StoredTrigger;
+  }) satisfies WatchedTrigger;
 
 export function testTriggerStore(make: () => Promise<TriggerWorld>): void {
   let world: TriggerWorld;
@@ -43,5 +48,44 @@ export function testTriggerStore(make: () => Promise<TriggerWorld>): void {
   it('lists triggers by name', async () => {
     for (const name of ['b', 'c', 'a']) await store.swap(name, undefined, aTrigger(name));
     expect((await store.list()).map(({ spec }) => spec.name)).toEqual(['a', 'b', 'c']);
+  });
+
+  const delivery = (n: number, outcome: TriggerDelivery['outcome'] = 'started'): TriggerDelivery => ({
+    at: new Date(n).toISOString(),
+    outcome,
+    task: `t${n}`,
+  });
+
+  it('counts a delivery once, and recognizes it by any of its keys until they expire', async () => {
+    await store.swap('a', undefined, aTrigger('a'));
+    expect(await store.record('a', delivery(1), { keys: ['x', 'y'], keepMs: 600_000 })).toBe(true);
+    expect(await store.record('a', delivery(2), { keys: ['z', 'y'], keepMs: 600_000 })).toBe(false);
+    expect(await store.admit('a', ['z', 'y'], 9)).toEqual({ outcome: 'duplicate', task: 't1' });
+    expect(await store.admit('a', ['z'], 9)).toEqual({ outcome: 'admitted' });
+    expect(await store.admit('b', ['x'], 9)).toEqual({ outcome: 'admitted' });
+    expect([...(await store.activity())]).toEqual([['a', { fired: 1, last: delivery(1) }]]);
+    await store.record('a', delivery(3), { keys: ['short'], keepMs: 1 });
+    await eventually(
+      () => store.admit('a', ['short'], 9),
+      ({ outcome }) => outcome === 'admitted',
+    );
+  });
+
+  it('admits a limited number in a minute', async () => {
+    const answers = await Promise.all(Array.from({ length: 5 }, () => store.admit('a', ['x'], 2)));
+    expect(answers.slice(0, 2)).toEqual([{ outcome: 'admitted' }, { outcome: 'admitted' }]);
+    // A new minute may begin between two of them.
+    expect(answers).toContainEqual({ outcome: 'limited', retryInMs: expect.any(Number) });
+  });
+
+  it('keeps verified deliveries in a flood of refusals, and forgets both with the trigger', async () => {
+    await store.swap('a', undefined, aTrigger('a'));
+    await store.record('a', delivery(0), { keys: ['x'], keepMs: 600_000 });
+    for (let n = 1; n <= 70; n++) await store.record('a', delivery(n, 'refused'));
+    const refusals = Array.from({ length: LOG_LENGTHS.refusals }, (_, i) => delivery(70 - i, 'refused'));
+    expect(await store.deliveries('a')).toEqual([...refusals, delivery(0)]);
+    await store.swap('a', aTrigger('a'), undefined);
+    await store.record('a', delivery(71), { keys: ['y'], keepMs: 600_000 });
+    expect([await store.deliveries('a'), (await store.activity()).size]).toEqual([[], 0]);
   });
 }

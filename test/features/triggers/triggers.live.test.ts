@@ -165,7 +165,7 @@ it('checks only addresses that are allowed for callbacks', async () => {
 it('rejects an invalid watch target before connecting', async () => {
   const refused = async (...words: string[]) =>
     (await muster(['trigger', 'set', 'a', '-c', 'repair', ...words], environmentOf(w))).err;
-  expect(await refused()).toContain('use exactly one of --url and --failing');
+  expect(await refused()).toContain('use exactly one of --url, --failing, --webhook and --topic');
   expect(await refused('--url', url, '--percent', '5')).toContain('--url cannot be combined with --percent');
   expect(await refused('--failing', 'build', '--percent', 'many')).toContain('failed_percent: ');
 });

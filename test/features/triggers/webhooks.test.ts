@@ -1,0 +1,235 @@
+// Webhook triggers over HTTP, in memory.
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import fc from 'fast-check';
+import type { TriggerSpec } from '../../../src/features/triggers/contract.js';
+import { agent, type Client, connect, workflow } from '../../../src/index.js';
+import { prDeploymentContract } from '../../../src/reference/workflows/pr-deployment.js';
+import { type Caller, serving } from '../../support/http.js';
+import { fromGitHub, GITHUB, post, type Signed, STANDARD, standard, useSecrets, withHeaders } from './deliveries.js';
+
+useSecrets();
+let client: Client;
+let http: Caller;
+beforeAll(async () => {
+  client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', MUSTER_MAX_PAYLOAD: 50_000 } });
+  http = await serving(client);
+});
+afterAll(async () => {
+  await http.stop();
+  await client.close();
+});
+
+let count = 0;
+/** A new trigger, with a capability of its own unless `spec` names one. */
+async function hook(spec: Partial<TriggerSpec> = {}) {
+  const name = `hook-${++count}`;
+  await client.triggers.set({ name, when: GITHUB, task: { capability: name }, ...spec });
+  return {
+    name,
+    post: async (signed: Signed | Promise<Signed>) => post(http.api.url, name, await signed),
+    tasks: () => client.tasks({ labels: { trigger: name } }),
+    log: async () => (await client.triggers.get(name))!.deliveries!,
+  };
+}
+
+const opened = { action: 'opened', number: 7, pull_request: { head: { sha: 'a1b2c3d' } } };
+
+it('starts pr-deployment for an opened pull request, as untrusted work with a budget and labels', async () => {
+  const deploy = workflow(prDeploymentContract, async ({ repo = '', head = '' }) => ({
+    status: 'deployed' as const,
+    reason: '',
+    repo,
+    commit: head,
+    risk: 0,
+    unchecked: [],
+    site: null,
+    url: null,
+  }));
+  const deployer = await agent('deployer', deploy).start(client);
+  const pr = await hook({
+    when: { ...GITHUB, types: ['pull_request'], match: { action: ['opened', 'reopened'] } },
+    task: {
+      capability: 'pr-deployment',
+      parameters: { repo: '/srv/shop', head: '${event.pull_request.head.sha}' },
+      labels: { pr: '${event.number}', via: '${delivery.type}' },
+      budget: { usd: 2 },
+    },
+  });
+  const { status, body } = await pr.post(fromGitHub(opened));
+  expect([status, body.outcome]).toEqual([202, 'started']);
+  expect(await client.result(body.task)).toMatchObject({ repo: '/srv/shop', commit: 'a1b2c3d' });
+  expect(await pr.tasks()).toMatchObject([
+    { labels: { pr: '7', via: 'pull_request' }, budgeted: true, untrusted: { source: `webhook:${pr.name}` } },
+  ]);
+  await pr.post(fromGitHub({ ...opened, action: 'closed' }));
+  await pr.post(fromGitHub({ action: 'opened' }, { type: 'issues' }));
+  expect((await pr.post(fromGitHub({ zen: 'Hello' }, { type: 'ping' }))).status).toBe(200);
+  expect((await pr.log()).map(({ outcome, reason }) => `${outcome}: ${reason}`)).toEqual([
+    "ignored: it is GitHub's ping",
+    "ignored: its type is 'issues', not pull_request",
+    'ignored: action is not "opened" or "reopened"',
+    'started: undefined',
+  ]);
+  expect(await client.triggers.get(pr.name)).toMatchObject({
+    path: `/hooks/${pr.name}`,
+    fired: 1,
+    last_task: body.task,
+  });
+  await deployer.stop();
+});
+
+it('starts one task for each body, whatever the ids, repetitions and concurrency', async () => {
+  const batches = fc.array(fc.array(fc.tuple(fc.nat(3), fc.nat(1)), { maxLength: 4 }), { maxLength: 3 });
+  await fc.assert(
+    fc.asyncProperty(batches, async (sent) => {
+      const { name, post, tasks } = await hook();
+      const outcomes: string[] = [];
+      for (const batch of sent) {
+        const answers = await Promise.all(batch.map(([n, id]) => post(fromGitHub({ n }, { id: `${n}-${id}` }))));
+        outcomes.push(...answers.map(({ body }) => body.outcome));
+      }
+      const bodies = new Set(sent.flat().map(([n]) => n)).size;
+      expect(await tasks()).toHaveLength(bodies);
+      expect(outcomes.filter((outcome) => outcome !== 'duplicate')).toEqual(Array(bodies).fill('started'));
+      expect((await client.triggers.get(name))?.fired).toBe(bodies);
+    }),
+    { numRuns: 15, seed: 1 },
+  );
+});
+
+it.each([
+  ['github', GITHUB, (n: number) => fromGitHub({ n }, { id: 'same' })],
+  ['standard', STANDARD, (n: number) => standard({ n }, { id: 'same' })],
+])('takes a known %s id as a duplicate, also after the trigger has changed', async (_, when, signed) => {
+  const { name, post } = await hook({ when });
+  const { task } = (await post(signed(1))).body;
+  await client.triggers.set({ name, when, task: { capability: 'other' } });
+  expect((await post(signed(2))).body).toEqual({ outcome: 'duplicate', task });
+});
+
+it("reads GitHub's forms, and does not let the unsigned content type change what a body means", async () => {
+  const { post, tasks } = await hook({ trusted: true });
+  const form = { 'content-type': 'application/x-www-form-urlencoded' };
+  const events = [{ title: 'a + b & ü' }, { title: '&payload=1&' }];
+  await post(
+    withHeaders(await fromGitHub(new URLSearchParams({ payload: JSON.stringify(events[0]) }).toString()), form),
+  );
+  await post(withHeaders(await fromGitHub(events[1]!), form));
+  const started = await tasks();
+  expect(started.map(({ parameters }) => parameters)).toEqual(expect.arrayContaining(events));
+  expect(started.map(({ untrusted }) => untrusted)).toEqual([undefined, undefined]);
+});
+
+it('refuses what it cannot verify or read, with the reason', async () => {
+  const [hub, shop] = [await hook(), await hook({ when: STANDARD })];
+  const good = await fromGitHub(opened);
+  const stale = (ms: number) => standard({}, { at: new Date(Date.now() + ms) });
+  for (const [to, signed, status, reason] of [
+    [hub, { body: '{}', headers: {} }, 401, 'no x-hub-signature-256 header'],
+    [hub, fromGitHub(opened, { secret: 'another' }), 401, 'does not match'],
+    [hub, { ...good, body: `${good.body} ` }, 401, 'does not match'],
+    [hub, withHeaders(good, { 'x-hub-signature-256': 'sha256=ü' }), 401, 'does not match'],
+    [hub, fromGitHub('{"a":'), 400, 'cannot be read'],
+    [hub, fromGitHub('{"__proto__":{}}'), 400, 'cannot be read'],
+    [hub, fromGitHub({ text: 'x'.repeat(400_000) }), 413, '50000 bytes'],
+    [shop, good, 401, 'no webhook-signature header'],
+    [shop, withHeaders(standard({}), { 'webhook-id': 'other' }), 401, 'does not match'],
+    [shop, stale(-400_000), 401, 'in the past'],
+    [shop, stale(400_000), 401, 'in the future'],
+  ] as const) {
+    const { body } = await to.post(signed);
+    expect(body).toMatchObject({ status, detail: expect.stringContaining(reason) });
+    expect((await to.log())[0]).toMatchObject({ outcome: 'refused', reason: expect.stringContaining(reason) });
+  }
+  expect([await hub.tasks(), await shop.tasks()]).toEqual([[], []]);
+});
+
+it('refuses an oversized body without a length before its end', async () => {
+  const upload = request(`${http.api.url}/hooks/${(await hook()).name}`, { method: 'POST' });
+  upload.on('error', () => undefined).write('x'.repeat(60_000));
+  const [response] = (await once(upload, 'response')) as [IncomingMessage];
+  expect(response.statusCode).toBe(413);
+  upload.destroy();
+});
+
+it('has no endpoint for other triggers', async () => {
+  const watcher = await hook({ when: { capability: 'build' } });
+  for (const name of [watcher.name, 'unknown'])
+    expect((await post(http.api.url, name, await fromGitHub(opened))).status).toBe(404);
+});
+
+it('accepts any listed secret and any of several signatures, and names a missing variable only in its log', async () => {
+  const rotated = await hook({ when: { ...STANDARD, secret_env: ['MUSTER_SECRET_UNSET', STANDARD.secret_env] } });
+  const signed = standard({ type: 'order.paid' });
+  const both = withHeaders(signed, { 'webhook-signature': `v1,b2xk ${signed.headers['webhook-signature']}` });
+  expect((await rotated.post(both)).status).toBe(202);
+  expect(await rotated.log()).toMatchObject([{ type: 'order.paid' }]);
+  const unset = await hook({ when: { ...STANDARD, secret_env: 'MUSTER_SECRET_UNSET' } });
+  const { status, text } = await unset.post(signed);
+  expect([status, text.includes('MUSTER_SECRET_UNSET')]).toEqual([503, false]);
+  expect((await unset.log())[0]?.reason).toContain('MUSTER_SECRET_UNSET is not set');
+});
+
+it('refuses deliveries above the rate limit', async () => {
+  const { post } = await hook({ most_per_minute: 1 });
+  // A new minute may begin between two of them.
+  const answers = [
+    await post(fromGitHub({ n: 1 })),
+    await post(fromGitHub({ n: 2 })),
+    await post(fromGitHub({ n: 3 })),
+  ];
+  const limited = answers.find(({ status }) => status === 429);
+  expect(answers[0]?.status).toBe(202);
+  expect(Number(limited?.headers.get('retry-after'))).toBeGreaterThan(0);
+});
+
+it('sends to a waiting workflow of its capability, found by label or id', async () => {
+  const waits = workflow('waits', async (_, flow) => [await flow.event('closed'), await flow.event('built')]);
+  const waiter = await agent('waiter', waits).start(client);
+  const task = { capability: 'waits' };
+  const closed = await hook({
+    task,
+    send: { labels: { pr: '${event.number}' }, event: 'closed', data: '${event.by}' },
+  });
+  const built = await hook({ task, send: { workflow: '${event.id}', event: 'built' } });
+  const early = await fromGitHub({ number: 8, by: 'ann' });
+  expect((await closed.post(early)).body).toMatchObject({ code: 'DELIVERY_FAILED' });
+  const { id } = await client.submit('waits', {}, { labels: { pr: '8' } });
+  expect((await closed.post(early)).body).toEqual({ outcome: 'sent', task: id });
+  expect((await closed.post(early)).body).toEqual({ outcome: 'duplicate', task: id });
+  for (const other of [(await client.submit('other', {})).id, 'not an id'])
+    expect((await built.post(fromGitHub({ id: other }))).status).toBe(422);
+  await built.post(fromGitHub({ id }));
+  expect(await client.result(id)).toEqual(['ann', { id }]);
+  await waiter.stop();
+});
+
+it("runs a pattern, and evaluates neither the pattern's templates nor those in the event", async () => {
+  const pattern = { pattern: 'echo', input: { text: 'str' }, steps: { say: { value: '${input.text}' } } };
+  const { name, post, tasks } = await hook({ pattern, task: { parameters: { text: '${event.text}' } } });
+  const event = { text: '${delivery.id}' };
+  const task = { capability: 'run-pattern', parameters: { pattern, input: event } };
+  expect(await client.triggers.test(name, { event })).toEqual({ action: 'start', task });
+  expect(await tasks()).toEqual([]);
+  await post(fromGitHub(event));
+  expect(await tasks()).toMatchObject([task]);
+});
+
+it.each<[Partial<TriggerSpec>, string]>([
+  [{ when: { ...GITHUB, secret_env: 'REDIS_URL' } }, 'REDIS_URL does not start with MUSTER_SECRET_'],
+  [{ when: { ...GITHUB, secret_env: 'hunter2' } }, 'the name of an environment variable'],
+  [{ when: { ...GITHUB, match: 'opened' } }, 'a condition needs a template'],
+  [{ when: { ...GITHUB, match: { '${delivery.type}': 'push' } } }, 'use a string for a template'],
+  [{ task: { capability: 'a', parameters: '${input.a}' } }, 'must read event'],
+  [{ task: { capability: 'a', labels: { a: '${event.a +}' } } }, 'must read event'],
+  [{ task: { capability: 'a', labels: { trigger: 'b' } } }, "sets the label 'trigger' itself"],
+  [{ task: {} }, 'task.capability is missing'],
+  [{ most_per_hour: 3 }, 'use most_per_minute'],
+  [{ send: { event: 'a' } }, 'either workflow or labels'],
+  [{ send: { workflow: 'a', event: 'a' }, task: { capability: 'a', budget: { usd: 1 } } }, 'combined with budget'],
+  [{ when: { topic: 'a' }, trusted: true }, 'only for webhooks'],
+  [{ when: { capability: 'a' }, most_per_minute: 1 }, 'only for triggers on a webhook or a topic'],
+])('rejects the definition %j', async (spec, problem) => {
+  await expect(hook(spec)).rejects.toThrow(problem);
+});
