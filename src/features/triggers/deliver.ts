@@ -94,10 +94,10 @@ async function start(
   task: Extract<Plan, { action: 'start' }>['task'],
   { receipts, untrusted, cause, traceparent = newTraceparent(instance.ports.random, true) }: Incoming,
 ): Promise<Outcome> {
-  const labels = labelsOf(name, causesOf(cause?.labels));
-  const origin = { traceparent, caller: `trigger ${name}`, labels, untrusted };
+  const spec = { ...task, labels: { ...task.labels, ...labelsOf(name, causesOf(cause?.labels)) } };
+  const origin = { traceparent, caller: `trigger ${name}`, untrusted };
   try {
-    const { id } = await submitTask(instance, task, origin, { idempotencyKey: receipts.keys[0] });
+    const { id } = await submitTask(instance, spec, origin, { idempotencyKey: receipts.keys[0] });
     return { outcome: 'started', task: id };
   } catch (error) {
     // An earlier try stored the task but no receipt, and the trigger has changed since.

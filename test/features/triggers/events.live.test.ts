@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { environmentOf, json, muster } from '../../cli/terminal.js';
 import { eventually } from '../../support/eventually.js';
 import { serving } from '../../support/http.js';
-import { step, type World, world } from '../../support/world.js';
+import { type World, world } from '../../support/world.js';
 import { fromGitHub, GITHUB, post, useSecrets } from './deliveries.js';
 
 jest.setTimeout(120_000);
@@ -40,7 +40,7 @@ it('sets, tests and shows a webhook with the commands', async () => {
   writeFileSync(file, '{"action":"opened","number":7}');
   const { document } = await json(['trigger', 'test', 'pr', file], environmentOf(w));
   expect(document).toEqual({ action: 'start', task: { capability: 'work', parameters: { n: 7 } } });
-  expect((await run('test', 'pr', file, '--type', 'push')).out).toContain("pr would ignore it: its type is 'push'");
+  expect((await run('test', 'pr', file, '--type', 'push')).out).toContain('pr would ignore it: its type is "push"');
   rmSync(folder, { recursive: true });
   const http = await serving(w.client);
   const { task } = (await post(http.api.url, 'pr', await fromGitHub({ action: 'opened' }))).body;
@@ -54,7 +54,7 @@ it('sets, tests and shows a webhook with the commands', async () => {
 
 it('runs each webhook once, although the API and the agent are killed', async () => {
   await w.manager();
-  await w.client.triggers.set({ name: 'pr', when: GITHUB, task: { capability: 'work', parameters: step({}) } });
+  await w.client.triggers.set({ name: 'pr', when: GITHUB, task: { capability: 'work', parameters: {} } });
   const crash = { at: 'script settle', when: 'before', how: 'kill' } as const;
   const [api, doomed] = await Promise.all([w.spawnApi(), w.spawnAgent('ann', { crash })]);
   const all = await Promise.all(Array.from({ length: 30 }, (_, n) => fromGitHub({ n })));

@@ -67,7 +67,7 @@ it('starts pr-deployment for an opened pull request, as untrusted work with a bu
   expect((await pr.post(fromGitHub({ zen: 'Hello' }, { type: 'ping' }))).status).toBe(200);
   expect((await pr.log()).map(({ outcome, reason }) => `${outcome}: ${reason}`)).toEqual([
     "ignored: it is GitHub's ping",
-    "ignored: its type is 'issues', not pull_request",
+    'ignored: its type is "issues", not pull_request',
     'ignored: action is not "opened" or "reopened"',
     'started: undefined',
   ]);

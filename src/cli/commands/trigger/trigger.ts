@@ -9,7 +9,7 @@ import { checked, perform } from '../../../operations/operation.js';
 import { setTrigger, testTrigger } from '../../../operations/triggers.js';
 import { readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
-import { knownApi } from '../../output/dashboard-address.js';
+import { dashboardUrl, knownApi } from '../../output/dashboard-address.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, pairs, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -179,7 +179,7 @@ export async function triggerTest(output: Output, [word = '', file]: Args, optio
 type Shown = Trigger & { readonly url?: string };
 
 const withUrl = (trigger: Trigger): Shown =>
-  trigger.path === undefined ? trigger : { ...trigger, url: new URL(trigger.path, knownApi()).href };
+  trigger.path === undefined ? trigger : { ...trigger, url: new URL(trigger.path, dashboardUrl(knownApi())).href };
 
 const jsonOf = (value: unknown): string | undefined => (value === undefined ? undefined : JSON.stringify(value));
 
