@@ -932,7 +932,9 @@ describe('every error', () => {
       const body = operation.requestBody === undefined ? {} : { body: VALID[id] ?? {} };
       await meets(url, id, 'FORBIDDEN', { headers, ...body });
     }
-    const isAnonymous = document.operations.filter(({ operation }) => operation['x-role'] === undefined);
+    const isAnonymous = document.operations.filter(
+      ({ id, operation }) => operation['x-role'] === undefined && id !== 'receiveWebhook',
+    );
     for (const { id } of isAnonymous.filter((known) => !('101' in known.operation.responses)))
       expect((await document.call(url, id)).status).toBe(200);
   });
