@@ -122,6 +122,8 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'triggerLog',
     'triggerReceipt',
     'triggerRate',
+    'notifications',
+    'notified',
     'blobLocation',
   ] as const),
 ];

@@ -56,6 +56,7 @@ export class FleetReader {
       servers,
       locks,
       actions,
+      notificationRules,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -72,6 +73,7 @@ export class FleetReader {
       this.#serverProblems(stores),
       stores.locks.list({}, MAX_LOCKS),
       pendingActions(stores.sessions),
+      stores.notifications.list(),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -102,6 +104,7 @@ export class FleetReader {
       actions,
       votes,
       stopped: triggers.filter(isWatched).filter(({ stoppedAt }) => stoppedAt !== undefined),
+      notificationRules,
       minutes,
     };
   }
