@@ -48,6 +48,7 @@ const common = {
   // Sources import './x.js' as Node will see them after the build; Jest reads the .ts beside it.
   moduleNameMapper: {
     '^muster$': '<rootDir>/src/index.ts',
+    '^muster/a2a$': '<rootDir>/src/a2a/index.ts',
     '^muster/ai$': '<rootDir>/src/ai/index.ts',
     '^muster/langgraph$': '<rootDir>/src/langgraph/index.ts',
     '^muster/testing$': '<rootDir>/src/testing/index.ts',

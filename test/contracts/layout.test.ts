@@ -14,6 +14,7 @@ const FOLDERS = [
   'client',
   'agent',
   'ai',
+  'a2a',
   'planner',
   'reference',
   'operations',

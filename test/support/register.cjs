@@ -9,6 +9,7 @@ const root = resolve(__dirname, '../..');
 const CACHE = join(root, 'node_modules/.cache/muster-sources');
 const entries = {
   muster: 'src/index.ts',
+  'muster/a2a': 'src/a2a/index.ts',
   'muster/ai': 'src/ai/index.ts',
   'muster/langgraph': 'src/langgraph/index.ts',
   'muster/testing': 'src/testing/index.ts',

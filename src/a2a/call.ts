@@ -1,0 +1,246 @@
+// One attempt at a task that a remote agent performs. A round is one remote task: its id is recorded with the Muster
+// task, every later attempt continues it, and the next round begins only after its end has been recorded.
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Message, Task } from '@a2a-js/sdk';
+import type { Attempt } from '../agent/attempt/attempt.js';
+import { errorMessage, propertyOf } from '../base/errors/record.js';
+import { digestOf } from '../base/json/digest.js';
+import type { Amounts } from '../features/budgets/contract.js';
+import { isGivenUp, stateOf, submitCleanup } from './cleanup.js';
+import { codeOf, failed, REFUSED, refused, UNAVAILABLE } from './errors.js';
+import { partOf, type RemoteResult, resultOf, textOf } from './parts.js';
+import type { Caller, Peer } from './peer.js';
+import { Relay } from './relay.js';
+
+/** A remote task is polled in memory for this long after a message, since a suspension costs more. */
+const SOON_MS = 1000;
+const MIN_POLL_MS = 50;
+/** A stream without events for this long is closed, and the task is suspended. */
+const IDLE_MS = 10_000;
+const MAX_QUESTION = 850;
+
+export interface CallSpec {
+  readonly peer: Peer;
+  readonly price: Amounts | undefined;
+  readonly pollMs: number;
+}
+
+/** The record of a round's first message. `task` is null if the agent responded with a message. */
+interface Sent {
+  readonly task: string | null;
+  readonly at: number;
+}
+
+export class RemoteCall {
+  readonly #spec: CallSpec;
+  readonly #peer: Peer;
+  readonly #attempt: Attempt;
+  readonly #caller: Caller;
+  readonly #relay: Relay;
+  #round = 1;
+  /** When the last message was sent. */
+  #sentAt = 0;
+
+  constructor(spec: CallSpec, attempt: Attempt) {
+    this.#spec = spec;
+    this.#peer = spec.peer;
+    this.#attempt = attempt;
+    this.#caller = { config: attempt.client.instance.config, traceparent: attempt.traceparent, signal: attempt.signal };
+    this.#relay = new Relay(attempt.emit);
+  }
+
+  async run(input: unknown): Promise<RemoteResult> {
+    const attempt = this.#attempt;
+    await attempt.markUntrusted(`remote:${attempt.capability}`);
+    // A spent budget lets a task resume only if it has a recorded step, and the call may spend the rest of it.
+    if (attempt.message.budgeted === true) await attempt.sleep('begin', 0);
+    while ((await attempt.effects.recall(this.#key('ended'))) !== undefined) this.#round += 1;
+    const message = this.#message('start', input);
+    const { sent, response } = await this.#start(message);
+    if (sent.task === null) return resultOf(response ?? (await this.#peer.send(this.#caller, message)));
+    this.#sentAt = sent.at;
+    return this.#finish(sent.task, response as Task | undefined);
+  }
+
+  /** `response` is undefined if an earlier attempt sent the message. */
+  async #start(message: Message): Promise<{ sent: Sent; response: Task | Message | undefined }> {
+    const attempt = this.#attempt;
+    const { price } = this.#spec;
+    const { deadline_at } = attempt.message;
+    // Not abortable: without the response, the remote task could not be cancelled.
+    const caller = { ...this.#caller, signal: undefined };
+    let response: Task | Message | undefined;
+    try {
+      const sent = await attempt.once(this.#key('sent'), async (): Promise<Sent> => {
+        const reservation = price && (await attempt.reserve(price));
+        response = await this.#peer.send(caller, message, deadline_at === undefined ? undefined : { deadline_at });
+        if ('id' in response && !(response.id.length > 0 && response.id.length <= 1000))
+          throw refused(this.#peer.host, 'its task has no id of 1 to 1000 characters');
+        await reservation?.settle(price);
+        return { task: 'id' in response ? response.id : null, at: this.#now() };
+      });
+      const { task } = sent;
+      const key = this.#key('cleanup');
+      if (task !== null && !(response !== undefined && this.#hasEnded(response as Task)))
+        await attempt.effects.once(key, () => submitCleanup(attempt, key, task));
+      return { sent, response };
+    } catch (error) {
+      // The task ended before its cleanup task was stored.
+      if (response !== undefined && 'id' in response && isGivenUp(await stateOf(attempt, attempt.id)))
+        await this.#peer
+          .cancel(caller, response.id)
+          .catch((failure) => attempt.log.warn(`The remote task was not cancelled: ${errorMessage(failure)}`));
+      throw error;
+    }
+  }
+
+  async #finish(id: string, first: Task | undefined): Promise<RemoteResult> {
+    const { TaskState: State } = this.#peer.sdk;
+    const { host } = this.#peer;
+    let mayStream = true;
+    // The response to a message may omit the artifacts of a task that it repeats.
+    for (let known = first?.artifacts.length ? first : undefined; ; known = undefined) {
+      const [task, isStreamed] = await this.#orLater(async () => [
+        known ?? (await this.#peer.get(this.#caller, id)),
+        (await this.#peer.card(this.#caller)).capabilities?.streaming === true,
+      ] as const);
+      if (task === undefined) throw await this.#ended(failed(host, 'is no longer known there'));
+      if (isStreamed) await this.#relay.snapshot(task.artifacts);
+      const text = textOf(task.status?.message?.parts);
+      const said = text === '' ? '' : `: ${this.#peer.quote(this.#caller, text)}`;
+      switch (task.status?.state) {
+        case State.TASK_STATE_COMPLETED:
+          if (this.#relay.isStale) throw this.#suspend(0);
+          return resultOf(task);
+        case State.TASK_STATE_FAILED:
+          throw await this.#ended(failed(host, `failed${said}`));
+        case State.TASK_STATE_REJECTED:
+          throw await this.#ended(refused(host, `it rejected the task${said}`));
+        case State.TASK_STATE_CANCELED:
+          if (await this.#wasCleanedUp()) throw await this.#ended(undefined);
+          throw await this.#ended(refused(host, `it cancelled the task${said}`));
+        case State.TASK_STATE_AUTH_REQUIRED:
+          throw refused(host, `it requires further authentication${said}`);
+        case State.TASK_STATE_INPUT_REQUIRED:
+          if (await this.#answer(task, text)) mayStream = true;
+      }
+      if (isStreamed && mayStream && !this.#relay.isStale) {
+        mayStream = false;
+        await this.#attempt.lend(`the remote agent at ${host}`, () => this.#follow(id), undefined);
+      } else if (this.#now() - this.#sentAt < SOON_MS) {
+        await delay(this.#pollMs(), undefined, { signal: this.#attempt.signal });
+      } else {
+        await this.#attempt.progress(0, `waits for the remote agent at ${host}${said}`.slice(0, 300));
+        throw this.#suspend(this.#pollMs());
+      }
+    }
+  }
+
+  /** Relays the stream until the task stops working, or the stream is idle or breaks. The caller then reads the task. */
+  async #follow(id: string): Promise<void> {
+    const { signal, stopping, log } = this.#attempt;
+    const { TASK_STATE_WORKING, TASK_STATE_SUBMITTED } = this.#peer.sdk.TaskState;
+    const closed = new AbortController();
+    const idle = setTimeout(() => closed.abort(), Math.min(IDLE_MS, this.#spec.pollMs));
+    const caller = { ...this.#caller, signal: AbortSignal.any([signal, stopping, closed.signal]) };
+    try {
+      for await (const { payload } of this.#peer.subscribe(caller, id)) {
+        idle.refresh();
+        if (payload?.$case === 'task') await this.#relay.snapshot(payload.value.artifacts);
+        if (payload?.$case === 'artifactUpdate' && payload.value.artifact !== undefined)
+          await this.#relay.update(payload.value.artifact, payload.value.append);
+        const state = payload !== undefined && 'status' in payload.value ? payload.value.status?.state : undefined;
+        if (this.#relay.isStale || ![undefined, TASK_STATE_WORKING, TASK_STATE_SUBMITTED].includes(state)) return;
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      if (caller.signal.aborted) return;
+      if (codeOf(error) !== UNAVAILABLE && codeOf(error) !== REFUSED) throw error;
+      log.debug(`Polling, since the stream has ended: ${errorMessage(error)}`);
+    } finally {
+      clearTimeout(idle);
+      closed.abort();
+    }
+  }
+
+  /** Asks a person, and sends the answer. Resolves to false if it was sent before, and the agent has yet to read it. */
+  async #answer(task: Task, question: string): Promise<boolean> {
+    const { host } = this.#peer;
+    const { message, timestamp } = task.status!;
+    const key = this.#key(`question ${digestOf([message?.messageId || timestamp || '', question]).slice(0, 16)}`);
+    const decision = await this.#attempt.decision(key, {
+      question: `The remote agent at ${host} asks: ${this.#peer.quote(this.#caller, question, MAX_QUESTION)}`,
+    });
+    if (!decision.approved) throw refused(host, `its question was ${decision.outcome}`);
+    const answer = this.#message(key, decision.data ?? decision.comment ?? 'yes', task);
+    let isNew = false;
+    this.#sentAt = await this.#attempt.effects.once(key, async () => {
+      await this.#orLater(() => this.#peer.send(this.#caller, answer));
+      isNew = true;
+      return this.#now();
+    });
+    return isNew;
+  }
+
+  /** An outage does not fail a task whose remote task may be running: that would discard paid work. */
+  async #orLater<T>(call: () => Promise<T>): Promise<T> {
+    try {
+      return await call();
+    } catch (error) {
+      if (codeOf(error) !== UNAVAILABLE) throw error;
+      this.#attempt.log.warn(errorMessage(error));
+      await this.#attempt.progress(0, errorMessage(error).slice(0, 300));
+      const askedMs = Math.min(Number(propertyOf(error, 'retryAfterMs') ?? 0), 86_400_000);
+      throw this.#suspend(Math.max(this.#pollMs(), Math.ceil(askedMs)));
+    }
+  }
+
+  /** Whether this fleet cancelled the remote task, in which case the Muster task has been replayed since. */
+  async #wasCleanedUp(): Promise<boolean> {
+    const cleanup = await this.#attempt.effects.recall(this.#key('cleanup'));
+    return cleanup !== undefined && (await stateOf(this.#attempt, JSON.parse(cleanup))) === 'completed';
+  }
+
+  /** Records the end of the round, and resolves to what to throw. Without an error, the next round begins immediately. */
+  async #ended(error: Error | undefined): Promise<Error> {
+    await this.#attempt.effects.once(this.#key('ended'), () => true);
+    return error ?? this.#suspend(0);
+  }
+
+  /** Unlike context.sleep(), this records no step, so a task may be polled any number of times. */
+  #suspend(afterMs: number): Error {
+    this.#attempt.signal.throwIfAborted();
+    return this.#attempt.suspend({ kind: 'suspended', for: [], any: false, afterMs });
+  }
+
+  /** The id is the same in every attempt of a round, so that the agent can recognize a repetition. */
+  #message(purpose: string, value: unknown, task?: Task): Message {
+    const parts = [partOf(value)];
+    return this.#peer.sdk.Message.fromJSON({
+      messageId: digestOf([this.#caller.config.MUSTER_PREFIX, this.#attempt.id, this.#round, purpose, parts]),
+      role: 'ROLE_USER',
+      taskId: task?.id,
+      contextId: task?.contextId,
+      parts,
+    });
+  }
+
+  #hasEnded({ status }: Task): boolean {
+    const { TaskState: State } = this.#peer.sdk;
+    const ends = [State.TASK_STATE_COMPLETED, State.TASK_STATE_FAILED, State.TASK_STATE_REJECTED];
+    return status !== undefined && ends.includes(status.state);
+  }
+
+  /** A quarter of the time waited so far, which bounds both the delay of the result and the number of polls. */
+  #pollMs(): number {
+    return Math.ceil(Math.min(this.#spec.pollMs, Math.max(MIN_POLL_MS, (this.#now() - this.#sentAt) / 4)));
+  }
+
+  #key(what: string): string {
+    return `remote ${this.#round} ${what}`;
+  }
+
+  #now(): number {
+    return this.#attempt.client.instance.ports.clock.now();
+  }
+}

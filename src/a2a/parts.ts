@@ -1,0 +1,43 @@
+// Converts between JSON values and the parts of A2A messages and artifacts.
+import type { Message, Part, Task } from '@a2a-js/sdk';
+import { z } from 'zod';
+
+const remoteFile = z.object({
+  name: z.string(),
+  media_type: z.string(),
+  url: z.string().optional().meta({ description: 'Where the remote agent offers the file. It is not fetched.' }),
+  base64: z.string().optional(),
+});
+export type RemoteFile = z.infer<typeof remoteFile>;
+
+export const remoteResult = z.object({
+  text: z.string().meta({ description: 'The text parts. A line break separates artifacts.' }),
+  data: z.array(z.unknown()).meta({ description: 'The data parts.' }),
+  files: z.array(remoteFile),
+});
+export type RemoteResult = z.infer<typeof remoteResult>;
+
+/** In the JSON form of the protocol. A string, or an object with only the field `text`, is text. */
+export function partOf(value: unknown): { text: string } | { data: unknown } {
+  if (typeof value === 'string') return { text: value };
+  const { text, ...rest } = Object(value) as { text?: unknown };
+  return typeof text === 'string' && Object.keys(rest).length === 0 ? { text } : { data: value };
+}
+
+export const textOf = (parts: readonly Part[] = []): string =>
+  parts.map(({ content }) => (content?.$case === 'text' ? content.value : '')).join('');
+
+/** A task without artifacts responds with its status message. */
+export function resultOf(response: Task | Message): RemoteResult {
+  const groups = 'parts' in response ? [response.parts] : response.artifacts.map(({ parts }) => parts);
+  if ('status' in response && groups.length === 0) groups.push(response.status?.message?.parts ?? []);
+  const parts = groups.flat();
+  return {
+    text: groups.flatMap((group) => textOf(group) || []).join('\n'),
+    data: parts.flatMap(({ content }) => (content?.$case === 'data' ? [content.value] : [])),
+    files: parts.flatMap(({ content, filename: name, mediaType: media_type }): RemoteFile[] => {
+      if (content?.$case === 'url') return [{ name, media_type, url: content.value }];
+      return content?.$case === 'raw' ? [{ name, media_type, base64: content.value.toString('base64') }] : [];
+    }),
+  };
+}

@@ -1,0 +1,45 @@
+// Passes the artifacts of a remote task on to the stream of the Muster task. Each attempt emits them from the start,
+// and the stream skips the chunks that it has already.
+import { isDeepStrictEqual } from 'node:util';
+import type { Artifact, Part } from '@a2a-js/sdk';
+import type { Context } from '../agent/attempt/context.js';
+
+/** In characters. JSON needs at most six bytes for one, and a chunk may have 64 KiB. */
+const MAX_CHUNK = 10_000;
+const PIECES = new RegExp(`.{1,${MAX_CHUNK}}`, 'gsu');
+
+export class Relay {
+  /** The agent has replaced something that was emitted. Only another attempt can correct the stream. */
+  isStale = false;
+  readonly #emit: Context['emit'];
+  readonly #emitted = new Map<string, unknown[]>();
+
+  constructor(emit: Context['emit']) {
+    this.#emit = emit;
+  }
+
+  /** `artifacts`: all that the task has. */
+  async snapshot(artifacts: readonly Artifact[]): Promise<void> {
+    const byId = new Map(artifacts.map((artifact) => [artifact.artifactId, artifact]));
+    if ([...this.#emitted.keys()].some((id) => !byId.has(id))) this.isStale = true;
+    for (const artifact of byId.values()) await this.update(artifact, false);
+  }
+
+  async update({ artifactId, parts }: Artifact, isAppended: boolean): Promise<void> {
+    const emitted = this.#emitted.get(artifactId) ?? [];
+    const chunks = parts.flatMap(chunksOf);
+    if (!isAppended && !isDeepStrictEqual(chunks.splice(0, emitted.length), emitted)) this.isStale = true;
+    if (this.isStale) return;
+    this.#emitted.set(artifactId, emitted);
+    for (const chunk of chunks) {
+      emitted.push(chunk);
+      await this.#emit(chunk);
+    }
+  }
+}
+
+/** Files and large data are only in the result. */
+function chunksOf({ content }: Part): unknown[] {
+  if (content?.$case === 'text') return [...(content.value.match(PIECES) ?? [])];
+  return content?.$case === 'data' && JSON.stringify(content.value).length <= MAX_CHUNK ? [content.value] : [];
+}
