@@ -44,7 +44,8 @@ const common = {
   setupFiles: ['<rootDir>/test/support/seed.cjs'],
   transform: { '^.+\\.[tj]s$': swc },
   // OpenTelemetry's exporters call import(), which Jest does not support in CommonJS. swc replaces it with require().
-  transformIgnorePatterns: ['/node_modules/(?!@opentelemetry/otlp-exporter-base/)'],
+  // The A2A library requires jose, which is an ES module.
+  transformIgnorePatterns: ['/node_modules/(?!@opentelemetry/otlp-exporter-base/|jose/)'],
   // Sources import './x.js' as Node will see them after the build; Jest reads the .ts beside it.
   moduleNameMapper: {
     '^muster$': '<rootDir>/src/index.ts',

@@ -100,10 +100,13 @@ export class RemoteCall {
     let mayStream = true;
     // The response to a message may omit the artifacts of a task that it repeats.
     for (let known = first?.artifacts.length ? first : undefined; ; known = undefined) {
-      const [task, isStreamed] = await this.#orLater(async () => [
-        known ?? (await this.#peer.get(this.#caller, id)),
-        (await this.#peer.card(this.#caller)).capabilities?.streaming === true,
-      ] as const);
+      const [task, isStreamed] = await this.#orLater(
+        async () =>
+          [
+            known ?? (await this.#peer.get(this.#caller, id)),
+            (await this.#peer.card(this.#caller)).capabilities?.streaming === true,
+          ] as const,
+      );
       if (task === undefined) throw await this.#ended(failed(host, 'is no longer known there'));
       if (isStreamed) await this.#relay.snapshot(task.artifacts);
       const text = textOf(task.status?.message?.parts);

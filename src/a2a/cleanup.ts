@@ -37,14 +37,12 @@ export const cleanupOffer = (name: string, peer: Peer): Offer =>
 /** Resolves to the id of the cleanup task. Safe to repeat with the same key. */
 export async function submitCleanup(attempt: Attempt, key: string, remoteTask: string): Promise<string> {
   const { id, message, traceparent, root, client } = attempt;
-  // It costs nothing, and must also run when the budget is spent.
-  const origin = {
-    ...originBelow(id, { message, traceparent, root, hops: (message.hops ?? 0) - 1 }),
-    budgeted: undefined,
-  };
+  // It costs nothing and submits nothing, so neither a spent budget nor the limit on depth may stop it.
+  const hops = Math.min(message.hops ?? 0, client.instance.config.MUSTER_MAX_HOPS - 1);
+  const origin = { ...originBelow(id, { message, traceparent, root, hops }), budgeted: undefined };
   const options = { idempotencyKey: `${id}/${key}`, detached: true, step: 'cleanup' };
   const input = { task: id, remote_task: remoteTask };
-  return (await client.within(origin).submit(attempt.capability + CLEANUP_SUFFIX, input, options)).id;
+  return (await client.onBehalfOf(origin).submit(attempt.capability + CLEANUP_SUFFIX, input, options)).id;
 }
 
 export const stateOf = async ({ client }: Context, task: string): Promise<string | undefined> =>

@@ -22,7 +22,7 @@ export interface FetchOptions {
   readonly rules: AddressRules;
   readonly token: string | undefined;
   readonly traceparent: string | undefined;
-  readonly signal: AbortSignal;
+  readonly signal: AbortSignal | undefined;
 }
 
 /** Resolves only to a successful response or a JSON-RPC error. Rejects with REMOTE_UNAVAILABLE or REMOTE_REFUSED. */
@@ -76,7 +76,7 @@ function send(options: FetchOptions, url: URL, { method, headers, body }: Reques
     request.once('response', resolve);
     request.on('error', (error) => {
       const isFinal = codeOf(error) === 'FORBIDDEN' || isCertificateRefused(error);
-      const why = signal.aborted ? 'it did not respond in time' : (whyUnreachable(error) ?? errorMessage(error));
+      const why = signal?.aborted ? 'it did not respond in time' : (whyUnreachable(error) ?? errorMessage(error));
       reject(isFinal ? refused(base.host, why) : unavailable(base.host, why));
     });
     request.end(body);

@@ -27,10 +27,19 @@ export function partOf(value: unknown): { text: string } | { data: unknown } {
 export const textOf = (parts: readonly Part[] = []): string =>
   parts.map(({ content }) => (content?.$case === 'text' ? content.value : '')).join('');
 
+/** The artifacts in which another Muster fleet offers a task's chunks and its result, which often repeats them. */
+export const STREAM = 'stream';
+export const RESULT = 'result';
+
 /** A task without artifacts responds with its status message. */
+function groupsOf({ artifacts, status }: Task): Part[][] {
+  if (artifacts.length === 0) return [status?.message?.parts ?? []];
+  const hasResult = artifacts.some(({ artifactId }) => artifactId === RESULT);
+  return artifacts.filter(({ artifactId }) => !hasResult || artifactId !== STREAM).map(({ parts }) => parts);
+}
+
 export function resultOf(response: Task | Message): RemoteResult {
-  const groups = 'parts' in response ? [response.parts] : response.artifacts.map(({ parts }) => parts);
-  if ('status' in response && groups.length === 0) groups.push(response.status?.message?.parts ?? []);
+  const groups = 'parts' in response ? [response.parts] : groupsOf(response);
   const parts = groups.flat();
   return {
     text: groups.flatMap((group) => textOf(group) || []).join('\n'),

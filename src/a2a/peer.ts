@@ -134,13 +134,13 @@ export class Peer {
     const rules = callbackRules(config, isLoopback(base.hostname));
     const token = this.#token(config);
     return async (target, init) => {
-      const ended = new AbortController();
-      if (timeoutMs === undefined)
-        return guardedFetch({ base, rules, token, traceparent, signal: signal ?? ended.signal }, String(target), init);
-      const timer = setTimeout(() => ended.abort(), timeoutMs).unref();
-      const either = signal === undefined ? ended.signal : AbortSignal.any([signal, ended.signal]);
+      const send = (signal: AbortSignal | undefined) =>
+        guardedFetch({ base, rules, token, traceparent, signal }, String(target), init);
+      if (timeoutMs === undefined) return send(signal);
+      const late = new AbortController();
+      const timer = setTimeout(() => late.abort(), timeoutMs);
       try {
-        const response = await guardedFetch({ base, rules, token, traceparent, signal: either }, String(target), init);
+        const response = await send(signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]));
         // The time limit also covers a body that the agent sends as a stream.
         return new Response(await response.text());
       } finally {

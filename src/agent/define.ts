@@ -26,9 +26,13 @@ export interface AgentDefinition {
 }
 
 /** Defines an agent by its id and its capabilities. */
-export function agent(id: string, offers: Offer | readonly Offer[], options: AgentOptions = {}): AgentDefinition {
+export function agent(
+  id: string,
+  offers: Offer | readonly (Offer | readonly Offer[])[],
+  options: AgentOptions = {},
+): AgentDefinition {
   checkOptions('agent', options, AGENT_OPTIONS);
-  const list: readonly Offer[] = Array.isArray(offers) ? offers : [offers as Offer];
+  const list: readonly Offer[] = [offers].flat(2);
   const startOn = async (instance: Instance, closePorts: () => Promise<void>): Promise<RunningAgent> => {
     try {
       return await RunningAgent.start(id, list, options, instance, closePorts);

@@ -169,6 +169,13 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['ann', 'release'],
       ],
     ],
+    [
+      'a2a-remote',
+      [
+        ['bridge', 'translate'],
+        ['bridge', 'translate-cleanup'],
+      ],
+    ],
     ['ai-sdk', [['helpdesk', 'support']]],
     ['streaming', [['ann', 'narrate']]],
     ['browsers', [['writer', 'answer']]],
@@ -193,6 +200,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
 
 /** The pages of the examples that have no guide of the same name. */
 const PAGES: Record<string, string> = {
+  'a2a-remote': 'integrations/a2a-remote',
   'ai-sdk': 'integrations/ai-sdk',
   browsers: 'integrations/browsers',
   langgraph: 'integrations/langgraph',
