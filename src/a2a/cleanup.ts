@@ -46,7 +46,7 @@ export async function submitCleanup(attempt: Attempt, key: string, remoteTask: s
 }
 
 export const stateOf = async ({ client }: Context, task: string): Promise<string | undefined> =>
-  (await client.instance.ports.tasks.find(task))?.state;
+  (await client.instance.ports.tasks.find(task))?.status;
 
 export const isGivenUp = (state: string | undefined): boolean =>
   state === undefined || state === 'dead' || state === 'cancelled';

@@ -84,7 +84,7 @@ it("quotes the card's description as one bounded line", async () => {
 
 it.each<[string, () => object | undefined, string]>([
   ['no name', () => ({ as: undefined }), 'as'],
-  ['an unknown option', () => ({ tokenEnv: token_env }), 'tokenEnv'],
+  ['a negative price', () => ({ price: { usd: -1 } }), 'price'],
   ['a variable that is no secret', () => ({ token_env: 'HOME' }), 'MUSTER_ALLOWED_SECRETS'],
   ['a variable that is not set', () => ({ token_env: 'MUSTER_SECRET_UNSET' }), 'is not set'],
   ['a card without an interface', () => void delete partner.card.supportedInterfaces, 'no JSON-RPC interface'],

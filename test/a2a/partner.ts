@@ -77,7 +77,7 @@ export class Partner {
   readonly requests: { method: string; authorization: string | undefined; messageId: string | undefined }[] = [];
   onTurn = (turn: Turn): unknown => turn.begin();
   /** Returns a truthy value if it has responded. `method` is 'card' or that of JSON-RPC. */
-  intercept: ((method: string, response: ServerResponse, request: IncomingMessage) => unknown) | undefined;
+  intercept: ((method: string, response: ServerResponse, body: string) => unknown) | undefined;
   card: Record<string, unknown> = {};
   url = '';
   readonly #server = createServer((request, response) => void this.#serve(request, response));
@@ -139,7 +139,7 @@ export class Partner {
     const { method = 'card', params } = JSON.parse(body || '{}');
     const { authorization } = request.headers;
     this.requests.push({ method, authorization, messageId: params?.message?.messageId });
-    if (await this.intercept?.(method, response, request)) return;
+    if (await this.intercept?.(method, response, body)) return;
     const context = new ServerCallContext({ requestedVersion: String(request.headers['a2a-version']) });
     const result = method === 'card' ? this.card : await this.#transport.handle(body, context);
     if (!(Symbol.asyncIterator in result)) return void response.end(JSON.stringify(result));

@@ -1,4 +1,5 @@
 // remote() against the official A2A server.
+import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
 import { applyEntries, type Client, type StreamEntry } from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
 import { useFleet } from './fleet.js';
@@ -172,10 +173,10 @@ describe('cancellation', () => {
 
 describe('questions', () => {
   const asked = async (words: string) => {
-    const isAsked = ({ question }: { question?: string }) => question?.endsWith(`asks: "${words}"`);
+    const isAsked = (question: string) => question.endsWith(`asks: "${words}"`);
     await eventually(
       () => client.approvals(),
-      (all) => all.some(isAsked),
+      (all) => all.flatMap(({ questions = {} }) => Object.values(questions)).some(isAsked),
     );
   };
 
@@ -206,8 +207,9 @@ describe('questions', () => {
     const [cleanup] = await client.tasks({ capability: 'translate-cleanup' });
     expect(await client.result(cleanup!.id)).toEqual({ cancelled: true });
     partner.onTurn = (turn) => turn.reply('done');
+    const letters = await DeadLetters.of(client.instance);
     await eventually(
-      () => client.deadLetters.replay({ ids: [task.id] }).then(() => client.task(task.id)),
+      () => letters.replay({ filter: { task: task.id } }).then(() => client.task(task.id)),
       (seen) => seen?.status !== 'dead',
     );
     expect(await client.result(task)).toMatchObject({ text: 'done' });
