@@ -28,12 +28,11 @@ export interface Caller {
   readonly signal?: AbortSignal;
 }
 
-function loadSdk() {
+type Sdk = typeof import('@a2a-js/sdk') & typeof import('@a2a-js/sdk/client');
+
+function loadSdk(): Sdk {
   try {
-    return {
-      ...(require('@a2a-js/sdk') as typeof import('@a2a-js/sdk')),
-      ...(require('@a2a-js/sdk/client') as typeof import('@a2a-js/sdk/client')),
-    };
+    return { ...require('@a2a-js/sdk'), ...require('@a2a-js/sdk/client') };
   } catch (error) {
     throw loadError(error);
   }
@@ -42,7 +41,7 @@ function loadSdk() {
 /** Its methods reject with REMOTE_UNAVAILABLE, REMOTE_REFUSED or SECRET_UNAVAILABLE. */
 export class Peer {
   readonly host: string;
-  readonly sdk = loadSdk();
+  readonly sdk: Sdk = loadSdk();
   readonly #base: URL;
   readonly #tokenEnv: string | undefined;
   #known: { readonly card: AgentCard; readonly at: number } | undefined;
