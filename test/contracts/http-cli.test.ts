@@ -30,6 +30,7 @@ const ALONE: Readonly<Record<string, string>> = {
   demo: 'starts the servers of this machine',
   manager: 'is a process of its own',
   'agent run': 'is a process of its own',
+  'agent remote': 'is a process of its own',
   api: 'is the process that serves HTTP',
   mcp: 'is a process of its own',
   ask: 'follows the workflow plan-and-run, which the routes of workflows start, show and approve',
