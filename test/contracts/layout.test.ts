@@ -65,6 +65,7 @@ const FEATURES = [
   'overview',
   'search',
   'approvals',
+  'notifications',
   'executions',
   'details',
   'partitions',
