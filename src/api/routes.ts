@@ -10,6 +10,7 @@ import { claimRequests } from './routes/claim-requests.js';
 import { exportDeadLetters, importDeadLetters } from './routes/dead-letter-transfer.js';
 import { eventRoutes } from './routes/events.js';
 import { healthRoutes } from './routes/health.js';
+import { receiveHook } from './routes/hooks.js';
 import { followLogs } from './routes/logs.js';
 import { callMcp } from './routes/mcp.js';
 import { showCaller } from './routes/me.js';
@@ -26,6 +27,7 @@ const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   listChunks: [streamTask],
   showWaterfall: [runResult, exportRun],
   cancelRun: requestRoutes,
+  removeTrigger: [receiveHook],
   listArtifacts: [downloadArtifact],
   dependencyResults: [uploadArtifact],
   agentHealth: [claimTasks, claimRequests],
