@@ -12,7 +12,9 @@ const who = (roles: readonly Role[], agent?: string): Principal => ({
 it('grants each role the permissions of lower roles and none of higher roles, but a viewer is no guest', () => {
   for (const [has, role] of ROLES.entries())
     for (const [needs, needed] of ROLES.entries())
-      expect(missingPermission(who([role]), needed) === undefined).toBe(has >= needs && !(role === 'viewer' && needed === 'guest'));
+      expect(missingPermission(who([role]), needed) === undefined).toBe(
+        has >= needs && !(role === 'viewer' && needed === 'guest'),
+      );
 });
 
 it('grants nothing without a role', () => {
