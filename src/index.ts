@@ -70,6 +70,7 @@ export type { Budgets, RaiseOptions } from './features/tasks/budget/client.js';
 export type { Cancelled, CancelledTree } from './features/tasks/cancellation/sweep.js';
 export type { Run, RunSpec, Task, TaskOutcome, TaskSpec, TaskState } from './features/tasks/contract.js';
 export type { TaskTree, TreeNode, TreeTotals } from './features/tasks/tree-view/contract.js';
+export type { Untrusted } from './features/tasks/untrusted/contract.js';
 export type { LabelFilter, TaskListOptions } from './features/tasks/views/list.js';
 export type { ReadyForWork } from './features/tasks/views/ready.js';
 export type {

@@ -14,6 +14,7 @@ import { toRecord } from '../features/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../features/breakers/contract.js';
 import { exposure } from '../features/exposure/contract.js';
 import type { CapabilityRecord } from '../features/registry/contract.js';
+import { untrustedGuard } from '../features/tasks/untrusted/contract.js';
 import type { Context } from './attempt/context.js';
 import { requireZod } from './require-zod.js';
 
@@ -28,6 +29,7 @@ const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
   retry: true,
   breaker: true,
   expose: true,
+  untrusted: true,
 };
 
 /** A capability. `In` is the input that callers pass, and `Out` the result that they receive. */
@@ -72,6 +74,7 @@ export function capability<
   if (options.breaker !== undefined && options.breaker !== false)
     validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
   if (options.expose !== undefined) validate(exposure, options.expose, `The option 'expose' of '${name}'`);
+  validate(untrustedGuard.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
   return {
     name,
     options: options as never,
@@ -102,6 +105,7 @@ function offer(
       retry: options.retry,
       ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
       ...(options.expose === undefined ? {} : { expose: options.expose }),
+      ...(options.untrusted === undefined ? {} : { untrusted: options.untrusted }),
     },
     timeoutMs: options.timeoutMs,
     breaker: options.breaker,

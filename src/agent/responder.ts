@@ -20,7 +20,10 @@ import { type Chain, chainIn } from '../features/requests/chain.js';
 import type { RequestEvent, ResponseEvent } from '../features/requests/contract.js';
 import { BUSY } from '../features/requests/reply.js';
 import { serveSpan } from '../features/spans.js';
+import type { Origin } from '../features/tasks/commands.js';
+import { UntrustedRefused } from '../features/tasks/errors.js';
 import { type Untrusted, untrustedFrom } from '../features/tasks/untrusted/contract.js';
+import { chainText } from '../features/tasks/untrusted/rules.js';
 import { type Context, type Log, Workspace } from './attempt/context.js';
 import type { Offer } from './capability.js';
 import type { requestSteps } from './durable/request-steps.js';
@@ -43,7 +46,7 @@ export interface ResponderDeps {
   readonly isDraining: () => boolean;
 }
 
-type Outcome = Pick<ResponseEvent, 'status' | 'result' | 'error'>;
+type Outcome = Pick<ResponseEvent, 'status' | 'result' | 'error' | 'untrusted'>;
 
 /** As with tasks: how long a handler may ignore its signal before its slot is reused. */
 const LINGER_MS = 5000;
@@ -110,7 +113,7 @@ export class Responder {
     const started = clock.monotonic();
     this.#running += 1;
     const timeoutMs = event.timeout_seconds * 1000;
-    const context = new RequestContext(this.#deps, event, message);
+    const context = new RequestContext(this.#deps, event, message, offer);
     const handler = this.#invoke(offer, event, context);
     let cancel: Cancel = () => undefined;
     const reply = await new Promise<Outcome>((resolve) => {
@@ -130,11 +133,13 @@ export class Responder {
       status: reply.status,
       duration_ms: durationMs,
     });
-    this.#reply(event, message, reply, durationMs);
+    const { untrusted } = context;
+    this.#reply(event, message, untrusted === undefined ? reply : { ...reply, untrusted }, durationMs);
   }
 
   async #invoke(offer: Offer, event: RequestEvent, context: RequestContext): Promise<Outcome> {
     try {
+      context.checkGuard();
       const result = (await offer.invoke(event.parameters, context)) ?? null;
       return { status: 'success', result: result as ResponseEvent['result'] };
     } catch (error) {
@@ -170,6 +175,7 @@ export class Responder {
       status: reply.status,
       result: reply.result,
       error: reply.error,
+      untrusted: reply.untrusted,
       duration_ms: Math.round(durationMs * 1000) / 1000,
       created_at: isoTime(clock.now()),
     };
@@ -217,18 +223,21 @@ class RequestContext implements Context {
   #abort: AbortController | undefined;
   #abortReason: Error | undefined;
   /** Hop counts, which bound cycles of tasks and requests. */
-  readonly #origin: Chain;
+  readonly #chain: Chain;
+  readonly #offer: Offer;
   #traceparent: string | undefined;
   #workspace: Workspace | undefined;
 
-  constructor(deps: ResponderDeps, event: RequestEvent, message: IncomingMessage) {
+  constructor(deps: ResponderDeps, event: RequestEvent, message: IncomingMessage, offer: Offer) {
     this.#deps = deps;
+    this.#offer = offer;
+    this.untrusted = event.untrusted;
     this.id = event.event_id;
     this.agent = deps.agentId;
     this.priority = toPriority(event.priority);
     this.log = deps.log;
     const { traceparent: given } = message.headers;
-    this.#origin = chainIn(message.headers);
+    this.#chain = chainIn(message.headers);
     this.#traceparent = typeof given === 'string' ? given : currentTraceparent();
   }
 
@@ -263,7 +272,30 @@ class RequestContext implements Context {
   }
 
   get client(): Client {
-    return this.#deps.client.onBehalfOf({ traceparent: this.traceparent, ...this.#origin });
+    return this.#deps.client.onBehalfOf(this.#origin);
+  }
+
+  get #origin(): Origin {
+    const context = this;
+    return {
+      traceparent: this.traceparent,
+      ...this.#chain,
+      get untrusted() {
+        return context.untrusted;
+      },
+      onUntrusted: async (mark) => this.#mark(mark),
+    };
+  }
+
+  #mark(mark: Untrusted): void {
+    this.untrusted ??= mark;
+    this.checkGuard();
+  }
+
+  /** Throws UNTRUSTED_REFUSED. */
+  checkGuard(): void {
+    if (this.untrusted !== undefined && this.#offer.record.untrusted !== undefined)
+      throw UntrustedRefused(this.#offer.name, chainText(this.untrusted), true);
   }
 
   readonly breaker = <T>(name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T> =>
@@ -271,13 +303,11 @@ class RequestContext implements Context {
 
   readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> => {
     const holder = { priority: toClass(this.priority), signal: this.signal };
-    const client = this.#deps.client.onBehalfOf({ traceparent: this.traceparent, ...this.#origin }, undefined, holder);
+    const client = this.#deps.client.onBehalfOf(this.#origin, undefined, holder);
     return client.locks.acquire(lock, work, options);
   };
 
-  readonly markUntrusted = async (source: string): Promise<void> => {
-    this.untrusted ??= untrustedFrom(source);
-  };
+  readonly markUntrusted = async (source: string): Promise<void> => this.#mark(untrustedFrom(String(source)));
 
   async dependencies(): Promise<Record<string, unknown>> {
     return {};

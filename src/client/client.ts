@@ -50,10 +50,13 @@ import {
 } from '../features/tasks/client.js';
 import type { Origin } from '../features/tasks/commands.js';
 import type { Run, RunSpec, Task, TaskOutcome } from '../features/tasks/contract.js';
+import { UntrustedRefused } from '../features/tasks/errors.js';
 import { originOfParent } from '../features/tasks/parent.js';
 import { validateRunSpec } from '../features/tasks/prepare.js';
 import type { RunOutcome } from '../features/tasks/store-types.js';
 import type { TaskTree } from '../features/tasks/tree-view/contract.js';
+import type { Untrusted } from '../features/tasks/untrusted/contract.js';
+import { chainText, guardOf, markOfResult } from '../features/tasks/untrusted/rules.js';
 import { listApprovals } from '../features/tasks/views/approvals.js';
 import type { WaitingApproval } from '../features/tasks/views/contract.js';
 import { findTasks, type LabelFilter, type TaskListOptions, toPageFilter } from '../features/tasks/views/list.js';
@@ -374,7 +377,19 @@ export class Client {
     const outcome = await waitWith(this.#instance, id, options, (signal) =>
       this.#await(id, (until) => this.#instance.outcomes.wait(id, until), signal),
     );
+    if (outcome.untrusted !== undefined) await this.#read(markOfResult(outcome));
     return outcomeOf(task, outcome);
+  }
+
+  /** Marks the caller, if it is a handler and `mark` is set. */
+  async #read(mark: Untrusted | undefined): Promise<void> {
+    if (mark !== undefined) await this.#origin?.onUntrusted?.(mark);
+  }
+
+  /** Throws UNTRUSTED_REFUSED if any agent guards the action, whichever agent would get the request. */
+  async #checkGuard(action: string, mark: Untrusted): Promise<void> {
+    if (guardOf((await this.#instance.agents()).byCapability(action), action) !== undefined)
+      throw UntrustedRefused(action, chainText(mark), true);
   }
 
   /**
@@ -463,7 +478,8 @@ export class Client {
     checkOptions('approve', options, { key: true, note: true, by: true, data: true, question: true, risk: true });
     const { taskCommands: manager, ports } = this.#instance;
     const id = String(task);
-    const approve = (): Promise<boolean> => manager.approve(id, { by: this.identity, ...options });
+    const byAgent = this.#participant.isAgent && { isByAgent: true };
+    const approve = (): Promise<boolean> => manager.approve(id, { by: this.identity, ...options, ...byAgent });
     if (!isTracing()) return approve();
     const [stored, run] = await Promise.all([ports.tasks.find(id), ports.tasks.findRun(splitTaskId(id).run)]);
     if (stored === undefined) return approve();
@@ -501,6 +517,7 @@ export class Client {
     const { ports, values } = this.#instance;
     const task = await ports.tasks.find(String(id));
     const { ownCost } = require('../features/costs/read.js') as typeof import('../features/costs/read.js');
+    await this.#read(task && markOfResult(task));
     return task && { ...(await values.load(task)), ...(await ownCost(ports, task)) };
   }
 
@@ -517,7 +534,9 @@ export class Client {
       since: true,
       until: true,
     });
-    return findTasks(this.#instance.ports.tasks, toPageFilter(filter));
+    const found = await findTasks(this.#instance.ports.tasks, toPageFilter(filter));
+    await this.#read(found.map(markOfResult).find(Boolean));
+    return found;
   }
 
   /**
@@ -580,6 +599,7 @@ export class Client {
     this.#checkOpen();
     checkOptions('request', options, REQUEST_OPTIONS);
     const { requests, config } = this.#instance;
+    if (this.#origin?.untrusted) await this.#checkGuard(action, this.#origin.untrusted);
     const candidates = await candidatesFor(this.#instance, target, action, options.strategy);
     const about = {
       id: '',
@@ -588,9 +608,11 @@ export class Client {
       exchange: exchangeName(config.MUSTER_PREFIX, 'request'),
       correlationId: options.correlationId,
     };
-    return requestSpan(about, options.traceparent ?? this.#origin?.traceparent, (traceparent) =>
+    const response = await requestSpan(about, options.traceparent ?? this.#origin?.traceparent, (traceparent) =>
       requests.ask(target, action, parameters, candidates, this.#requestOptions(options, traceparent)),
     );
+    if (response.untrusted !== undefined) await this.#read(response.untrusted);
+    return response;
   }
 
   /** Adds the context of the originating task to a request's options. */
@@ -598,7 +620,7 @@ export class Client {
     options: RequestOptions,
     traceparent = options.traceparent ?? this.#origin?.traceparent,
   ): SentOptions {
-    const { hops = 0, asked = 0, source } = this.#origin ?? {};
+    const { hops = 0, asked = 0, source, untrusted } = this.#origin ?? {};
     const { MUSTER_MAX_HOPS: maxHops } = this.#instance.config;
     if (asked > maxHops)
       throw InvalidInput(
@@ -606,7 +628,7 @@ export class Client {
         `it is nested ${asked} requests deep, and the limit is ${maxHops} (MUSTER_MAX_HOPS): agents may be calling each other in a cycle`,
       );
     const { timeoutMs, priority, correlationId, signal } = options;
-    return { timeoutMs, priority, correlationId, signal, traceparent, hops, asked: asked + 1, source };
+    return { timeoutMs, priority, correlationId, signal, traceparent, hops, asked: asked + 1, source, untrusted };
   }
 
   /**
@@ -621,11 +643,13 @@ export class Client {
   ) {
     this.#checkOpen();
     checkOptions('gather', options, REQUEST_OPTIONS);
+    if (this.#origin?.untrusted) await this.#checkGuard(action, this.#origin.untrusted);
     const registry = await this.#instance.agents();
     const agents = targets === 'all' ? registry.byCapability(action) : targets.map((target) => registry.get(target));
     const present = agents.filter((agent) => agent !== undefined && agent.status !== 'offline') as AgentRecord[];
     const candidates = present.map(candidateOf);
     const answer = await this.#instance.requests.gather(action, parameters, candidates, this.#requestOptions(options));
+    await this.#read(answer.untrusted);
     const absent =
       targets === 'all'
         ? []
@@ -641,6 +665,7 @@ export class Client {
   ): Promise<void> {
     this.#checkOpen();
     checkOptions('broadcast', options, { exclude: true, ...REQUEST_OPTIONS });
+    if (this.#origin?.untrusted) await this.#checkGuard(action, this.#origin.untrusted);
     const traceparent = options.traceparent ?? currentTraceparent() ?? this.#origin?.traceparent;
     this.#instance.requests.broadcast(
       action,
@@ -669,10 +694,12 @@ export class Client {
     this.#checkOpen();
     checkOptions('subscribe', options, { durable: true, root: true });
     const { root, durable } = options;
-    if (root === undefined) return subscribe(this.#instance, pattern, handler, options);
+    const hear: TopicHandler = (event) =>
+      event.untrusted === undefined ? handler(event) : this.#read(event.untrusted).then(() => handler(event));
+    if (root === undefined) return subscribe(this.#instance, pattern, hear, options);
     const { subscribeToTree } =
       require('../features/tasks/tree-view/subscribe.js') as typeof import('../features/tasks/tree-view/subscribe.js');
-    return subscribeToTree(this.#instance, pattern, handler, { root: runIdOf(root), durable });
+    return subscribeToTree(this.#instance, pattern, hear, { root: runIdOf(root), durable });
   }
 
   /** Calls an external service under a circuit breaker that all agents share; see Context.breaker. */

@@ -1,8 +1,10 @@
 // The caller's view of a capability: its name, and the schemas of its input and output.
+
 import type { z } from 'zod';
 import type { RetryPolicy } from '../base/async/retry.js';
 import type { BreakerLimits } from '../features/breakers/contract.js';
 import type { Exposure } from '../features/exposure/contract.js';
+import type { UntrustedGuard } from '../features/tasks/untrusted/contract.js';
 
 export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, Chunk extends z.ZodType = z.ZodType> {
   /** A zod schema for the handler's input, checked before every attempt. Default: any JSON. */
@@ -31,6 +33,11 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, 
    * `{ protocols, budget }`, each of their tasks gets that budget. Default: none.
    */
   readonly expose?: Exposure;
+  /**
+   * Guards the handler against work that came from outside the fleet. 'ask' holds such a task until a person approves
+   * it, and 'refuse' fails it. Default: it runs (docs/guides/untrusted.md).
+   */
+  readonly untrusted?: UntrustedGuard;
 }
 
 /** `In` is the caller's input type, and `Out` the caller's result type. An agent adds the handler. */

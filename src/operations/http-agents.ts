@@ -1,5 +1,6 @@
 // The operations with which HTTP agents report on their tasks; see docs/integrations/http-agents.md. Registration is in
 // operations/registry.ts, and claiming in api/routes/claim.ts.
+
 import { z } from 'zod';
 import { type AttemptRef, type HttpAgents, httpAgentsOf } from '../agent/http/agents.js';
 import { MusterError } from '../base/errors/muster-error.js';
@@ -13,6 +14,7 @@ import { amounts } from '../features/budgets/contract.js';
 import { modelName } from '../features/costs/contract.js';
 import { lockMode, lockName } from '../features/locks/contract.js';
 import { logLevel } from '../features/output/logs/contract.js';
+import { untrusted } from '../features/tasks/untrusted/contract.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import { type Operation, operation } from './operation.js';
 
@@ -88,6 +90,7 @@ const extension = takes(
       .meta({ description: 'The new time limit, counted from now. It is capped at the deadline of the task.' }),
   }),
 );
+const marking = takes('UntrustedMark', fence.extend(untrusted.shape));
 const completion = takes('Completion', fence.extend({ output: json.default(null) }));
 const failure = takes(
   'Failure',
@@ -266,6 +269,14 @@ export const operations = [
     output,
     (agents, attempt, given) => agents.output(attempt, given),
     { errors: ['OUTPUT_TOO_LARGE'] },
+  ),
+  report(
+    'untrusted',
+    'markUntrusted',
+    'Mark a task as untrusted, because its handler reads text from outside the fleet',
+    marking,
+    (agents, attempt, { source, via, omitted }) => agents.markUntrusted(attempt, { source, via, omitted }),
+    { errors: ['SUSPENDED'] },
   ),
   report('extend', 'extendAttempt', 'Extend the time limit of an attempt', extension, (agents, attempt, given) =>
     agents.extend(attempt, given.seconds * 1000),

@@ -36,9 +36,10 @@ const respondToRequest = operation({
   input: takes(
     'RequestOutcome',
     z.strictObject({
-      reply_to: z.string().max(4000).meta({ description: 'From the claim, unchanged.' }),
+      reply_to: z.string().max(8000).meta({ description: 'From the claim, unchanged.' }),
       status: responseEvent.shape.status.default('success'),
       result: json.optional(),
+      untrusted: responseEvent.shape.untrusted,
       error: z.looseObject({ code: z.string().min(1).max(64), message: z.string().max(2000) }).optional(),
     }),
   ),
@@ -67,8 +68,8 @@ const publishEvent = operation({
   owners: ownersOfParent,
   async run({ client, origin }, { topic, data, parent }) {
     const { instance, identity: by } = client;
-    const root = parent && (await originOfParent(instance.ports.tasks, parent, origin)).root;
-    await publishTopic(instance, topic, data, { root, by });
+    const from = parent === undefined ? origin : await originOfParent(instance.ports.tasks, parent, origin);
+    await publishTopic(instance, topic, data, { root: from?.root, by, untrusted: from?.untrusted });
   },
 });
 

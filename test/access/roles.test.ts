@@ -156,6 +156,7 @@ describe('objects of an agent', () => {
     reportProgress: { token: 1, fraction: 0 },
     writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
+    markUntrusted: { token: 1, source: 'web' },
     failTask: { token: 1, error: { code: 'X', message: 'x' } },
     reportSpending: { token: 1, used: { usd: 1 } },
     reserveBudget: { token: 1, key: 'a', amounts: {} },

@@ -78,6 +78,7 @@ const task = {
   detached_ancestor: 'p',
   labels: { customer: 'Acme' },
   budgeted: true,
+  untrusted: { source: 'webhook:pr', via: ['triage'] },
   submitted_by: 'planner',
   traceparent: `00-${'ab'.repeat(16)}-${'cd'.repeat(8)}-01`,
 };

@@ -104,6 +104,8 @@ async function carryOut(
       return store.extend(command.id, command.token, command.ms);
     case 'once':
       return store.once(command.id, command.token, command.key, command.result);
+    case 'markUntrusted':
+      return store.markUntrusted(command.id, command.token, command.mark);
     case 'resetFailureCount':
       return store.resetFailureCount(command.id, command.token);
     case 'progress':

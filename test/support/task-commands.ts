@@ -134,6 +134,11 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.78) {
     const token = model.tasks.get(anyTask(chance, model, 'running'))?.token ?? 1;
     const id = anyTask(chance, model, 'running');
+    if (chance.hit(0.3)) {
+      const full = { source: 'a2a:x', via: [...'abcdefgh'], ...maybe(chance, 'omitted', 9, 0.5) };
+      const mark = chance.one([{ source: 'web:a/b","via":["ü\ud83d' }, { source: 'hook', via: ['r.a'] }, full]);
+      return commands(() => ({ do: 'markUntrusted', id, token: model.tasks.get(id)?.token ?? 1, mark }));
+    }
     if (chance.hit(0.3))
       return commands(() => ({ do: 'resetFailureCount', id, token: model.tasks.get(id)?.token ?? 1 }));
     return commands(() => ({
@@ -246,7 +251,10 @@ function randomSubmit(chance: Chance, model: TaskModel): Command {
   const debounce = { ms: chance.one([5, 1000]), ...maybe(chance, 'maxWaitMs', 1500, 0.5), tail: 1 };
   const claim = chance.hit(0.3) ? ({ digest: 'debounced', until: 'started', debounce } as const) : unique;
   const given = ordered(chance, randomTask(chance, model, id, []));
-  const lineage = id < 's5' ? { labels: { id }, step: id, ...(id < 's2' && { parent: 'above' }) } : undefined;
+  const lineage =
+    id < 's5'
+      ? { labels: { id }, step: id, ...(id < 's2' && { parent: 'above', untrusted: { source: 'hook' } }) }
+      : undefined;
   const task = { ...given, ...(lineage && { lineage }), ...maybe(chance, 'unique', claim, 0.5) };
   if (task.unique === claim && claim !== unique) delete task.notBefore;
   const context = randomContext(chance, id.split('.')[0]!);

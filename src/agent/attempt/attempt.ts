@@ -34,11 +34,13 @@ import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
 import { type Untrusted, untrustedFrom } from '../../features/tasks/untrusted/contract.js';
+import { admitUntrusted, type GuardedAttempt } from '../../features/tasks/untrusted/gate.js';
 import type { Values } from '../../features/values/values.js';
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
 import { type HandlerLog, mutedWhile } from '../../telemetry/handler-log.js';
 import type { Offer } from '../capability.js';
 import type { Host, Suspension, WorkGuard } from '../durable/host.js';
+import { throughOutages } from '../durable/outage.js';
 import { snapshotOf } from '../durable/snapshot.js';
 import type { OpenSteps, TaskSteps } from '../durable/task-steps.js';
 import type { Stored } from '../durable/values.js';
@@ -55,6 +57,7 @@ import { refuseWaitBehind } from './order-guard.js';
 import { RecordedCalls } from './recorded-calls.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
 import { TimeLimit } from './time-limit.js';
+import { type AcquiringDeps, acquireMark, withLiveMark } from './untrusted.js';
 
 /** How long a handler that ignores its signal keeps its slot after the attempt was aborted. */
 const LINGER_MS = 5000;
@@ -122,6 +125,8 @@ export class Attempt implements Context, EndedAttempt, Host {
   #lender: SlotLender | undefined;
   #steps: TaskSteps | undefined;
   #untrusted: Untrusted | undefined;
+  /** Set if the task was marked during this attempt. */
+  #marking: Promise<void> | undefined;
   #clientWaits = 0;
   #suspended: AttemptEnd | undefined;
   #isFailureCountReset = false;
@@ -139,6 +144,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.#task = task;
     this.#offer = offer;
     const { grant } = task;
+    this.#untrusted = grant.untrusted ?? task.message.untrusted;
     this.id = grant.id;
     const { run, key } = splitTaskId(grant.id);
     this.run = run;
@@ -175,7 +181,7 @@ export class Attempt implements Context, EndedAttempt, Host {
 
   get client(): Client {
     this.#client ??= this.#deps.clientFor(
-      originBelow(this.id, this.#task),
+      withLiveMark(originBelow(this.id, this.#task), this),
       (id, wait, signal) => this.#waitWithClient(id, this.#unlessBehind(id, wait), signal),
       this.lockHolder,
       this.calls,
@@ -276,7 +282,8 @@ export class Attempt implements Context, EndedAttempt, Host {
     return this.#log;
   }
 
-  readonly dependencies = (): Promise<Record<string, unknown>> => dependenciesOf(this.#deps, this.id, this.signal);
+  readonly dependencies = (): Promise<Record<string, unknown>> =>
+    dependenciesOf(this.#deps, this.id, this.signal, this.readUntrusted);
 
   readonly progress = async (fraction: number, note?: string): Promise<void> => {
     if (!(fraction >= 0 && fraction <= 1)) throw InvalidInput('The progress', `${fraction} is not between 0 and 1`);
@@ -602,6 +609,14 @@ export class Attempt implements Context, EndedAttempt, Host {
       if (this.#offer === undefined) {
         throw InvalidInput('The task', `agent '${this.agent}' does not offer '${this.capability}'`);
       }
+      const mark = this.#untrusted;
+      if (mark !== undefined) {
+        const { instance } = this.client;
+        const held = await throughOutages(instance, this.signal, () => admitUntrusted(instance, this.#guarded, mark));
+        if (held === 'cancelled') throw this.#lost();
+        if (held !== undefined) return held;
+        this.signal.throwIfAborted();
+      }
       if (this.#task.message.budgeted === true) {
         const stopped = await this.#openBudget().admit();
         if (stopped !== undefined) return stopped;
@@ -618,6 +633,8 @@ export class Attempt implements Context, EndedAttempt, Host {
         this.signal.throwIfAborted();
       }
       const returned = await this.#offer.invoke(message.parameters ?? {}, this);
+      // The handler may not have awaited markUntrusted().
+      if (this.#marking !== undefined) await this.#marking;
       const output = encodeResult(returned, `The result of task '${this.id}'`);
       if (values.isLarge(output))
         await values.throughOutages(() => values.checkSize(`The result of task '${this.id}'`, output), this.signal);
@@ -625,6 +642,7 @@ export class Attempt implements Context, EndedAttempt, Host {
       if (this.#steps !== undefined) await this.#steps.completed();
       return { kind: 'returned', output };
     } catch (error) {
+      if (this.#marking !== undefined) await Promise.allSettled([this.#marking]);
       return failureOf(this.#steps === undefined ? error : await this.#steps.threw(error), this.#deps.clock.now());
     }
   }
@@ -668,12 +686,30 @@ export class Attempt implements Context, EndedAttempt, Host {
   }
 
   get untrusted(): Untrusted | undefined {
-    return this.#untrusted ?? this.#task.message.untrusted;
+    return this.#untrusted;
   }
 
-  readonly markUntrusted = async (source: string): Promise<void> => {
-    this.#untrusted = this.untrusted ?? untrustedFrom(source);
+  readonly markUntrusted = (source: string): Promise<void> => this.readUntrusted(untrustedFrom(String(source)));
+
+  readonly readUntrusted = (mark: Untrusted): Promise<void> => {
+    if (this.#untrusted !== undefined) return this.#marking ?? Promise.resolve();
+    this.#untrusted = mark;
+    const deps: AcquiringDeps = {
+      instance: this.client.instance,
+      attempt: this.#guarded,
+      retry: (call) => throughOutages(this.client.instance, this.signal, call),
+      // Code that outlives its handler cannot abandon the attempt, which may still be settling.
+      abandon: (why) => this.#end && this.abandon(why),
+      suspend: (end) => this.suspend(end),
+    };
+    this.#marking = acquireMark(deps, mark);
+    return this.#marking;
   };
+
+  get #guarded(): GuardedAttempt {
+    const agent = { capabilities: this.#offer === undefined ? [] : [this.#offer.record] };
+    return { id: this.id, token: this.token, message: this.#task.message, agent };
+  }
 
   /** A copy, because descendants inherit the message's labels. */
   get labels(): Context['labels'] {

@@ -45,6 +45,7 @@ export interface Context {
   /**
    * Marks the task as untrusted. Call it before the handler uses text from outside, such as a web page. `source` says
    * where that came from, such as 'web:example.com'. A task keeps its first mark. Resolves once the mark is stored.
+   * Rejects with SUSPENDED if the capability is itself guarded with the option `untrusted`.
    */
   markUntrusted(this: void, source: string): Promise<void>;
   /** P0 to P3. */

@@ -43,8 +43,12 @@ export function expiry({ step, entry }: OpenWait, now: number): Completion | und
 }
 
 export function ofMessage(message: Numbered<MessageEntry>): Completion {
-  const { at, number, data, to } = message;
-  return { at, position: number, end: { output: data, ...(to === 'inbox' && { message: number }) } };
+  const { at, number, data, to, untrusted } = message;
+  return {
+    at,
+    position: number,
+    end: { output: data, ...(to === 'inbox' && { message: number }), ...(untrusted && { untrusted }) },
+  };
 }
 
 /** Waits that end within this time end together. */

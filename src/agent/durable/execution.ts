@@ -103,6 +103,7 @@ export async function openHistory(host: Host, isWorkflow: boolean, isFirst = tru
   const view = new TaskView(host);
   const task: ObservedTask = await view.observe();
   const history = await History.open(host, task, isWorkflow);
+  if (history.progress.untrusted !== undefined) await host.readUntrusted(history.progress.untrusted);
   if (!isFirst) return { history, view, beganAt };
   if (isWorkflow && task.hasLostAgents) await creditLostProgress(host, view, history);
   await reinstateLostFailure(host, view, history);

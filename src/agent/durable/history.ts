@@ -189,6 +189,9 @@ export class History {
     const { id } = this.workflow;
     const { values } = this.#host.client.instance;
     const entries = [...given];
+    const { untrusted } = this.#host;
+    if (untrusted !== undefined && this.progress.untrusted === undefined && entries.length > 0)
+      entries[0] = Object.assign({ untrusted }, entries[0]);
     const texts = entries.map((entry) => JSON.stringify(entry));
     for (const [i, text] of texts.entries()) {
       if (!values.isLarge(text)) continue;

@@ -5,6 +5,7 @@ import type { Client } from '../../client/client.js';
 import type { StepRun } from '../../features/output/segments.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
+import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
 import type { Log } from '../attempt/context.js';
 import type { Effects } from '../attempt/effects.js';
 import type { RecordedCalls } from '../attempt/recorded-calls.js';
@@ -58,6 +59,9 @@ export interface Host {
   expectChunks(scopes: readonly string[]): void;
   /** The code has reached the step with this scope, which may have finished in an earlier attempt. */
   reachChunks(scope: string): void;
+  readonly untrusted: Untrusted | undefined;
+  /** Marks the task. Await it before the code gets untrusted data. Rejects with SUSPENDED if a guard must decide. */
+  readUntrusted(mark: Untrusted): Promise<void>;
   /** Ends the attempt, and returns the SUSPENDED error. */
   suspend(end: Suspension): Error;
   /** Ends the attempt without settling it, because the task has ended or runs elsewhere. */

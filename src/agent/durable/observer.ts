@@ -1,11 +1,14 @@
 // Determines which waits have ended, from one consistent read of the stores. The time of the task store is read first,
 // so the later reads include everything that was acknowledged before that time.
+
 import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
+import type { TaskOutcome } from '../../features/tasks/contract.js';
 import { TaskNotFound } from '../../features/tasks/errors.js';
 import type { TaskCycle } from '../../features/tasks/rules/cycle.js';
 import { WAIT_CYCLES } from '../../features/tasks/rules/reserved-keys.js';
 import type { RequestedApproval, TaskTimes } from '../../features/tasks/store-types.js';
+import { markOfResult } from '../../features/tasks/untrusted/rules.js';
 import { VoteNotFound } from '../../features/votes/errors.js';
 import type { MessageEntry, Numbered } from '../../features/workflows/history.js';
 import {
@@ -105,6 +108,9 @@ export class Observer {
       const finding = isNewer ? undefined : ((isLate ? undefined : found) ?? expiry(wait, now));
       if (finding !== undefined) findings.set(wait, finding);
     }
+    for (const found of findings.values())
+      if (typeof found === 'object' && found.end.untrusted !== undefined)
+        await this.#host.readUntrusted(found.end.untrusted);
     return { now, findings, isOutdated };
   }
 
@@ -130,9 +136,11 @@ export class Observer {
       if (outcome === 'unknown') return times === undefined ? { at, end: failedWith(TaskNotFound(id)) } : undefined;
       // 'pending': it was replayed meanwhile.
       if (outcome === 'pending' || 'run' in outcome) return undefined;
-      if (outcome.output_blob === undefined) return { at, end: step.end(outcome) };
+      const untrusted = markOfResult(outcome);
+      const endOf = (loaded: TaskOutcome) => ({ ...step.end(loaded), ...(untrusted && { untrusted }) });
+      if (outcome.output_blob === undefined) return { at, end: endOf(outcome) };
       if (!this.#loaded.has(wait))
-        this.#loaded.set(wait, step.end(await values.loadThroughOutages(outcome, this.#host.signal)));
+        this.#loaded.set(wait, endOf(await values.loadThroughOutages(outcome, this.#host.signal)));
       return { at, end: this.#loaded.get(wait)! };
     });
   }

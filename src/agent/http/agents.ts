@@ -28,6 +28,7 @@ import type { Task } from '../../features/tasks/contract.js';
 import { LeaseLost, TaskNotFound } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { RunningAttempt } from '../../features/tasks/store-types.js';
+import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
 import { bindReturns, declareAgentQueues } from '../intake/agent-queues.js';
 import { HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
@@ -40,6 +41,7 @@ import { QueuePolls } from './queue-polls.js';
 import type { RelayedRequest } from './request-relay.js';
 import { HttpRequests, type RequestClaim } from './requests.js';
 import { HttpSubscriptions } from './subscriptions.js';
+import { markRunning } from './untrusted.js';
 
 /** The length of an agent's lease, in heartbeat intervals. */
 const LEASE_BEATS = 3;
@@ -183,7 +185,13 @@ export class HttpAgents {
   async dependencies(attempt: AttemptRef): Promise<Readonly<Record<string, unknown>>> {
     const { task } = await this.#held(attempt);
     const { ports, values } = this.#instance;
-    return { ...(await dependenciesOf({ tasks: ports.tasks, values }, task.id)) };
+    const onUntrusted = (mark: Untrusted) => this.markUntrusted(attempt, mark);
+    return { ...(await dependenciesOf({ tasks: ports.tasks, values }, task.id, undefined, onUntrusted)) };
+  }
+
+  /** Marks the task as untrusted. Rejects with LEASE_LOST, or with SUSPENDED if its capability is guarded. */
+  async markUntrusted(attempt: AttemptRef, mark: Untrusted): Promise<void> {
+    await markRunning(this.#instance, { ...(await this.running(attempt)), token: attempt.token }, mark);
   }
 
   /** Stores an artifact; see writeArtifact. The agent retries after an outage. Rejects with LEASE_LOST. */

@@ -15,6 +15,7 @@ import type { HttpBudgets } from './budget.js';
 import { deliverable, type HttpTask, resumeStream } from './claimed-task.js';
 import type { InputCheck } from './input-check.js';
 import type { HttpOpenCapabilities, InstanceCapability, ProbePermit } from './open-capabilities.js';
+import { admitsUntrusted } from './untrusted.js';
 
 export interface DeliveryClaimerDeps {
   readonly agentId: string;
@@ -133,6 +134,7 @@ export class DeliveryClaimer {
   async #admit(task: ClaimedTask): Promise<HttpTask | undefined> {
     const { budgets, holder, checkInput } = this.#deps;
     try {
+      if (!(await admitsUntrusted(this.#instance, holder, task))) return undefined;
       const passages = await resumeStream(this.#instance, task);
       return (await budgets.admits(holder, task))
         ? await deliverable(this.#instance, holder, task, checkInput, passages)

@@ -1,4 +1,5 @@
 // A claimed task, as returned to an HTTP agent in the claim response.
+
 import { splitTaskId } from '../../base/names.js';
 import { type Priority, toPriority } from '../../base/priority.js';
 import type { Instance } from '../../features/instance.js';
@@ -8,6 +9,7 @@ import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import { failureOf } from '../../features/tasks/attempts/settle.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { withInputLoaded } from '../../features/tasks/large-input.js';
+import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
 import type { InputCheck } from './input-check.js';
 
 /** Stored chunks that the code emitted outside steps, and is expected to repeat. */
@@ -36,6 +38,7 @@ export interface HttpTask {
   readonly parent?: string;
   readonly step?: string;
   readonly labels?: Readonly<Record<string, string>>;
+  readonly untrusted?: Untrusted | undefined;
   readonly passages?: Passage[] | undefined;
 }
 
@@ -97,5 +100,6 @@ function toHttpTask({ grant, message, traceparent }: Claimed): HttpTask {
     parent,
     step,
     labels,
+    untrusted: grant.untrusted ?? message.untrusted,
   };
 }

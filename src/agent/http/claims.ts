@@ -21,6 +21,7 @@ import { type InputCheck, InputChecks } from './input-check.js';
 import { HttpOpenCapabilities } from './open-capabilities.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
 import { SharedConsumers } from './shared-consumers.js';
+import { admitsUntrusted } from './untrusted.js';
 
 export interface ClaimRequest {
   /** The instance id from the agent's registration. Not checked if absent. */
@@ -215,7 +216,12 @@ export class HttpClaims {
     const unknown = (await tasks.held(holder)).filter((id) => !known.has(id)).slice(0, max);
     const found = await Promise.all(unknown.map((id) => heldTask(tasks, id, holder)));
     const kept = await Promise.all(found.map((task) => task && resumeStream(this.#instance, task)));
-    const admitted = await Promise.all(found.map((task) => task && this.#budgets.admits(holder, task)));
+    const admitted = await Promise.all(
+      found.map(
+        async (task) =>
+          task && (await admitsUntrusted(this.#instance, holder, task)) && this.#budgets.admits(holder, task),
+      ),
+    );
     const delivered = found.map((task, i) =>
       admitted[i] ? deliverable(this.#instance, holder, task!, check, kept[i]) : undefined,
     );

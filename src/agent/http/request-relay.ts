@@ -1,5 +1,6 @@
 // Passes requests from the broker to an HTTP agent, and its responses back. It refuses the requests that an SDK agent
 // would refuse (../responder.ts), except for lack of capacity, which only the agent knows.
+
 import { z } from 'zod';
 import { reportFailure } from '../../base/async/service.js';
 import type { IncomingMessage } from '../../base/bus/port.js';
@@ -18,12 +19,14 @@ import { chainOf } from '../../features/requests/chain.js';
 import { type RequestEvent, type ResponseEvent, requestEvent } from '../../features/requests/contract.js';
 import { checkSource, RELAYED } from '../../features/requests/mailbox.js';
 import { BUSY } from '../../features/requests/reply.js';
+import { UntrustedRefused } from '../../features/tasks/errors.js';
+import { chainText, guardOf } from '../../features/tasks/untrusted/rules.js';
 import type { InputCheck } from './input-check.js';
 
 /** How far the caller's clock may be behind before its requests count as expired too early. */
 const CLOCK_SKEW_MS = 2000;
 
-export type Outcome = Pick<ResponseEvent, 'status' | 'result' | 'error'>;
+export type Outcome = Pick<ResponseEvent, 'status' | 'result' | 'error' | 'untrusted'>;
 
 export interface RelayedRequest {
   readonly request: RequestEvent;
@@ -43,6 +46,7 @@ const returnAddress = z.strictObject({
   source: requestEvent.shape.source_agent,
   action: requestEvent.shape.action,
   since: z.number(),
+  untrusted: requestEvent.shape.untrusted,
 });
 
 export const busy = (agent: string, why: string): Outcome => ({
@@ -63,15 +67,15 @@ export function readRequest(
     const waitedMs = Math.max(0, since - Date.parse(request.created_at) - CLOCK_SKEW_MS) || 0;
     const timeout_seconds = request.timeout_seconds - waitedMs / 1000;
     if (timeout_seconds <= 0) return undefined;
-    const { event_id, source_agent: source, action } = request;
-    const address = { key: message.replyTo, request: event_id, source, action, since };
+    const { event_id, source_agent: source, action, untrusted } = request;
+    const address = { key: message.replyTo, request: event_id, source, action, since, untrusted };
     const { traceparent } = message.headers;
     const isTraced = typeof traceparent === 'string' && parseTraceparent(traceparent) !== undefined;
     return {
       request: { ...request, timeout_seconds },
       reply_to: Buffer.from(JSON.stringify(address)).toString('base64url'),
       traceparent: isTraced ? traceparent : newTraceparent(ports.random, true),
-      chain: chainOf(message.headers),
+      chain: chainOf(message.headers, untrusted),
     };
   } catch (error) {
     emitter.emit('message.malformed', { queue: 'requests', problem: errorMessage(error) });
@@ -101,6 +105,8 @@ function refusalOf(agent: AgentRecord, request: RequestEvent, check: InputCheck 
   try {
     if (!offered.includes(request.action))
       throw NotSupported(`Agent '${id}' does not offer '${request.action}'`, `It offers: ${offered.join(', ')}`);
+    if (request.untrusted !== undefined && guardOf([agent], request.action) !== undefined)
+      throw UntrustedRefused(request.action, chainText(request.untrusted), true);
     check?.(request.action, request.parameters);
     return undefined;
   } catch (error) {
@@ -130,6 +136,7 @@ export async function respond(instance: Instance, agent: string, replyTo: string
     ...(status === 'success'
       ? { result }
       : { error: error && { code: error.code, message: redactText(error.message) } }),
+    untrusted: address.untrusted ?? outcome.untrusted,
     duration_ms,
     created_at: isoTime(now),
   };

@@ -69,9 +69,9 @@ async function runCode(
   }
 }
 
-export function announceWorkflow({ id, capability, agent, attempt, client }: Host, history: History): void {
-  // A workflow that was recovered has a first attempt again.
-  if (attempt === 1 && history.workflow.codeVersion === undefined)
+export function announceWorkflow({ id, capability, agent, attempt, client, untrusted }: Host, history: History): void {
+  // A workflow that was recovered has a first attempt again. One that was held for approval starts in a later attempt.
+  if ((attempt === 1 || untrusted !== undefined) && history.workflow.codeVersion === undefined)
     client.instance.emitter.emit('workflow.started', { workflow: id, workflow_type: capability, agent });
 }
 

@@ -7,6 +7,7 @@ import { agentOf } from '../../base/instances.js';
 import { redactError } from '../../base/telemetry/redact.js';
 import { sleep } from '../../base/time/clock.js';
 import type { Task } from '../../features/tasks/contract.js';
+import { markOfResult } from '../../features/tasks/untrusted/rules.js';
 import { CannotUndo, UndoIncomplete } from '../../features/workflows/errors.js';
 import type { StepEntry, WaitEntry } from '../../features/workflows/history.js';
 import { recordEnd } from '../../features/workflows/outside.js';
@@ -168,8 +169,11 @@ class Compensation {
       return { task: target, isRunning: status !== 'suspended' && status !== 'blocked' && status !== 'scheduled' };
     }
     // A task that failed has nothing to undo. If the workflow is replayed, it finds that task again.
-    if (outcome !== 'unknown' && !('run' in outcome) && outcome.status === 'completed')
+    if (outcome !== 'unknown' && !('run' in outcome) && outcome.status === 'completed') {
+      const mark = markOfResult(outcome);
+      if (mark !== undefined) await this.#attempt.readUntrusted(mark);
       await this.#record(wait, { ...taskEnd(await this.#load(outcome), undefined), undo: true });
+    }
     return undefined;
   }
 

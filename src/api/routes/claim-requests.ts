@@ -29,7 +29,8 @@ const claimed = gives(
         reply_to: z.string().meta({ description: 'Send it with the response.' }),
         traceparent: z.string().meta({ description: 'Send it as this header with calls made for the request.' }),
         chain: z.string().meta({
-          description: 'Send it as the header `muster-chain` with such calls, so that MUSTER_MAX_HOPS ends cycles.',
+          description:
+            'Send it as the header `muster-chain` with such calls, so that MUSTER_MAX_HOPS ends cycles and an untrusted request marks them.',
         }),
       }),
     ),

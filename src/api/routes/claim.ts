@@ -53,7 +53,7 @@ const claimed = gives(
         parameters: json,
         timeout_seconds: z.number().optional().meta({ description: 'The timeout of this attempt.' }),
         deadline_at: z.string().optional(),
-        ...task.pick({ root: true, parent: true, step: true, labels: true }).shape,
+        ...task.pick({ root: true, parent: true, step: true, labels: true, untrusted: true }).shape,
         passages: z
           .array(z.strictObject({ segment: z.string(), count: z.int(), crc: z.int() }))
           .optional()

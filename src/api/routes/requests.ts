@@ -1,4 +1,5 @@
 // Direct requests to agents. The reply is returned as the HTTP response, or posted to `callback_url`.
+
 import { z } from 'zod';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
@@ -11,6 +12,7 @@ import { type ResponseEvent, responseEvent } from '../../features/requests/contr
 import { RequestFailed } from '../../features/requests/errors.js';
 import { STRATEGIES } from '../../features/requests/rules.js';
 import { originOfParent } from '../../features/tasks/parent.js';
+import { untrusted } from '../../features/tasks/untrusted/contract.js';
 import { actorOf, callerOf, originOf } from '../actor.js';
 import { type Call, ok, type Route, type RouteResponse, route } from '../route.js';
 
@@ -90,9 +92,10 @@ const gathered = gives(
     replies: z.record(z.string(), json).meta({ description: 'The results, by agent.' }),
     errors: z.record(z.string(), z.string()).meta({ description: 'The error messages, by agent.' }),
     silent: z.array(z.string()).meta({ description: 'The agents that did not reply in time.' }),
+    untrusted: untrusted.optional(),
   }),
 );
-const ERRORS = ['TASK_NOT_FOUND', 'THROTTLED', 'BROKER_UNAVAILABLE', 'CLOSED'];
+const ERRORS = ['UNTRUSTED_REFUSED', 'TASK_NOT_FOUND', 'THROTTLED', 'BROKER_UNAVAILABLE', 'CLOSED'];
 
 export const requestRoutes: readonly Route[] = [
   route({
@@ -125,7 +128,9 @@ export const requestRoutes: readonly Route[] = [
       const reply = await sendRequest(call, to, DEFAULT_S, signal);
       if (reply.status === 'success') return ok(reply);
       const { code = 'ERROR', message = 'no message' } = reply.error ?? {};
-      throw RequestFailed(to, body.action, message, { details: { code, agent: reply.source_agent } });
+      throw RequestFailed(to, body.action, message, {
+        details: { code, agent: reply.source_agent, untrusted: reply.untrusted },
+      });
     },
   }),
   route({

@@ -17,6 +17,7 @@ export const KIND_LABELS: Readonly<Record<Request['kind'], string>> = {
   start: 'Before it runs',
   question: 'Question',
   tool: 'Tool call',
+  untrusted: 'Untrusted work',
   budget: 'Budget',
   action: 'Session action',
 };

@@ -1,7 +1,9 @@
 // The remaining fields of a task, and the link to its trace.
+
 import type { ComponentChildren } from 'preact';
 import type { Budget } from '../../features/budgets/contract.js';
 import type { TaskDetails } from '../../features/details/contract.js';
+import { chainText } from '../../features/tasks/untrusted/rules.js';
 import { formatTime } from '../components.js';
 import { costText } from '../format.js';
 import { at } from '../router.js';
@@ -49,6 +51,7 @@ export function Facts({ details: { task, budget, trace } }: { readonly details: 
       <Fact name="Submitted">{formatTime(submitted_at)}</Fact>
       <Fact name="Ended">{finished_at && formatTime(finished_at)}</Fact>
       <Fact name="Labels">{chips.length > 0 && chips}</Fact>
+      <Fact name="Untrusted">{task.untrusted && `From ${chainText(task.untrusted)}`}</Fact>
       <Fact name="Locks">{locks?.join(', ')}</Fact>
       <Fact name="Budget">{budget && budgetText(budget)}</Fact>
       <Fact name="Id">

@@ -8,9 +8,9 @@ import { action } from '../sessions/contract.js';
 export const approvalQuestion = gives(
   'ApprovalQuestion',
   z.strictObject({
-    kind: z.enum(['start', 'question', 'tool', 'budget']).meta({
+    kind: z.enum(['start', 'question', 'tool', 'budget', 'untrusted']).meta({
       description:
-        'start: the task needs approval to run. question: a handler, workflow or graph asks. tool: a model calls a tool. budget: a spent budget asks for more.',
+        'start: the task needs approval to run. question: a handler, workflow or graph asks. tool: a model calls a tool. budget: a spent budget asks for more. untrusted: a guarded capability got work from outside the fleet.',
     }),
     key: z.string().meta({ description: 'Pass it as `key` to approve or refuse.' }),
     question: z.string().optional().meta({ description: 'Pass it as `question`, so that no other one is answered.' }),

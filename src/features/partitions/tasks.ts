@@ -41,6 +41,7 @@ const BY_ID = [
   'forget',
   'handoffs',
   'history',
+  'markUntrusted',
   'once',
   'placeInOrder',
   'progress',

@@ -1,11 +1,13 @@
 // Schemas of an agent's record and its capabilities, with snake_case fields. schemas/agent.json and capability.json are
 // generated from them.
+
 import { z } from 'zod';
 import { retryPolicy } from '../../base/async/retry.js';
 import { json } from '../../base/json/value.js';
 import { agentName, name } from '../../base/names.js';
 import { breakerRecord } from '../breakers/contract.js';
 import { exposure } from '../exposure/contract.js';
+import { untrustedGuard } from '../tasks/untrusted/contract.js';
 
 export const capabilityRecord = z.looseObject({
   name,
@@ -29,6 +31,7 @@ export const capabilityRecord = z.looseObject({
       "Overrides the circuit breaker settings. 'ignore' lists error codes that do not count as failures. false disables the breakers.",
   }),
   expose: exposure.optional(),
+  untrusted: untrustedGuard.optional(),
 });
 export type CapabilityRecord = z.infer<typeof capabilityRecord>;
 

@@ -1,11 +1,14 @@
-// The position of a request in a chain of tasks and requests, by which MUSTER_MAX_HOPS ends cycles. An HTTP agent
-// receives it as a string, and sends it back with the calls that it makes for the request.
+// The position of a request in a chain of tasks and requests, by which MUSTER_MAX_HOPS ends cycles, and the mark of an
+// untrusted chain. An HTTP agent receives it as a string, and sends it back with the calls that it makes for the request.
 import type { IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { readJson } from '../../base/json/parse.js';
+import { type Untrusted, untrusted } from '../tasks/untrusted/contract.js';
 
 export interface Chain {
   readonly hops: number;
   readonly asked: number;
+  readonly untrusted?: Untrusted | undefined;
 }
 
 /** Sanitizes a counter header, which any program may have sent. */
@@ -15,14 +18,17 @@ export function chainIn({ 'x-muster-hops': hops, 'x-muster-asked': asked = 1 }: 
   return { hops: countOf(hops), asked: countOf(asked) };
 }
 
-export function chainOf(headers: IncomingMessage['headers']): string {
+export function chainOf(headers: IncomingMessage['headers'], mark?: Untrusted): string {
   const { hops, asked } = chainIn(headers);
-  return `${hops}.${asked}`;
+  return `${hops}.${asked}${mark === undefined ? '' : `.${Buffer.from(JSON.stringify(mark)).toString('base64url')}`}`;
 }
 
 /** Throws INVALID_INPUT. */
 export function readChain(text: string): Chain {
-  const [, hops, asked] = /^(\d{1,15})\.(\d{1,15})$/.exec(text) ?? [];
-  if (hops === undefined) throw InvalidInput('The muster-chain header', "send the request's `chain` unchanged");
-  return { hops: Number(hops), asked: Number(asked) };
+  const [, hops, asked, encoded] = /^(\d{1,15})\.(\d{1,15})(?:\.([\w-]+)=*)?$/.exec(text) ?? [];
+  const read = encoded === undefined ? undefined : readJson(Buffer.from(encoded, 'base64url'), undefined);
+  const mark = read && untrusted.safeParse('value' in read ? read.value : undefined);
+  if (hops === undefined || mark?.success === false)
+    throw InvalidInput('The muster-chain header', "send the request's `chain` unchanged");
+  return { hops: Number(hops), asked: Number(asked), ...(mark && { untrusted: mark.data }) };
 }

@@ -1,8 +1,10 @@
 // The schemas of messages other than tasks: requests, responses, and the reports of bus-only agents.
+
 import { z } from 'zod';
 import { errorRecord } from '../../base/errors/schema.js';
 import { json } from '../../base/json/value.js';
 import { priorityInput } from '../../base/priority.js';
+import { untrusted } from '../tasks/untrusted/contract.js';
 
 /** A request to an agent. It exists only as a message, and is not stored. */
 export const requestEvent = z.looseObject({
@@ -16,6 +18,7 @@ export const requestEvent = z.looseObject({
   priority: priorityInput.default('medium'),
   timeout_seconds: z.number().positive().default(300),
   correlation_id: z.string().max(128).nullish(),
+  untrusted: untrusted.optional(),
   created_at: z.string(),
 });
 export type RequestEvent = z.infer<typeof requestEvent>;
@@ -29,6 +32,7 @@ export const responseEvent = z.looseObject({
   status: z.enum(['success', 'error', 'timeout']),
   result: json.optional(),
   error: errorRecord.nullish(),
+  untrusted: untrusted.optional(),
   duration_ms: z.number(),
   created_at: z.string(),
 });
@@ -54,6 +58,7 @@ export function isUsualRequest(body: unknown): body is RequestEvent {
     isName(request.action) &&
     request.parameters !== undefined &&
     isAbsent(request.callback_url) &&
+    request.untrusted === undefined &&
     WORDS.has(request.priority) &&
     isNumber(request.timeout_seconds) &&
     Number(request.timeout_seconds) > 0 &&
@@ -73,6 +78,7 @@ export function isUsualResponse(body: unknown): body is ResponseEvent {
     isName(response.source_agent) &&
     isName(response.target_agent) &&
     isAbsent(response.error) &&
+    response.untrusted === undefined &&
     isNumber(response.duration_ms) &&
     typeof response.created_at === 'string'
   );

@@ -11,6 +11,7 @@ import { type PriorityInput, toPriority, toWord } from '../../base/priority.js';
 import { type Cancel, type Clock, isoTime, type Names } from '../../base/time/clock.js';
 import type { NamesOf } from '../../base/validation/options.js';
 import type { Emitter } from '../emitter.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { Balance, countsForLatency } from './balance.js';
 import type { RequestBreakers } from './breakers.js';
 import type { RequestEvent, ResponseEvent } from './contract.js';
@@ -55,6 +56,7 @@ export interface SentOptions extends RequestOptions {
   readonly asked?: number;
   /** The `source_agent`. Default: this process. */
   readonly source?: string;
+  readonly untrusted?: Untrusted | undefined;
 }
 
 function headersOf({ traceparent, hops = 0, asked = 1 }: SentOptions): Record<string, string | number> | undefined {
@@ -240,23 +242,30 @@ export class Requests {
     parameters: unknown,
     candidates: readonly Candidate[],
     options: SentOptions,
-  ): Promise<{ replies: Record<string, unknown>; errors: Record<string, string>; silent: string[] }> {
+  ): Promise<{
+    replies: Record<string, unknown>;
+    errors: Record<string, string>;
+    silent: string[];
+    untrusted?: Untrusted;
+  }> {
     const replies: Record<string, unknown> = Object.create(null);
     const errors: Record<string, string> = Object.create(null);
     const silent: string[] = [];
+    let untrusted: Untrusted | undefined;
     const timeoutMs = timeoutOf(options);
     await Promise.all(
       candidates.map(async (candidate) => {
         const sent = { candidate, action, parameters, timeoutMs, isWhole: true };
         const response = await this.#sendUnderBreaker(sent, options);
         const { agentId: agent } = candidate;
+        if (typeof response !== 'string') untrusted ??= response.untrusted;
         if (response === 'blocked') errors[agent] = this.#deps.breakers.refusal({ capability: action, agent }).message;
         else if (typeof response === 'string' || (candidate.isPresumed && isUnanswered(response))) silent.push(agent);
         else if (response.status === 'success') replies[candidate.agentId] = response.result;
         else errors[candidate.agentId] = response.error?.message ?? 'no message';
       }),
     );
-    return { replies, errors, silent: silent.sort() };
+    return { replies, errors, silent: silent.sort(), ...(untrusted && { untrusted }) };
   }
 
   /** Sends a message to all agents except the excluded ones, without waiting. */
@@ -315,6 +324,7 @@ function requestEventOf(
     priority: toWord(toPriority(options.priority)),
     timeout_seconds: timeoutMs / 1000,
     correlation_id: options.correlationId,
+    untrusted: options.untrusted,
     created_at: isoTime(now),
   };
 }

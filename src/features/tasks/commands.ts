@@ -5,6 +5,7 @@
 import { inBackground } from '../../base/async/service.js';
 import type { Bus } from '../../base/bus/port.js';
 import { BrokerUnavailable, InvalidInput, Throttled } from '../../base/errors/errors.js';
+import { Forbidden } from '../../base/errors/http-errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { splitTaskId } from '../../base/names.js';
@@ -75,6 +76,7 @@ import type {
 } from './store-types.js';
 import { withoutDebounce } from './unique.js';
 import type { Untrusted } from './untrusted/contract.js';
+import { UNTRUSTED_APPROVAL } from './untrusted/rules.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {
@@ -104,6 +106,8 @@ export interface Origin {
   readonly tenant?: string | undefined;
   /** Marks the new tasks; see untrustedFrom(). */
   readonly untrusted?: Untrusted | undefined;
+  /** Called before the caller's client returns untrusted data. The client rejects if this does. */
+  readonly onUntrusted?: (mark: Untrusted) => Promise<void>;
 }
 
 /** Stored with a task, so that an agent can later prove that it started a workflow. */
@@ -121,7 +125,7 @@ export interface Submitted {
 export type LostTask = Pick<ReadyTask, 'id' | 'body' | 'traceparent' | 'root' | 'hops'>;
 
 /** The person who decides an approval. `key` selects an approval that a handler is waiting for. */
-export interface Approver extends Pick<ApprovalAnswer, 'key' | 'question' | 'risk'> {
+export interface Approver extends Pick<ApprovalAnswer, 'key' | 'question' | 'risk' | 'isByAgent'> {
   readonly by: string;
 }
 
@@ -577,6 +581,7 @@ export class TaskCommands {
     const { outcome, ready, capability, answers } = answered;
     if (outcome === 'unknown') throw TaskNotFound(id);
     this.release(ready);
+    if (outcome === 'not_waiting' && how.isByAgent === true) await this.#checkMayDecide(id, capability, how.key);
     if (outcome === 'not_waiting' && !(await backup?.answer(id, capability, how))) return false;
     announce({ task: id, capability, ...((how.key ?? APPROVAL) === APPROVAL ? {} : { approval: how.key! }) });
     const isRefusal = outcome === 'refused';
@@ -593,6 +598,13 @@ export class TaskCommands {
       );
     else if (outcome === 'approved') await backup?.approved(id, capability);
     return true;
+  }
+
+  /** Throws FORBIDDEN if an agent has tried to admit an untrusted task. */
+  async #checkMayDecide(id: string, capability: string, key: string | undefined): Promise<void> {
+    const held = UNTRUSTED_APPROVAL + capability;
+    if ((key ?? held) !== held || (await this.#deps.tasks.question(id, held)) === undefined) return;
+    throw Forbidden(`Approving task '${id}'`, `it is untrusted, so a person must run 'muster task approve ${id}'`);
   }
 
   /**

@@ -377,6 +377,7 @@ export const taskOutcome = z.looseObject({
   agent: z.string().optional(),
   output: json.optional(),
   error: errorRecord.optional(),
+  untrusted: untrusted.optional(),
 });
 export type TaskOutcome = z.infer<typeof taskOutcome>;
 

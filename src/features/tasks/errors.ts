@@ -108,3 +108,10 @@ export const TooManyWaiting = defineError(
   (agent: string, max: number) =>
     `${max} handlers of agent '${agent}' are already waiting for other tasks, which is the agent's limit. Submit the tasks as a run that uses 'after', or raise the agent's 'waiting' option.`,
 );
+
+export const UntrustedRefused = defineError(
+  'UNTRUSTED_REFUSED',
+  { status: 403, retryable: false },
+  (capability: string, chain: string, isRequest?: boolean) =>
+    `'${capability}' refuses untrusted ${isRequest ? 'requests' : 'work'}, and this came from ${chain}. ${isRequest ? 'A request cannot wait for an approval: submit a task instead' : 'Review the input, and submit it yourself if it is safe'}.`,
+);

@@ -162,6 +162,7 @@ export const TASK = defineHash('TASK', {
   detached: flag('dt', '1: a cancellation from above stops at it'),
   detached_ancestor: text('da', 'nearest detached task above it'),
   budgeted: flag('bg', '1: its root has a budget'),
+  untrusted: json('ut', 'JSON of its mark, if it is untrusted: the source, and the tasks that passed the mark on'),
   digest: text('dg', 'digest of the submission, to detect a repeat; standalone tasks only'),
   limit: text('lk', "keys of its limits, with weights other than 1: 'customer:Acme,openai=1200'"),
   lane: text('lln', 'while it waits for several limits, or a limit and locks: its lane'),

@@ -1,4 +1,5 @@
 // Submission on behalf of a task by a caller that has no handler context: an HTTP, MCP or bus-only agent, or a script.
+
 import { InvalidInput } from '../../base/errors/errors.js';
 import { agentOf } from '../../base/instances.js';
 import { taskId } from '../../base/names.js';
@@ -11,6 +12,7 @@ import { TaskNotFound } from './errors.js';
 import { originBelow, placeOf } from './lineage.js';
 import { rootOfTask } from './records.js';
 import type { TaskStore } from './store.js';
+import { markOfResult } from './untrusted/rules.js';
 
 /**
  * The origin that the handler of `parent` would have, with the identity of `caller`. The parent may have finished,
@@ -28,7 +30,8 @@ export async function originOfParent(tasks: TaskStore, parent: string, caller: O
   // A span of the caller within the parent's trace is more precise.
   const traceparent = traceIdOf(caller?.traceparent) === traceIdOf(stored) ? (caller?.traceparent ?? stored) : stored;
   const { hops } = placeOf(parent, message);
-  return { ...caller, ...originBelow(parent, { message, traceparent, root: rootOfTask(task), hops }) };
+  const below = originBelow(parent, { message, traceparent, root: rootOfTask(task), hops });
+  return { ...caller, ...below, untrusted: markOfResult(task) ?? caller?.untrusted };
 }
 
 /** A child draws on the budget of its parent, so an agent may name only a task that it runs or ran last. */

@@ -71,6 +71,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     labels: fields.labels,
     detached: fields.detached,
     budgeted: fields.budgeted,
+    untrusted: fields.untrusted,
     assigned_to: fields.assigned_to,
     agent: fields.holder,
     schedule: message.schedule,
@@ -181,7 +182,7 @@ function gateOf({ approval, suspensions, not_before, locks, limit }: TaskFields)
   return limit === undefined ? undefined : 'limit';
 }
 
-/** The hash fields of a task's lineage, except its labels. */
+/** The hash fields of a task's lineage, except those that are JSON. */
 export function lineageFields({ parent, ancestors, step, detached, detached_ancestor, budgeted }: Lineage = {}) {
   return {
     parent,

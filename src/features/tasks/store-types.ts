@@ -4,6 +4,7 @@ import type { ErrorRecord } from '../../base/errors/record.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { FailureRule, Run, Task, TaskOutcome, TaskReason, TaskState } from './contract.js';
 import type { Lineage } from './lineage.js';
+import type { Untrusted } from './untrusted/contract.js';
 
 /** A validated task with defaults applied. Times are Unix ms. */
 export interface NewTask {
@@ -167,6 +168,8 @@ export interface Grant {
   readonly deadlineAt?: number;
   /** An earlier attempt may have stored chunks. */
   readonly emitted?: true;
+  /** The mark of the task. A redelivered message may predate it. */
+  readonly untrusted?: Untrusted | undefined;
 }
 export type ClaimAnswer =
   | ({ readonly outcome: 'granted' } & Grant)
@@ -524,6 +527,8 @@ export interface ApprovalAnswer {
   readonly note?: string | undefined;
   /** The approver. */
   readonly by?: string | undefined;
+  /** An agent cannot answer the approval that admits an untrusted task. */
+  readonly isByAgent?: boolean | undefined;
   /** JSON data for the handler. */
   readonly data?: unknown;
   /** What the approver was shown. An approval with a different question or risk is left unanswered. */

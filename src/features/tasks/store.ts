@@ -57,6 +57,7 @@ import type {
   TreeTask,
   WaitingForApproval,
 } from './store-types.js';
+import type { Untrusted } from './untrusted/contract.js';
 
 /**
  * Stores all tasks and runs, and is the authority for every state change. Each call changes a task atomically, in one
@@ -76,6 +77,11 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   settle(settlement: Settlement): Promise<SettleAnswer>;
   /** Stores the progress of an attempt, from 0 to 1. Returns false if the token is stale. */
   progress(id: string, token: number, fraction: number, note: string | undefined): Promise<boolean>;
+  /**
+   * Marks a running task as untrusted, unless it has a mark. Its body, grants and outcome then carry the mark, and its
+   * dependents get it when they are released. Returns false if the token is stale.
+   */
+  markUntrusted(id: string, token: number, mark: Untrusted): Promise<boolean>;
   /**
    * Resets the counts of failed and lost attempts, because this attempt got further than any before. A long workflow
    * may fail in many steps, each of which succeeds on retry. Returns false if the token is stale.

@@ -41,7 +41,7 @@ function debounceProblem({ unique, not_before, constraints }: TaskMessage): stri
 
 /**
  * Submissions merge only if they have the same owner and need the same resources. Otherwise an input would be charged
- * to another customer, be cancelled with another subtree, or run without its locks.
+ * to another customer, be cancelled with another subtree, run without its locks, or lose its mark.
  */
 function debounceScope(message: TaskMessage): string {
   const { capability, tenant, labels, budgeted = false, submitted_by, order_key, assigned_to } = message;
@@ -49,7 +49,7 @@ function debounceScope(message: TaskMessage): string {
   return canonical({
     capability,
     key: unique!.key,
-    owner: { tenant, labels, budgeted, submitted_by, ...tiesToTree(message) },
+    owner: { tenant, labels, budgeted, submitted_by, untrusted: message.untrusted?.source, ...tiesToTree(message) },
     needs: { order_key, assigned_to, locks: [...locks].sort(), limits: limits.map(keyOf).sort() },
   });
 }

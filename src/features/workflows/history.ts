@@ -55,6 +55,8 @@ export interface StepEntry extends EncodedValue {
   readonly within?: string;
   readonly asked?: Asked;
   readonly decision?: RecordedDecision;
+  /** See Progress.untrusted. Any entry that an attempt writes may have it. */
+  readonly untrusted?: Untrusted | undefined;
 }
 
 /**
@@ -228,6 +230,8 @@ export class Progress {
   advancedAt = 0;
   /** Whether the workflow has ever asked for a lock of its own. */
   hasLocks = false;
+  /** The mark of the task. The history has a copy, since it may outlast the task store. */
+  untrusted: Untrusted | undefined;
   /** How many entries were read. */
   length = 0;
   /** By step: how many times it was dropped. Each new run of the step gets a new task. */
@@ -261,6 +265,8 @@ export class Progress {
   add(entry: Entry, storedAt = 0): Numbered<StepEntry> | undefined {
     this.length += 1;
     const number = this.length;
+    // A message marks the task only once a step has received it.
+    if (entry.kind !== 'message' && 'untrusted' in entry) this.untrusted ??= entry.untrusted;
     switch (entry.kind) {
       case 'wait':
         this.#changes(entry.step);

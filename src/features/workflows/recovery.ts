@@ -118,7 +118,9 @@ function taskOf(history: StoredWorkflow, submission: Submission, now: number): N
   };
   if (ended !== undefined) {
     const { capability, priority, maxAttempts } = task;
-    const bare = { id, capability, priority, body, maxAttempts, dependencies: [], requiresApproval: false };
+    const { untrusted } = task.lineage ?? {};
+    const marked = untrusted && { lineage: { untrusted } };
+    const bare = { id, capability, priority, body, maxAttempts, dependencies: [], requiresApproval: false, ...marked };
     return ended.as === 'completed' ? bare : { ...bare, notBefore: NEVER };
   }
   const hasStarted = isHidden !== true;

@@ -9,6 +9,7 @@ from typing import Any
 from ._output import Output
 from ._session import Session
 from ._transport import segment
+from ._untrusted import Mark, passed_on
 from .errors import LeaseLost, Suspended, TaskTimeout
 
 current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("muster.attempt", default=None)
@@ -28,6 +29,7 @@ class Attempt:
         """The task, as the claim returned it."""
         self.id: str = task["id"]
         self.token: int = task["token"]
+        self.untrusted: Mark | None = task.get("untrusted")
         self.instance = session.instance
         self.path = f"{session.path}/tasks/{segment(self.id)}"
         self.loop = asyncio.get_running_loop()
@@ -89,6 +91,15 @@ class Attempt:
         except (LeaseLost, Suspended) as reason:
             self.abort(reason)
             raise
+
+    async def read_untrusted(self, mark: Mark) -> None:
+        """Marks the task. Await it before the handler gets untrusted data."""
+        self.untrusted = self.untrusted or mark
+        await self.call("untrusted", mark)
+
+    @property
+    def outgoing_mark(self) -> Mark | None:
+        return self.untrusted and passed_on(self.id, self.untrusted)
 
     async def _write(self, batch: Mapping[str, Any]) -> None:
         await self.call("output", batch, even_if_ended=True)

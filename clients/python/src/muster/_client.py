@@ -7,6 +7,7 @@ import time
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
+from ._attempt import Attempt
 from ._blocking import Blocking, LoopThread, blocking
 from ._json import present
 from ._messaging import Messaging
@@ -37,14 +38,14 @@ class AsyncClient(Messaging):
 
     def __init__(self, url: str | None = None, *, api_key: str | None = None, retry_for: Duration = 30) -> None:
         self._transport = Transport(find_endpoint(url, api_key), seconds(retry_for))
-        self._parent: str | None = None
+        self._attempt: Attempt | None = None
         self._owns_transport = True
 
     @classmethod
-    def _within(cls, transport: Transport, parent: str | None) -> Self:
-        """A client on an agent's connections, whose submissions join the tree of the task `parent`."""
+    def _within(cls, transport: Transport, attempt: Attempt | None) -> Self:
+        """A client on an agent's connections, whose submissions join the tree of the attempt's task."""
         client = cls.__new__(cls)
-        client._transport, client._parent, client._owns_transport = transport, parent, False
+        client._transport, client._attempt, client._owns_transport = transport, attempt, False
         return client
 
     async def __aenter__(self) -> Self:
@@ -103,7 +104,7 @@ class AsyncClient(Messaging):
 
     async def _create(self, path: str, body: dict[str, Any], key: str | None) -> Any:
         headers = idempotent(key)
-        return await self._transport.call("POST", path, {**present(parent=self._parent), **body}, headers=headers)
+        return await self._call("POST", path, {**present(parent=self._parent), **body}, headers=headers)
 
     @overload
     async def result(self, task: str, returns: type[T], *, timeout: Duration | None = None) -> T: ...
@@ -117,7 +118,7 @@ class AsyncClient(Messaging):
         until = math.inf if timeout is None else time.monotonic() + seconds(timeout)
         while True:
             wait = round(max(0, min(until - time.monotonic(), _MAX_WAIT)), 3)
-            outcome = await self._transport.call("GET", _task(task, "/result"), query={"wait": wait}, wait=wait)
+            outcome = await self._call("GET", _task(task, "/result"), query={"wait": wait}, wait=wait)
             if outcome["status"] in ("completed", "dead", "cancelled"):
                 return schema_of(returns).parse(output_of(outcome), f"The result of task '{task}'")
             if time.monotonic() >= until:
@@ -135,7 +136,7 @@ class AsyncClient(Messaging):
 
     async def task(self, task: str) -> dict[str, Any]:
         """The record of a task: its `status`, `attempt`, `progress` and more."""
-        return dict(await self._transport.call("GET", _task(task)))
+        return dict(await self._call("GET", _task(task)))
 
     async def cancel(self, task: str, *, tree: bool = False) -> bool:
         """Cancels a task, and with `tree` its descendants. Returns False if the task had already ended."""
@@ -155,7 +156,7 @@ class AsyncClient(Messaging):
     async def send_event(self, workflow: str, event: str, data: object = None) -> bool:
         """Sends an event to a workflow. Returns whether it was recorded."""
         path = f"/api/v1/workflows/{segment(workflow)}/events"
-        return bool((await self._transport.call("POST", path, present(event=event, data=data)))["sent"])
+        return bool((await self._call("POST", path, present(event=event, data=data)))["sent"])
 
     async def artifact(self, task: str, name: str) -> bytes:
         """Downloads an artifact of a task."""

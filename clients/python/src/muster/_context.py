@@ -54,6 +54,11 @@ class TaskInfo:
         return current_traceparent() or str(self._attempt.task["traceparent"])
 
     @property
+    def untrusted(self) -> Mapping[str, Any] | None:
+        """The `source` and `via` of work that came from outside the fleet, or has read such work. Otherwise None."""
+        return self._attempt.untrusted
+
+    @property
     def cancelled(self) -> bool:
         """Whether the task was cancelled, timed out or was reassigned. Long synchronous work should check this."""
         return self._attempt.stopped.is_set()
@@ -96,7 +101,11 @@ class Context(TaskInfo, Durable):
     @property
     def client(self) -> AsyncClient:
         """A client whose submissions join this task's tree, budget and trace."""
-        return AsyncClient._within(self._attempt.session.transport, self.id if self.requester is None else None)
+        return AsyncClient._within(self._attempt.session.transport, self._attempt)
+
+    async def mark_untrusted(self, source: str) -> None:
+        """Marks the task as untrusted. Call it before using text from outside, such as a web page from `source`."""
+        await self._attempt.read_untrusted({"source": source[:200] or "unknown"})
 
     async def progress(self, fraction: float, note: str | None = None) -> None:
         """Reports progress from 0 to 1."""
@@ -177,6 +186,7 @@ class SyncContext(TaskInfo, SyncDurable, Blocking[Context]):
         return client
 
     progress = blocking(Context.progress)
+    mark_untrusted = blocking(Context.mark_untrusted)
     emit = blocking(Context.emit)
     extend = blocking(Context.extend)
     dependencies = blocking(Context.dependencies)

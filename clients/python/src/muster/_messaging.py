@@ -6,12 +6,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from ._attempt import Attempt
 from ._json import present
 from ._schema import schema_of
 from ._threads import Threads
 from ._time import Duration, seconds
 from ._transport import Transport, segment
+from ._untrusted import chain_header, passed_on
 from ._votes import Votes
+from .errors import MusterError
 
 Strategy = Literal["round-robin", "least-connections", "weighted", "latency-aware"]
 
@@ -28,7 +31,28 @@ class Gathered:
 
 class Messaging:
     _transport: Transport
-    _parent: str | None
+    _attempt: Attempt | None
+
+    @property
+    def _parent(self) -> str | None:
+        return self._attempt.id if self._attempt is not None and self._attempt.requester is None else None
+
+    async def _call(self, method: str, path: str, body: object = None, **options: Any) -> Any:
+        """A call that passes on the handler's mark, and marks the handler if the response is untrusted."""
+        attempt = self._attempt
+        if attempt is None:
+            return await self._transport.call(method, path, body, **options)
+        if mark := attempt.outgoing_mark:
+            options["headers"] = {**options.get("headers", {}), **chain_header(mark)}
+        try:
+            answer = await self._transport.call(method, path, body, **options)
+        except MusterError as error:
+            if isinstance(error.details, Mapping) and (mark := error.details.get("untrusted")):
+                await attempt.read_untrusted(mark)
+            raise
+        if mark := answer and answer.get("untrusted"):
+            await attempt.read_untrusted(passed_on(answer["id"], mark) if "id" in answer else mark)
+        return answer
 
     @property
     def votes(self) -> Votes:
@@ -81,10 +105,10 @@ class Messaging:
     async def publish(self, topic: str, data: object = None) -> None:
         """Publishes an event, such as "build.finished". After a lost response, it may be published twice."""
         path = f"/api/v1/topics/{segment(topic)}/events"
-        await self._transport.call("POST", path, present(data=data, parent=self._parent))
+        await self._call("POST", path, present(data=data, parent=self._parent))
 
     async def _ask(self, path: str, body: Mapping[str, Any], timeout: Duration) -> Any:
         wait = seconds(timeout)
         sent = {**body, **present(timeout_seconds=wait, parent=self._parent)}
         # Never repeated, since the action may have run.
-        return await self._transport.call("POST", f"/api/v1/requests{path}", sent, wait=wait, retry_for=0)
+        return await self._call("POST", f"/api/v1/requests{path}", sent, wait=wait, retry_for=0)

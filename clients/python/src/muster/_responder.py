@@ -7,9 +7,11 @@ from typing import Any
 from ._attempt import Attempt
 from ._failure import error_record
 from ._jobs import Jobs
+from ._json import present
 from ._session import Session, survive
 from ._tracing import span
 from ._transport import log, request_chain
+from ._untrusted import Mark
 from ._worker import Offer
 from .errors import MusterError, NonRetryable, TaskTimeout
 
@@ -23,7 +25,7 @@ _Outcome = dict[str, Any]
 class RequestAttempt(Attempt):
     """Lets a handler treat a request as a task with one attempt."""
 
-    def __init__(self, session: Session, claimed: Mapping[str, Any]) -> None:
+    def __init__(self, session: Session, claimed: Mapping[str, Any], is_guarded: bool) -> None:
         request = claimed["request"]
         task = {
             "id": request["event_id"],
@@ -35,9 +37,24 @@ class RequestAttempt(Attempt):
             "priority": _PRIORITIES.get(request["priority"], request["priority"]),
             "parameters": request["parameters"],
             "traceparent": claimed["traceparent"],
+            "untrusted": request.get("untrusted"),
         }
         super().__init__(session, task)
         self.requester = request["source_agent"]
+        self._is_guarded = is_guarded
+
+    async def read_untrusted(self, mark: Mark) -> None:
+        self.untrusted = self.untrusted or mark
+        if self._is_guarded:
+            raise NonRetryable(
+                f"'{self.task['capability']}' refuses untrusted requests, and has read work from {mark['source']!r}. "
+                "Next: submit it as a task.",
+                code="UNTRUSTED_REFUSED",
+            )
+
+    @property
+    def outgoing_mark(self) -> Mark | None:
+        return self.untrusted
 
     async def call(self, verb: str, body: Mapping[str, Any], *, wait: float = 0, even_if_ended: bool = False) -> Any:
         if not even_if_ended:
@@ -85,7 +102,8 @@ class Responder:
             message = f"Agent '{self._session.agent_id}' is not accepting requests: {why}"
             self._jobs.start(self._respond(claimed, _failed(MusterError(message, code="AGENT_BUSY"))))
             return
-        attempt = RequestAttempt(self._session, claimed)
+        offer = self._offers.get(claimed["request"]["action"])
+        attempt = RequestAttempt(self._session, claimed, offer is not None and "untrusted" in offer.record)
         handler = asyncio.create_task(self._handle(attempt, claimed["chain"]))
         self._handlers.add(handler)
         handler.add_done_callback(self._handlers.discard)
@@ -119,12 +137,13 @@ class Responder:
             attempt.abort(late)
             attempt.output.close()
             handler.cancel()
+        marked = present(untrusted=attempt.untrusted)
         try:
-            await self._respond(claimed, outcome)
+            await self._respond(claimed, {**outcome, **marked})
         except MusterError as refusal:
             if outcome["status"] != "success" or refusal.retryable:
                 raise
-            await self._respond(claimed, _failed(refusal))
+            await self._respond(claimed, {**_failed(refusal), **marked})
 
     async def _respond(self, claimed: Mapping[str, Any], outcome: _Outcome) -> None:
         path, body = f"{self._session.path}/requests/respond", {"reply_to": claimed["reply_to"], **outcome}

@@ -155,6 +155,7 @@ class Steps:
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         """Calls an operation that may end the attempt."""
         answer: Json = await self.attempt.call(verb, body, wait=_MAX_WAIT)
+        self.attempt.untrusted = self.attempt.untrusted or answer.get("untrusted")
         if "ended" in answer:
             self.attempt.abort(Suspended(f"The attempt at task '{self.attempt.id}' has ended: {answer['ended']}."))
             self.attempt.check()

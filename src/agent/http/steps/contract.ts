@@ -1,4 +1,5 @@
 // The bodies with which HTTP agents run durable steps. See docs/integrations/http-workflows.md.
+
 import { z } from 'zod';
 import { retryPolicy } from '../../../base/async/retry.js';
 import { httpAdviceFields } from '../../../base/errors/reported-advice.js';
@@ -7,6 +8,7 @@ import { json } from '../../../base/json/value.js';
 import { name } from '../../../base/names.js';
 import { lockMode, lockName } from '../../../features/locks/contract.js';
 import { risk, singleTaskSpec } from '../../../features/tasks/contract.js';
+import { untrusted } from '../../../features/tasks/untrusted/contract.js';
 import { voteSpec } from '../../../features/votes/contract.js';
 
 /** The maximum number of steps that are open concurrently. Every turn lists all of them. */
@@ -160,6 +162,7 @@ export type Ended = { readonly ended: NonNullable<z.output<typeof ended>> };
 
 export const turnResponse = z.strictObject({
   ended,
+  untrusted: untrusted.optional(),
   stale: z.boolean().optional().meta({ description: 'Another turn has intervened. Repeat the request as a new turn.' }),
   version: z.string().optional().meta({ description: 'The version of the workflow code to run.' }),
   discard: z

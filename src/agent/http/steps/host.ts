@@ -1,4 +1,5 @@
 // An attempt of an HTTP agent, as the step engine sees it during one request.
+
 import { inBackground } from '../../../base/async/service.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import type { Await } from '../../../base/waiting.js';
@@ -11,12 +12,14 @@ import type { Task, TaskMessage } from '../../../features/tasks/contract.js';
 import { LeaseLost, Suspended } from '../../../features/tasks/errors.js';
 import { originBelow, placeOf } from '../../../features/tasks/lineage.js';
 import type { AttemptEnd } from '../../../features/tasks/rules/verdict.js';
+import type { Untrusted } from '../../../features/tasks/untrusted/contract.js';
 import { createHandlerLog } from '../../../telemetry/handler-log.js';
 import type { Log } from '../../attempt/context.js';
 import { Effects } from '../../attempt/effects.js';
 import { RecordedCalls } from '../../attempt/recorded-calls.js';
+import { type AcquiringDeps, acquireMark, withLiveMark } from '../../attempt/untrusted.js';
 import type { Host, Suspension, WorkGuard } from '../../durable/host.js';
-import { isOutage } from '../../durable/outage.js';
+import { isOutage, throughOutages } from '../../durable/outage.js';
 import { type AttemptRef, httpAgentsOf } from '../agents.js';
 import type { Ended } from './contract.js';
 
@@ -48,12 +51,14 @@ export class RemoteHost implements Host {
   readonly calls: RecordedCalls;
   readonly waitsWithClient = false;
   turn: number | undefined;
+  untrusted: Untrusted | undefined;
   workGuard: WorkGuard | undefined;
   /** Receives the wish of the engine to suspend the task. */
   onSuspend: ((end: Suspension) => void) | undefined;
   readonly #settleAttempt: Settle;
   readonly #abort = new AbortController();
   readonly #stopping = new AbortController();
+  #marking: Promise<void> | undefined;
   #end: Suspension | { readonly kind: 'handed_back' } | 'lost' | undefined;
 
   /** Rejects with LEASE_LOST. */
@@ -80,7 +85,9 @@ export class RemoteHost implements Host {
     this.root = root;
     this.task = task;
     this.message = message;
-    this.origin = { ...origin, ...originBelow(id, { message, traceparent, root, hops: placeOf(id, message).hops }) };
+    this.untrusted = task.untrusted;
+    const below = originBelow(id, { message, traceparent, root, hops: placeOf(id, message).hops });
+    this.origin = withLiveMark({ ...origin, ...below }, this);
     this.client = client.onBehalfOf(this.origin);
     const { ports, emitter, values } = client.instance;
     const shared = { id, token, tasks: ports.tasks, clock: ports.clock, emitter, isOver: () => this.signal.aborted };
@@ -132,6 +139,26 @@ export class RemoteHost implements Host {
     if (this.onSuspend === undefined) this.#stop(end, why);
     else this.onSuspend(end);
     return why;
+  }
+
+  readUntrusted(mark: Untrusted): Promise<void> {
+    // Also for a task that has a mark: an earlier request may have stored it, and failed before it asked the guard.
+    if (this.#marking !== undefined) return this.#marking;
+    this.untrusted ??= mark;
+    const { id, token, message, agent } = this;
+    const deps: AcquiringDeps = {
+      instance: this.client.instance,
+      attempt: { id, token, message, agent },
+      retry: (call) => throughOutages(this.client.instance, this.signal, call),
+      abandon: (why) => this.abandon(why),
+      suspend: (end) => {
+        const why = Suspended(id, 'a decision about untrusted work');
+        this.#stop(end, why);
+        return why;
+      },
+    };
+    this.#marking = acquireMark(deps, mark);
+    return this.#marking;
   }
 
   abandon(why: Error): void {

@@ -26,7 +26,8 @@ const MAX_WAIT_MS = 20_000;
 export async function takeTurn(from: HostRequest, request: TurnRequest): Promise<TurnResponse> {
   const host = await RemoteHost.open(from);
   try {
-    return await serveTurn(host, request, from.signal);
+    const response = await serveTurn(host, request, from.signal);
+    return host.untrusted === undefined ? response : { ...response, untrusted: host.untrusted };
   } catch (error) {
     if (propertyOf(error, 'code') !== 'LEASE_LOST') throw error;
     // If the agent still holds the attempt, only this turn has lost the history.

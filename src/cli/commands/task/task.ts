@@ -16,6 +16,7 @@ import { attemptColumn, countedAttempt } from '../../../features/tasks/rules/att
 import { formatDuration, renderWaterfall } from '../../../features/tasks/rules/waterfall.js';
 import { count, msSince, shorten, type Why } from '../../../features/tasks/rules/why-snapshot.js';
 import { tasksWithPaths, withPaths } from '../../../features/tasks/tree-view/paths.js';
+import { chainText } from '../../../features/tasks/untrusted/rules.js';
 import type { ShownTask } from '../../../features/tasks/views/contract.js';
 import { findTasks } from '../../../features/tasks/views/list.js';
 import { MAX_READY, readyForWork } from '../../../features/tasks/views/ready.js';
@@ -196,6 +197,7 @@ function taskText(task: ShownTask): string[] {
         ?.map((key) => (Object.hasOwn(task.weights ?? {}, key) ? `${key}=${task.weights![key]}` : key))
         .join(', '),
     ],
+    ['untrusted', task.untrusted && `from ${chainText(task.untrusted)}`],
     ['tenant', task.tenant],
     ['order key', task.order_key],
     ['merged submissions', task.merged?.toString()],

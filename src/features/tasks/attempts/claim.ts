@@ -263,6 +263,7 @@ function grantOf(task: Task, token: number): Grant {
     maxAttempts,
     waitedMs,
     deadlineAt,
+    ...(task.untrusted && { untrusted: task.untrusted }),
     ...(attempt > 1 && { emitted: true }),
   };
 }

@@ -29,6 +29,7 @@ import { type Limits, prepareForeign } from '../prepare.js';
 import type { AttemptEnd } from '../rules/verdict.js';
 import type { NewTask } from '../store-types.js';
 import { withoutDebounce } from '../unique.js';
+import { guardOf } from '../untrusted/rules.js';
 import { type Report, type ReportResponse, report as reportSchema } from './contract.js';
 
 export interface ReportsDeps extends SettleForDeps {
@@ -150,6 +151,13 @@ export class Reports {
     const { agents, emitter } = this.#deps;
     const instance = holderOf(card.agent_id);
     const names = card.capabilities.map((capability) => capability.name);
+    const all = [card, ...(await agents.all()).filter(({ agent_id: id }) => id !== card.agent_id)];
+    const guarded = names.find((name) => guardOf(all, name) !== undefined);
+    if (guarded !== undefined)
+      throw InvalidInput(
+        'The agent card',
+        `'${guarded}' is guarded against untrusted work, which Muster cannot enforce for an agent that takes its tasks from RabbitMQ itself; use the SDK or the HTTP API`,
+      );
     await openAgentQueues(this.#deps, card.agent_id, names);
     await agents.join(card, instance, 'bus', this.#leaseMs);
     emitter.emit('agent.joined', {

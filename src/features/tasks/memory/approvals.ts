@@ -1,9 +1,11 @@
 // Approvals required to start a task, and those requested by its handler. The model of approve.lua and
 // open-approvals.lua.
+
 import { answerFields, QUESTION, REQUESTED, RISK, SCHEMA } from '../rules/approvals.js';
 import { APPROVAL, REFUSAL } from '../rules/reserved-keys.js';
 import { isFinalState } from '../rules/states.js';
 import type { ApprovalAnswer, ApprovalAnswered } from '../store-types.js';
+import { UNTRUSTED_APPROVAL } from '../untrusted/rules.js';
 import type { TaskModel, TaskRecord } from './model.js';
 import { accepted, newChanges, unblock } from './moves.js';
 import { wakeTask } from './suspended.js';
@@ -48,6 +50,7 @@ function answerHandler(model: TaskModel, record: TaskRecord, given: ApprovalAnsw
     const question = record.effects?.get(QUESTION + key);
     const risk = record.effects?.get(RISK + key);
     if ((given.key ?? key) !== key || !isShown(given.question, question) || !isShown(given.risk, risk)) return [];
+    if (given.isByAgent === true && key.startsWith(UNTRUSTED_APPROVAL)) return [];
     const asked = `{"question":${question ?? 'null'},"risk":${risk ?? 'null'}}`;
     const text = `{"at":${model.now}${answerFields(given)},"asked":${asked}}`;
     record.effects ??= new Map();

@@ -1,5 +1,6 @@
 // Releases the dependents of a finished task, or ends them according to their failure rules. The model of
 // release_dependents in finish-task.lua, and of release.lua.
+
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { FailureRule, FinalState, TaskReason } from '../contract.js';
 import { confirmedPart } from '../rules/outbox.js';
@@ -19,6 +20,7 @@ import {
 } from './model.js';
 import { askIfLast, type Changes, canReopen, endTask, makeReady, moveTo, newChanges, unblock } from './moves.js';
 import { checkSuspended, resumeWaiters } from './suspended.js';
+import { markDependent } from './untrusted.js';
 
 /**
  * Releases the dependents of the tasks in `changes.parents`, or ends them according to their failure rules, which
@@ -57,6 +59,7 @@ function releaseDependent(model: TaskModel, parentId: string, { key, rule }: Dep
   const parent = model.tasks.get(parentId)?.state ?? 'completed';
   if (parent === 'completed' || rule === 'continue') {
     child.open.delete(parentKey);
+    markDependent(child, model.tasks.get(parentId));
     if (child.state !== 'blocked') return;
     if (child.open.size === 0) unblock(model, child, changes);
     else askIfLast(model, child);

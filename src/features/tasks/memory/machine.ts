@@ -22,6 +22,7 @@ import type {
   SubmitContext,
   TaskDeath,
 } from '../store-types.js';
+import type { Untrusted } from '../untrusted/contract.js';
 import { approve } from './approvals.js';
 import { setOpenings } from './assign.js';
 import { extend, forgetEffects, once, progress, resetFailureCount } from './attempt-reports.js';
@@ -41,6 +42,7 @@ import { changeSchedule, dueSchedules, fireSchedule, postponeSchedule, putSchedu
 import { type RunPart, submitRun } from './submit-run.js';
 import { submit } from './submit-task.js';
 import { neededUntil, resumeFor, resumeWaiters, wake } from './suspended.js';
+import { markUntrusted } from './untrusted.js';
 
 type Answer<Method extends keyof TaskStore> = Awaited<ReturnType<TaskStore[Method]>>;
 type CancelHow = Parameters<TaskStore['cancel']>[1];
@@ -52,6 +54,8 @@ const commands = {
     submitRun(model, c.run, c.context, c.part),
   claim: (model: TaskModel, c: ClaimRequest) => claim(model, c),
   settle: (model: TaskModel, c: { settlements: readonly Settlement[] }) => settle(model, c.settlements),
+  markUntrusted: (model: TaskModel, c: { id: string; token: number; mark: Untrusted }) =>
+    markUntrusted(model, c.id, c.token, c.mark),
   resetFailureCount: (model: TaskModel, c: { id: string; token: number }) => resetFailureCount(model, c.id, c.token),
   progress: (model: TaskModel, c: { id: string; token: number; fraction: number; note?: string }) =>
     progress(model, c.id, c.token, c.fraction, c.note),

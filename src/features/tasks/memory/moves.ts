@@ -20,6 +20,7 @@ import {
   type TaskRecord,
 } from './model.js';
 import { leaveOrder } from './order.js';
+import { markOf } from './untrusted.js';
 
 export type Ended = SettleAnswer['ended'][number];
 
@@ -128,6 +129,7 @@ export function grant(model: TaskModel, record: TaskRecord, holder: string): Gra
     waitedMs: model.now - (record.readyAt ?? model.now),
     deadlineAt: task.deadlineAt,
     ...(record.emitted && { emitted: true }),
+    ...markOf(record),
   };
 }
 
@@ -247,6 +249,7 @@ export function endTask(model: TaskModel, record: TaskRecord, end: End, changes:
     agent: record.holder,
     reason: end.reason,
     ...(end.error === undefined ? {} : { error: { ...end.error } }),
+    ...markOf(record),
   };
   const field = end.isBlob ? 'output_blob' : 'output';
   const full: TaskOutcome = { ...head, ...(end.output === undefined ? {} : { [field]: JSON.parse(end.output) }) };

@@ -24,6 +24,7 @@ import type {
   SubmitContext,
   TaskFilter,
 } from '../store-types.js';
+import type { Untrusted } from '../untrusted/contract.js';
 import { forgetOpenings } from './assign.js';
 import { blockersOf } from './deadlocks.js';
 import { handoffsOf } from './handoffs.js';
@@ -212,6 +213,10 @@ class MemoryTaskStore implements TaskStore {
 
   async settle(settlement: Parameters<TaskStore['settle']>[0]): ReturnType<TaskStore['settle']> {
     return this.#world.carryOut({ do: 'settle', settlements: [structuredClone(settlement)] })[0]!;
+  }
+
+  async markUntrusted(id: string, token: number, mark: Untrusted): Promise<boolean> {
+    return this.#world.carryOut({ do: 'markUntrusted', id, token, mark });
   }
 
   async resetFailureCount(id: string, token: number): Promise<boolean> {

@@ -26,6 +26,7 @@ import {
 import { askIfLast, type Changes, newChanges, releaseUnique, unblock } from './moves.js';
 import { advanceOrder, hasRoomInOrder, joinOrder, leaveOrder } from './order.js';
 import { resumeWaiters } from './suspended.js';
+import { markDependent } from './untrusted.js';
 
 /** The position of `run.tasks` in a new run. If there is only one part, it is the first and the last. */
 export interface RunPart {
@@ -184,7 +185,7 @@ function addTask(model: TaskModel, run: NewRun, task: NewTask, context: SubmitCo
       record.open.add(dependency.key);
       record.failedDependencies += 1;
       appendTo(model.fallen, joinTaskId(run.run, dependency.key), { key, rule: dependency.rule });
-    }
+    } else markDependent(record, model.tasks.get(joinTaskId(run.run, dependency.key)));
   }
   if (task.requiresApproval) record.open.add(APPROVAL);
   if (!run.append) discard(model, task.id);

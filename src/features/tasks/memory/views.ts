@@ -87,6 +87,7 @@ function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'
     root: context.root === '' || context.root === record.run ? undefined : context.root,
     ...lineageFields(task.lineage),
     labels: task.lineage?.labels && { ...task.lineage.labels },
+    untrusted: task.lineage?.untrusted && structuredClone(task.lineage.untrusted),
     assigned_to: task.assignedTo,
     deadline_at: task.deadlineAt,
     reason: record.reason,

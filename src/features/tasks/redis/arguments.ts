@@ -10,6 +10,7 @@ import { lineageFields } from '../records.js';
 import { isAssignable } from '../rules/assignable.js';
 import { countByOrderKey } from '../rules/order.js';
 import type { Debounce, NewRun, NewTask, SubmitContext, UniqueClaim } from '../store-types.js';
+import { markJson } from '../untrusted/rules.js';
 import { rootOf } from './replies.js';
 import { indexNames } from './run-indexes.js';
 
@@ -83,7 +84,8 @@ export function taskFields(task: NewTask): (string | number)[] {
   const { lineage } = task;
   if (lineage === undefined) return fields;
   const labels = lineage.labels && JSON.stringify(lineage.labels);
-  return fields.concat(hashArguments(TASK, { ...lineageFields(lineage), labels }));
+  const untrusted = lineage.untrusted && markJson(lineage.untrusted);
+  return fields.concat(hashArguments(TASK, { ...lineageFields(lineage), labels, untrusted }));
 }
 
 /** The hash fields shared by all tasks of one call. `own` is their run. */

@@ -26,7 +26,7 @@ type ReadyReply = [
 type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', reason: TaskReason];
 /** A ReadyReply plus the fields that assign-ready.lua adds for an assigned task. */
 type AssignedReply = [...ReadyReply, holder: string, grant: GrantReply];
-/** The result of `begin_attempt` in grant.lua: GrantNumbers, separated by spaces. */
+/** The result of `begin_attempt` in grant.lua: GrantNumbers, separated by spaces, and the JSON of a mark. */
 type GrantReply = string;
 type GrantNumbers = [
   attempt: number,
@@ -100,12 +100,15 @@ export function releaseAnswer([ready, ended, more, nextInMs]: [...Released, next
 }
 
 function grant(id: string, reply: GrantReply): Grant {
-  const [attempt, token, failedAttempts, maxAttempts, waitedMs, deadlineAt, emitted] = reply
+  const markAt = reply.indexOf('{');
+  const numbers = markAt < 0 ? reply : reply.slice(0, markAt);
+  const [attempt, token, failedAttempts, maxAttempts, waitedMs, deadlineAt, emitted] = numbers
     .split(' ')
     .map(Number) as GrantNumbers;
   const granted: Building<Grant> = { id, attempt, token, failedAttempts, maxAttempts, waitedMs };
   if (deadlineAt !== 0) granted.deadlineAt = deadlineAt;
   if (emitted === 1) granted.emitted = true;
+  if (markAt >= 0) granted.untrusted = JSON.parse(reply.slice(markAt));
   return granted;
 }
 

@@ -11,6 +11,7 @@ const SUSPENDED: LuaModule = { loads: 'load_suspended', files: [`${FOLDER}/suspe
 const WAIT_CYCLES: LuaModule = { loads: 'load_wait_cycles', files: [`${FOLDER}/blockers`, `${FOLDER}/wait-cycles`] };
 const FREE_AGENTS: LuaModule = { loads: 'load_free_agents', files: [`${FOLDER}/free-agents`] };
 const ORDER: LuaModule = { loads: 'load_order', files: [`${FOLDER}/order`] };
+const UNTRUSTED: LuaModule = { loads: 'load_untrusted', files: [`${FOLDER}/untrusted`] };
 /** Loaded by scripts that include accept.lua. */
 export const DEBOUNCE: LuaModule = { loads: 'load_debounce', files: [`${FOLDER}/debounce`] };
 
@@ -20,6 +21,9 @@ export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER] as const;
 export const CANCEL_GATE = ['cancel-gate', { loads: 'load_cancel_marks', files: [`${FOLDER}/cancel-marks`] }] as const;
 /** Loaded by scripts that assign ready tasks to agents with free slots. */
 const ASSIGNING = [...CANCEL_GATE, 'grant', FREE_AGENTS, 'assign-ready'] as const;
+
+/** Loaded by scripts that end tasks and release their dependents. */
+const FINISHING = [UNTRUSTED, 'finish-task'] as const;
 
 /** A script in FOLDER. `shared` lists its dependencies other than common.lua, limits and locks. */
 export const taskScript = (name: string, ...shared: (string | LuaModule)[]) =>
@@ -37,12 +41,13 @@ export const scripts = {
     'run-indexes',
     'accept',
   ),
-  submitRun: taskScript('submit-run', 'run-indexes', SUSPENDED, 'finish-task', ...ASSIGNING),
+  submitRun: taskScript('submit-run', 'run-indexes', SUSPENDED, ...FINISHING, ...ASSIGNING),
   claim: taskScript('claim', ...CANCEL_GATE, 'grant'),
-  settle: taskScript('settle', SUSPENDED, WAIT_CYCLES, 'finish-task', ...ASSIGNING),
-  cancel: taskScript('cancel', SUSPENDED, 'finish-task'),
+  settle: taskScript('settle', SUSPENDED, WAIT_CYCLES, ...FINISHING, ...ASSIGNING),
+  cancel: taskScript('cancel', SUSPENDED, ...FINISHING),
   approve: taskScript('approve', SUSPENDED, 'open-approvals'),
   progress: taskScript('progress'),
+  markUntrusted: taskScript('mark-untrusted', UNTRUSTED),
   resetFailureCount: taskScript('reset-failure-count'),
   extend: taskScript('extend'),
   once: taskScript('once'),
@@ -53,11 +58,11 @@ export const scripts = {
   taskTimes: taskScript('task-times', SUSPENDED),
   handOff: taskScript('hand-off', SUSPENDED, 'transfer'),
   answerHandoff: taskScript('answer-handoff', SUSPENDED, 'transfer'),
-  release: taskScript('release', SUSPENDED, 'finish-task', ...ASSIGNING),
+  release: taskScript('release', SUSPENDED, ...FINISHING, ...ASSIGNING),
   setOpenings: taskScript('set-openings'),
   dispatched: taskScript('dispatched'),
   due: taskScript('due'),
-  rescue: taskScript('rescue', SUSPENDED, 'finish-task'),
+  rescue: taskScript('rescue', SUSPENDED, ...FINISHING),
   expire: taskScript('expire', 'run-indexes'),
   watch: taskReader('watch'),
   waitOf: taskReader('read-wait', 'blockers'),

@@ -1,4 +1,5 @@
 // The Redis implementation of TaskStore. scripts.ts maps its methods to Lua scripts.
+
 import type { Redis } from 'ioredis';
 import { batched } from '../../../base/async/batch.js';
 import { ladderMs } from '../../../base/bus/delay-ladder.js';
@@ -44,6 +45,8 @@ import type {
   Verdict,
   WaitingTaskFilter,
 } from '../store-types.js';
+import type { Untrusted } from '../untrusted/contract.js';
+import { markJson } from '../untrusted/rules.js';
 import { acceptedTask, CHUNK_TASKS, chunkRun, lineageArgument, runHead } from './arguments.js';
 import { TaskCancellation } from './cancellation.js';
 import type { TaskStoreOptions } from './repairs.js';
@@ -180,6 +183,10 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
     return (await this.#run('progress', [id, token, fraction, note ?? ''])) === 1;
   }
 
+  async markUntrusted(id: string, token: number, mark: Untrusted): Promise<boolean> {
+    return (await this.#run('markUntrusted', [id, token, markJson(mark)])) === 1;
+  }
+
   async resetFailureCount(id: string, token: number): Promise<boolean> {
     return (await this.#run('resetFailureCount', [id, token])) === 1;
   }
@@ -266,6 +273,7 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
   async approve(id: string, given: ApprovalAnswer = {}): Promise<ApprovalAnswered> {
     const shown = [given.question, given.risk].map((value) => JSON.stringify(value) ?? '');
     const args = [id, given.key ?? '', given.refuse === true ? 1 : 0, answerFields(given), ...shown];
+    if (given.isByAgent === true) args.push(1);
     return approvalAnswered(await this.#run('approve', args));
   }
 

@@ -4,6 +4,7 @@
 import { describeError } from '../../../base/errors/describe.js';
 import { BUS_ONLY } from '../../../base/instances.js';
 import { cancelledText } from '../cancellation/rules.js';
+import { chainText, UNTRUSTED_APPROVAL } from '../untrusted/rules.js';
 import { attemptsBegun, countedAttempt } from './attempt-count.js';
 import { RESUMED, undoneBy } from './of-workflow.js';
 import { APPROVAL, ORDER } from './reserved-keys.js';
@@ -150,6 +151,12 @@ function explainSuspended(snapshot: StoredTaskSnapshot): Explained {
   const { task, dependencies, nowMs } = snapshot;
   const forBudget = explainBudgetWait(snapshot);
   if (forBudget !== undefined) return forBudget;
+  if (task.untrusted !== undefined && task.waiting_for.includes(`${APPROVAL}:${UNTRUSTED_APPROVAL}${task.capability}`))
+    return {
+      reason: 'suspended',
+      sentence: `Held for a person's approval, because '${task.capability}' is guarded and the task is untrusted: it came from ${chainText(task.untrusted)}${commandText(snapshot, `. Review its input, then run 'muster task approve ${task.id}'`)}`,
+      facts: { waiting_for: task.waiting_for, attempt: task.attempt, untrusted: task.untrusted },
+    };
   const approvals = task.waiting_for.filter((target) => target.startsWith(`${APPROVAL}:`));
   const tasks = task.waiting_for.filter((target) => !approvals.includes(target));
   const named = tasks.map((target) => {

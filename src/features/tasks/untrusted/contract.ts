@@ -1,20 +1,33 @@
 // The mark on work that came from outside the fleet, or that has read such work. See docs/guides/untrusted.md.
 
 import { z } from 'zod';
+import { taskId } from '../../../base/names.js';
 
-export const MAX_SOURCE_CHARS = 200;
-export const MAX_VIA = 8;
+const MAX_SOURCE_CHARS = 200;
+/** redis/lua/untrusted.lua has the same limit. */
+const MAX_VIA = 8;
+
+export const untrustedSource = z
+  .string()
+  .min(1)
+  .max(MAX_SOURCE_CHARS)
+  .meta({ description: "Where it came from, such as 'webhook:pr'." });
 
 export const untrusted = z
   .object({
-    source: z.string().min(1).max(MAX_SOURCE_CHARS).meta({ description: "Where it came from, such as 'webhook:pr'." }),
-    via: z.array(z.string().max(400)).max(MAX_VIA).optional().meta({
+    source: untrustedSource,
+    via: z.array(taskId).max(MAX_VIA).optional().meta({
       description: 'The tasks that passed the mark on, oldest first. In a longer chain, the first and the last seven.',
     }),
     omitted: z.int().min(1).optional().meta({ description: 'The number of tasks that `via` omits after its first.' }),
   })
   .meta({ description: 'Set if the work came from outside the fleet, or has read such work.' });
 export type Untrusted = z.infer<typeof untrusted>;
+
+export const untrustedGuard = z.enum(['ask', 'refuse']).meta({
+  description: "What happens to an untrusted task. 'ask': it waits for a person's approval. 'refuse': it fails.",
+});
+export type UntrustedGuard = z.infer<typeof untrustedGuard>;
 
 /** The mark for work from `source`, such as 'webhook:pr', 'a2a:<caller>', 'mcp:<caller>' or 'remote:<agent>'. */
 export const untrustedFrom = (source: string): Untrusted => ({
@@ -23,7 +36,7 @@ export const untrustedFrom = (source: string): Untrusted => ({
 
 /** The mark that task `id` passes on to what it submits, and to the readers of its result. */
 export function passedOn(id: string, { source, via = [], omitted = 0 }: Untrusted): Untrusted {
-  const chain = via.at(-1) === id ? via : [...via, id];
+  const chain = [...via, id];
   if (chain.length <= MAX_VIA) return { source, via: chain, ...(omitted > 0 && { omitted }) };
   return { source, via: [chain[0]!, ...chain.slice(2)], omitted: omitted + 1 };
 }

@@ -6,9 +6,10 @@
 --   refuses: 1 to refuse (handler approvals only) | 0
 --   fields: further fields of the stored answer, as a JSON fragment with a leading comma | ''
 --   question, risk: JSON. Only an approval with this question and risk is answered | '': any
+--   by_agent: 1 if the caller is an agent, which cannot admit an untrusted task | absent
 -- Reply: "approved" | "refused" | "not_waiting" | "unknown", {the task, if it is now ready}, capability,
 --   {key and JSON of each answer to the handler}
-local id, asked_key, refuses, fields, shown_question, shown_risk = unpack(ARGV, 4, 9)
+local id, asked_key, refuses, fields, shown_question, shown_risk, by_agent = unpack(ARGV, 4, 10)
 local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval)
 if not task.state or is_open(id) then return { 'unknown', {}, '', {} } end
 local ready = {}
@@ -17,7 +18,7 @@ if task.state ~= 'blocked' then
   for _, key in ipairs(open_approvals(id, task.state, task.approval)) do
     local question, risk = unpack(redis.call('HMGET', effects, '#question:' .. key, '#risk:' .. key))
     if (asked_key == '' or key == asked_key) and (shown_question == '' or shown_question == question)
-      and (shown_risk == '' or shown_risk == risk) then
+      and (shown_risk == '' or shown_risk == risk) and not (by_agent and string.find(key, '^#untrusted:')) then
       local answer = '{"at":' .. NOW .. fields
         .. ',"asked":{"question":' .. (question or 'null') .. ',"risk":' .. (risk or 'null') .. '}}'
       -- Refusals use a separate key, because format 1 agents treat any value under '#approval:' as an approval.

@@ -1,7 +1,7 @@
 -- Ends tasks and releases their dependents. Included after common.lua.
 
--- State of each task that this call ended, by id.
-local ended_as = {}
+-- The state of each task that this call ended, and its mark if it is untrusted, by id.
+local ended_as, marks_of_ended = {}, {}
 -- Set by scripts that end many tasks, to buffer the changes to `retention` and to the sets of running tasks.
 local collected_ends
 -- By run: the number of unfinished tasks (`left`), and the unwritten increments of its counters (`ended`, `failed`).
@@ -47,7 +47,7 @@ local function end_task(id, state, reason, output, err, parents, task, field)
   local key = PREFIX .. ':task:' .. name
   task = task or read_task(id)
   redis.call('HSET', key, TASK.state, state, TASK.finished_at, NOW, TASK.reason, reason or '')
-  ended_as[id] = state
+  ended_as[id], marks_of_ended[id] = state, task.untrusted
   if task.state == 'ready' then
     redis.call('ZREM', ready_key(task.priority), id)
     -- Count the message left in the queue, so that a manager can purge the queue if no agent consumes it.
@@ -85,6 +85,7 @@ local function end_task(id, state, reason, output, err, parents, task, field)
   if task.holder then head = head .. ',"agent":"' .. task.holder .. '"' end
   if reason and reason ~= '' then head = head .. ',"reason":"' .. reason .. '"' end
   if err then head = head .. ',"error":' .. err end
+  if task.untrusted then head = head .. ',"untrusted":' .. task.untrusted end
   -- The same string serves as the stored outcome and the notice, because the output may be large.
   local outcome = output and ('{' .. head .. ',"' .. (field or 'output') .. '":' .. output .. '}') or ('{' .. head .. '}')
   redis.call('SET', PREFIX .. ':outcome:' .. name, outcome)
@@ -145,7 +146,12 @@ local function release_dependents(parents, budget, ready, ended)
     local list = PREFIX .. ':dependents:' .. tag(id)
     local asked = math.min(budget, 200)
     local dependents = redis.call('LPOP', list, digits(asked)) or {}
-    local parent_state = ended_as[id] or redis.call('HGET', key_of('task', id), TASK.state) or 'completed'
+    local parent_state, mark = ended_as[id], marks_of_ended[id]
+    if not parent_state then
+      local stored = HMGET(key_of('task', id), TASK.state, TASK.untrusted)
+      parent_state, mark = stored.state or 'completed', stored.untrusted
+    end
+    mark = mark and module(load_untrusted).passed_on(id, mark)
     for _, entry in ipairs(dependents) do
       -- 'f:deploy': the rule, and the key of the dependent.
       local rule = string.sub(entry, 1, 1)
@@ -156,6 +162,10 @@ local function release_dependents(parents, budget, ready, ended)
         if parent_state == 'completed' or rule == 'c' then
           local open = key_of('open', child)
           local removed = redis.call('SREM', open, parent)
+          if mark and not task.untrusted then
+            module(load_untrusted).set(child, mark)
+            task.untrusted = mark
+          end
           if waits then
             local count = open_count[child] and open_count[child] - removed or redis.call('SCARD', open)
             if count == 0 then

@@ -2,8 +2,9 @@
 
 -- Starts the attempt. The caller must add the task to the holder's set and remove it from the ready index.
 -- `task`: the result of read_task; its token is updated.
--- -> '<attempt> <token> <failed attempts> <max attempts> <ms spent ready> <deadline | 0>', then ' 1' if it has chunks.
---   Parsed by `grant` in replies.ts. A string costs Redis and its client less than a list.
+-- -> '<attempt> <token> <failed attempts> <max attempts> <ms spent ready> <deadline | 0>', then ' 1' if it has chunks,
+--   then its mark if it is untrusted. Parsed by `grant` in replies.ts.
+--   A string costs Redis and its client less than a list.
 local function begin_attempt(id, holder, task)
   local key = key_of('task', id)
   -- Time-based, so that tokens increase even if Redis lost its last second of writes.
@@ -30,6 +31,7 @@ local function begin_attempt(id, holder, task)
   end
   return attempt .. ' ' .. task.token .. ' ' .. (task.failed_attempts or '0') .. ' ' .. (task.max_attempts or '1') .. ' '
     .. digits(now - (tonumber(task.ready_at) or now)) .. ' ' .. (task.deadline_at or '0') .. (task.emitted and ' 1' or '')
+    .. (task.untrusted or '')
 end
 
 -- Like begin_attempt, but also updates both indexes.

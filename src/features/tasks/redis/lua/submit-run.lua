@@ -46,6 +46,8 @@ local function key_in_run(kind, key)
 end
 -- For append: key -> state of each existing task that new tasks depend on.
 local states = {}
+-- The marks of those that are untrusted.
+local marks = {}
 -- An expired run is deleted incrementally.
 local retained_until = tonumber(redis.call('ZSCORE', PREFIX .. ':retention', run) or '')
 local deleted = retained_until and retained_until <= now
@@ -84,11 +86,11 @@ else
     for j = first, following - 1 do
       local dependency = string.sub(ARGV[j], 3)
       if not new[dependency] and not states[dependency] then
-        local task = HMGET(key_in_run('task', dependency), TASK.state, TASK.digest)
+        local task = HMGET(key_in_run('task', dependency), TASK.state, TASK.digest, TASK.untrusted)
         -- A task restored from its message is not part of the run.
         local is_foreign = task.digest and dependency ~= ''
         if not task.state or is_foreign then return { 'unknown_dependency', key, dependency } end
-        states[dependency] = task.state
+        states[dependency], marks[dependency] = task.state, task.untrusted
       end
     end
     i = following
@@ -166,6 +168,10 @@ local function add_dependencies(key, first, last)
     after[#after + 1] = entry
     if state == 'completed' or (rule == 'c' and (state == 'dead' or state == 'cancelled')) then
       -- The dependency is already satisfied.
+      if marks[dependency] then
+        local untrusted = module(load_untrusted)
+        untrusted.set(join(run, key), untrusted.passed_on(join(run, dependency), marks[dependency]))
+      end
     elseif state == 'dead' or state == 'cancelled' then
       with_failed_dependency[#with_failed_dependency + 1] =
         { key = key, rule = rule, dependency = dependency, state = state }

@@ -1,0 +1,50 @@
+// The mark of one attempt's task, which its handler may acquire by reading untrusted work.
+import { markHandled } from '../../base/async/mark-handled.js';
+import type { Instance } from '../../features/instance.js';
+import type { Origin } from '../../features/tasks/commands.js';
+import { LeaseLost } from '../../features/tasks/errors.js';
+import { passedOn, type Untrusted } from '../../features/tasks/untrusted/contract.js';
+import { type GuardedAttempt, interruptUntrusted } from '../../features/tasks/untrusted/gate.js';
+import type { Host, Suspension } from '../durable/host.js';
+
+export interface AcquiringDeps {
+  readonly instance: Instance;
+  readonly attempt: GuardedAttempt;
+  /** Repeats a call during an outage. */
+  readonly retry: <T>(call: () => Promise<T>) => Promise<T>;
+  /** Each ends the attempt, and suspend() returns the error for its handler. */
+  readonly abandon: (why: Error) => void;
+  readonly suspend: (end: Suspension) => Error | Promise<Error>;
+}
+
+/**
+ * Stores the mark of a running task. The handler must get the untrusted data only after this resolves. Rejects with
+ * SUSPENDED if a guard has to decide first, or with LEASE_LOST.
+ */
+export function acquireMark(
+  { instance, attempt, retry, abandon, suspend }: AcquiringDeps,
+  mark: Untrusted,
+): Promise<void> {
+  const { id, token } = attempt;
+  const acquire = async (): Promise<void> => {
+    if (!(await retry(() => instance.ports.tasks.markUntrusted(id, token, mark)))) {
+      const lost = LeaseLost(id);
+      abandon(lost);
+      throw lost;
+    }
+    const end = await retry(() => interruptUntrusted(instance, attempt));
+    if (end !== undefined) throw await suspend(end);
+  };
+  return markHandled(acquire());
+}
+
+/** The origin of a handler's calls. It passes on the mark that the task has at the time of each call. */
+export function withLiveMark(origin: Origin, host: Pick<Host, 'id' | 'untrusted' | 'readUntrusted'>): Origin {
+  return {
+    ...origin,
+    get untrusted() {
+      return host.untrusted && passedOn(host.id, host.untrusted);
+    },
+    onUntrusted: (mark) => host.readUntrusted(mark),
+  };
+}

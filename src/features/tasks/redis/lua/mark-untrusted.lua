@@ -1,0 +1,9 @@
+-- Marks a running task as untrusted. A task keeps its first mark.
+--
+-- ARGV[4..]: id, token, mark: JSON
+-- Reply: 1 | 0: the token is stale
+local id, token, mark = unpack(ARGV, 4, 6)
+local task = HMGET(key_of('task', id), TASK.state, TASK.token)
+if task.state ~= 'running' or task.token ~= token then return 0 end
+module(load_untrusted).set(id, mark)
+return 1

@@ -1,0 +1,96 @@
+// Decides whether a handler may run an untrusted task. SDK agents, and the API for HTTP agents, call this after the
+// claim, so the decision does not depend on which agents were registered when the task was submitted.
+import type { Instance } from '../../instance.js';
+import { failedWith } from '../attempts/settle.js';
+import type { TaskMessage } from '../contract.js';
+import { LeaseLost, UntrustedRefused } from '../errors.js';
+import type { StoredAnswer } from '../rules/approvals.js';
+import { undoneBy } from '../rules/of-workflow.js';
+import { APPROVAL, REFUSAL } from '../rules/reserved-keys.js';
+import type { AttemptEnd } from '../rules/verdict.js';
+import type { Untrusted, UntrustedGuard } from './contract.js';
+import { chainText, guardOf, type Offering, UNTRUSTED_APPROVAL } from './rules.js';
+
+export interface GuardedAttempt {
+  readonly id: string;
+  readonly token: number;
+  readonly message: Pick<TaskMessage, 'capability' | 'parameters'>;
+  /** The id or the offers of the agent that runs it. The cached view of the registry may still lack that agent. */
+  readonly agent: string | Offering;
+}
+
+/** Ends an attempt whose task has just been marked. The task is ready again immediately, and admitUntrusted() decides. */
+const BACK_TO_GATE = { kind: 'suspended', for: [], afterMs: 0 } as const satisfies AttemptEnd;
+
+/**
+ * Resolves to the end of the attempt if its handler must not start, and to 'cancelled' if the task has ended because a
+ * person refused it. Safe to repeat. Rejects with LEASE_LOST or STORE_UNAVAILABLE.
+ */
+export async function admitUntrusted(
+  instance: Instance,
+  attempt: GuardedAttempt,
+  mark: Untrusted,
+): Promise<AttemptEnd | 'cancelled' | undefined> {
+  const { id, token, message } = attempt;
+  const { capability } = message;
+  const obstacle = await obstacleTo(instance, attempt);
+  if (obstacle === undefined) return undefined;
+  if (obstacle === 'refuse') return failedWith(UntrustedRefused(capability, chainText(mark)), { retryable: false });
+  if (obstacle !== 'ask') {
+    await instance.taskCommands.cancel(id, 'refused', `${obstacle.by} refused it: ${obstacle.note}`, obstacle.by);
+    return 'cancelled';
+  }
+  const key = UNTRUSTED_APPROVAL + capability;
+  const question = `Run '${capability}' on untrusted work from ${chainText(mark)}?`;
+  const { outcome } = await instance.ports.tasks.observe({ id, token, approvals: [{ key, question }] });
+  if (outcome !== 'seen') throw LeaseLost(id);
+  return { kind: 'suspended', for: [`${APPROVAL}:${key}`], keepsLocks: await isBegunWorkflow(instance, id) };
+}
+
+/** The end of a running attempt whose task has become untrusted, or undefined if its handler may continue. */
+export async function interruptUntrusted(instance: Instance, attempt: GuardedAttempt) {
+  if ((await obstacleTo(instance, attempt)) === undefined) return undefined;
+  return { ...BACK_TO_GATE, keepsLocks: await isBegunWorkflow(instance, attempt.id) };
+}
+
+/** The guard that applies, or the refusal of a person, which outlasts the guard. */
+async function obstacleTo(
+  instance: Instance,
+  attempt: GuardedAttempt,
+): Promise<UntrustedGuard | StoredAnswer | undefined> {
+  const { id, message } = attempt;
+  const key = UNTRUSTED_APPROVAL + message.capability;
+  // Without the token, which would consume a wake-up that is meant for the handler's steps.
+  const [seen, agents] = await Promise.all([
+    instance.ports.tasks.observe({ id, keys: [`${APPROVAL}:${key}`, `${REFUSAL}:${key}`] }),
+    offeringAgents(instance, attempt),
+  ]);
+  if (seen.outcome !== 'seen') throw LeaseLost(id);
+  const [approval, refusal] = seen.values;
+  if (refusal !== undefined) return JSON.parse(refusal) as StoredAnswer;
+  const guard = guardOf(agents, message.capability);
+  if (guard === undefined || (guard === 'ask' && approval !== undefined)) return undefined;
+  return (await isCompensation(instance, attempt)) ? undefined : guard;
+}
+
+/** The agent of the attempt, and the registered agents of its capability, including those that are offline. */
+async function offeringAgents(instance: Instance, { agent, message }: GuardedAttempt): Promise<readonly Offering[]> {
+  const { agents } = instance.ports;
+  const [registry, own] = await Promise.all([
+    instance.agents(),
+    typeof agent === 'string' ? agents.find(agent) : agent,
+  ]);
+  const registered = registry.freshness.stale ? await agents.all() : registry.byCapability(message.capability);
+  return own === undefined ? registered : [own, ...registered];
+}
+
+/** Compensation undoes steps that were allowed to run. Any input may claim to be one, so the history must confirm it. */
+async function isCompensation({ ports }: Instance, { id, message }: GuardedAttempt): Promise<boolean> {
+  const workflow = undoneBy(message.parameters);
+  return workflow !== undefined && (await ports.workflows.find(workflow))?.undo === id;
+}
+
+async function isBegunWorkflow({ ports }: Instance, id: string): Promise<boolean> {
+  const history = await ports.workflows.find(id);
+  return history !== undefined && history.token > 0 && history.isHidden !== true;
+}
