@@ -40,7 +40,7 @@ const NOT_STARTED = new Set([401, 403, 404, 405, 429, 501, 503]);
 
 const servesRequests = (agent: AgentRecord): boolean => agent.kind === 'http' && requestDelivery(agent) !== 'none';
 
-const answer = responseEvent.pick({ status: true, result: true }).extend({
+const answer = responseEvent.pick({ status: true, result: true, untrusted: true }).extend({
   error: z
     .union([responseEvent.shape.error, z.string().transform((message) => ({ code: 'ERROR', message }))])
     .optional(),

@@ -51,6 +51,13 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
   [
     ['autonomy', [['keeper', 'restart']]],
     [
+      'untrusted',
+      [
+        ['ann', 'browse'],
+        ['ann', 'deploy'],
+      ],
+    ],
+    [
       'planner',
       [
         ['releaser', 'check-pr'],

@@ -29,6 +29,7 @@ from ._settings import find_endpoint
 from ._signature import Signature
 from ._time import Duration, seconds
 from ._transport import Transport, log
+from ._untrusted import Guard
 from ._worker import MAX_HELD, Offer, Worker
 
 if TYPE_CHECKING:
@@ -41,7 +42,12 @@ _STARTUP_RETRY = 30
 
 
 def _record(
-    signature: Signature, description: str | None, tags: Sequence[str], retry: Retry | None, expose: Exposure | None
+    signature: Signature,
+    description: str | None,
+    tags: Sequence[str],
+    retry: Retry | None,
+    expose: Exposure | None,
+    untrusted: Guard | None,
 ) -> dict[str, Any]:
     """A capability in the agent's card."""
     return present(
@@ -52,6 +58,7 @@ def _record(
         tags=list(tags),
         retry=retry and retry.to_json(),
         expose=expose,
+        untrusted=untrusted,
     )
 
 
@@ -99,6 +106,7 @@ class Agent(Listeners):
         retry: Retry | None = None,
         tags: Sequence[str] = (),
         expose: Exposure | None = None,
+        untrusted: Guard | None = None,
     ) -> Callable[[F], F]: ...
     def capability(
         self,
@@ -110,12 +118,15 @@ class Agent(Listeners):
         retry: Retry | None = None,
         tags: Sequence[str] = (),
         expose: Exposure | None = None,
+        untrusted: Guard | None = None,
     ) -> Any:
         """Offers a function as a capability. Its name, docstring and type hints describe the capability.
 
         An `async def` runs on the event loop, and a `def` in a thread. `timeout` and `retry` apply to tasks that have
         none of their own. `expose` offers it to callers outside the fleet: `["a2a", "mcp"]`, or
         `{"protocols": ["mcp"], "budget": {"usd": 1}}`.
+
+        With `untrusted="ask"`, work from outside the fleet waits for a person's approval. With "refuse", it fails.
         """
         if callable(name):
             return self.capability()(name)
@@ -128,7 +139,7 @@ class Agent(Listeners):
                 given = context if signature.is_async else SyncContext(context)
                 return await context._steps.run(signature.call(attempt.task["parameters"], given))
 
-            record = _record(signature, description, tags, retry, expose)
+            record = _record(signature, description, tags, retry, expose, untrusted)
             self._offer(Offer(record, invoke, None if timeout is None else seconds(timeout)))
             return function
 
@@ -146,6 +157,7 @@ class Agent(Listeners):
         retry: Retry | None = None,
         tags: Sequence[str] = (),
         expose: Exposure | None = None,
+        untrusted: Guard | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
     ) -> Callable[[F], F]: ...
@@ -158,6 +170,7 @@ class Agent(Listeners):
         retry: Retry | None = None,
         tags: Sequence[str] = (),
         expose: Exposure | None = None,
+        untrusted: Guard | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
     ) -> Any:
@@ -172,7 +185,7 @@ class Agent(Listeners):
 
         def register(function: F) -> F:
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})})
-            record = _record(workflow.signature, description, [*tags, "workflow"], retry, expose)
+            record = _record(workflow.signature, description, [*tags, "workflow"], retry, expose, untrusted)
             self._offer(Offer(record, workflow.invoke))
             return function
 

@@ -180,9 +180,10 @@ export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext
 }
 
 /** The first attempt of a task that was assigned to an agent at submission. */
-function firstGrant({ id, maxAttempts, deadlineAt }: NewTask, token: number): Grant {
+function firstGrant({ id, maxAttempts, deadlineAt, lineage }: NewTask, token: number): Grant {
   const granted: Building<Grant> = { id, attempt: 1, token, failedAttempts: 0, maxAttempts, waitedMs: 0 };
   if (deadlineAt !== undefined) granted.deadlineAt = deadlineAt;
+  if (lineage?.untrusted !== undefined) granted.untrusted = lineage.untrusted;
   return granted;
 }
 

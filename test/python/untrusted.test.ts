@@ -1,0 +1,42 @@
+// A Python agent marks its work as untrusted, passes the mark on, and guards a capability.
+import { agent } from '../../src/agent/define.js';
+import { workflow } from '../../src/agent/workflow/workflow.js';
+import type { Client } from '../../src/client/client.js';
+import { connect } from '../../src/client/connect.js';
+import { eventually } from '../support/eventually.js';
+import { type Caller, serving } from '../support/http.js';
+import { killPythons, startAgent } from './support.js';
+
+let client: Client;
+let http: Caller;
+beforeAll(async () => {
+  client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+  http = await serving(client);
+  await startAgent('guarded.py', { api: http.api.url });
+});
+afterAll(async () => {
+  await killPythons();
+  await http.stop();
+  await client.close();
+});
+
+it.each([
+  ['a task that has read a marked result', async () => client.result(await client.submit('relay'))],
+  ['a request that has read a marked response', () => client.request('any', 'ask')],
+])('holds what %s submits', async (_, submit) => {
+  const id = String(await submit());
+  await eventually(() => client.approve(id), Boolean);
+  expect(await client.result(id)).toBe('web');
+});
+
+it('marks the events that a workflow sends after a marked step', async () => {
+  const ann = await agent(
+    'ann',
+    workflow('wait', (_, flow) => flow.event('go')),
+  ).start(client);
+  const waiting = await client.submit('wait');
+  const sender = await client.submit('notify', { workflow: waiting.id });
+  await client.result(sender);
+  expect((await client.outcome(waiting)).untrusted).toEqual({ source: 'web', via: [expect.any(String), sender.id] });
+  await ann.stop();
+});
