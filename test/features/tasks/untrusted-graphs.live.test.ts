@@ -9,11 +9,11 @@ import { eventually } from '../../support/eventually.js';
 import { world } from '../../support/world.js';
 
 const EDGES = ['subtask', 'result', 'unawaited', 'dependency', 'request', 'browse', 'fail once'] as const;
-type Node = { isGuarded: boolean; actions: readonly { edge: (typeof EDGES)[number]; first: Node; second: Node }[] };
+type Node = { isGuarded: boolean; actions: { edge: (typeof EDGES)[number]; first: Node; second: Node }[] };
 type Input = { node: Node; isDirty: boolean };
 
 const nodeOf = (depth: number): fc.Arbitrary<Node> => {
-  const leaf = fc.record({ isGuarded: fc.boolean(), actions: fc.constant([]) });
+  const leaf = fc.record({ isGuarded: fc.boolean(), actions: fc.constant(null).map(() => []) });
   if (depth === 0) return leaf;
   const action = fc.record({ edge: fc.constantFrom(...EDGES), first: nodeOf(depth - 1), second: nodeOf(depth - 1) });
   return fc.record({ isGuarded: fc.boolean(), actions: fc.array(action, { maxLength: 3 }) });

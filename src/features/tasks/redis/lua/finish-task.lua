@@ -148,8 +148,8 @@ local function release_dependents(parents, budget, ready, ended)
     local dependents = redis.call('LPOP', list, digits(asked)) or {}
     local parent_state, mark = ended_as[id], marks_of_ended[id]
     if not parent_state then
-      local stored = HMGET(key_of('task', id), TASK.state, TASK.untrusted)
-      parent_state, mark = stored.state or 'completed', stored.untrusted
+      local dependency = HMGET(key_of('task', id), TASK.state, TASK.untrusted)
+      parent_state, mark = dependency.state or 'completed', dependency.untrusted
     end
     mark = mark and module(load_untrusted).passed_on(id, mark)
     for _, entry in ipairs(dependents) do
