@@ -12,7 +12,7 @@ import { validate } from '../base/validation/validate.js';
 import type { CapabilityContract, CapabilityOptions } from '../client/contract.js';
 import { toRecord } from '../features/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../features/breakers/contract.js';
-import { exposure } from '../features/exposure/contract.js';
+import { exposure, exposureOption } from '../features/exposure/contract.js';
 import type { CapabilityRecord } from '../features/registry/contract.js';
 import { untrustedGuard } from '../features/tasks/untrusted/contract.js';
 import type { Context } from './attempt/context.js';
@@ -73,8 +73,8 @@ export function capability<
   if (options.retry !== undefined) validate(retryPolicy, options.retry, `The retry policy of '${name}'`);
   if (options.breaker !== undefined && options.breaker !== false)
     validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
-  if (options.expose !== undefined) validate(exposure, options.expose, `The option 'expose' of '${name}'`);
   validate(untrustedGuard.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
+  if (options.expose !== undefined) validate(exposureOption, options.expose, `The option 'expose' of '${name}'`);
   return {
     name,
     options: options as never,
@@ -104,8 +104,8 @@ function offer(
       tags: [...(options.tags ?? [])],
       retry: options.retry,
       ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
-      ...(options.expose === undefined ? {} : { expose: options.expose }),
       ...(options.untrusted === undefined ? {} : { untrusted: options.untrusted }),
+      ...(options.expose === undefined ? {} : { expose: exposure.parse(options.expose) }),
     },
     timeoutMs: options.timeoutMs,
     breaker: options.breaker,

@@ -1,0 +1,52 @@
+// Converts between JSON values and the parts of A2A messages and artifacts.
+import type { Message, Part, Task } from '@a2a-js/sdk';
+import { z } from 'zod';
+
+const remoteFile = z.object({
+  name: z.string(),
+  media_type: z.string(),
+  url: z.string().optional().meta({ description: 'Where the remote agent offers the file. It is not fetched.' }),
+  base64: z.string().optional(),
+});
+export type RemoteFile = z.infer<typeof remoteFile>;
+
+export const remoteResult = z.object({
+  text: z.string().meta({ description: 'The text parts. A line break separates artifacts.' }),
+  data: z.array(z.unknown()).meta({ description: 'The data parts.' }),
+  files: z.array(remoteFile),
+});
+export type RemoteResult = z.infer<typeof remoteResult>;
+
+/** In the JSON form of the protocol. A string, or an object with only the field `text`, is text. */
+export function partOf(value: unknown): { text: string } | { data: unknown } {
+  if (typeof value === 'string') return { text: value };
+  const { text, ...rest } = Object(value) as { text?: unknown };
+  return typeof text === 'string' && Object.keys(rest).length === 0 ? { text } : { data: value };
+}
+
+export const textOf = (parts: readonly Part[] = []): string =>
+  parts.map(({ content }) => (content?.$case === 'text' ? content.value : '')).join('');
+
+/** The artifacts in which another Muster fleet offers a task's chunks and its result, which often repeats them. */
+export const STREAM = 'stream';
+export const RESULT = 'result';
+
+/** A task without artifacts responds with its status message. */
+function groupsOf({ artifacts, status }: Task): Part[][] {
+  if (artifacts.length === 0) return [status?.message?.parts ?? []];
+  const hasResult = artifacts.some(({ artifactId }) => artifactId === RESULT);
+  return artifacts.filter(({ artifactId }) => !hasResult || artifactId !== STREAM).map(({ parts }) => parts);
+}
+
+export function resultOf(response: Task | Message): RemoteResult {
+  const groups = 'parts' in response ? [response.parts] : groupsOf(response);
+  const parts = groups.flat();
+  return {
+    text: groups.flatMap((group) => textOf(group) || []).join('\n'),
+    data: parts.flatMap(({ content }) => (content?.$case === 'data' ? [content.value] : [])),
+    files: parts.flatMap(({ content, filename: name, mediaType: media_type }): RemoteFile[] => {
+      if (content?.$case === 'url') return [{ name, media_type, url: content.value }];
+      return content?.$case === 'raw' ? [{ name, media_type, base64: content.value.toString('base64') }] : [];
+    }),
+  };
+}
