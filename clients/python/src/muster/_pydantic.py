@@ -1,5 +1,7 @@
 """Schemas from Pydantic 2. Imported only for types that need it."""
 
+import contextlib
+import functools
 import json
 from typing import Any
 
@@ -29,7 +31,27 @@ def adapt(hint: Any) -> Schema:
         except ValidationError as error:
             raise _mismatch("", error) from None
 
-    return Schema(described, parse, dump)
+    def record(value: Any) -> Any:
+        if _has_secret(adapter.dump_python(value, round_trip=True, warnings=False)):
+            raise ValueError("it contains a secret, which Pydantic would replace with asterisks")
+        write = functools.partial(adapter.dump_python, mode="json", round_trip=True, warnings=False)
+        aliased, named = write(value, by_alias=True), write(value, by_alias=False)
+        # A field with a serialization alias is read by its name.
+        if aliased != named:
+            with contextlib.suppress(Mismatch):
+                if write(parse(named, ""), by_alias=False) == named:
+                    return named
+        return aliased
+
+    return Schema(described, parse, dump, record)
+
+
+def _has_secret(value: Any) -> bool:
+    if isinstance(value, dict):
+        return any(map(_has_secret, value.values()))
+    if isinstance(value, list | tuple | set | frozenset):
+        return any(map(_has_secret, value))
+    return hasattr(value, "get_secret_value")
 
 
 def _mismatch(path: str, error: ValidationError) -> Mismatch:

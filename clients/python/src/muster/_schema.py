@@ -36,6 +36,7 @@ class Schema:
     json: JsonSchema
     _parse: _Parse
     _dump: Callable[[Any], Any] | None = None
+    _record: Callable[[Any], Any] | None = None
 
     def parse(self, value: Any, what: str) -> Any:
         """Raises InvalidInput, with a message that starts with `what`."""
@@ -53,6 +54,17 @@ class Schema:
             return plain
         except Mismatch as mismatch:
             raise InvalidInput(f"{what} is invalid: {mismatch}") from None
+
+    def record(self, value: Any, what: str) -> Any:
+        """Returns the JSON value from which parse() restores a Python value. Raises InvalidInput.
+
+        It does not validate: the effect of a step must be recorded even if its annotation is wrong.
+        """
+        try:
+            plain = value if self._record is None else self._record(value)
+        except ValueError as error:
+            raise InvalidInput(f"{what} cannot be stored as JSON: {error}") from error
+        return json.loads(dumps(plain, what))
 
 
 @functools.lru_cache(maxsize=1024)

@@ -11,7 +11,6 @@ from typing import Any, get_type_hints
 
 from ._attempt import Attempt
 from ._blocking import in_thread
-from ._json import dumps
 from ._schema import schema_of
 from .errors import MusterError, TaskTimeout
 
@@ -35,7 +34,9 @@ class Code:
         try:
             async with attempt.output.step(self.name, scope):
                 result = await self._call_in_time()
-                return json.loads(dumps(result, f"The result of step '{self.name}'")) if self.has_result else None
+                if not self.has_result:
+                    return None
+                return schema_of(self.result_type()).record(result, f"The result of step '{self.name}'")
         finally:
             idempotency_key.reset(token)
 
