@@ -148,6 +148,14 @@ describe('submit', () => {
 });
 
 describe('run', () => {
+  it('submits a swarm file, and names its agents that are not running', async () => {
+    const stages = '[{ stage: 1, agent: ops/laed, task: Triage }]';
+    const path = file('swarm.yaml', `swarm: { type: progressive_refinement, stages: ${stages} }\n`);
+    const { code, out, err } = await muster(['run', path], env);
+    expect({ code, err }).toMatchObject({ code: 0, err: expect.stringContaining("agent 'ops/laed' is not running") });
+    await w.client.cancel(out.trim());
+  });
+
   it('submits a YAML file, waits, and shows its tasks', async () => {
     const path = file(
       'run.yaml',

@@ -3,9 +3,9 @@
 import { statSync } from 'node:fs';
 import { checkedInput } from '../../../agent/workflow/run-patterns.js';
 import { findPath } from '../../../base/json/yaml.js';
-import { NAME_PATTERN } from '../../../base/names.js';
+import { agentName, NAME_PATTERN } from '../../../base/names.js';
 import { checkPattern } from '../../../features/patterns/check.js';
-import type { Pattern } from '../../../features/patterns/contract.js';
+import type { Pattern, PatternStep } from '../../../features/patterns/contract.js';
 import { patternNames, patternOf, patternText } from '../../../features/patterns/files.js';
 import { rootOptions } from '../../../features/tasks/client.js';
 import { RUN_PATTERN } from '../../../features/tasks/rules/of-pattern.js';
@@ -13,7 +13,7 @@ import { isSwarmFile, patternOfSwarm } from '../../../wire/swarm.js';
 import { readDuration, readInputOnce } from '../../input/option-values.js';
 import { readDocument } from '../../input/read-document.js';
 import { readRootOptions } from '../../input/root-options.js';
-import { warnIfNoAgent } from '../../output/no-agent-warning.js';
+import { warnIfAbsent, warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
@@ -59,14 +59,16 @@ export async function patternShow(output: Output, [given = '']: readonly (string
   return EXITS.ok.code;
 }
 
+const stepsOf = ({ steps }: Pattern): PatternStep[] =>
+  Object.values(steps).flatMap((step) => [step, ...Object.values(step.repeat?.steps ?? {})]);
+
 /** The capabilities that the pattern names literally. Others may come from its input. */
-const capabilitiesOf = ({ steps }: Pattern): string[] =>
-  Object.values(steps).flatMap(({ task, repeat }) => [
-    ...(task !== undefined && NAME_PATTERN.test(task) ? [task] : []),
-    ...Object.values(repeat?.steps ?? {}).flatMap((inner) =>
-      inner.task !== undefined && NAME_PATTERN.test(inner.task) ? [inner.task] : [],
-    ),
-  ]);
+const capabilitiesOf = (pattern: Pattern): string[] =>
+  stepsOf(pattern).flatMap(({ task }) => (task !== undefined && NAME_PATTERN.test(task) ? [task] : []));
+
+/** Like capabilitiesOf(), for agents. */
+const agentsOf = (pattern: Pattern): string[] =>
+  stepsOf(pattern).flatMap(({ agent }) => agentName.safeParse(agent).data ?? []);
 
 export async function patternCheck(output: Output, [given = '']: readonly (string | undefined)[]): Promise<number> {
   const { pattern } = readWithText(output, given);
@@ -104,6 +106,7 @@ export async function startPattern(
     await warnIfNoAgent(output, client, [RUN_PATTERN, ...capabilitiesOf(pattern)], {
       [RUN_PATTERN]: "'muster up --agents' starts such an agent, or add patterns() to your own agent's capabilities",
     });
+    await warnIfAbsent(output, client, agentsOf(pattern));
     if (options.wait !== true) {
       output.result({ workflow_id: id }, () => id);
       return EXITS.ok.code;
