@@ -212,7 +212,7 @@ export class Instance {
       limitsOf: ({ agent, capability }) => limitsOf(this.registry.offered(agent, capability)),
     });
     this.requests = new Requests({ bus, clock, prefix, instance: id, emitter, names: ports.names, breakers: guard });
-    this.feed = new EventFeed({ bus, clock, prefix, emitter });
+    this.feed = new EventFeed({ bus, clock, prefix, emitter, hasAliases: config.MUSTER_EVENT_ALIASES === 'on' });
     this.mailbox.add({
       onResponse: (response) => this.requests.onResponse(response),
       onControl: (command) => {

@@ -4,7 +4,7 @@ import { redactPayload } from '../base/telemetry/redact.js';
 import { type Fields, objectInText } from './values.js';
 
 interface EventAliases {
-  /** A second name under which the event is routed. */
+  /** A second name by which subscribers can ask for the event. */
   readonly name?: string;
   /** `content`: the user data that was passed to Emitter.emit(). */
   readonly fields: (event: Fields, content: Fields) => Fields;
@@ -100,8 +100,10 @@ const ALIASES: Readonly<Record<string, EventAliases>> = {
   },
 };
 
-export const secondNameOf = (event: string): string | undefined =>
-  Object.hasOwn(ALIASES, event) ? ALIASES[event]!.name : undefined;
+const PRIMARY_NAMES = new Map(Object.entries(ALIASES).map(([event, { name }]) => [name, event]));
+
+/** The event whose second name is exactly `pattern`. A pattern such as '*.created' is meant for a user's own topics. */
+export const primaryNameOf = (pattern: string): string | undefined => PRIMARY_NAMES.get(pattern);
 
 /** The event as it is published. */
 export function withEventAliases<Event extends { readonly event: string }>(record: Event, content: Fields = {}): Event {

@@ -26,6 +26,8 @@ export interface BodyAliases {
   /** Fields that also accept another JSON type, which `schema` converts. */
   readonly widened?: Readonly<Record<string, { readonly type: 'string' | 'object'; readonly schema: z.ZodType }>>;
   readonly nested?: Readonly<Record<string, BodyAliases>>;
+  /** The fields of a body that have no effect, and that the core would refuse. */
+  readonly ignored?: (given: Fields) => readonly string[];
   /** Required fields that may be omitted if the body has the alias `with`. */
   readonly derived?: {
     readonly with: string;
@@ -72,6 +74,8 @@ export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
   },
   VoteSpec: {
     aliases: { proposal: { of: 'question', schema: objectAsText }, timeout: { of: 'timeout_ms', schema: duration } },
+    ignored: ({ proposal, quorum }) =>
+      proposal != null && quorum != null && quorum !== 'threshold' ? ['threshold'] : [],
     derived: { with: 'proposal', fields: ['voters'], read: allAgentsAsVoters },
   },
   Ballot: { aliases: { agent: { of: ACTING_AGENT, schema: agentName }, vote: 'choice' } },
@@ -99,6 +103,7 @@ export async function fromAliases(
   actingAgent?: string,
 ): Promise<{ readonly body: Fields; readonly actingAgent: string | undefined }> {
   const body = normalized(table, schema, given, []);
+  for (const name of table.ignored?.(given) ?? []) delete body[name];
   let agent = actingAgent;
   for (const [name, alias] of Object.entries(table.aliases ?? {})) {
     if (!Object.hasOwn(body, name)) continue;

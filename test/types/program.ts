@@ -241,6 +241,7 @@ const connection: ConnectOptions = {
     MUSTER_API_TLS_CLIENT_CA: '',
     MUSTER_INSECURE: '',
     MUSTER_FEED_LENGTH: '',
+    MUSTER_EVENT_ALIASES: '',
     MUSTER_ACTOR: '',
     EDITOR: '',
     MUSTER_METRICS_PORT: '',

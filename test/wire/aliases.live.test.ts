@@ -1,4 +1,4 @@
-// What the aliases need from the servers: a second routing key, and two stored fields of a thread.
+// What the aliases need from the servers: a second binding, and two stored fields of a thread.
 import { eventually } from '../support/eventually.js';
 import { type World, world } from '../support/world.js';
 

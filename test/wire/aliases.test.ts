@@ -1,6 +1,8 @@
 // Aliases in HTTP bodies and events, and swarm files, against the in-memory backend.
 import { readFileSync } from 'node:fs';
 import { load } from 'js-yaml';
+import { matchesFilter } from '../../src/features/events/rules.js';
+import type { TopicEvent } from '../../src/features/events/topics.js';
 import { agent, type Client, capability, connect, patterns } from '../../src/index.js';
 import { patternOfSwarm } from '../../src/wire/swarm.js';
 import { eventually } from '../support/eventually.js';
@@ -49,6 +51,26 @@ it('submits a task with its own id, and publishes its events under both names', 
 });
 
 it.each([
+  ['on', '*.created'],
+  ['off', 'task.created'],
+] as const)('with aliases %s, delivers only its own topic to a subscriber of %s', async (setting, pattern) => {
+  const settings = { MUSTER_LOG_LEVEL: 'silent', MUSTER_EVENT_ALIASES: setting } as const;
+  const own = await connect({ memory: true, signals: false, settings });
+  const [seen, submitted]: [TopicEvent[], TopicEvent[]] = [[], []];
+  await own.subscribe(pattern, (event) => void seen.push(event));
+  await own.subscribe('task.submitted', (event) => void submitted.push(event));
+  await own.submit('echo', { name: 'Ann' });
+  await own.publish('task.created', 1);
+  await eventually(() => seen.length > 0 && submitted.length > 0, Boolean);
+  await own.close();
+  expect(seen).toMatchObject([{ event: 'task.created', data: 1 }]);
+  const text = JSON.stringify(submitted[0]);
+  expect(text.includes('Ann')).toBe(setting === 'on');
+  expect(matchesFilter({ pattern }, 'task.submitted', text)).toBe(false);
+  expect(matchesFilter({ pattern: 'task.created' }, 'task.submitted', text)).toBe(setting === 'on');
+});
+
+it.each([
   [{ type: 'a', capability: 'b' }, "type: it is an alias of 'capability'"],
   [{ type: 'Not a name' }, 'type: '],
   [{ type: 'a', constraints: { timeout: '5' } }, 'constraints.timeout: '],
@@ -84,7 +106,7 @@ it('hands off the running attempt only for its own agent', async () => {
 it('lets all registered agents vote on a proposal', async () => {
   await Promise.all(['ann', 'bob'].map(register));
   const proposal = { action: 'rollback' };
-  const { id } = await post(`${ROOT}/votes`, { proposal, quorum: 'unanimous', threshold: null, timeout: '5m' });
+  const { id } = await post(`${ROOT}/votes`, { proposal, quorum: 'unanimous', threshold: 0.5, timeout: '5m' });
   for (const voter of ['ann', 'bob']) await post(`${ROOT}/votes/${id}/ballots`, { agent: voter, vote: 'yes' });
   expect(await get(`${ROOT}/votes/${id}`)).toMatchObject({
     proposal,

@@ -332,6 +332,10 @@ export const settings = z.object({
     description:
       'Approximate number of events kept for clients that reconnect (docs/integrations/live-events.md). 0 disables live events.',
   }),
+  MUSTER_EVENT_ALIASES: z.enum(['on', 'off']).default('on').meta({
+    description:
+      'off: the events of this process have no aliases, and therefore no inputs, results or findings, and it subscribes by primary names only (docs/reference/aliases.md).',
+  }),
   MUSTER_ACTOR: z
     .string()
     .max(128)

@@ -71,12 +71,15 @@ const MORE_COOKIES = /(cookie\s*[=:]\s*\[redacted\])(?:; ?[\w.-]+=[^\s"';]*)+/gi
 const BEARER = /\b(bearer|basic)\s+([a-z0-9._~+/=-]{8,})/gi;
 /** As in 'Basic authentication failed'. */
 const PLAIN_WORD = /^[A-Z]?[a-z]{1,17}\.*$/;
+/** Every form above contains one of these. Most strings of a payload do not, and task events redact each of them. */
+const MAY_HAVE_SECRET = /[:=<]|--|[\w-]{20}|eyJ|bearer|basic/i;
 
 /**
  * Hides credentials in URLs, `name=value` secrets, private keys and bearer tokens. Redacting a string twice changes
  * nothing more.
  */
 export function redactText(text: string): string {
+  if (!MAY_HAVE_SECRET.test(text)) return text;
   let out = text;
   if (out.includes('://')) out = out.replace(URL_CREDENTIALS, `$1${REDACTED}@`);
   if (out.includes('=')) out = out.replace(URL_PARAMETER, `$1${REDACTED}`);

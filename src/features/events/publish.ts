@@ -6,7 +6,7 @@
 import type { Bus } from '../../base/bus/port.js';
 import { broadcastAddress, eventKey, exchangeName } from '../../base/bus/topology.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import { secondNameOf, withEventAliases } from '../../wire/events.js';
+import { withEventAliases } from '../../wire/events.js';
 import { EVENT_NAMES, type EventName, type EventRecord } from '../catalog.js';
 import type { Emitter } from '../emitter.js';
 
@@ -37,6 +37,7 @@ interface FeedDeps {
   readonly bus: Pick<Bus, 'state' | 'send' | 'onReturn'>;
   readonly clock: Clock;
   readonly prefix: string;
+  readonly hasAliases?: boolean;
 }
 
 export class EventFeed {
@@ -52,7 +53,7 @@ export class EventFeed {
     const exchange = exchangeName(deps.prefix, 'event');
     this.#off = [
       deps.emitter.on(
-        (record, content) => this.#forward(withEventAliases(record, content)),
+        (record, content) => this.#forward(deps.hasAliases === true ? withEventAliases(record, content) : record),
         (event) => this.#wants(event),
       ),
       deps.bus.onReturn((message) => {
@@ -102,11 +103,9 @@ export class EventFeed {
 
   #send(record: EventRecord): void {
     const { bus, prefix } = this.#deps;
-    const secondName = secondNameOf(record.event);
     const message = {
       exchange: exchangeName(prefix, 'event'),
       routingKey: eventKey(record.event),
-      secondKey: secondName && eventKey(secondName),
       body: Buffer.from(JSON.stringify(record)),
       headers: { [EVENT_NUMBER]: this.number() },
       persistent: false,

@@ -1,7 +1,7 @@
 // Rules of the event feed: which events a reader receives, and where it resumes after a disconnect. Pure functions.
 
 import { splitTaskId } from '../../base/names.js';
-import { secondNameOf } from '../../wire/events.js';
+import { primaryNameOf } from '../../wire/events.js';
 import type { FeedPlace } from './store.js';
 
 /** An event must match all given fields. */
@@ -25,9 +25,8 @@ export const RESERVED_NAMES: readonly string[] = [GAP, ENDED, ERROR];
 export function matchesFilter(filter: FeedFilter, event: string, text: string): boolean {
   if (event === GAP) return true;
   const { pattern, task, run, agent, capability } = filter;
-  const secondName = secondNameOf(event);
   const matches = (each: string): boolean =>
-    matchesTopic(each, event) || (secondName !== undefined && matchesTopic(each, secondName));
+    matchesTopic(each, event) || (primaryNameOf(each) === event && text.includes(`"event_type":"${each}"`));
   if (pattern !== undefined && ![pattern].flat().some(matches)) return false;
   if (task === undefined && run === undefined && agent === undefined && capability === undefined) return true;
   // Skip the slow JSON parse where possible. A run id contains no character that JSON would escape.

@@ -6,6 +6,7 @@ import { eventKey, exchangeName, subscriptionQueue } from '../../base/bus/topolo
 import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
 import { encodeBody } from '../../base/json/encode.js';
 import { isTopic, isTopicPattern, NAME_PATTERN } from '../../base/names.js';
+import { primaryNameOf } from '../../wire/events.js';
 import { EVENT_NAMES } from '../catalog.js';
 import type { Instance } from '../instance.js';
 import { announceSubscriber, EVENT_NUMBER } from './publish.js';
@@ -124,6 +125,8 @@ export async function declareSubscription(
   }
   const { ports, config } = instance;
   const prefix = config.MUSTER_PREFIX;
+  const primary = config.MUSTER_EVENT_ALIASES === 'on' ? primaryNameOf(pattern) : undefined;
+  const patterns = primary === undefined ? [pattern] : [pattern, primary];
   const topology: Topology = {
     exchanges: [],
     queues: [
@@ -147,7 +150,7 @@ export async function declareSubscription(
             arguments: { 'x-queue-type': 'classic', 'x-max-length': 100_000, 'x-overflow': 'drop-head' },
           },
     ],
-    bindings: [{ exchange: exchangeName(prefix, 'event'), queue, routingKey: eventKey(pattern) }],
+    bindings: patterns.map((each) => ({ exchange: exchangeName(prefix, 'event'), queue, routingKey: eventKey(each) })),
   };
   await ports.bus.declare(topology, how);
   announceSubscriber(ports.bus, prefix);

@@ -76,6 +76,11 @@ async def completed(event: Event[dict[str, Any]]) -> None:
     print(f"completed {event.data['task']}")
 
 
+@agent.on("task.created")
+async def created(event: Event[dict[str, Any]]) -> None:
+    print(f"created {event.data['task_id']}")
+
+
 @agent.on_message
 async def answer(message: Message) -> str:
     if message.text == "poison":

@@ -117,7 +117,8 @@ class Subscription:
         await acknowledge(handling.result())
 
     async def _handle(self, session: Session, event: Mapping[str, Any]) -> str:
-        topic = event["event"]
+        # Some of Muster's own events have a second name.
+        topic = self._pattern if event.get("event_type") == self._pattern else event["event"]
         # The broker keeps the patterns of earlier versions of the handler. A group's other members may still need them.
         if not self._shared and not self._topics.fullmatch(f".{topic}"):
             return "done"
