@@ -2,6 +2,7 @@
 import type { Rules } from '../agent/durable/execution.js';
 import { NotSupported } from '../base/errors/errors.js';
 import { errorMessage } from '../base/errors/record.js';
+import { HandedBack } from '../features/handoffs/errors.js';
 import { ModelCallFailed } from '../features/models/errors.js';
 import type { Conversations } from './conversations.js';
 import type { Steps } from './steps.js';
@@ -19,10 +20,7 @@ export const rulesOf = (steps: Steps, conversations: Conversations): Rules => ({
         )
       : undefined,
   // The replay repeats the recorded call of the tool, so two loops would pass the task back and forth without a model.
-  handedBack: (within, { from, reason }) =>
-    TOOL_STEP.test(within)
-      ? new Error(`The task was handed off, and ${from} has handed it back: ${reason}`)
-      : undefined,
+  handedBack: (within, { from, reason }) => (TOOL_STEP.test(within) ? HandedBack(from, reason) : undefined),
   blocks: (wait, around) => APPROVAL_STEP.test(wait) || around.some((step) => TOOL_STEP.test(step)),
   completion() {
     // consumeStream() never rejects, and a model cannot tell it from code that has caught the error.

@@ -7,6 +7,11 @@ export const TooManyHandoffs = defineError(
   (id: string, limit: number, path: readonly string[]) =>
     `Task '${id}' has reached the limit of ${limit} handoffs: ${path.join(' -> ')}. It was not handed off again. Let one of these agents finish it, or raise MUSTER_MAX_HOPS.`,
 );
+export const HandedBack = defineError(
+  'HANDED_BACK',
+  { status: 409, retryable: false },
+  (from: string, reason: string) => `The task was handed off, and ${from} has handed it back: ${reason}`,
+);
 export const HandoffNotFound = defineError(
   'HANDOFF_NOT_FOUND',
   { status: 404, retryable: false },
