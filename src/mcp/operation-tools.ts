@@ -2,11 +2,14 @@
 import { z } from 'zod';
 import { requireOwnership } from '../api/ownership.js';
 import type { Call, Route } from '../api/route.js';
+import { OF_EVENT } from '../api/routes/requests.js';
 import { ROUTES } from '../api/routes.js';
 import { InvalidConfig } from '../base/errors/errors.js';
+import { newTraceparent } from '../base/telemetry/tracing.js';
 import { unknownName } from '../base/validation/closest.js';
 import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
+import { LOCAL } from '../features/access/authenticator.js';
 import { storeReader } from '../features/stores.js';
 import { FEATURES, operationsOf } from '../operations/catalog.js';
 import { checked, type Operation, perform, type StoreQuery } from '../operations/operation.js';
@@ -19,6 +22,11 @@ const WAITING_ROUTES: Readonly<Record<string, string>> = {
   runResult: 'wait',
   askAgent: 'timeout_seconds',
 };
+
+type UsedByWaitingRoutes = 'params' | 'query' | 'body' | 'headers' | 'principal' | 'traceparent' | 'client' | 'signal';
+
+/** This process delivers no callbacks, and a model cannot name another sender in a request event. */
+const OMITTED: readonly string[] = ['callback_url', 'event_type', ...OF_EVENT];
 
 /** The tools `muster.<id>` of these operations. Throws INVALID_CONFIG for an unknown id. */
 export function operationTools(client: Client, ids: readonly string[]): readonly Tool[] {
@@ -67,16 +75,10 @@ function toolOf(client: Client, operation: Operation | StoreQuery): Tool {
   };
 }
 
-/**
- * `waitField` is capped below the timeout of MCP clients. Callbacks are omitted, since this process does not deliver
- * them.
- */
+/** `waitField` is capped below the timeout of MCP clients. */
 function toolOfRoute({ id, method, summary, params, query, body, handle }: Route, waitField: string): Tool {
-  const { callback_url: _, ...shape } = {
-    ...query?.shape,
-    ...(body as z.ZodObject | undefined)?.shape,
-    ...params?.shape,
-  } as z.ZodRawShape;
+  const fields = { ...query?.shape, ...(body as z.ZodObject | undefined)?.shape, ...params?.shape };
+  const shape = Object.fromEntries(Object.entries(fields).filter(([field]) => !OMITTED.includes(field)));
   const seconds = z.number().min(0).max(MAX_WAIT_S).default(10).meta({ description: 'How many seconds to wait.' });
   return {
     name: `muster.${id}`,
@@ -84,10 +86,19 @@ function toolOfRoute({ id, method, summary, params, query, body, handle }: Route
     input: z.strictObject({ ...shape, [waitField]: seconds }),
     readOnly: method === 'GET',
     needsBroker: true,
-    async run(agent, given: Readonly<Record<string, unknown>>, signal) {
-      const checkedBody = body && validate(body, given, 'The input');
-      const call = { params: given, query: given, body: checkedBody, client: agent.client(), signal };
-      return (await handle(call as unknown as Call<never, never, never>)).body as object;
+    async run(agent, given: Readonly<Record<string, unknown>>, signal, principal = LOCAL) {
+      const client = agent.client();
+      const call: Pick<Call<unknown, unknown, unknown>, UsedByWaitingRoutes> = {
+        params: given,
+        query: given,
+        body: body && validate(body, given, 'The input'),
+        headers: { 'muster-agent': agent.id },
+        principal,
+        traceparent: newTraceparent(client.instance.ports.random, true),
+        client,
+        signal,
+      };
+      return (await handle(call as Call<never, never, never>)).body as object;
     },
   };
 }

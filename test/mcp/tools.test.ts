@@ -240,6 +240,8 @@ it('waits for results and sends requests with tools, and reports routes that can
   expect(await ann.call('muster.askAgent', { target: 'cy', action: 'double', parameters: 3 })).toMatchObject({
     result: 6,
   });
+  const event = { event_type: 'agent_request', source_agent: 'bob', target_agent: 'cy', action: 'double' };
+  await expect(ann.call('muster.askAgent', event)).rejects.toThrow('INVALID_INPUT');
   await expect(model('bob', '2025', { operations: ['streamEvents'] })).rejects.toThrow('works only over HTTP');
 });
 

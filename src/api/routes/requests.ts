@@ -17,7 +17,7 @@ import { type Call, ok, type Route, type RouteResponse, route } from '../route.j
 const DEFAULT_S = 50;
 const DEFAULT_LONG_S = 300;
 const EVERYONE = '*';
-const OF_EVENT = ['event_id', 'source_agent', 'target_agent', 'created_at'] as const;
+export const OF_EVENT = ['event_id', 'source_agent', 'target_agent', 'created_at'] as const;
 
 const target = z.string().refine((text) => text === EVERYONE || AGENT_PATTERN.test(text), {
   error: ({ input }) => `${show(input)} is not a name: use an agent id, a capability, 'any' or '*'`,

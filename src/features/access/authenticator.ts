@@ -29,7 +29,7 @@ const REREAD_MS = 1000;
 const MAX_CACHED = 1000;
 /** Headers that proxies add. */
 const PROXIED = /^(forwarded|via|x-real-ip|x-forwarded-.*)$/;
-const LOCAL: Principal = Object.freeze({ id: 'local', kind: 'local', roles: Object.freeze(['admin'] as const) });
+export const LOCAL: Principal = Object.freeze({ id: 'local', kind: 'local', roles: Object.freeze(['admin'] as const) });
 
 interface CachedKey {
   readonly found: Promise<KeyRecord | undefined>;
