@@ -122,7 +122,7 @@ export async function serveRpc(call: A2aCall): Promise<RouteResponse> {
     } catch (error) {
       const known = protocolError(error);
       if (known === undefined && !signal.aborted) reportFailure(instance.emitter, 'follow a task over A2A', error);
-      yield event(failure(known ?? new Error('The stream was interrupted. Resume it with SubscribeToTask.')));
+      yield event(failure(known ?? new A2AError('The stream was interrupted. Resume it with SubscribeToTask.')));
     }
   }
   const stream = sseBody(services.live.clock, () => events(response), { signal });
