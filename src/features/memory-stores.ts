@@ -74,7 +74,7 @@ export class MemoryWorld {
   readonly risks: MemoryRiskStore;
   readonly guests = new MemoryGuestStore();
   readonly routing: MemoryRoutingStore;
-  readonly triggers = new MemoryTriggerStore();
+  readonly triggers: MemoryTriggerStore;
   readonly notifications = new MemoryNotificationStore();
   readonly feed: MemoryFeed;
   readonly output: MemoryOutputStore;
@@ -128,6 +128,7 @@ export class MemoryWorld {
     this.threads = new MemoryThreadStore(this.clock, { ...retention, idleMs: options.threadIdleMs });
     this.throughput = new MemoryThroughputStore(this.clock);
     this.autonomy = new MemoryAutonomyStore(this.clock);
+    this.triggers = new MemoryTriggerStore(this.clock);
     this.risks = new MemoryRiskStore(this.clock);
     this.output = new MemoryOutputStore(this.tasks, this.clock);
     this.feed = new MemoryFeed(this.clock);

@@ -30,6 +30,7 @@ const ALONE: Readonly<Record<string, string>> = {
   demo: 'starts the servers of this machine',
   manager: 'is a process of its own',
   'agent run': 'is a process of its own',
+  'agent remote': 'is a process of its own',
   api: 'is the process that serves HTTP',
   mcp: 'is a process of its own',
   ask: 'follows the workflow plan-and-run, which the routes of workflows start, show and approve',
@@ -49,6 +50,7 @@ const ALONE: Readonly<Record<string, string>> = {
 
 /** Routes without a command, which only programs call. An operation indicates this by omitting its command. */
 const FOR_PROGRAMS: readonly string[] = [
+  'callMcp',
   'showA2aCard',
   'callA2a',
   'downloadA2aArtifact',
@@ -56,6 +58,7 @@ const FOR_PROGRAMS: readonly string[] = [
   'claimRequests',
   'gatherReplies',
   'uploadArtifact',
+  'receiveWebhook',
   'metrics',
   'showCaller',
   ...OPERATIONS.filter(({ command }) => command === undefined).map(({ id }) => id),

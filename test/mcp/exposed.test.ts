@@ -26,6 +26,8 @@ const tree: z.ZodType = z.object({
 });
 const fail = (code: string, message: string) => Object.assign(new Error(message), { code, retryable: false });
 const gates = new Map<string, () => void>();
+let count = 0;
+const fresh = (): string => `n${++count}`;
 
 const OFFERS = [
   capability('add', {
@@ -84,8 +86,6 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
   let client: Client;
   let http: Caller;
   const closing: (() => Promise<unknown>)[] = [];
-  let count = 0;
-  const fresh = (): string => `n${++count}`;
 
   beforeAll(async () => {
     const opened = await open();
@@ -315,6 +315,10 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
     await ann.client.close();
     await running.stop();
   });
+});
+
+it.each([true, ['http'], { protocols: ['mcp'], budjet: { usd: 1 } }])('capability() refuses expose: %j', (wrong) => {
+  expect(() => capability('a', { expose: wrong as never })).toThrow("The option 'expose' of 'a'");
 });
 
 describe('on a manual clock', () => {
