@@ -14,6 +14,7 @@ import { toRecord } from '../features/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../features/breakers/contract.js';
 import { exposure, exposureOption } from '../features/exposure/contract.js';
 import type { CapabilityRecord } from '../features/registry/contract.js';
+import { untrustedGuard } from '../features/tasks/untrusted/contract.js';
 import type { Context } from './attempt/context.js';
 import { requireZod } from './require-zod.js';
 
@@ -28,6 +29,7 @@ const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
   retry: true,
   breaker: true,
   expose: true,
+  untrusted: true,
 };
 
 /** A capability. `In` is the input that callers pass, and `Out` the result that they receive. */
@@ -71,6 +73,7 @@ export function capability<
   if (options.retry !== undefined) validate(retryPolicy, options.retry, `The retry policy of '${name}'`);
   if (options.breaker !== undefined && options.breaker !== false)
     validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
+  validate(untrustedGuard.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
   if (options.expose !== undefined) validate(exposureOption, options.expose, `The option 'expose' of '${name}'`);
   return {
     name,
@@ -101,6 +104,7 @@ function offer(
       tags: [...(options.tags ?? [])],
       retry: options.retry,
       ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
+      ...(options.untrusted === undefined ? {} : { untrusted: options.untrusted }),
       ...(options.expose === undefined ? {} : { expose: exposure.parse(options.expose) }),
     },
     timeoutMs: options.timeoutMs,

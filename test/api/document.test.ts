@@ -1,5 +1,6 @@
 // A client built only from /openapi.json calls every operation and triggers every documented error. Each response is
 // validated against the document.
+
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, request } from 'node:http';
@@ -17,6 +18,7 @@ import { ApiKeys } from '../../src/features/access/api-keys.js';
 import { openAccess } from '../../src/features/access/open.js';
 import { RedisKeyStore } from '../../src/features/access/redis-store.js';
 import { keysFor } from '../../src/features/catalog.js';
+import { chainOf } from '../../src/features/requests/chain.js';
 import { SESSION } from '../../src/features/sessions/keys.js';
 import { SESSION_LIMITS } from '../../src/features/sessions/store.js';
 import { MAX_PER_ORDER_KEY } from '../../src/features/tasks/rules/order.js';
@@ -47,7 +49,7 @@ beforeAll(async () => {
   const any = { input: z.unknown(), output: z.unknown() };
   await fleet.join('ann', [
     capability('mill', any).handle((of) => ({ milled: of })),
-    capability('burn', any).handle(() => {
+    capability('burn', { ...any, untrusted: 'ask' }).handle(() => {
       throw Object.assign(new Error('it burned'), { code: 'BURNED', retryable: false });
     }),
     capability('stumble', any).handle((_, { attempt }) => {
@@ -447,6 +449,7 @@ describe('every operation', () => {
     const ended = { path: { task_id: held.path.task_id }, query: { after: 'end' } };
     expect((await call('followLogs', ended)).status).toBe(204);
     expect((await say('extendAttempt', held, { seconds: 60 })).status).toBe(204);
+    expect((await say('markUntrusted', held, { source: 'web' })).status).toBe(204);
     const lock = { lock: 'env:loom' };
     expect((await say('takeLock', held, lock)).body.fencing_token).toEqual(expect.any(Number));
     expect((await say('takeLock', held, { ...lock, mode: 'shared' })).body.code).toBe('DEADLOCK');
@@ -991,6 +994,7 @@ describe('every error', () => {
     reportProgress: { token: 1, fraction: 1 },
     writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
+    markUntrusted: { token: 1, source: 'web' },
     completeTask: { token: 1 },
     failTask: { token: 1, error: { code: 'X', message: 'x' } },
     releaseTask: { token: 1 },
@@ -1286,6 +1290,8 @@ describe('every error', () => {
       body: { target: 'ann', action: 'sleep', timeout_seconds: 0.2 },
     });
     await meets(main.api.url, 'askAgent', 'NO_AGENT_AVAILABLE', { body: { target: 'nobody', action: 'mill' } });
+    const headers = { 'muster-chain': chainOf({}, { source: 'web' }) };
+    await meets(main.api.url, 'askAgent', 'UNTRUSTED_REFUSED', { headers, body: { target: 'ann', action: 'burn' } });
     const breaker = { breaker: 'capability:burn' };
     await call('openBreaker', { path: breaker, body: { reason: 'a test' } });
     await meets(main.api.url, 'askAgent', 'CIRCUIT_OPEN', { body: { target: 'ann', action: 'burn' } });

@@ -50,6 +50,7 @@ const retry = {
   max_rate_limited: 9,
   pause_limit: 'model',
 };
+const untrusted = { source: 'webhook:pr', via: ['triage'], omitted: 1 };
 const task = {
   id: 'pr-17',
   capability: 'code-review',
@@ -78,6 +79,7 @@ const task = {
   detached_ancestor: 'p',
   labels: { customer: 'Acme' },
   budgeted: true,
+  untrusted,
   submitted_by: 'planner',
   traceparent: `00-${'ab'.repeat(16)}-${'cd'.repeat(8)}-01`,
 };
@@ -106,6 +108,7 @@ const capability = {
   retry,
   breaker,
   expose: { protocols: ['mcp'], budget: { usd: 1 } },
+  untrusted: 'ask',
 };
 const card = {
   agent_id: 'ann',
@@ -157,6 +160,7 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
       priority: 'low',
       timeout_seconds: 1,
       correlation_id: 'c',
+      untrusted,
       created_at: AT,
     },
   ],
@@ -170,6 +174,7 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
       status: 'error',
       result: 1,
       error,
+      untrusted,
       duration_ms: 1,
       created_at: AT,
     },
@@ -182,7 +187,7 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
     { status: 'refused', error },
     { status: 'accepted', run: 'r', tasks: [], omitted_tasks: 100_000 },
   ],
-  outcome: [{ id: 'a', status: 'dead', reason: 'timeout', attempt: 1, agent: 'ann-1', output: 1, error }],
+  outcome: [{ id: 'a', status: 'dead', reason: 'timeout', attempt: 1, agent: 'ann-1', output: 1, error, untrusted }],
 };
 const samplesOf = (name: string): readonly object[] => [...CONTRACTS[name]!.examples, ...(WHOLE[name] ?? [])];
 

@@ -52,6 +52,13 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
     ['autonomy', [['keeper', 'restart']]],
     ['notifications', [['manager', 'muster-notify']]],
     [
+      'untrusted',
+      [
+        ['ann', 'browse'],
+        ['ann', 'deploy'],
+      ],
+    ],
+    [
       'planner',
       [
         ['releaser', 'check-pr'],
