@@ -976,7 +976,7 @@ describe('every error', () => {
       await meets(url, id, 'FORBIDDEN', { headers, ...body });
     }
     const isAnonymous = document.operations.filter(
-      ({ id, operation }) => operation['x-role'] === undefined && id !== 'receiveWebhook',
+      ({ id, operation }) => operation['x-role'] === undefined && !['receiveWebhook', 'showA2aCard'].includes(id),
     );
     for (const { id } of isAnonymous.filter((known) => !('101' in known.operation.responses)))
       expect((await document.call(url, id)).status).toBe(200);

@@ -39,7 +39,7 @@ export const a2aRoutes: readonly Route[] = [
     role: 'guest',
     params,
     headers: { 'a2a-version': 'The version of the protocol, such as 1.0.' },
-    body: z.looseObject({}),
+    body: z.looseObject({ jsonrpc: z.literal('2.0') }),
     responses: {
       200: { description: 'A JSON-RPC response, or server-sent events that hold one each.', content: JSON_TYPE },
     },

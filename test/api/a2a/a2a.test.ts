@@ -23,6 +23,7 @@ const offers = [
   capability('review', { expose, description: 'Reviews a diff.', input: z.object({ diff: z.string() }) }).handle(
     ({ diff }) => ({ number: ++reviews, lines: diff.split('\n').length }),
   ),
+  capability('guarded', { expose, untrusted: 'ask' }).handle(() => 'ran'),
   capability('hidden').handle(() => 'secret'),
   capability('burn', { expose }).handle(() => {
     throw Object.assign(new Error('db.internal refused'), { code: 'BURNED', retryable: false });
@@ -267,6 +268,16 @@ describe('questions', () => {
     await client.workflows.send(taskId, 'built');
     expect(summary(await collect(ann.resubscribeTask(ref(taskId)))).says).toBe('Any note?');
     expect(summary(await send(ann, 'none', { taskId })).result).toEqual([[false, 'none']]);
+  });
+
+  it('leaves the approval of untrusted work to an operator', async () => {
+    const ann = await as('ann', 'guarded');
+    const task = await collect(ann.sendMessageStream(say('a')), async (soFar) => {
+      if (summary(soFar).says !== 'The task is waiting for the approval of an operator.') return;
+      await expect(send(ann, 'yes', { taskId: soFar.id })).rejects.toMatchObject(UNSUPPORTED);
+      await client.refuse(soFar.id, { reason: 'no' });
+    });
+    expect(summary(task).state).toBe('REJECTED');
   });
 
   it('continues without an answer that has expired', async () => {
