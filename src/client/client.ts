@@ -56,6 +56,7 @@ import { originOfParent } from '../features/tasks/parent.js';
 import { validateRunSpec } from '../features/tasks/prepare.js';
 import type { RunOutcome } from '../features/tasks/store-types.js';
 import type { TaskTree } from '../features/tasks/tree-view/contract.js';
+import { markOnRead, type OnRead } from '../features/tasks/untrusted/caller.js';
 import type { Untrusted } from '../features/tasks/untrusted/contract.js';
 import { chainText, guardOf, markOfResult } from '../features/tasks/untrusted/rules.js';
 import { listApprovals } from '../features/tasks/views/approvals.js';
@@ -127,7 +128,7 @@ export class Client {
       // Loaded lazily, along with the cron library, since most processes use no schedules.
       const { Schedules } =
         require('../features/schedules/client.js') as typeof import('../features/schedules/client.js');
-      this.#schedules = new Schedules(this.#instance, this.#origin?.caller);
+      this.#schedules = new Schedules(this.#instance, this.#origin);
     }
     return this.#schedules;
   }
@@ -166,7 +167,7 @@ export class Client {
     if (this.#artifacts === undefined) {
       const { Artifacts } =
         require('../features/artifacts/client.js') as typeof import('../features/artifacts/client.js');
-      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs);
+      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs, this.#onRead);
     }
     return this.#artifacts;
   }
@@ -175,7 +176,7 @@ export class Client {
   get triggers(): Triggers {
     if (this.#triggers === undefined) {
       const { Triggers } = require('../features/triggers/client.js') as typeof import('../features/triggers/client.js');
-      this.#triggers = new Triggers(this.#instance, this.identity);
+      this.#triggers = new Triggers(this.#instance, this.identity, this.#origin);
     }
     return this.#triggers;
   }
@@ -398,6 +399,10 @@ export class Client {
     if (mark !== undefined) await this.#origin?.onUntrusted?.(mark);
   }
 
+  get #onRead(): OnRead | undefined {
+    return markOnRead(this.#instance.ports.tasks, this.#origin);
+  }
+
   /** Throws UNTRUSTED_REFUSED if any agent guards the action, whichever agent would get the request. */
   async #checkGuard(action: string, mark: Untrusted): Promise<void> {
     if (guardOf((await this.#instance.agents()).byCapability(action), action) !== undefined)
@@ -418,7 +423,7 @@ export class Client {
     this.#checkOpen();
     checkOptions('stream', options, { after: true, tree: true, signal: true });
     const { readStream } = require('../features/output/stream.js') as typeof import('../features/output/stream.js');
-    return readStream(this.#instance, runIdOf(task), { ...options, during: this.#await });
+    return readStream(this.#instance, runIdOf(task), { ...options, during: this.#await, onRead: this.#onRead });
   }
 
   /**
@@ -429,7 +434,7 @@ export class Client {
     this.#checkOpen();
     checkOptions('logs', options, { after: true, tree: true, follow: true, level: true, signal: true });
     const { readLogs } = require('../features/output/logs/read.js') as typeof import('../features/output/logs/read.js');
-    return readLogs(this.#instance, runIdOf(task), options);
+    return readLogs(this.#instance, runIdOf(task), { ...options, onRead: this.#onRead });
   }
 
   /**
@@ -490,7 +495,8 @@ export class Client {
     checkOptions('approve', options, { key: true, note: true, by: true, data: true, question: true, risk: true });
     const { taskCommands: manager, ports } = this.#instance;
     const id = String(task);
-    const byAgent = this.#participant.isAgent && { isByAgent: true };
+    // Untrusted work is not a person, whatever its credentials.
+    const byAgent = (this.#participant.isAgent || this.#origin?.untrusted !== undefined) && { isByAgent: true };
     const approve = (): Promise<boolean> => manager.approve(id, { by: this.identity, ...options, ...byAgent });
     if (!isTracing()) return approve();
     const [stored, run] = await Promise.all([ports.tasks.find(id), ports.tasks.findRun(splitTaskId(id).run)]);

@@ -10,7 +10,10 @@ import type { Cancel } from '../base/time/clock.js';
 import { isoTime } from '../base/time/clock.js';
 import type { Client } from '../client/client.js';
 import type { Handoff } from '../features/handoffs/contract.js';
+import type { Origin } from '../features/tasks/commands.js';
 import { LeaseLost } from '../features/tasks/errors.js';
+import type { Untrusted } from '../features/tasks/untrusted/contract.js';
+import { markOfResult } from '../features/tasks/untrusted/rules.js';
 
 /**
  * A model may forget a task while this process keeps renewing the lease, so a task fails if no call refers to it for
@@ -21,6 +24,7 @@ const IDLE_TIMEOUT_MS = 1_800_000;
 interface Held {
   readonly task: HttpTask;
   readonly instance: string;
+  untrusted: Untrusted | undefined;
   until: number;
   cancel: Cancel;
 }
@@ -64,11 +68,35 @@ export class McpAgent {
 
   /** A client that acts as this agent, in a new trace. */
   client(): Client {
-    return this.#client.onBehalfOf({
+    return this.#client.onBehalfOf(this.origin());
+  }
+
+  /**
+   * The model has all of its tasks in one context, and cannot be relied on to name the right `parent`. Its calls are
+   * therefore untrusted while it holds any untrusted task.
+   */
+  origin(): Origin {
+    const marks = [...this.#held].map(([id, { untrusted }]) => markOfResult({ id, untrusted }));
+    return {
       traceparent: newTraceparent(this.#client.instance.ports.random, true),
       author: this.id,
       isAgent: true,
-    });
+      untrusted: marks.find(Boolean),
+    };
+  }
+
+  /** Marks all tasks of the model before it gets untrusted data. Rejects with SUSPENDED if one of them is guarded. */
+  async readUntrusted(mark: Untrusted): Promise<void> {
+    for (const [id, held] of this.#held) {
+      if (held.untrusted !== undefined) continue;
+      try {
+        await this.#agents.markUntrusted(this.#attempt(id, held.task.token), mark);
+        held.untrusted = mark;
+      } catch (error) {
+        if (error instanceof MusterError && ['SUSPENDED', 'LEASE_LOST'].includes(error.code)) this.#forget(id);
+        throw error;
+      }
+    }
   }
 
   /**
@@ -102,7 +130,7 @@ export class McpAgent {
     });
     const [task] = tasks;
     if (task === undefined) return undefined;
-    const held = { task, instance: holder, until: 0, cancel: () => undefined };
+    const held = { task, instance: holder, untrusted: task.untrusted, until: 0, cancel: () => undefined };
     this.#held.set(task.id, held);
     const until = this.#keep(held);
     try {

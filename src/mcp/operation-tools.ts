@@ -5,12 +5,15 @@ import type { Call, Route } from '../api/route.js';
 import { OF_EVENT } from '../api/routes/requests.js';
 import { ROUTES } from '../api/routes.js';
 import { InvalidConfig } from '../base/errors/errors.js';
+import { MusterError } from '../base/errors/muster-error.js';
 import { newTraceparent } from '../base/telemetry/tracing.js';
 import { unknownName } from '../base/validation/closest.js';
 import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
 import { LOCAL } from '../features/access/authenticator.js';
+import { chainOf } from '../features/requests/chain.js';
 import { storeReader } from '../features/stores.js';
+import { passedOn, type Untrusted, untrusted } from '../features/tasks/untrusted/contract.js';
 import { FEATURES, operationsOf } from '../operations/catalog.js';
 import { checked, type Operation, perform, type StoreQuery } from '../operations/operation.js';
 import { requirePermission } from './access.js';
@@ -34,15 +37,45 @@ export function operationTools(client: Client, ids: readonly string[]): readonly
   const all = new Map(FEATURES.flatMap(operationsOf).map((operation) => [operation.id, operation]));
   return ids.map((id) => {
     const operation = all.get(id);
-    if (operation !== undefined) return toolOf(client, operation);
+    if (operation !== undefined) return marking(toolOf(client, operation));
     const route = ROUTES.find((each) => each.id === id);
-    if (route !== undefined && id in WAITING_ROUTES) return toolOfRoute(route, WAITING_ROUTES[id]!);
+    if (route !== undefined && id in WAITING_ROUTES) return marking(toolOfRoute(route, WAITING_ROUTES[id]!));
     const why =
       route === undefined
         ? unknownName(id, [...all.keys(), ...Object.keys(WAITING_ROUTES)])
         : `'${id}' works only over HTTP and cannot be a tool; remove it`;
     throw InvalidConfig(`MUSTER_MCP_OPERATIONS: ${why}`);
   });
+}
+
+const mayBeMarked = z.object({ id: z.string().optional(), untrusted: untrusted.optional() });
+
+/** The mark of a task, outcome or response, or of any task in a page. */
+function markIn(answer: object): Untrusted | undefined {
+  const { id, untrusted: mark } = mayBeMarked.safeParse(answer).data ?? {};
+  if (mark !== undefined) return id === undefined ? mark : passedOn(id, mark);
+  return 'items' in answer && Array.isArray(answer.items)
+    ? answer.items.map((item) => markIn(Object(item))).find(Boolean)
+    : undefined;
+}
+
+/** The tool marks the tasks of the model before it returns an untrusted answer or error. */
+function marking(tool: Tool): Tool {
+  return {
+    ...tool,
+    async run(agent, ...call) {
+      const read = async (answer: object): Promise<void> => {
+        const mark = markIn(answer);
+        if (mark !== undefined) await agent.readUntrusted(mark);
+      };
+      const answer = await tool.run(agent, ...call).catch(async (error) => {
+        if (error instanceof MusterError) await read(error.details);
+        throw error;
+      });
+      await read(answer);
+      return answer;
+    },
+  };
 }
 
 function toolOf(client: Client, operation: Operation | StoreQuery): Tool {
@@ -65,10 +98,12 @@ function toolOf(client: Client, operation: Operation | StoreQuery): Tool {
         });
         await requireOwnership(operation, principal, client.instance.ports, own);
       }
+      const origin = agent.origin();
+      const caller = { client: agent.client(), actor: agent.id, signal, ...(origin.untrusted && { origin }) };
       const answer =
         operation.needs === 'stores'
           ? await operation.run(storeReader(client.instance), own)
-          : await perform(operation, { client: agent.client(), actor: agent.id, signal }, own);
+          : await perform(operation, caller, own);
       if (operation.output === undefined) return { done: true };
       return typeof answer === 'object' && answer !== null && !Array.isArray(answer) ? answer : { answer };
     },
@@ -88,11 +123,12 @@ function toolOfRoute({ id, method, summary, params, query, body, handle }: Route
     needsBroker: true,
     async run(agent, given: Readonly<Record<string, unknown>>, signal, principal = LOCAL) {
       const client = agent.client();
+      const { untrusted: mark } = agent.origin();
       const call: Pick<Call<unknown, unknown, unknown>, UsedByWaitingRoutes> = {
         params: given,
         query: given,
         body: body && validate(body, given, 'The input'),
-        headers: { 'muster-agent': agent.id },
+        headers: { 'muster-agent': agent.id, ...(mark && { 'muster-chain': chainOf({ 'x-muster-asked': 0 }, mark) }) },
         principal,
         traceparent: newTraceparent(client.instance.ports.random, true),
         client,

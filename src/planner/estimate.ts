@@ -2,6 +2,7 @@
 import type { Client } from '../client/client.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import { addAmounts } from '../features/costs/rules.js';
+import { findTasks } from '../features/tasks/views/list.js';
 import type { Estimate, PlanSteps } from './contract.js';
 
 const SAMPLES = 5;
@@ -24,7 +25,8 @@ export async function estimateCost(client: Client, steps: PlanSteps, done: reado
 
 /** Includes the descendants of each task, which is where a workflow spends. undefined: no task has completed. */
 async function meanCost(client: Client, capability: string): Promise<Amounts | undefined> {
-  const tasks = await client.tasks({ capability, states: ['completed'], limit: SAMPLES });
+  // Not client.tasks(), which would mark the plan as untrusted if a sample is. Only their costs are used.
+  const tasks = await findTasks(client.instance.ports.tasks, { capability, states: ['completed'], limit: SAMPLES });
   // Reading a tree is expensive, and the latest tasks often share one.
   const trees = await Promise.all([...new Set(tasks.map(({ root, run }) => root ?? run))].map((id) => client.tree(id)));
   const nodes = trees.flatMap((tree) => tree?.nodes.filter(({ id }) => tasks.some((task) => task.id === id)) ?? []);

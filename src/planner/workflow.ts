@@ -31,6 +31,7 @@ export interface PlannerOptions extends ModelChoice {
 }
 
 const MAX_REPAIRS = 2;
+const STOP_CODES = ['GATE_CLOSED', 'UNTRUSTED_REFUSED'];
 
 const contract = capability(PLAN_AND_RUN, {
   input: planRequest,
@@ -126,13 +127,13 @@ class Request {
     return `Plan ${plan.number} did not run, because ${by ?? 'the approver'} refused it${comment ? `: ${comment}` : '.'}`;
   }
 
-  /** Whether a task was cancelled, refused or stopped by a gate. A new plan must not work around such a decision. */
+  /** Whether a task was cancelled, refused or stopped by a gate or guard. A new plan must not work around such a decision. */
   #wasStopped(number: number, errors: readonly Error[]): Promise<boolean> {
     const { client } = this.#flow.context;
     return this.#flow.step(`check failures #${number}`, async () => {
       const ids = errors.flatMap((error) => (error as { details?: { task?: string } }).details?.task ?? []);
       const tasks = await Promise.all(ids.map((id) => client.task(id)));
-      return tasks.some((task) => task?.status === 'cancelled' || task?.error?.code === 'GATE_CLOSED');
+      return tasks.some((task) => task?.status === 'cancelled' || STOP_CODES.includes(task?.error?.code ?? ''));
     });
   }
 

@@ -281,6 +281,35 @@ it('every argument of every tool has a type, and the tools of operations convert
   });
 });
 
+describe('untrusted work', () => {
+  const operations = ['submitTask', 'taskResult', 'showTask', 'listTasks', 'askAgent'];
+  const browse = capability('browse').handle((_, { markUntrusted }) => markUntrusted('web').then(() => 'page'));
+  const deploy = capability('deploy', { untrusted: 'refuse' }).handle(() => 'deployed');
+
+  it.each(['taskResult', 'showTask', 'listTasks', 'askAgent'])(
+    'marks the task of a model that calls %s, and what it then starts without naming a parent',
+    async (reader) => {
+      const worker = await agent('worker', [browse, deploy]).start(client);
+      closing.push(() => worker.stop());
+      const page = await client.submit('browse');
+      await client.result(page);
+      await client.submit('review');
+      const ann = await model('ann', '2026', { operations });
+      const { task_id, token } = await ann.call('swarm.claim_task', { capabilities: ['review'] });
+      const submit = async () =>
+        (await client.outcome((await ann.call('muster.submitTask', { capability: 'deploy' })).id)).status;
+      expect(await submit()).toBe('completed');
+      const given = { listTasks: {}, askAgent: { target: 'any', action: 'browse' } }[reader] ?? { task_id: page.id };
+      await ann.call(`muster.${reader}`, given);
+      expect(await submit()).toBe('dead');
+      expect(await ann.refused('muster.askAgent', { target: 'any', action: 'deploy' })).toMatch(/^UNTRUSTED_REFUSED/);
+      await ann.call('swarm.complete_task', { task_id, token, output: 'done' });
+      expect((await client.outcome(task_id)).untrusted?.source).toBe('web');
+      expect(await submit()).toBe('completed');
+    },
+  );
+});
+
 it("releases a model's claimed question when the model leaves", async () => {
   const session = await client.sessions.start('slow');
   const ann = await model('ann', '2026');

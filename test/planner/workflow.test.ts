@@ -126,6 +126,17 @@ it('estimates from recorded costs, and runs nothing in a dry run', async () => {
   expect(ran).toEqual(['test 1']);
 });
 
+it('stays trusted when it estimates from the costs of untrusted tasks', async () => {
+  const outside = client.onBehalfOf({
+    traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`,
+    untrusted: { source: 'webhook:pr' },
+  });
+  await client.result(await outside.submit('test', { pr: 1 }));
+  server.next(plan({ a: tests(2) }));
+  const { output, untrusted } = await client.outcome(await submit({ dry_run: true }));
+  expect([output, untrusted]).toMatchObject([{ plans: [{ estimate: { cost: { minutes: 2 } } }] }, undefined]);
+});
+
 it('has the model repair a plan twice at most', async () => {
   server.next(plan({ a: { task: 'run-pattern' } }), { text: '{"expl', ending: 'truncated' }, plan({ a: tests(1) }));
   expect(await client.result(await submit({ dry_run: true }))).toMatchObject({ status: 'planned' });

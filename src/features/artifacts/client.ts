@@ -5,6 +5,7 @@ import { validate } from '../../base/validation/validate.js';
 import type { Blobs } from '../blobs/blobs.js';
 import type { BlobRef } from '../blobs/contract.js';
 import type { TaskStore } from '../tasks/store.js';
+import type { OnRead } from '../tasks/untrusted/caller.js';
 import type { Artifact } from './contract.js';
 import { ArtifactNotFound } from './errors.js';
 import { readRecords } from './records.js';
@@ -22,15 +23,19 @@ export async function listArtifacts(tasks: TaskStore, task: TaskRef): Promise<Ar
 export class Artifacts {
   readonly #tasks: TaskStore;
   readonly #blobs: Blobs;
+  readonly #onRead: OnRead | undefined;
 
-  constructor(tasks: TaskStore, blobs: Blobs) {
+  constructor(tasks: TaskStore, blobs: Blobs, onRead?: OnRead) {
     this.#tasks = tasks;
     this.#blobs = blobs;
+    this.#onRead = onRead;
   }
 
   /** The artifacts of a task, whether it has ended or not. Rejects with TASK_NOT_FOUND. */
-  list(task: TaskRef): Promise<Artifact[]> {
-    return listArtifacts(this.#tasks, task);
+  async list(task: TaskRef): Promise<Artifact[]> {
+    const found = await listArtifacts(this.#tasks, task);
+    await this.#onRead?.([idOf(task)]);
+    return found;
   }
 
   /**
@@ -41,6 +46,7 @@ export class Artifacts {
     const records = await readRecords(this.#tasks, idOf(task));
     const found = records.findLast((one) => one.name === name && one.sha256 === (sha256 ?? one.sha256));
     if (found === undefined) throw ArtifactNotFound(idOf(task), name);
+    await this.#onRead?.([idOf(task)]);
     return found;
   }
 

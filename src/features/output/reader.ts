@@ -7,6 +7,7 @@ import type { Await } from '../../base/waiting.js';
 import type { Emitter } from '../emitter.js';
 import type { Stores } from '../stores.js';
 import type { Outcomes } from '../tasks/outcomes.js';
+import type { OnRead } from '../tasks/untrusted/caller.js';
 import type { EndEntry, StreamOptions } from './contract.js';
 import { checkEnd, findSubject, type Subject } from './ending.js';
 import { OutputGone } from './errors.js';
@@ -31,6 +32,8 @@ export interface ReadOptions extends StreamOptions {
   readonly follow?: boolean | undefined;
   /** Wraps each wait, so that a handler that reads lends its slot to the task that it reads. */
   readonly during?: Await | undefined;
+  /** Gets the tasks of each page before the reader does. */
+  readonly onRead?: OnRead | undefined;
 }
 
 /** A chunk or a log line. */

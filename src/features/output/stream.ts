@@ -13,6 +13,7 @@ export async function* readStreamPages(
   let last: OutputItem | undefined;
   let segment = '';
   for await (const page of readOutput(instance, 'chunks', id, options)) {
+    await options.onRead?.(page.map(({ task }) => task));
     const entries: StreamEntry[] = [];
     for (const entry of page) {
       const { cursor, task } = entry;

@@ -6,8 +6,10 @@ import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { checkOptions } from '../../base/validation/options.js';
 import type { Instance } from '../instance.js';
 import { TaskHandle } from '../tasks/client.js';
+import type { Origin } from '../tasks/commands.js';
 import { OrderKeyFull } from '../tasks/errors.js';
 import { MAX_PER_ORDER_KEY } from '../tasks/rules/order.js';
+import { requireTrusted } from '../tasks/untrusted/caller.js';
 import { InputNotMovable } from '../values/errors.js';
 import type { Schedule, ScheduleSpec } from './contract.js';
 import { ScheduleExists, ScheduleNotFound } from './errors.js';
@@ -19,12 +21,12 @@ import type { StoredSchedule } from './store.js';
 
 export class Schedules {
   readonly #instance: Instance;
-  readonly #caller: string | undefined;
+  readonly #origin: Origin | undefined;
 
-  /** Use client.schedules. Idempotency keys are scoped to `caller`. */
-  constructor(instance: Instance, caller?: string) {
+  /** Use client.schedules. Idempotency keys are scoped to the caller of `origin`. */
+  constructor(instance: Instance, origin?: Origin) {
     this.#instance = instance;
-    this.#caller = caller;
+    this.#origin = origin;
   }
 
   /**
@@ -34,6 +36,7 @@ export class Schedules {
    */
   async add(spec: ScheduleSpec, options: { readonly replace?: boolean } = {}): Promise<Schedule> {
     checkOptions('schedules.add', options, { replace: true });
+    requireTrusted(this.#origin, 'Adding a schedule');
     const { schedules } = this.#instance.ports;
     checkJson(spec, 'The schedule');
     const checked = validateSchedule(spec, await schedules.now(), this.#limits);
@@ -74,6 +77,7 @@ export class Schedules {
 
   /** Resumes a paused schedule, skipping the occurrences that it missed. Rejects with SCHEDULE_NOT_FOUND. */
   async resume(name: string): Promise<Schedule> {
+    requireTrusted(this.#origin, 'Resuming a schedule');
     const { schedules } = this.#instance.ports;
     const { spec, anchorAt } = await this.#found(name);
     const nextAt = momentAfter(recurrenceOf(spec, anchorAt), await schedules.now());
@@ -89,6 +93,7 @@ export class Schedules {
    */
   async run(name: string, options: { readonly idempotencyKey?: string } = {}): Promise<TaskHandle> {
     checkOptions('schedules.run', options, { idempotencyKey: true });
+    requireTrusted(this.#origin, 'Running a schedule');
     const { idempotencyKey: key } = options;
     const { ports, emitter, dispatcher } = this.#instance;
     const { schedules, clock, random, names } = ports;
@@ -96,7 +101,7 @@ export class Schedules {
       const { spec, revision } = await this.#found(name);
       const moment = await schedules.now();
       // The longest suffix that fits in a task id together with the longest schedule name.
-      const own = key === undefined ? names.name(8) : digestOf([this.#caller, key]).slice(0, 11);
+      const own = key === undefined ? names.name(8) : digestOf([this.#origin?.caller, key]).slice(0, 11);
       const id = `${name}-hand-${own}`;
       const traceparent = newTraceparent(random, true);
       const task = prepareScheduled(spec, id, moment, undefined, traceparent, this.#limits);

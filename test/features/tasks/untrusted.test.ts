@@ -5,6 +5,7 @@ import { workflow } from '../../../src/agent/workflow/workflow.js';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import type { TopicEvent } from '../../../src/features/events/topics.js';
+import { chainOf } from '../../../src/features/requests/chain.js';
 import { reportsOf } from '../../../src/features/tasks/bus-only/reports.js';
 import { passedOn, type Untrusted, untrustedFrom } from '../../../src/features/tasks/untrusted/contract.js';
 import { chainText } from '../../../src/features/tasks/untrusted/rules.js';
@@ -208,6 +209,47 @@ describe('the mark', () => {
     expect(log.map(({ text }) => JSON.parse(text).untrusted)).toContainEqual({ source: 'web' });
   });
 
+  it.each(['stream', 'logs', 'artifacts'] as const)(
+    'reaches a handler that reads the %s of a task',
+    async (channel) => {
+      const write = capability('write').handle(async (isFromOutside, context) => {
+        if (isFromOutside === true) await context.markUntrusted('web');
+        context.log.info('page');
+        await context.emit('page');
+        await context.artifact('page.txt', 'page');
+        return null;
+      });
+      const read = capability('read').handle(async (id, context) => {
+        if (channel === 'artifacts') await context.client.artifacts.get(String(id), 'page.txt');
+        else await context.client[channel](String(id)).next();
+        return context.untrusted?.source ?? null;
+      });
+      await start('ann', write, read);
+      const sources = [];
+      for (const isFromOutside of [false, true]) {
+        const task = await client.submit('write', isFromOutside);
+        await client.result(task);
+        sources.push(await client.result(await client.submit('read', task.id)));
+      }
+      expect(sources).toEqual([null, 'web']);
+    },
+  );
+
+  it('is not shed through a schedule or a trigger', async () => {
+    const task = { capability: 'deploy' };
+    const schedule = { name: 'nightly', every_ms: 3_600_000, task };
+    const trigger = { name: 'news', when: { topic: 'news.#' }, task };
+    await client.schedules.add(schedule);
+    for (const call of [
+      () => outside.schedules.add(schedule, { replace: true }),
+      () => outside.schedules.run('nightly'),
+      () => outside.schedules.resume('nightly'),
+      () => outside.triggers.set(trigger),
+      () => outside.triggers.resume('news'),
+    ])
+      await expect(call()).rejects.toMatchObject({ code: 'FORBIDDEN', message: expect.stringContaining('webhook:pr') });
+  });
+
   it('is on the events that a marked handler publishes', async () => {
     const heard: TopicEvent[] = [];
     await client.subscribe('news.#', (event) => void heard.push(event));
@@ -246,6 +288,16 @@ describe('an HTTP agent', () => {
     expect(await claimed).toMatchObject({ id, untrusted: HOOK });
     const child = await http.ask('POST /api/v1/tasks', { body: { capability: 'other', parent: id } });
     expect(await markOf(child.body.id)).toEqual({ ...HOOK, via: [id] });
+  });
+
+  it("cannot approve on behalf of untrusted work, even with an operator's access", async () => {
+    const { id } = await outside.submit('deploy');
+    const claimed = bob.one();
+    await held();
+    const headers = { 'muster-chain': chainOf({}, HOOK) };
+    expect((await http.ask(`POST /api/v1/tasks/${id}/approve`, { headers, body: {} })).body.code).toBe('FORBIDDEN');
+    await client.approve(id);
+    await claimed;
   });
 
   it('is suspended when it marks its task', async () => {

@@ -145,7 +145,7 @@ class AsyncClient(Messaging):
 
     async def approve(self, task: str, *, key: str | None = None, note: str | None = None, data: object = None) -> bool:
         """Approves a task, or its step `key`. Returns False if it was not waiting for approval."""
-        answer = await self._transport.call("POST", _task(task, "/approve"), present(key=key, note=note, data=data))
+        answer = await self._call("POST", _task(task, "/approve"), present(key=key, note=note, data=data))
         return bool(answer["approved"])
 
     async def refuse(self, task: str, reason: str, *, key: str | None = None) -> bool:

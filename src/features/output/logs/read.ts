@@ -4,7 +4,7 @@ import { isoTime, sleep } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Stores } from '../../stores.js';
 import type { EndEntry } from '../contract.js';
-import { type OutputItem, type OutputSource, readOutput } from '../reader.js';
+import { type OutputItem, type OutputSource, type ReadOptions, readOutput } from '../reader.js';
 import { toCursor } from '../rules.js';
 import { type LogLine, type LogOptions, logLevel } from './contract.js';
 import { isAtLeast, type StoredLine } from './rules.js';
@@ -14,16 +14,19 @@ const AFTER_CANCEL_MS = 500;
 /** How many lines explain a failure. */
 const LAST_LINES = 10;
 
+type ReadLogOptions = LogOptions & Pick<ReadOptions, 'onRead'>;
+
 /** Yields lines, and then the end if the task or tree has ended. Rejects like readOutput(). */
 export async function* readLogEntries(
   instance: OutputSource,
   id: string,
-  { level, follow = false, ...options }: LogOptions,
+  { level, follow = false, ...options }: ReadLogOptions,
 ): AsyncGenerator<LogLine | EndEntry, void> {
   const least = validate(logLevel.default('debug'), level, 'The level');
   /** By task: the count of dropped lines, if the line that carried it was below the level. */
   const unreported = new Map<string, number>();
   for await (const page of readOutput(instance, 'logs', id, { ...options, follow })) {
+    await options.onRead?.(page.map(({ task }) => task));
     for (const entry of page) {
       options.signal?.throwIfAborted();
       if (entry.type === 'item') {
@@ -42,7 +45,7 @@ export async function* readLogEntries(
 export async function* readLogs(
   instance: OutputSource,
   id: string,
-  options: LogOptions,
+  options: ReadLogOptions,
 ): AsyncGenerator<LogLine, void> {
   for await (const entry of readLogEntries(instance, id, options)) if (entry.type === 'line') yield entry;
 }
