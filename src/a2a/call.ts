@@ -3,12 +3,16 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Message, Task } from '@a2a-js/sdk';
 import type { Attempt } from '../agent/attempt/attempt.js';
+import { throughOutages } from '../agent/durable/outage.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { digestOf } from '../base/json/digest.js';
 import type { Amounts } from '../features/budgets/contract.js';
+import type { Reservation } from '../features/budgets/reservations.js';
+import { spend } from '../features/budgets/spend.js';
+import { remoteSource } from '../features/tasks/untrusted/contract.js';
 import { isGivenUp, stateOf, submitCleanup } from './cleanup.js';
-import { codeOf, failed, REFUSED, refused, UNAVAILABLE } from './errors.js';
-import { partOf, type RemoteResult, resultOf, textOf } from './parts.js';
+import { codeOf, failed, mayPass, REFUSED, refused, UNAVAILABLE } from './errors.js';
+import { isEmpty, partOf, type RemoteResult, resultOf, wordsOf } from './parts.js';
 import type { Caller, Peer } from './peer.js';
 import { Relay } from './relay.js';
 
@@ -17,12 +21,16 @@ const SOON_MS = 1000;
 const MIN_POLL_MS = 50;
 /** A stream without events for this long is closed, and the task is suspended. */
 const IDLE_MS = 10_000;
-const MAX_QUESTION = 850;
+/** Leaves room for the host within the 1000 characters of an approval's question. */
+const MAX_QUESTION = 700;
+/** The progress note during an outage. It carries the start from poll to poll, and a replay clears it. */
+const OUTAGE_NOTE = /^no response since (\S+Z)\. /;
 
 export interface CallSpec {
   readonly peer: Peer;
   readonly price: Amounts | undefined;
   readonly pollMs: number;
+  readonly outageMs: number;
 }
 
 /** The record of a round's first message. `task` is null if the agent responded with a message. */
@@ -40,6 +48,8 @@ export class RemoteCall {
   #round = 1;
   /** When the last message was sent. */
   #sentAt = 0;
+  /** Whether this attempt has read the remote task. */
+  #hasRead = false;
 
   constructor(spec: CallSpec, attempt: Attempt) {
     this.#spec = spec;
@@ -51,15 +61,17 @@ export class RemoteCall {
 
   async run(input: unknown): Promise<RemoteResult> {
     const attempt = this.#attempt;
-    await attempt.markUntrusted(`remote:${attempt.capability}`);
+    await attempt.markUntrusted(remoteSource(attempt.capability));
     // A spent budget lets a task resume only if it has a recorded step, and the call may spend the rest of it.
     if (attempt.message.budgeted === true) await attempt.sleep('begin', 0);
     while ((await attempt.effects.recall(this.#key('ended'))) !== undefined) this.#round += 1;
     const message = this.#message('start', input);
     const { sent, response } = await this.#start(message);
-    if (sent.task === null) return resultOf(response ?? (await this.#peer.send(this.#caller, message)));
     this.#sentAt = sent.at;
-    return this.#finish(sent.task, response as Task | undefined);
+    if (sent.task !== null) return this.#finish(sent.task, response as Task | undefined);
+    const reply = response ?? (await this.#peer.send(this.#caller, message));
+    if ('id' in reply) throw await this.#ended(failed(this.#peer.host, 'replaces a reply that was lost'));
+    return resultOf(reply);
   }
 
   /** `response` is undefined if an earlier attempt sent the message. */
@@ -70,28 +82,46 @@ export class RemoteCall {
     // Not abortable: without the response, the remote task could not be cancelled.
     const caller = { ...this.#caller, signal: undefined };
     let response: Task | Message | undefined;
+    let reservation: Reservation | undefined;
+    let accepted: Sent | undefined;
     try {
       const sent = await attempt.once(this.#key('sent'), async (): Promise<Sent> => {
-        const reservation = price && (await attempt.reserve(price));
+        reservation = price && (await attempt.reserve(price));
         response = await this.#peer.send(caller, message, deadline_at === undefined ? undefined : { deadline_at });
         if ('id' in response && !(response.id.length > 0 && response.id.length <= 1000))
           throw refused(this.#peer.host, 'its task has no id of 1 to 1000 characters');
-        await reservation?.settle(price);
-        return { task: 'id' in response ? response.id : null, at: this.#now() };
+        accepted = { task: 'id' in response ? response.id : null, at: this.#now() };
+        return accepted;
       });
+      // After the record, so that a message that has to be repeated finds its price still in the budget.
+      if (price !== undefined) await attempt.effects.once(this.#key('charged'), () => this.#charge(sent));
+      await reservation?.release();
       const { task } = sent;
       const key = this.#key('cleanup');
       if (task !== null && !(response !== undefined && this.#hasEnded(response as Task)))
-        await attempt.effects.once(key, () => submitCleanup(attempt, key, task));
+        await attempt.effects.once(key, () =>
+          throughOutages(attempt.client.instance, attempt.signal, () => submitCleanup(attempt, key, task)),
+        );
       return { sent, response };
     } catch (error) {
-      // The task ended before its cleanup task was stored.
-      if (response !== undefined && 'id' in response && isGivenUp(await stateOf(attempt, attempt.id)))
-        await this.#peer
-          .cancel(caller, response.id)
-          .catch((failure) => attempt.log.warn(`The remote task was not cancelled: ${errorMessage(failure)}`));
+      // The task ended before its charge or its cleanup task was stored.
+      if (accepted !== undefined && isGivenUp(await stateOf(attempt, attempt.id))) {
+        await this.#charge(accepted);
+        if (accepted.task !== null)
+          await this.#peer
+            .cancel(caller, accepted.task)
+            .catch((failure) => attempt.log.warn(`The remote task was not cancelled: ${errorMessage(failure)}`));
+      }
       throw error;
     }
+  }
+
+  /** Unlike the settlement of a reservation, this counts once even if another attempt repeats it. */
+  async #charge({ at }: Sent): Promise<void> {
+    const { price } = this.#spec;
+    const { instance } = this.#attempt.client;
+    const options = { id: `remote:${this.#round}:${at}`, isOver: () => instance.closed };
+    if (price !== undefined) await spend(instance, this.#attempt.spender, price, options);
   }
 
   async #finish(id: string, first: Task | undefined): Promise<RemoteResult> {
@@ -106,15 +136,18 @@ export class RemoteCall {
             known ?? (await this.#peer.get(this.#caller, id)),
             (await this.#peer.card(this.#caller)).capabilities?.streaming === true,
           ] as const,
+        this.#hasRead,
       );
+      this.#hasRead = true;
       if (task === undefined) throw await this.#ended(failed(host, 'is no longer known there'));
       if (isStreamed) await this.#relay.snapshot(task.artifacts);
-      const text = textOf(task.status?.message?.parts);
+      const text = wordsOf(task.status?.message?.parts);
       const said = text === '' ? '' : `: ${this.#peer.quote(this.#caller, text)}`;
       switch (task.status?.state) {
         case State.TASK_STATE_COMPLETED:
           if (this.#relay.isStale) throw this.#suspend(0);
-          return resultOf(task);
+          if (!isEmpty(resultOf(task))) return resultOf(task);
+          return resultOf((await this.#orLater(() => this.#peer.get(this.#caller, id, true))) ?? task);
         case State.TASK_STATE_FAILED:
           throw await this.#ended(failed(host, `failed${said}`));
         case State.TASK_STATE_REJECTED:
@@ -129,11 +162,12 @@ export class RemoteCall {
       }
       if (isStreamed && mayStream && !this.#relay.isStale) {
         mayStream = false;
+        await this.#note(`waits for the remote agent at ${host}${said}`);
         await this.#attempt.lend(`the remote agent at ${host}`, () => this.#follow(id), undefined);
       } else if (this.#now() - this.#sentAt < SOON_MS) {
         await delay(this.#pollMs(), undefined, { signal: this.#attempt.signal });
       } else {
-        await this.#attempt.progress(0, `waits for the remote agent at ${host}${said}`.slice(0, 300));
+        await this.#note(`waits for the remote agent at ${host}${said}`);
         throw this.#suspend(this.#pollMs());
       }
     }
@@ -171,6 +205,7 @@ export class RemoteCall {
     const { host } = this.#peer;
     const { message, timestamp } = task.status!;
     const key = this.#key(`question ${digestOf([message?.messageId || timestamp || '', question]).slice(0, 16)}`);
+    await this.#attempt.effects.once(`${key} noted`, () => this.#note(`the remote agent at ${host} requires input`));
     const decision = await this.#attempt.decision(key, {
       question: `The remote agent at ${host} asks: ${this.#peer.quote(this.#caller, question, MAX_QUESTION)}`,
     });
@@ -185,17 +220,31 @@ export class RemoteCall {
     return isNew;
   }
 
-  /** An outage does not fail a task whose remote task may be running: that would discard paid work. */
-  async #orLater<T>(call: () => Promise<T>): Promise<T> {
+  /**
+   * A short outage does not fail a task whose remote task may be running: that would discard paid work. `hasSucceeded`:
+   * the same call has succeeded in this attempt, so an earlier outage is over.
+   */
+  async #orLater<T>(call: () => Promise<T>, hasSucceeded = false): Promise<T> {
+    const attempt = this.#attempt;
     try {
       return await call();
     } catch (error) {
-      if (codeOf(error) !== UNAVAILABLE) throw error;
-      this.#attempt.log.warn(errorMessage(error));
-      await this.#attempt.progress(0, errorMessage(error).slice(0, 300));
+      if (!mayPass(error)) throw error;
+      const { progress } = (await attempt.client.instance.ports.tasks.find(attempt.id)) ?? {};
+      const now = this.#now();
+      const noted = Date.parse(OUTAGE_NOTE.exec(progress?.note ?? '')?.[1] ?? '');
+      const since = !hasSucceeded && noted >= this.#sentAt ? noted : now;
+      if (now - since >= this.#spec.outageMs) throw error;
+      if (since === now) attempt.log.warn(errorMessage(error));
+      await this.#note(`no response since ${new Date(since).toISOString()}. ${errorMessage(error)}`);
+      if (!this.#hasRead) attempt.keepChunks();
       const askedMs = Math.min(Number(propertyOf(error, 'retryAfterMs') ?? 0), 86_400_000);
       throw this.#suspend(Math.max(this.#pollMs(), Math.ceil(askedMs)));
     }
+  }
+
+  #note(text: string): Promise<void> {
+    return this.#attempt.progress(0, text.slice(0, 300));
   }
 
   /** Whether this fleet cancelled the remote task, in which case the Muster task has been replayed since. */

@@ -25,15 +25,31 @@ export function unavailable(
 export const refused = (host: string, why: string): Error =>
   new NonRetryableError(`The call to the remote agent at ${host} cannot succeed: ${why}`, { code: REFUSED });
 
+const passing = new WeakSet<Error>();
+
+/** A refusal that also occurs while an agent is redeployed or its token is rotated. */
+export function refusedForNow(host: string, why: string): Error {
+  const error = refused(host, why);
+  passing.add(error);
+  return error;
+}
+
+/** Whether a remote task that exists is worth waiting for after this error. */
+export const mayPass = (error: unknown): boolean => codeOf(error) === UNAVAILABLE || passing.has(error as Error);
+
 /** The remote task has ended without a result. A retry starts another one. */
 export const failed = (host: string, why: string): Error =>
   Object.assign(new Error(`The task of the remote agent at ${host} ${why}`), { code: FAILED });
 
 /** The remote agent's own words, as one bounded line in quotes, without control or direction characters. */
-export const quoted = (text: string, max = 500): string =>
-  JSON.stringify(
+export function quoted(text: string, max = 500): string {
+  const line = (length: number): string =>
     text
-      .slice(0, max)
+      .slice(0, length)
       .replace(/[\p{Cc}\p{Cf}\p{Cs}\s]+/gu, ' ')
-      .trim(),
-  );
+      .trim();
+  let length = max;
+  // Escapes count towards the bound.
+  while (JSON.stringify(line(length)).length - 2 > max) length = Math.floor(length * 0.9);
+  return JSON.stringify(line(length) + (text.length > length ? '…' : ''));
+}

@@ -9,7 +9,7 @@ import { errorMessage } from '../base/errors/record.js';
 import { type AddressRules, guardedLookup, urlProblem } from '../base/net/addresses.js';
 import { SSE_TYPE, toWebStream } from '../base/net/sse.js';
 import { isCertificateRefused, whyUnreachable } from '../base/net/unreachable.js';
-import { codeOf, quoted, refused, unavailable } from './errors.js';
+import { codeOf, quoted, refused, refusedForNow, unavailable } from './errors.js';
 
 export const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
 const MAX_REDIRECTS = 3;
@@ -104,8 +104,9 @@ function statusError({ base, token }: FetchOptions, url: URL, { statusCode: stat
   const why = `${quoted(url.host + url.pathname)} responded with ${status}`;
   if (status >= 500 || TRANSIENT_4XX.includes(status))
     return unavailable(base.host, why, failedResponseIn([{ status, headers }], Date.now()));
+  if (status === 404) return refusedForNow(base.host, why);
   if (status !== 401 && status !== 403) return refused(base.host, why);
-  if (token === undefined) return refused(base.host, `${why}. Name a token with token_env or --token-env`);
+  if (token === undefined) return refusedForNow(base.host, `${why}. Name a token with token_env or --token-env`);
   const next = url.origin === base.origin ? 'Check the token' : `The token is sent only to ${base.origin}`;
-  return refused(base.host, `${why}. ${next}`);
+  return refusedForNow(base.host, `${why}. ${next}`);
 }

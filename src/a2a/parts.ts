@@ -1,5 +1,5 @@
 // Converts between JSON values and the parts of A2A messages and artifacts.
-import type { Message, Part, Task } from '@a2a-js/sdk';
+import type { Message, Part, Role, Task } from '@a2a-js/sdk';
 import { z } from 'zod';
 
 const remoteFile = z.object({
@@ -24,26 +24,40 @@ export function partOf(value: unknown): { text: string } | { data: unknown } {
   return typeof text === 'string' && Object.keys(rest).length === 0 ? { text } : { data: value };
 }
 
-export const textOf = (parts: readonly Part[] = []): string =>
+const textOf = (parts: readonly Part[] = []): string =>
   parts.map(({ content }) => (content?.$case === 'text' ? content.value : '')).join('');
+
+/** For a person. Agents often state what they want approved in a data part. */
+export const wordsOf = (parts: readonly Part[] = []): string =>
+  [textOf(parts), ...dataOf(parts).map((data) => JSON.stringify(data))].filter(Boolean).join(' ');
+
+const dataOf = (parts: readonly Part[]): unknown[] =>
+  parts.flatMap(({ content }) => (content?.$case === 'data' ? [content.value] : []));
 
 /** The artifacts in which another Muster fleet offers a task's chunks and its result, which often repeats them. */
 export const STREAM = 'stream';
 export const RESULT = 'result';
 
-/** A task without artifacts responds with its status message. */
-function groupsOf({ artifacts, status }: Task): Part[][] {
-  if (artifacts.length === 0) return [status?.message?.parts ?? []];
+/** Role.ROLE_AGENT of the A2A library, which is loaded on first use. */
+const AGENT: Role.ROLE_AGENT = 2;
+
+/** The agent's last message stands in for missing artifacts, or for their missing text. */
+function groupsOf({ artifacts, status, history }: Task): Part[][] {
+  if (artifacts.length === 0) return [(status?.message ?? history.findLast(({ role }) => role === AGENT))?.parts ?? []];
   const hasResult = artifacts.some(({ artifactId }) => artifactId === RESULT);
-  return artifacts.filter(({ artifactId }) => !hasResult || artifactId !== STREAM).map(({ parts }) => parts);
+  const groups = artifacts.filter(({ artifactId }) => !hasResult || artifactId !== STREAM).map(({ parts }) => parts);
+  if (textOf(groups.flat()) !== '') return groups;
+  return [...groups, status?.message?.parts.filter(({ content }) => content?.$case === 'text') ?? []];
 }
+
+export const isEmpty = ({ text, data, files }: RemoteResult): boolean => text.length + data.length + files.length === 0;
 
 export function resultOf(response: Task | Message): RemoteResult {
   const groups = 'parts' in response ? [response.parts] : groupsOf(response);
   const parts = groups.flat();
   return {
     text: groups.flatMap((group) => textOf(group) || []).join('\n'),
-    data: parts.flatMap(({ content }) => (content?.$case === 'data' ? [content.value] : [])),
+    data: dataOf(parts),
     files: parts.flatMap(({ content, filename: name, mediaType: media_type }): RemoteFile[] => {
       if (content?.$case === 'url') return [{ name, media_type, url: content.value }];
       return content?.$case === 'raw' ? [{ name, media_type, base64: content.value.toString('base64') }] : [];

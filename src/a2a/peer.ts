@@ -7,7 +7,7 @@ import { isLoopback } from '../base/net/loopback.js';
 import type { Config } from '../base/process/config.js';
 import { loadError } from '../base/process/packages.js';
 import { secretFromEnv } from '../base/process/secrets.js';
-import { codeOf, quoted, REFUSED, refused, UNAVAILABLE, unavailable } from './errors.js';
+import { codeOf, quoted, REFUSED, refused, refusedForNow, UNAVAILABLE, unavailable } from './errors.js';
 import { guardedFetch } from './fetch.js';
 
 const CARD_PATH = '.well-known/agent-card.json';
@@ -64,7 +64,7 @@ export class Peer {
     const card = await response
       .json()
       .then((json) => this.sdk.AgentCard.fromJSON(json))
-      .catch(() => Promise.reject(refused(this.host, `${url.pathname} is not an agent card`)));
+      .catch(() => Promise.reject(refusedForNow(this.host, `${url.pathname} is not an agent card`)));
     const usable = card.supportedInterfaces.find(
       ({ protocolBinding, protocolVersion }) => /^jsonrpc$/i.test(protocolBinding) && /^1(\.|$)/.test(protocolVersion),
     );
@@ -81,9 +81,9 @@ export class Peer {
   }
 
   /** undefined: the agent does not know the task. */
-  get(caller: Caller, id: string): Promise<Task | undefined> {
+  get(caller: Caller, id: string, withHistory = false): Promise<Task | undefined> {
     return this.#call(caller, CALL_TIMEOUT_MS, (client) =>
-      unless([TASK_NOT_FOUND], client.getTask({ tenant: '', id, historyLength: 0 })),
+      unless([TASK_NOT_FOUND], client.getTask({ tenant: '', id, historyLength: withHistory ? undefined : 0 })),
     );
   }
 

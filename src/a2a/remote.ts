@@ -24,6 +24,8 @@ export interface RemoteOptions extends Omit<CapabilityOptions<z.ZodType, z.ZodTy
   readonly price?: Amounts;
   /** The longest time between two polls of a remote task. Default: 30 s. */
   readonly pollMs?: number;
+  /** How long polls may fail before they count as failed attempts. Default: 1 hour. */
+  readonly outageMs?: number;
   /** Settings for the first request for the card, as in connect(). Tasks use the settings of their agent. */
   readonly settings?: ConnectOptions['settings'];
 }
@@ -33,6 +35,7 @@ const ownOptions = z.object({
   token_env: secretName.optional(),
   price: amounts.optional(),
   pollMs: z.number().min(50).max(86_400_000).default(30_000),
+  outageMs: z.number().min(0).default(3_600_000),
 });
 
 /**
@@ -42,13 +45,13 @@ const ownOptions = z.object({
  */
 export async function remote(url: string, options: RemoteOptions): Promise<readonly Offer[]> {
   const own = validate(ownOptions, options, 'The options of remote()');
-  const { as, token_env, price, pollMs: _, settings, ...rest } = options;
+  const { as, token_env, price, pollMs: _, outageMs: __, settings, ...rest } = options;
   if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol))
     throw InvalidInput('The URL of the remote agent', 'it is not an http or https URL');
   const peer = new Peer(new URL(url), token_env);
   const description = await describe(peer, { config: configOf({ settings }) });
   const { breaker = {} } = rest;
-  const spec = { peer, price, pollMs: own.pollMs };
+  const spec = { peer, price, pollMs: own.pollMs, outageMs: own.outageMs };
   const offer = capability(as, {
     ...rest,
     description: rest.description ?? description,

@@ -418,7 +418,16 @@ export class Client {
     this.#checkOpen();
     checkOptions('stream', options, { after: true, tree: true, signal: true });
     const { readStream } = require('../features/output/stream.js') as typeof import('../features/output/stream.js');
-    return readStream(this.#instance, runIdOf(task), { ...options, during: this.#await });
+    const beforePage = this.#origin?.onUntrusted && ((ids: readonly string[]) => this.#readOutputOf(ids));
+    return readStream(this.#instance, runIdOf(task), { ...options, during: this.#await }, beforePage);
+  }
+
+  /** Marks the calling handler if one of the tasks is marked. A task may acquire its mark between two chunks. */
+  async #readOutputOf(ids: readonly string[]): Promise<void> {
+    const own = this.#origin?.untrusted;
+    if (own !== undefined) return this.#read(own);
+    const tasks = await Promise.all(ids.map((id) => this.#instance.ports.tasks.find(id)));
+    await this.#read(tasks.map((task) => task && markOfResult(task)).find(Boolean));
   }
 
   /**

@@ -63,14 +63,24 @@ export class Turn {
     return this;
   }
 
-  end(state = 'COMPLETED', words?: string): void {
+  status(state: string, words?: string | object): this {
     const status = { state: `TASK_STATE_${state}`, message: words && saying(words) };
     this.#bus.publish(AgentEvent.statusUpdate(TaskStatusUpdateEvent.fromJSON({ ...this.#ids, status })));
+    return this;
+  }
+
+  end(state = 'COMPLETED', words?: string | object): void {
+    this.status(state, words);
     this.#end();
   }
 }
 
-const saying = (words: string) => ({ messageId: randomUUID(), role: 'ROLE_AGENT', parts: [{ text: words }] });
+/** `words`: a text, or a part. */
+const saying = (words: string | object) => ({
+  messageId: randomUUID(),
+  role: 'ROLE_AGENT',
+  parts: [typeof words === 'string' ? { text: words } : words],
+});
 
 export class Partner {
   readonly turns: Turn[] = [];

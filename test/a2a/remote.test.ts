@@ -1,5 +1,7 @@
 // remote() against the official A2A server.
 import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import { storeReader } from '../../src/features/stores.js';
+import { explain } from '../../src/features/tasks/views/why.js';
 import { applyEntries, type Client, type StreamEntry } from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
 import { useFleet } from './fleet.js';
@@ -64,6 +66,18 @@ it('holds no slot for long tasks, and continues them in another bridge', async (
   expect(partner.count('CancelTask')).toBe(0);
 });
 
+it('returns the last words of the agent if its artifacts have no text', async () => {
+  await fleet.bridge(partner.url);
+  partner.onTurn = (turn) =>
+    turn
+      .begin()
+      .artifact([{ data: { rows: 7 } }])
+      .end('COMPLETED', 'two rows failed');
+  expect(await client.result(await submit())).toMatchObject({ text: 'two rows failed', data: [{ rows: 7 }] });
+  partner.onTurn = (turn) => turn.begin().status('WORKING', 'thinking').status('WORKING', 'bonjour').end();
+  expect(await client.result(await submit())).toMatchObject({ text: 'bonjour' });
+});
+
 describe('failures', () => {
   it('starts during an outage, and repeats a message with the same id', async () => {
     partner.intercept = (_, response) => response.destroy();
@@ -111,12 +125,37 @@ describe('failures', () => {
     await opened;
   });
 
-  it('uses no attempts for an outage while the remote task runs', async () => {
+  it.each([502, 404, 401])('uses no attempts for status %d while the remote task runs, and says so', async (status) => {
     await fleet.bridge(partner.url);
-    partner.intercept = (method, response) => method === 'GetTask' && response.writeHead(502).end();
+    partner.intercept = (method, response) => method === 'GetTask' && response.writeHead(status).end();
     const task = await submit({ retry: { max_attempts: 1 } });
     await until(() => partner.count('GetTask') >= 3);
+    const { sentence } = await eventually(
+      () => explain(storeReader(client.instance), task.id),
+      ({ reason }) => reason === 'suspended',
+    );
+    expect(sentence).toMatch(new RegExp(`no response since .* responded with ${status}`));
     partner.intercept = undefined;
+    partner.turns[0]!.end('COMPLETED', 'done');
+    expect(await client.result(task)).toMatchObject({ text: 'done' });
+  });
+
+  it('counts an outage that outlasts outageMs, also for the breaker', async () => {
+    await fleet.bridge(partner.url, { outageMs: 300, breaker: { volume: 2, percent: 50, openMs: 60_000 } });
+    const opened = new Promise((resolve) => void client.subscribe('breaker.opened', resolve));
+    partner.intercept = (method, response) => method === 'GetTask' && response.writeHead(502).end();
+    const tasks = await Promise.all([1, 2].map(() => submit({ retry: { max_attempts: 1 } })));
+    for (const task of tasks) expect((await client.outcome(task)).error?.code).toBe('REMOTE_UNAVAILABLE');
+    await opened;
+    for (const turn of partner.turns) await cancelled(turn);
+  });
+
+  it('measures each outage from its own start', async () => {
+    await fleet.bridge(partner.url, { outageMs: 1 });
+    partner.intercept = (method, response) =>
+      method === 'GetTask' && partner.count(method) % 2 === 1 && response.writeHead(502).end();
+    const task = await submit({ retry: { max_attempts: 1 } });
+    await until(() => partner.count('GetTask') >= 6);
     partner.turns[0]!.end('COMPLETED', 'done');
     expect(await client.result(task)).toMatchObject({ text: 'done' });
   });
@@ -137,6 +176,21 @@ describe('budgets', () => {
     expect((await client.budgets.get(task))?.spent).toEqual({ usd: 1 });
   });
 
+  it.each(['remote 1 sent', 'remote 1 charged'])("charges once if recording '%s' fails", async (lost) => {
+    const { tasks } = client.instance.ports;
+    const once = tasks.once.bind(tasks);
+    const spy = jest.spyOn(tasks, 'once').mockImplementation((id, token, key, result) => {
+      if (key !== lost || result === undefined) return once(id, token, key, result);
+      spy.mockRestore();
+      return Promise.reject(new Error('interrupted'));
+    });
+    partner.onTurn = (turn) => turn.begin().end('COMPLETED', 'done');
+    await fleet.bridge(partner.url, { price: { usd: 1 } });
+    const task = await submit({ budget: { usd: 1 } });
+    expect(await client.result(task)).toMatchObject({ text: 'done' });
+    expect(await client.task(task)).toMatchObject({ failed_attempts: 1, cost: { usd: 1 } });
+  });
+
   it('sends nothing that the budget cannot pay for', async () => {
     await fleet.bridge(partner.url, { price: { usd: 1 } });
     expect((await client.outcome(await submit({ budget: { usd: 0.5 } }))).error?.code).toBe('BUDGET_SPENT');
@@ -155,11 +209,12 @@ describe('cancellation', () => {
 
   it('reaches a remote task whose id arrives after it', async () => {
     partner.onTurn = () => undefined;
-    await fleet.bridge(partner.url);
+    await fleet.bridge(partner.url, { price: { usd: 1 } });
     const task = await submit();
     const turn = await partner.turn(1);
     await client.cancel(task, { tree: true });
     await cancelled(turn.begin());
+    expect((await client.task(task))?.cost).toEqual({ usd: 1 });
   });
 
   it('passes on a deadline', async () => {
@@ -195,6 +250,18 @@ describe('questions', () => {
     expect(await client.result(task)).toMatchObject({ text: 'ok' });
     expect(partner.turns.map(({ input }) => input)).toEqual(['hello', 'French', { formal: true }]);
     expect(new Set(partner.turns.map(({ message }) => message.taskId)).size).toBe(1);
+  });
+
+  it('show their data parts, and that they were cut', async () => {
+    const data = { tool: 'delete', rows: Array(500).fill('') };
+    partner.onTurn = (turn) => turn.begin().end('INPUT_REQUIRED', { data });
+    await fleet.bridge(partner.url);
+    await submit();
+    const [approval] = await eventually(
+      () => client.approvals(),
+      (all) => all.length > 0,
+    );
+    expect(Object.values(approval!.questions!)[0]).toMatch(/asks: .*tool.*delete.*…"$/);
   });
 
   it('cancel the remote task if refused, and a replay starts another', async () => {
@@ -252,6 +319,19 @@ describe('streams', () => {
     turn.artifact([{ text: 'jour' }], true).end();
     await ended;
     expect(text()).toBe('bonjour');
+    expect(entries.map(({ type }) => type)).toEqual(['chunk', 'chunk', 'end']);
+  });
+
+  it('keeps its chunks during an outage', async () => {
+    const { entries, ended, text, turn } = await streaming(100);
+    turn.artifact([{ text: 'bon' }]);
+    await until(() => text() === 'bon');
+    const polls = partner.count('GetTask');
+    partner.intercept = (_, response) => response.destroy();
+    await until(() => partner.count('GetTask') >= polls + 3);
+    partner.intercept = undefined;
+    turn.artifact([{ text: 'jour' }], true).end();
+    await ended;
     expect(entries.map(({ type }) => type)).toEqual(['chunk', 'chunk', 'end']);
   });
 

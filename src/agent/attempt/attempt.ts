@@ -130,6 +130,7 @@ export class Attempt implements Context, EndedAttempt, Host {
   #clientWaits = 0;
   #suspended: AttemptEnd | undefined;
   #isFailureCountReset = false;
+  #keepsChunks = false;
   #cancelLinger: Cancel = () => undefined;
   #lastProgress: { readonly fraction: number; readonly note?: string | undefined } = { fraction: 0 };
 
@@ -337,6 +338,11 @@ export class Attempt implements Context, EndedAttempt, Host {
   retractChunks(): void {
     const { run } = this.calls;
     if (run !== undefined && this.#aborted === undefined) this.#chunks?.restartStep(run);
+  }
+
+  /** The handler will suspend before it could repeat the chunks of earlier attempts. They still count. */
+  keepChunks(): void {
+    this.#keepsChunks = true;
   }
 
   retainChunks(counts: (scope: string) => boolean): void {
@@ -590,7 +596,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     if (this.#storedLog !== undefined) await storeLog();
     try {
       if (end === 'abandoned') return { answer: 'abandoned', slotFree };
-      if (this.#chunks !== undefined) await this.#chunks.close(end.kind === 'suspended');
+      if (this.#chunks !== undefined) await this.#chunks.close(end.kind === 'suspended' && !this.#keepsChunks);
       return { answer: await settleAttempt(this.#deps, this, end), slotFree };
     } catch (error) {
       reportFailure(this.#deps.emitter, 'settle', error);

@@ -32,7 +32,7 @@ export function acquireMark(
       abandon(lost);
       throw lost;
     }
-    const end = await retry(() => interruptUntrusted(instance, attempt));
+    const end = await retry(() => interruptUntrusted(instance, attempt, mark));
     if (end !== undefined) throw await suspend(end);
   };
   return markHandled(acquire());

@@ -38,16 +38,20 @@ export async function* readStreamPages(
   }
 }
 
+/** `beforePage`: awaited with the tasks whose entries come next. */
 export async function* readStream(
   instance: OutputSource,
   id: string,
   options: ReadOptions = {},
+  beforePage?: (tasks: readonly string[]) => Promise<void>,
 ): AsyncGenerator<StreamEntry, void> {
-  for await (const page of readStreamPages(instance, id, options))
+  for await (const page of readStreamPages(instance, id, options)) {
+    if (beforePage !== undefined) await beforePage([...new Set(page.map(({ task }) => task))]);
     for (const entry of page) {
       options.signal?.throwIfAborted();
       yield entry;
     }
+  }
 }
 
 let latest = { ms: -1, iso: '' };

@@ -167,8 +167,10 @@ function explainSuspended(snapshot: StoredTaskSnapshot): Explained {
   const dueMs = task.due_at === undefined ? undefined : Date.parse(task.due_at) - nowMs;
   const facts = { waiting_for: task.waiting_for, attempt: task.attempt, due_in_ms: dueMs };
   const resumes = dueMs === undefined ? '' : dueMs <= 0 ? 'it resumes now' : `it resumes in ${formatDuration(dueMs)}`;
-  if (task.waiting_for.length === 0)
-    return { reason: 'suspended', sentence: `Suspended on a timer: ${resumes}`, facts };
+  if (task.waiting_for.length === 0) {
+    const note = task.progress?.note === undefined ? '' : `. Last progress note: ${shorten(task.progress.note)}`;
+    return { reason: 'suspended', sentence: `Suspended on a timer: ${resumes}${note}`, facts };
+  }
   const latest = resumes === '' ? '' : `; ${resumes} at the latest`;
   const approve =
     approvals.length === 0

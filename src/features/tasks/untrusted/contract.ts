@@ -34,6 +34,9 @@ export const untrustedFrom = (source: string): Untrusted => ({
   source: source.slice(0, MAX_SOURCE_CHARS) || 'unknown',
 });
 
+/** The source with which a capability that calls a remote agent marks its own tasks. */
+export const remoteSource = (capability: string): string => `remote:${capability}`;
+
 /** The mark that task `id` passes on to what it submits, and to the readers of its result. */
 export function passedOn(id: string, { source, via = [], omitted = 0 }: Untrusted): Untrusted {
   const chain = [...via, id];

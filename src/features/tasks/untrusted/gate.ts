@@ -8,7 +8,7 @@ import type { StoredAnswer } from '../rules/approvals.js';
 import { undoneBy } from '../rules/of-workflow.js';
 import { APPROVAL, REFUSAL } from '../rules/reserved-keys.js';
 import type { AttemptEnd } from '../rules/verdict.js';
-import type { Untrusted, UntrustedGuard } from './contract.js';
+import { remoteSource, type Untrusted, type UntrustedGuard } from './contract.js';
 import { chainText, guardOf, type Offering, UNTRUSTED_APPROVAL } from './rules.js';
 
 export interface GuardedAttempt {
@@ -33,7 +33,7 @@ export async function admitUntrusted(
 ): Promise<AttemptEnd | 'cancelled' | undefined> {
   const { id, token, message } = attempt;
   const { capability } = message;
-  const obstacle = await obstacleTo(instance, attempt);
+  const obstacle = await obstacleTo(instance, attempt, mark);
   if (obstacle === undefined) return undefined;
   if (obstacle === 'refuse') return failedWith(UntrustedRefused(capability, chainText(mark)), { retryable: false });
   if (obstacle !== 'ask') {
@@ -48,8 +48,8 @@ export async function admitUntrusted(
 }
 
 /** The end of a running attempt whose task has become untrusted, or undefined if its handler may continue. */
-export async function interruptUntrusted(instance: Instance, attempt: GuardedAttempt) {
-  if ((await obstacleTo(instance, attempt)) === undefined) return undefined;
+export async function interruptUntrusted(instance: Instance, attempt: GuardedAttempt, mark: Untrusted) {
+  if ((await obstacleTo(instance, attempt, mark)) === undefined) return undefined;
   return { ...BACK_TO_GATE, keepsLocks: await isBegunWorkflow(instance, attempt.id) };
 }
 
@@ -57,8 +57,11 @@ export async function interruptUntrusted(instance: Instance, attempt: GuardedAtt
 async function obstacleTo(
   instance: Instance,
   attempt: GuardedAttempt,
+  mark: Untrusted,
 ): Promise<UntrustedGuard | StoredAnswer | undefined> {
   const { id, message } = attempt;
+  // The guard of a remote agent concerns what is sent to it. The task's own mark concerns only what comes back.
+  if (mark.source === remoteSource(message.capability) && !mark.via?.length) return undefined;
   const key = UNTRUSTED_APPROVAL + message.capability;
   // Without the token, which would consume a wake-up that is meant for the handler's steps.
   const [seen, agents] = await Promise.all([
