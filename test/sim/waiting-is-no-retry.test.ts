@@ -43,7 +43,9 @@ it('shows a task that never failed as waiting, at every stage', async () => {
     expect(described.chart).toContain('waited (suspended)');
     expect(described.chart).not.toMatch(/retried|attempt/);
   }
-  expect((await describeTask(id)).why()).toMatch(/on attempt 1 of 3; its handler was suspended 2 times$/);
+  expect((await describeTask(id)).why()).toMatch(
+    / after its submission, on attempt 1 of 3; its handler was suspended 2 times$/,
+  );
 });
 
 it('still counts the attempt that failed', async () => {

@@ -53,7 +53,12 @@ function completed({ task, nowMs }: StoredTaskSnapshot): string {
       ? ''
       : `, after ${count(task.lost_attempts, 'attempt')} lost with ${task.lost_attempts === 1 ? 'its agent' : 'their agents'}`;
   const waited = task.suspensions === undefined ? '' : `; its handler was suspended ${count(task.suspensions, 'time')}`;
-  return `Completed ${durationSince(task.finished_at, nowMs)} ago${by} in ${durationOf(ranMs)}, after waiting ${durationOf(waitedMs)}, on ${attempt}${lost}${waited}`;
+  // The times of the last attempt would cover only the part after the last suspension.
+  const took =
+    task.suspensions === undefined
+      ? ` in ${durationOf(ranMs)}, after waiting ${durationOf(waitedMs)}`
+      : `, ${durationSince(task.submitted_at, Date.parse(task.finished_at ?? ''))} after its submission`;
+  return `Completed ${durationSince(task.finished_at, nowMs)} ago${by}${took}, on ${attempt}${lost}${waited}`;
 }
 
 const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => string>> = {
