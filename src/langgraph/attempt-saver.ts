@@ -1,20 +1,30 @@
 // The checkpointer for one attempt of a task. It retries while the store is unavailable, and reports the end of each
 // node.
+import type { RunnableConfig } from '@langchain/core/runnables';
 import { ERROR, INTERRUPT, RESUME } from '@langchain/langgraph-checkpoint';
 import type { Attempt } from '../agent/attempt/attempt.js';
+import { shortKey } from '../agent/durable/context-steps.js';
 import { untilStored } from '../base/async/retry-call.js';
 import { GraphChanged } from '../features/graphs/errors.js';
 import { LeaseLost } from '../features/tasks/errors.js';
+import type { GraphSpec } from './invoke.js';
 import type { RecordedAsks } from './recorded-asks.js';
 import { MusterSaver } from './saver.js';
 
 /** The writes of a failed node that are not output. LangGraph does not export the name of the last. */
 const FAILURE_CHANNELS: ReadonlySet<unknown> = new Set([ERROR, RESUME, '__error_source_node__']);
 
+const namespaceOf = ({ configurable }: RunnableConfig): string => configurable?.checkpoint_ns ?? '';
+const inNamespace = ({ configurable }: RunnableConfig, checkpoint_ns: string): RunnableConfig => ({
+  configurable: { ...configurable, checkpoint_ns },
+});
+
 export class AttemptSaver extends MusterSaver {
   readonly #context: Attempt;
   readonly #asks: RecordedAsks;
   #hasProgressed = false;
+  /** Precedes the stored namespaces of a graph that has received its task from another, whose thread it shares. */
+  #prefix = '';
   /** The namespaces of the graph and those of its subgraphs that use this checkpointer. */
   readonly namespaces = new Set<string>();
 
@@ -24,27 +34,47 @@ export class AttemptSaver extends MusterSaver {
     this.#asks = asks;
   }
 
-  /** Takes over the thread from earlier attempts. `graph`: its name and version. */
-  async open(graph: string): Promise<void> {
+  /** Takes over the thread from earlier attempts. */
+  async open({ name, version }: GraphSpec): Promise<void> {
+    const { id, effects } = this.#context;
+    const graph = `graph ${name}, version ${version}`;
+    let startedBy = await this.#takeOver(graph);
+    if (!startedBy.startsWith(`graph ${name},`) && (await this.#isHandedOver())) {
+      await this.#takeOver(startedBy);
+      this.#prefix = `#${name} `;
+      startedBy = await effects.once(`#graph:${shortKey(name)}`, () => graph);
+    }
+    if (startedBy !== graph) throw GraphChanged(id, startedBy, graph);
+  }
+
+  /** Resolves to the graph that started the thread. If that is another one, nothing has changed. */
+  async #takeOver(graph: string): Promise<string> {
     const { id, token, client } = this.#context;
     const opened = await this.#untilStored(() => client.instance.ports.graphs.open(id, graph, token));
     if (opened === 'stale') throw LeaseLost(id);
-    if (opened !== 'open') throw GraphChanged(id, opened.graph, graph);
+    return opened === 'open' ? graph : opened.graph;
   }
 
-  override getTuple(...[config]: Parameters<MusterSaver['getTuple']>): ReturnType<MusterSaver['getTuple']> {
-    this.namespaces.add(config.configurable?.checkpoint_ns ?? '');
-    return super.getTuple(config);
+  async #isHandedOver(): Promise<boolean> {
+    return (await this.#untilStored(this.#context.handoffs)).some(({ status }) => status === 'accepted');
   }
 
-  override async put(...args: Parameters<MusterSaver['put']>): ReturnType<MusterSaver['put']> {
-    const stored = await this.#untilStored(() => super.put(...args));
+  override async getTuple(config: RunnableConfig): ReturnType<MusterSaver['getTuple']> {
+    this.namespaces.add(namespaceOf(config));
+    const found = await super.getTuple(this.#toStored(config));
+    if (found !== undefined) found.config = this.#fromStored(found.config);
+    if (found?.parentConfig !== undefined) found.parentConfig = this.#fromStored(found.parentConfig);
+    return found;
+  }
+
+  override async put(...[config, ...rest]: Parameters<MusterSaver['put']>): ReturnType<MusterSaver['put']> {
+    const stored = await this.#untilStored(() => super.put(this.#toStored(config), ...rest));
     // The graph got further than in all earlier attempts, so their failures no longer count.
-    if (args[2].source === 'loop' && this.#context.attempt > 1 && !this.#hasProgressed) {
+    if (rest[1].source === 'loop' && this.#context.attempt > 1 && !this.#hasProgressed) {
       this.#hasProgressed = true;
       this.#context.resetFailureCount();
     }
-    return stored;
+    return this.#fromStored(stored);
   }
 
   override async putWrites(...[config, writes, taskId, path]: Parameters<MusterSaver['putWrites']>): Promise<void> {
@@ -54,7 +84,15 @@ export class AttemptSaver extends MusterSaver {
     // A node may fail or be aborted after it has written its state and before it has triggered its successors.
     // With those writes stored, LangGraph would take the node as finished and never run the successors.
     const kept = end === 'failed' ? writes.filter(([channel]) => FAILURE_CHANNELS.has(channel)) : writes;
-    await this.#untilStored(() => super.putWrites(config, kept, taskId, path));
+    await this.#untilStored(() => super.putWrites(this.#toStored(config), kept, taskId, path));
+  }
+
+  #toStored(config: RunnableConfig): RunnableConfig {
+    return inNamespace(config, this.#prefix + namespaceOf(config));
+  }
+
+  #fromStored(config: RunnableConfig): RunnableConfig {
+    return inNamespace(config, namespaceOf(config).slice(this.#prefix.length));
   }
 
   /** Repeats a call until the store responds or the attempt has ended. Otherwise the work of a node would be lost. */

@@ -47,7 +47,7 @@ export class GraphRun {
 
   async run(input: unknown): Promise<unknown> {
     const context = this.#context;
-    await this.#saver.open(`graph ${this.#spec.name}, version ${this.#spec.version}`);
+    await this.#saver.open(this.#spec);
     await this.#checkInput();
     const off = onAbort(context.stopping, () => this.#control.requestDrain('the agent stops'));
     try {
