@@ -27,11 +27,11 @@ export interface Steps {
   /** Whether a step has ended or waits. Call it after recorded(). */
   hasBegun(name: string): boolean;
   /**
-   * Identifies the code that is calling, if a replay may skip it: the body of a step or of once(), or a handler that
-   * has received a handoff. Call it after recorded().
+   * Identifies the code that is calling, if a replay may skip it: the body of a step or of once(), a graph's node, or
+   * a handler that has received a handoff. Call it after recorded().
    */
   scope(): string | undefined;
-  /** Differs between the executions of a step's body in one attempt. Undefined outside such a body. */
+  /** Differs between the executions of a step's body or a node in one attempt. Undefined outside them. */
   pass(): object | undefined;
   code<T>(name: string, act: (idempotencyKey: string) => Promise<T>, retry?: RetryPolicy): Promise<T>;
   decision(name: string, options: DecisionOptions): Promise<Decision>;
@@ -66,11 +66,12 @@ export function stepsOf(target: Flow | Context): Steps {
       const received = !isFlow(target) && execution?.isHandedOver === true ? attempt.capability : undefined;
       // The key of a step begins with the id of its task, which a replayed dead letter may not keep, and with a number
       // that a restore changes. The calls before the point of a restore remain valid, unlike those of an undone step.
-      const key = attempt.calls.scopeKey?.replace(`${context.id}/`, '').replace(/^#\d+ /, '');
+      const { node, scopeKey } = attempt.calls;
+      const key = node?.scope ?? scopeKey?.replace(`${context.id}/`, '').replace(/^#\d+ /, '');
       const within = key ? (execution?.scopedKey(key) ?? key) : undefined;
       return (received ?? within) && digestOf([received, within]).slice(0, 8);
     },
-    pass: () => attempt.calls.pass,
+    pass: () => attempt.calls.node ?? attempt.calls.pass,
     hasBegun(name: string) {
       const { steps, waits, requested } = progress();
       // ContextSteps records a subtask under a name with this prefix.

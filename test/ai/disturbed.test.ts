@@ -1,20 +1,23 @@
-// Generated tool loops with failures, approvals, budget questions and handoffs.
+// Generated tool loops with failures, approvals, budget questions, handoffs and lost attempts.
 //
 // Invariant: the task ends with the result of an undisturbed loop, and no answer is bought or tool finished twice.
+import { START, StateGraph } from '@langchain/langgraph';
 import { generateText, stepCountIs, streamText } from 'ai';
 import fc from 'fast-check';
 import { agent, type Context, capability, RateLimitedError, workflow } from 'muster';
 import { durable } from 'muster/ai';
+import { contextOf, graphCapability } from 'muster/langgraph';
 import { ManualWorld } from 'muster/testing';
+import { z } from 'zod';
 import { Handoffs } from '../../src/features/handoffs/client.js';
-import { scripted, toolOf } from './scripted.js';
+import { interrupt, scripted, toolOf } from './scripted.js';
 
 const KINDS = ['plain', 'broken', 'limited', 'guarded', 'subtask', 'declined', 'delegate'] as const;
 type Kind = (typeof KINDS)[number] | 'accepted' | 'given';
 
 const round = fc.array(fc.constantFrom<Kind>(...KINDS), { minLength: 1, maxLength: 3 });
 const plans = fc.record({
-  host: fc.constantFrom('handler', 'workflow', 'step'),
+  host: fc.constantFrom('handler', 'workflow', 'step', 'graph'),
   streams: fc.boolean(),
   rounds: fc.array(round, { minLength: 1, maxLength: 2 }),
   /** The calls of the loop inside 'delegate'. */
@@ -25,6 +28,8 @@ const plans = fc.record({
   allowance: fc.constantFrom(undefined, 20, 45),
   /** The requests that the provider rejects. */
   outages: fc.uniqueArray(fc.integer({ min: 1, max: 8 }), { maxLength: 2 }),
+  /** The model calls and tool calls during which the attempt is lost. */
+  kills: fc.uniqueArray(fc.integer({ min: 1, max: 10 }), { maxLength: 2 }),
   delays: fc.array(fc.constantFrom(1, 40, 1500), { minLength: 1, maxLength: 5 }),
 });
 type Plan = typeof plans extends fc.Arbitrary<infer T> ? T : never;
@@ -43,29 +48,41 @@ function expected(plan: Plan, question: string): string {
 }
 
 async function check(plan: Plan, world: ManualWorld): Promise<void> {
-  const { host, streams, handoff, allowance, outages, delays } = plan;
+  const { host, streams, handoff, allowance, outages, kills, delays } = plan;
   const { client } = world;
-  let [turn, requests] = [0, 0];
+  let [turn, requests, calls] = [0, 0, 0];
   const pause = () => new Promise<void>((resolve) => world.clock.after(delays[turn++ % delays.length]!, resolve));
+  /** A call that is in progress when its attempt ends has no effect. */
+  async function work(context: Context): Promise<void> {
+    const isKilled = kills.includes(++calls);
+    await pause();
+    if (isKilled) {
+      // Later than the calls that end in the same moment.
+      await new Promise<void>((resolve) => world.clock.after(7, resolve));
+      interrupt(context);
+    }
+    context.signal.throwIfAborted();
+  }
   const [bought, finished, failed] = [[] as string[], [] as string[], new Set<string>()];
   const isFirst = (what: string): boolean => !failed.has(what) && failed.add(what).has(what);
   const finish = (kind: Kind, id: unknown): string => finished[finished.push(`${kind} ${id}`) - 1]!;
-  const model = scripted(async ({ question, results }) => {
-    if (outages.includes(++requests)) throw new Error('overloaded');
-    await pause();
-    bought.push(`${question} ${results.length}`);
-    let done = 0;
-    for (const kinds of roundsOf(plan, question)) {
-      if (done === results.length) return kinds.map((kind, i) => [kind, { id: `${question}.${done + i}` }] as const);
-      done += kinds.length;
-    }
-    return `(${results.map((text) => text.replace(/^Error: /, '')).join()})`;
-  });
+  const modelIn = (context: Context) =>
+    scripted(async ({ question, results }) => {
+      if (outages.includes(++requests)) throw new Error('overloaded');
+      await work(context);
+      bought.push(`${question} ${results.length}`);
+      let done = 0;
+      for (const kinds of roundsOf(plan, question)) {
+        if (done === results.length) return kinds.map((kind, i) => [kind, { id: `${question}.${done + i}` }] as const);
+        done += kinds.length;
+      }
+      return `(${results.map((text) => text.replace(/^Error: /, '')).join()})`;
+    });
   const subtask = capability('subtask').handle((input) => pause().then(() => finish('subtask', Object(input).id)));
 
   async function loop(context: Context, prompt: string): Promise<string> {
     const ai = durable(context);
-    const after = (act: (id: string) => unknown) => toolOf(({ id }) => pause().then(() => act(String(id))));
+    const after = (act: (id: string) => unknown) => toolOf(({ id }) => work(context).then(() => act(String(id))));
     const request = (reason: string, ask = true) => context.handOff('expert', { reason, ask });
     const own = {
       plain: after((id) => finish('plain', id)),
@@ -79,7 +96,7 @@ async function check(plan: Plan, world: ManualWorld): Promise<void> {
       delegate: after((id) => loop(context, id)),
     };
     const settings = {
-      model: ai.model(model, { retry: { max_attempts: 5 }, breaker: false }),
+      model: ai.model(modelIn(context), { retry: { max_attempts: 5 }, breaker: false }),
       tools: ai.tools(own, { approve: ['guarded'], capabilities: [subtask] }),
       stopWhen: stepCountIs(10),
       maxOutputTokens: 5,
@@ -88,14 +105,20 @@ async function check(plan: Plan, world: ManualWorld): Promise<void> {
     return streams ? streamText({ ...settings, onError: () => undefined }).text : (await generateText(settings)).text;
   }
 
-  const offerOf = (name: string) =>
-    host === 'handler'
-      ? capability(name).handle((_, context) => loop(context, name))
-      : workflow(name, (_, flow) => {
-          if (host === 'workflow') return loop(flow.context, name);
-          const save = (text: string) => (isFirst(name) ? Promise.reject(new Error('busy')) : text);
-          return flow.step(name, () => loop(flow.context, name).then(save), { retry: { max_attempts: 3 } });
-        });
+  function offerOf(name: string) {
+    if (host === 'handler') return capability(name).handle((_, context) => loop(context, name));
+    if (host === 'graph') {
+      const graph = new StateGraph(z.object({ text: z.string().optional() }))
+        .addNode('loop', async (_, runtime) => ({ text: await loop(contextOf(runtime)!, name) }))
+        .addEdge(START, 'loop');
+      return graphCapability(name, graph.compile());
+    }
+    return workflow(name, (_, flow) => {
+      if (host === 'workflow') return loop(flow.context, name);
+      const save = (text: string) => (isFirst(name) ? Promise.reject(new Error('busy')) : text);
+      return flow.step(name, () => loop(flow.context, name).then(save), { retry: { max_attempts: 3 } });
+    });
+  }
   const running = await agent('ann', [offerOf('main'), offerOf('expert'), subtask]).start(client);
   const limits = allowance === undefined ? {} : { budget: { tokens: allowance }, onBudgetSpent: 'ask' as const };
   const { id } = await client.submit('main', {}, limits);
@@ -117,9 +140,14 @@ async function check(plan: Plan, world: ManualWorld): Promise<void> {
     await world.until(respond());
   }
   expect(await status()).toBe('completed');
-  expect(await world.until(client.result(id))).toBe(expected(plan, handoff === undefined ? 'main' : 'expert'));
+  const result = await world.until(client.result(id));
+  expect(host === 'graph' ? Object(result).text : result).toBe(
+    expected(plan, handoff === undefined ? 'main' : 'expert'),
+  );
   expect([bought, finished]).toEqual([[...new Set(bought)], [...new Set(finished)]]);
-  expect((await world.until(client.budgets.get(id))).spent.tokens).toBe(15 * bought.length);
+  const { tokens } = (await world.until(client.budgets.get(id))).spent;
+  // An aborted request is charged by an estimate.
+  if (kills.length === 0) expect(tokens).toBe(15 * bought.length);
   await world.until(running.stop());
 }
 
@@ -132,14 +160,16 @@ it('ends with the undisturbed result, and pays for nothing twice', async () => {
     handoff: undefined,
     allowance: 20,
     outages: [],
+    kills: [],
     delays: [1500],
   };
+  const handsOffToGraph: Plan = { ...handsOffWhileAsking, host: 'graph', handoff: 'accepted', kills: [3] };
   await fc.assert(
     fc.asyncProperty(plans, async (plan) => {
       const world = await ManualWorld.open();
       await check(plan, world);
       await world.close();
     }),
-    { numRuns: 12, examples: [[handsOffWhileAsking]], endOnFailure: true },
+    { numRuns: 12, examples: [[handsOffWhileAsking], [handsOffToGraph]], endOnFailure: true },
   );
 });

@@ -3,7 +3,9 @@ import { END, interrupt, START, StateGraph } from '@langchain/langgraph';
 import { capability } from '../../src/agent/capability.js';
 import { execution } from '../../src/features/executions/contract.js';
 import { readExecution } from '../../src/features/executions/read.js';
+import { readLogs } from '../../src/features/output/logs/read.js';
 import { storeReader } from '../../src/features/stores.js';
+import type { NodeRuntime } from '../../src/langgraph/contexts.js';
 import { ask, contextOf, graphCapability } from '../../src/langgraph/index.js';
 import { FAST_RETRY, parallel, Stage, State } from './stage.js';
 
@@ -73,4 +75,23 @@ it('shows the node at which a failure began, and its attempts', async () => {
   const task = await stage.client.submit('write', { log: [] });
   await stage.client.outcome(task);
   expect(await outline(task)).toEqual(['task, write, dead, 2 attempts', '  node, broken, dead, 2 attempts, no route']);
+});
+
+it('stores each log line with its node, even if an earlier attempt has logged the same', async () => {
+  const logs = (_: unknown, runtime: NodeRuntime) => {
+    contextOf(runtime)!.log.info('thinking');
+    return {};
+  };
+  const graph = new StateGraph(State)
+    .addSequence({ draft: logs, confirm: () => ({ log: [String(interrupt('Publish?'))] }), publish: logs })
+    .addEdge(START, 'draft')
+    .compile();
+  await stage.start(graphCapability('write', graph));
+  const task = await stage.client.submit('write', { log: [] });
+  await stage.untilSuspended(task);
+  await stage.client.approve(task);
+  await stage.client.result(task);
+  const lines: string[] = [];
+  for await (const { step, message } of readLogs(stage.client.instance, task.id, {})) lines.push(`${step}: ${message}`);
+  expect(lines).toEqual(['draft: thinking', 'publish: thinking']);
 });

@@ -255,7 +255,7 @@ export class Attempt implements Context, EndedAttempt, Host {
 
   get spender(): Spender {
     const { capability, step, labels } = this.#task.message;
-    const innerStep = this.#calls?.step ?? this.#calls?.run?.step;
+    const innerStep = this.#calls?.stepOrNode;
     return { root: this.#task.root, task: this.id, capability, step, innerStep, labels };
   }
 
@@ -264,7 +264,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     // Loaded on first use, since many handlers never log.
     const { AttemptLogs } = require('./logs.js') as typeof import('./logs.js');
     const { id, run, attempt, traceparent, agent } = this;
-    const step = () => this.#calls?.step;
+    const step = () => this.#calls?.stepOrNode;
     const mayResume = attempt > 1 && this.failedAttempts === 0 && !this.#offer?.record.tags.includes(WORKFLOW_TAG);
     this.#storedLog = new AttemptLogs({ instance: this.client.instance, author: this, agent, step, mayResume });
     if (this.#end === undefined) void this.#storedLog.end();

@@ -95,6 +95,16 @@ export class RecordedCalls implements Calls {
     return this.#scope.run ?? this.findRun?.();
   }
 
+  /** The run of the graph's node whose code is calling, unless that code is in a step or in once(). */
+  get node(): StepRun | undefined {
+    return this.#scope.run === undefined ? this.findRun?.() : undefined;
+  }
+
+  /** The name of the step or node to which the usage and the log lines of the calling code belong. */
+  get stepOrNode(): string | undefined {
+    return this.step ?? this.run?.step?.slice(0, MAX_STEP);
+  }
+
   storeOutput(): Promise<unknown> | undefined {
     return this.#deps.storeOutput();
   }
