@@ -145,6 +145,20 @@ describeWithPostgres('after Redis has lost everything', () => {
     expect((await audit(client.instance, { queues: false })).findings).toEqual([]);
   });
 
+  it('the error of a workflow that became untrusted is still marked', async () => {
+    await open(await postgresUrl());
+    const read = workflow('read', async (_, flow) => {
+      await flow.step('browse', () => flow.context.markUntrusted('web'));
+      throw Object.assign(new Error('page'), { retryable: false });
+    });
+    const agent = await w.join('ann', [read]);
+    const task = await w.client.submit('read');
+    await w.until('workflow.ended', { workflow: task.id });
+    await agent.stop();
+    await w.redis.flushall();
+    expect(await w.client.outcome(task)).toMatchObject({ error: { message: 'page' }, untrusted: { source: 'web' } });
+  });
+
   it.each(['completed', 'cancelled'])(
     'a workflow that was %s after a snapshot ends in the same way again',
     async (end) => {

@@ -11,8 +11,10 @@ import { NO_LIMITS, prepareForeign, prepareTask } from '../tasks/prepare.js';
 import type { SubmittedWith } from '../tasks/recovery/backup.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import type { NewTask, ReadyTask, SubmitContext } from '../tasks/store-types.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { WorkflowNotRecovered } from './errors.js';
 import { adopt } from './ownership.js';
+import { readProgress } from './read-progress.js';
 import { isCancelledByCaller, isOver } from './rules.js';
 import type { StoredWorkflow } from './store.js';
 
@@ -66,7 +68,10 @@ export async function recover(instance: Instance, id: string, { onlyUnfinished =
     : [];
   if (budget !== undefined && (await ports.tasks.findRun(run)) === undefined)
     await openBudget(ports.budgets, run, submission);
-  const task = taskOf(history, submission, ports.clock.now());
+  // The submission lacks a mark that the workflow acquired later. One that runs again gets it from its history.
+  const runsAgain = history.ended === undefined || history.ended.as === 'completed';
+  const acquired = runsAgain ? undefined : (await readProgress(ports.workflows, history)).untrusted;
+  const task = taskOf(history, submission, ports.clock.now(), acquired);
   let isHeld = found.includes(false);
   let stored = isHeld ? 'unknown_dependency' : await store(instance, task, submission);
   if (stored === 'unknown_dependency') {
@@ -109,7 +114,7 @@ export async function completeRecovery(instance: Instance, history: StoredWorkfl
 }
 
 /** Rebuilds the task, without the start conditions that it has already met. */
-function taskOf(history: StoredWorkflow, submission: Submission, now: number): NewTask {
+function taskOf(history: StoredWorkflow, submission: Submission, now: number, acquired?: Untrusted): NewTask {
   const { id, isHidden, isApproved, ended, owner = now, firstOwner = owner } = history;
   const { body, traceparent, dependencies } = submission;
   const { notBefore, risk, requiresApproval, unique, ...task } = {
@@ -118,7 +123,7 @@ function taskOf(history: StoredWorkflow, submission: Submission, now: number): N
   };
   if (ended !== undefined) {
     const { capability, priority, maxAttempts } = task;
-    const { untrusted } = task.lineage ?? {};
+    const untrusted = task.lineage?.untrusted ?? acquired;
     const marked = untrusted && { lineage: { untrusted } };
     const bare = { id, capability, priority, body, maxAttempts, dependencies: [], requiresApproval: false, ...marked };
     return ended.as === 'completed' ? bare : { ...bare, notBefore: NEVER };

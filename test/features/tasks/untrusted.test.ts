@@ -71,7 +71,7 @@ describe('a guard', () => {
     const chain = `"webhook:pr" -> ${top.id}`;
     expect((await http.ask(`GET /api/v1/tasks/${id}/why`)).body.sentence).toContain(chain);
     expect((await http.ask('GET /api/v1/approvals/inbox')).body.items[0].questions).toMatchObject([
-      { kind: 'untrusted', question: `Run 'deploy' on untrusted work from ${chain}?` },
+      { kind: 'untrusted', question: `Run 'deploy' on untrusted work from "webhook:pr" -> triage?` },
     ]);
     expect(ran).toEqual([]);
     expect(await client.approve(id)).toBe(true);

@@ -41,10 +41,16 @@ export async function admitUntrusted(
     return 'cancelled';
   }
   const key = UNTRUSTED_APPROVAL + capability;
-  const question = `Run '${capability}' on untrusted work from ${chainText(mark)}?`;
+  const question = `Run '${capability}' on untrusted work from ${await namedChain(instance, mark)}?`;
   const { outcome } = await instance.ports.tasks.observe({ id, token, approvals: [{ key, question }] });
   if (outcome !== 'seen') throw LeaseLost(id);
   return { kind: 'suspended', for: [`${APPROVAL}:${key}`], keepsLocks: await isBegunWorkflow(instance, id) };
+}
+
+/** The chain with the capability of each task that is still stored, since most ids mean nothing to an approver. */
+async function namedChain({ ports }: Instance, mark: Untrusted): Promise<string> {
+  const tasks = await ports.tasks.findTreeTasks(mark.via ?? []);
+  return chainText({ ...mark, via: mark.via?.map((id) => tasks.find((task) => task.id === id)?.capability ?? id) });
 }
 
 /** The end of a running attempt whose task has become untrusted, or undefined if its handler may continue. */
