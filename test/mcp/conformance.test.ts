@@ -1,6 +1,9 @@
 // The official conformance suite against /mcp: the scenarios for servers that offer tools with text results.
 import { execFile } from 'node:child_process';
+import fs from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import { z } from 'zod';
 import type { RunningAgent } from '../../src/agent/agent.js';
 import type { Client } from '../../src/client/client.js';
@@ -8,6 +11,7 @@ import { agent, capability, connect } from '../../src/index.js';
 import { type Caller, serving } from '../support/http.js';
 
 const SUITE = require.resolve('@modelcontextprotocol/conformance/dist/index.js');
+const PRELOAD = 'globSync' in fs ? [] : ['--import', pathToFileURL(join(__dirname, 'node20.mjs')).href];
 const SCENARIOS = [
   'server-initialize',
   'ping',
@@ -32,8 +36,7 @@ const OFFERS = [
   }),
 ];
 
-// The suite needs Node 22.
-(Number.parseInt(process.versions.node, 10) >= 22 ? describe : describe.skip)('the conformance suite', () => {
+describe('the conformance suite', () => {
   let client: Client;
   let running: RunningAgent;
   let http: Caller;
@@ -49,7 +52,7 @@ const OFFERS = [
   });
 
   it.each(SCENARIOS)('passes %s', async (scenario) => {
-    const args = [SUITE, 'server', '--url', `${http.api.url}/mcp`, '--scenario', scenario];
+    const args = [...PRELOAD, SUITE, 'server', '--url', `${http.api.url}/mcp`, '--scenario', scenario];
     const printed = await new Promise((resolve) =>
       execFile(process.execPath, args, (_, out, err) => resolve(out + err)),
     );

@@ -250,6 +250,28 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
     for (const { id } of await guest.unfinished()) await guest.cancel(id);
   });
 
+  it('admits MUSTER_GUEST_TASKS_PER_DAY tasks of a caller, and more on the next day', async () => {
+    const { guests } = client.instance.ports;
+    const caller = `guest:token:${fresh()}`;
+    const admit = (id: string, at: number) => guests.admit(caller, { id, at }, { tasks: 9, perDay: 2 });
+    for (const id of ['a', 'a', 'b']) expect(await admit(id, 0)).toBe('admitted');
+    await guests.release(caller, ['a', 'b']);
+    expect(await admit('c', 86_399_999)).toBe('spent');
+    expect(await admit('c', 86_400_000)).toBe('admitted');
+  });
+
+  it('does not give a caller the tasks that copy or inherit its labels', async () => {
+    const ann = guestOf(client, fresh());
+    const own = await ann.submit('add', { a: 1, b: 1 });
+    const copied = await client.submit('private', {}, { labels: ann.labels });
+    const joined = await client.submit('private', {}, { after: [own], labels: ann.labels });
+    for (const task of [copied, joined]) {
+      await client.result(task);
+      await expect(ann.task(task.id)).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' });
+    }
+    expect((await ann.task(own)).result).toBe(2);
+  });
+
   it("applies the limit 'guest:*' to each caller", async () => {
     await client.limits.set('guest:*', { rate: '1/day' });
     const [ann, bob] = [guestOf(client, fresh()), guestOf(client, fresh())];
@@ -352,6 +374,23 @@ describe('on a manual clock', () => {
     await manual.until(http.stop());
   });
 
+  it('a guest has at most 50 waiting calls, and further ones return the id at once', async () => {
+    const http = await serving(manual.client, { authenticator });
+    const ann = await callerOver(transportTo(http, 'ann'), '2026');
+    const task_id = await manual.until(guestOf(manual.client, 'ann').submit('slow', {}));
+    const calls = Array.from({ length: 51 }, () => ann.call('getTaskResult', { task_id }));
+    expect(await Promise.race(calls)).toMatchObject({ task_id, status: 'working' });
+    await manual.until(Promise.all([...calls, http.stop()]));
+    await ann.client.close();
+  });
+
+  it('a caller starts at most 1000 tasks a day by default', async () => {
+    const { guests, clock } = manual.client.instance.ports;
+    const limits = { tasks: 1000, perDay: 1000 };
+    for (let i = 0; i < 1000; i++) await guests.admit('guest:token:ann', { id: `t${i}`, at: clock.now() }, limits);
+    await expect(guestOf(manual.client, 'ann').submit('slow', {})).rejects.toThrow('1000 tasks a day');
+  });
+
   it('a capability without agents is withdrawn after 15 minutes', async () => {
     await manual.advance(KEEP_EXPOSED_MS - 1000);
     expect(await listExposed(manual.client.instance, 'mcp')).toHaveLength(1);
@@ -361,7 +400,8 @@ describe('on a manual clock', () => {
 
   it('a submission that was never stored stops counting after a minute', async () => {
     const { guests, clock } = manual.client.instance.ports;
-    for (let i = 0; i < 100; i++) await guests.admit('guest:token:ann', { id: `lost-${i}`, at: clock.now() }, 100);
+    for (let i = 0; i < 100; i++)
+      await guests.admit('guest:token:ann', { id: `lost-${i}`, at: clock.now() }, { tasks: 100, perDay: 1000 });
     const submit = () => manual.until(guestOf(manual.client, 'ann').submit('slow', {}));
     await expect(submit()).rejects.toMatchObject({ code: 'TOO_MANY_TASKS' });
     await manual.advance(61_000);

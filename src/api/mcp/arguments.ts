@@ -71,7 +71,9 @@ export class ArgumentConverter {
     return value.map((item) => this.#value(item, items));
   }
 
-  #alternatives(schema: JsonSchema): readonly JsonSchema[] {
+  #alternatives(schema: JsonSchema | boolean): readonly JsonSchema[] {
+    // Such as the `items: false` of a tuple.
+    if (typeof schema !== 'object' || schema === null) return [{}];
     if (schema.$ref === undefined)
       return (schema.anyOf ?? schema.oneOf)?.flatMap((one) => this.#alternatives(one)) ?? [schema];
     return this.#alternatives(this.#root.$defs?.[schema.$ref.replace('#/$defs/', '')] ?? {});

@@ -85,10 +85,10 @@ export class ToolCalls {
 
   /**
    * The task once it has finished, the time is over, or the request or this process ends. Undefined if it cannot be
-   * read: the task exists, so the caller needs its id and not an error.
+   * read, or too many calls wait: the task exists, so the caller needs its id and not an error.
    */
   async #wait(id: string, seconds: number, { mcpReq }: ServerContext): Promise<Task | undefined> {
-    const { client } = this.#call;
+    const { client, services, principal, headers, address } = this.#call;
     const progressToken = mcpReq._meta?.progressToken;
     const follow = async (signal: AbortSignal, token: string | number): Promise<void> => {
       // The protocol requires progress to increase, and a retry starts again at 0.
@@ -103,12 +103,16 @@ export class ToolCalls {
       }
     };
     try {
-      await longPoll<unknown>(this.#call, seconds, (signal) =>
+      const caller = { principal, credentials: { headers, address }, role: 'guest' } as const;
+      const allowed = services.live.admit('callMcp', caller, this.#call.signal);
+      await longPoll<unknown>({ client, signal: allowed }, seconds, (signal) =>
         progressToken === undefined ? client.outcome(id, signal) : follow(signal, progressToken),
       );
-      return await this.guest.task(id);
+      // Otherwise the credentials have become invalid.
+      return allowed.reason === this.#call.signal.reason ? await this.guest.task(id) : undefined;
     } catch (error) {
-      reportFailure(client.instance.emitter, 'MCP call', error);
+      if (!(error instanceof MusterError && error.code === 'OVERLOADED'))
+        reportFailure(client.instance.emitter, 'MCP call', error);
       return undefined;
     }
   }

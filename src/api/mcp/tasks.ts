@@ -31,7 +31,8 @@ export function tasksExtension(guest: Guest, explain: (error: unknown) => string
       throw new ProtocolError(ProtocolErrorCode.InternalError, explain(error));
     });
   return new TasksExtension({
-    create: () => Promise.reject(new Error('A task is created by submitting it')),
+    create: () =>
+      Promise.reject(new ProtocolError(ProtocolErrorCode.InternalError, 'A task is created by calling a tool.')),
     async get(id) {
       const task = await found(guest.task(id));
       if (task === undefined) return undefined;

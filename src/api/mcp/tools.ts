@@ -1,18 +1,23 @@
-// Describes exposed capabilities as MCP tools, and their tasks as tool results. Pure functions.
+// Describes exposed capabilities as MCP tools, and their tasks as tool results.
 import type { CallToolResult, Tool } from '@modelcontextprotocol/server';
 import { type ExposedCapability, publicError } from '../../features/exposure/rules.js';
 import { isFinal, type Task } from '../../features/tasks/contract.js';
 import { ArgumentConverter } from './arguments.js';
 import { structured, toolError } from './results.js';
-
-type Schema = Readonly<Record<string, unknown>>;
+import { inputSchemaOf, isWrapped, objectWith, type Schema } from './schemas.js';
 
 /** Capability names have no capital letters, so these cannot collide with one. */
 export const GET_RESULT = 'getTaskResult';
 export const CANCEL = 'cancelTask';
 
 export function toolOf({ name, description, parameters, result = {} }: ExposedCapability): Tool {
-  return { name, description, inputSchema: inputSchemaOf(parameters), outputSchema: outputSchemaOf(result) };
+  return {
+    name,
+    // Some providers reject an empty description.
+    description: description || `Runs ${name}.`,
+    inputSchema: inputSchemaOf(parameters),
+    outputSchema: outputSchemaOf(result),
+  };
 }
 
 const OF_TASK: Tool['inputSchema'] = {
@@ -38,14 +43,6 @@ export const TASK_TOOLS: readonly Tool[] = [
   },
 ];
 
-/** The arguments of a tool are an object, so any other input is passed as the argument `input`. */
-const isWrapped = (parameters: Schema): boolean => parameters.type !== 'object' && Object.keys(parameters).length > 0;
-
-function inputSchemaOf(parameters: Schema): Tool['inputSchema'] {
-  if (!isWrapped(parameters)) return { ...parameters, type: 'object' };
-  return { type: 'object', properties: { input: nested(parameters, 'input') }, required: ['input'] };
-}
-
 /** The input of the capability for the arguments of a call. */
 export function inputOf({ parameters }: ExposedCapability, sent: Readonly<Record<string, unknown>>): unknown {
   const given = new ArgumentConverter(inputSchemaOf(parameters) as Schema, true).convert(sent);
@@ -56,24 +53,13 @@ export function inputOf({ parameters }: ExposedCapability, sent: Readonly<Record
 function outputSchemaOf(result: Schema): NonNullable<Tool['outputSchema']> {
   const description = `working: the task continues. Do not repeat the call; pass task_id to ${GET_RESULT}.`;
   return {
-    type: 'object',
-    properties: {
+    ...objectWith('result', result, {
       task_id: { type: 'string' },
       status: { type: 'string', enum: ['completed', 'working', 'cancelled'], description },
-      result: nested(result, 'result'),
       next: { type: 'string' },
-    },
+    }),
     required: ['task_id', 'status'],
   };
-}
-
-/** The schema as a property of another. Its references are relative to the root, unless it has an `$id`. */
-function nested({ $schema: _, ...schema }: Schema, property: string) {
-  const moved = (key: string, value: unknown): unknown =>
-    key === '$ref' && typeof value === 'string' && schema.$id === undefined
-      ? value.replace(/^#(?=\/|$)/, `#/properties/${property}`)
-      : value;
-  return JSON.parse(JSON.stringify(schema, moved));
 }
 
 export const working = (id: string): CallToolResult =>

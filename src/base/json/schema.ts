@@ -69,6 +69,7 @@ export function compileSchema(schema: string): Check {
   } catch {
     return acceptAll;
   }
+  if (validate === undefined) return acceptAll;
   return (payload) => {
     try {
       if (validate === undefined || withTimeLimit(() => validate?.(payload)) === true) return [];
@@ -97,11 +98,19 @@ export class SchemaChecks {
   /** Lists what is wrong with a payload. */
   check(schema: object, payload: unknown): readonly string[] {
     const text = JSON.stringify(schema);
-    if (text === '{}') return [];
+    return text === '{}' ? [] : this.#checkOf(text)(payload);
+  }
+
+  /** Whether the schema compiles. */
+  isValid(schema: object): boolean {
+    return this.#checkOf(JSON.stringify(schema)) !== acceptAll;
+  }
+
+  #checkOf(text: string): Check {
     const check = this.#compiled.get(text) ?? compileSchema(text);
     this.#compiled.delete(text);
     this.#compiled.set(text, check);
     if (this.#compiled.size > MAX_SCHEMAS) this.#compiled.delete(this.#compiled.keys().next().value!);
-    return check(payload);
+    return check;
   }
 }

@@ -372,6 +372,9 @@ export const settings = z.object({
   MUSTER_GUEST_TASKS: number(100, 1, 1000).meta({
     description: 'Maximum unfinished tasks that one caller may have started over A2A and MCP.',
   }),
+  MUSTER_GUEST_TASKS_PER_DAY: number(1000, 1, 1_000_000_000).meta({
+    description: 'Maximum tasks that one caller may start over A2A and MCP in a day (UTC).',
+  }),
   MUSTER_API_STREAMS: number(500, 1, 100_000).meta({
     description: 'Maximum concurrent streams of live events and task output per API process.',
   }),

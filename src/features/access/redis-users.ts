@@ -115,6 +115,7 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'given',
     'trials',
     'guestTasks',
+    'guestDay',
     'routing',
     'routingModes',
     'triggers',

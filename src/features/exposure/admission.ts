@@ -1,5 +1,5 @@
-// Bounds the unfinished tasks of an outside caller, across all API processes. A task is recorded before it is stored,
-// and finished tasks are removed only when the caller reaches the limit, so that ending a task costs nothing extra.
+// Bounds the unfinished and the daily tasks of an outside caller, across all API processes. A task is recorded before it
+// is stored. Finished tasks are removed only when the caller reaches the limit, so ending a task costs nothing extra.
 import type { Instance } from '../instance.js';
 import { isFinal } from '../tasks/contract.js';
 import { TooManyTasks } from './errors.js';
@@ -10,11 +10,18 @@ const SUBMISSION_MS = 60_000;
 /** Rejects with TOO_MANY_TASKS. */
 export async function admit(instance: Instance, caller: string, id: string): Promise<void> {
   const { guests, clock } = instance.ports;
-  const { MUSTER_GUEST_TASKS: max } = instance.config;
-  const record = () => guests.admit(caller, { id, at: clock.now() }, max);
+  const { MUSTER_GUEST_TASKS: tasks, MUSTER_GUEST_TASKS_PER_DAY: perDay } = instance.config;
+  const record = async (): Promise<boolean> => {
+    const admission = await guests.admit(caller, { id, at: clock.now() }, { tasks, perDay });
+    if (admission === 'spent')
+      throw TooManyTasks(`${perDay} tasks a day (MUSTER_GUEST_TASKS_PER_DAY)`, 'try again after 00:00 UTC');
+    return admission === 'admitted';
+  };
   if (await record()) return;
   const [oldest = id] = await unfinished(instance, caller);
-  if (!(await record())) throw TooManyTasks(max, oldest);
+  if (await record()) return;
+  const next = `wait for a task or cancel one, such as '${oldest}'`;
+  throw TooManyTasks(`${tasks} unfinished tasks (MUSTER_GUEST_TASKS)`, next);
 }
 
 /** The ids of the caller's unfinished tasks, oldest first. Removes the others from its count. */

@@ -10,6 +10,5 @@ export const NotExposed = defineError(
 export const TooManyTasks = defineError(
   'TOO_MANY_TASKS',
   { status: 429, retryable: true },
-  (max: number, oldest: string) =>
-    `This caller already has ${max} unfinished tasks, which is the limit (MUSTER_GUEST_TASKS). Nothing was started; wait for a task or cancel one, such as '${oldest}'.`,
+  (limit: string, next: string) => `This caller has reached its limit of ${limit}. Nothing was started; ${next}.`,
 );

@@ -1,14 +1,21 @@
 // The GuestStore in memory.
-import type { Admitted, GuestStore } from './store.js';
+import { type Admission, type Admitted, dayOf, type GuestLimits, type GuestStore } from './store.js';
 
 export class MemoryGuestStore implements GuestStore {
   readonly #callers = new Map<string, Map<string, number>>();
+  readonly #days = new Map<string, { readonly day: number; readonly started: number }>();
 
-  async admit(caller: string, { id, at }: Admitted, max: number): Promise<boolean> {
+  async admit(caller: string, { id, at }: Admitted, limits: GuestLimits): Promise<Admission> {
     const tasks = this.#callers.get(caller) ?? new Map<string, number>();
-    if (!tasks.has(id) && tasks.size >= max) return false;
+    if (!tasks.has(id)) {
+      const [day, last] = [dayOf(at), this.#days.get(caller)];
+      const started = last?.day === day ? last.started : 0;
+      if (started >= limits.perDay) return 'spent';
+      if (tasks.size >= limits.tasks) return 'full';
+      this.#days.set(caller, { day, started: started + 1 });
+    }
     this.#callers.set(caller, tasks.set(id, at));
-    return true;
+    return 'admitted';
   }
 
   async admitted(caller: string): Promise<readonly Admitted[]> {

@@ -3,7 +3,7 @@ import type { Redis } from 'ioredis';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
-import type { Admitted, GuestStore } from './store.js';
+import { type Admission, type Admitted, dayOf, type GuestLimits, type GuestStore } from './store.js';
 
 const admit = loadScript('features/exposure', 'admit');
 
@@ -16,8 +16,9 @@ export class RedisGuestStore implements GuestStore {
     this.#keys = keys;
   }
 
-  async admit(caller: string, { id, at }: Admitted, max: number): Promise<boolean> {
-    return (await runScript(this.#redis, admit, [this.#keys.prefix, caller, id, at, max])) === 1;
+  async admit(caller: string, { id, at }: Admitted, { tasks, perDay }: GuestLimits): Promise<Admission> {
+    const args = [this.#keys.prefix, caller, id, at, dayOf(at), tasks, perDay];
+    return (await runScript(this.#redis, admit, args)) as Admission;
   }
 
   async admitted(caller: string): Promise<readonly Admitted[]> {

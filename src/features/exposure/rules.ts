@@ -33,9 +33,16 @@ export function exposedAs(record: CapabilityRecord, protocol: Protocol): Exposed
   return { name, description, parameters, result, tags, budget };
 }
 
-/** Descendants inherit the labels, but belong to the fleet. */
-export const isOwnedBy = ({ labels, parent }: Task, caller: string, protocol: Protocol): boolean =>
-  parent === undefined && labels?.[CALLER_LABEL] === caller && labels[PROTOCOL_LABEL] === protocol;
+/**
+ * The labels alone prove nothing: any submitter can set them, and descendants and tasks that join the run inherit them.
+ * Only the caller's own task has the caller's untrusted mark at first hand, and a mark is never replaced.
+ */
+export function isOwnedBy({ labels, parent, untrusted }: Task, caller: string, protocol: Protocol): boolean {
+  const isFirstHand = untrusted?.source === `${protocol}:${caller}` && untrusted.via === undefined;
+  return (
+    isFirstHand && parent === undefined && labels?.[CALLER_LABEL] === caller && labels[PROTOCOL_LABEL] === protocol
+  );
+}
 
 /** The tenant and limit key of a caller's tasks, such as 'guest:key:a1b2'. A name that does not fit is hashed. */
 export function guestKey(caller: string): string {
