@@ -1,6 +1,8 @@
 // Every role on every route: who is denied, whose objects an agent can change, and who sees secrets in payloads.
 
+import { once } from 'node:events';
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
+import { WebSocket } from 'ws';
 import type { Route } from '../../src/api/route.js';
 import { ROUTES } from '../../src/api/routes.js';
 import { ApiKeys } from '../../src/features/access/api-keys.js';
@@ -10,6 +12,7 @@ import { RedisKeyStore } from '../../src/features/access/redis-store.js';
 import { keysFor } from '../../src/features/catalog.js';
 import { ownersOfParent } from '../../src/features/tasks/parent.js';
 import { capability, workflow } from '../../src/index.js';
+import { openMcpAccess } from '../../src/mcp/access.js';
 import { serveMcp } from '../../src/mcp/serve.js';
 import { FEATURES, operationsOf } from '../../src/operations/catalog.js';
 import { environmentOf, muster } from '../cli/terminal.js';
@@ -69,6 +72,17 @@ describe('roles', () => {
       ...(role === 'viewer' ? ['guest'] : []),
     ];
     expect(refused).toEqual(guarded.filter((route) => higher.includes(route.role)).map(({ id }) => id));
+  });
+
+  it('a guest opens only exposed capabilities: no other route, the WebSocket or the MCP server of an agent', async () => {
+    const open = guarded.filter(({ role }) => role === 'guest').map(({ id }) => id);
+    expect(open.sort()).toEqual(['callA2a', 'callMcp', 'downloadA2aArtifact']);
+    const headers = headersOf('guest');
+    const socket = new WebSocket(`${http.api.url.replace('http', 'ws')}/api/v1/events/ws`, { headers });
+    await expect(once(socket, 'open')).rejects.toThrow('403');
+    const access = await openMcpAccess(fleet.client, 'ann', false);
+    const admitted = access.admit({ headers, address: '127.0.0.1' }).finally(access.close);
+    await expect(admitted).rejects.toMatchObject({ code: 'FORBIDDEN' });
   });
 
   it('a viewer changes nothing, and reads everything except what docs/operations/security.md lists', () => {
