@@ -130,6 +130,11 @@ services:
   manager:
     <<: *muster
     command: [manager]
+    # The variables that notification rules name (docs/guides/notifications.md).
+    env_file: [{ path: notifications.env, required: false }]
+    environment:
+      <<: *environment
+      MUSTER_DASHBOARD_URL: ${MUSTER_DASHBOARD_URL:-http://127.0.0.1:8009}
     depends_on:
       <<: *servers
       topology: { condition: service_completed_successfully }

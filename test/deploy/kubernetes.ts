@@ -29,7 +29,7 @@ export interface Container {
   readonly env?: readonly EnvVar[];
   readonly envFrom?: readonly {
     readonly configMapRef?: { readonly name: string };
-    readonly secretRef?: { readonly name: string };
+    readonly secretRef?: { readonly name: string; readonly optional?: boolean };
   }[];
   readonly ports?: readonly { readonly name: string; readonly containerPort: number }[];
   readonly volumeMounts?: readonly { readonly name: string; readonly mountPath: string }[];
@@ -282,9 +282,12 @@ function wrongUser({ metadata }: Resource, container: Container, all: readonly R
       ? []
       : [name],
   );
+  const whole = envFrom
+    .flatMap(({ secretRef }) => secretRef?.name ?? [])
+    .filter((name) => !(kind === 'manager' && name === 'muster-notifications'));
   return [
     ...wrongLogin(environmentOf(container, all), secretOf(users?.metadata.name ?? '', all) ?? {}, roster, agent),
-    ...[...others, ...envFrom.flatMap(({ secretRef }) => secretRef?.name ?? [])].map((name) => `it is told ${name}`),
+    ...[...others, ...whole].map((name) => `it is told ${name}`),
   ];
 }
 

@@ -24,6 +24,7 @@ export const SECRETS_FROM_OUTSIDE: Readonly<Record<string, readonly string[]>> =
   'muster-redis': ['REDIS_URL', 'MUSTER_USER', 'MUSTER_PASSWORD'],
   'muster-postgres': ['MUSTER_POSTGRES_URL'],
   'muster-blobs': ['MUSTER_BLOBS', 'AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_REGION', 'AWS_ENDPOINT_URL_S3'],
+  'muster-notifications': ['MUSTER_DASHBOARD_URL'],
   'muster-rabbitmq-default-user': ['username', 'password'],
 };
 /** The possible ports of the addresses in those Secrets. */
@@ -44,12 +45,13 @@ const BROKER_PORTS = [5672, 5671, 15672, 15692, 4369, 25672];
 const BROKER_METRICS = 15692;
 /**
  * DNS; the Kubernetes API, for peer discovery of the broker; MUSTER_JAEGER_ENDPOINT, in addition to the configured OTLP
- * endpoint.
+ * endpoint; the receivers of notifications.
  */
 const BESIDES: readonly (readonly [policy: string, ports: readonly number[]])[] = [
   ['muster-names', [53]],
   ['muster-rabbitmq', [443, 6443, 4369, 25672]],
   ['muster-access', MANAGEMENT],
+  ['muster-notifications', [443]],
   ['muster-servers', [14268, 4318, 3100, ...Object.values(BY_SECRET).flat()]],
 ];
 /** Probes come from the kubelet, which policies do not restrict. */

@@ -38,6 +38,8 @@ spec:
           args: [manager]
           envFrom:
             - configMapRef: { name: muster-settings }
+            # The variables that notification rules name, and MUSTER_DASHBOARD_URL (docs/guides/notifications.md).
+            - secretRef: { name: muster-notifications, optional: true }
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

@@ -20,22 +20,24 @@ const positionOf = ({ id, since }: InboxItem): string => chronologicalKey({ id, 
 
 /** `after` and `next` are positions. */
 export async function readInbox(stores: Stores, limit: number, after?: string): Promise<Inbox> {
-  const [page, actions, now] = await Promise.all([
-    stores.tasks.approvals(limit, after),
-    actionItems(stores),
-    stores.now(),
-  ]);
-  const named = await withPaths(stores.tasks, page.tasks, ({ id }) => id);
-  const tasks = await Promise.all(named.map((task) => taskItem(stores, task, now)));
+  const [page, actions] = await Promise.all([taskItems(stores, limit, after), actionItems(stores)]);
   // Unread tasks may precede an action that lies beyond the end of the page of tasks.
   const isInPage = (position: string): boolean => position > (after ?? '') && position <= (page.next ?? position);
-  const all = [...tasks.flat(), ...actions.filter((item) => isInPage(positionOf(item)))];
+  const all = [...page.items, ...actions.filter((item) => isInPage(positionOf(item)))];
   all.sort((a, b) => (positionOf(a) < positionOf(b) ? -1 : 1));
   const items = all.slice(0, limit);
   const next = all.length > limit ? positionOf(items.at(-1)!) : page.next;
   const hasAllTasks = after === undefined && page.next === undefined;
-  const counted = hasAllTasks ? tasks.flat().length : await countTasks(stores);
+  const counted = hasAllTasks ? page.items.length : await countTasks(stores);
   return { items, total: counted + actions.length, ...(next && { next }) };
+}
+
+/** A page of the inbox without the actions of sessions. */
+export async function taskItems(stores: Stores, limit: number, after?: string) {
+  const [page, now] = await Promise.all([stores.tasks.approvals(limit, after), stores.now()]);
+  const named = await withPaths(stores.tasks, page.tasks, ({ id }) => id);
+  const items = await Promise.all(named.map((task) => taskItem(stores, task, now)));
+  return { items: items.flat(), next: page.next };
 }
 
 /** The index also has expired and withdrawn questions, so its size is used only for a long list. */
@@ -57,7 +59,7 @@ async function taskItem(
   return [{ type: 'task', id, name, since: isoTime(since), labels: { ...labels }, questions }];
 }
 
-async function actionItems({ sessions }: Stores): Promise<InboxItem[]> {
+export async function actionItems({ sessions }: Stores): Promise<InboxItem[]> {
   return (await pendingActions(sessions)).map(({ session, topic, action }) => ({
     type: 'action',
     id: `${session}/${action.id}`,

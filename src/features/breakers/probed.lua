@@ -19,7 +19,7 @@ end
 local state, changed = cjson.decode(json), ''
 state.probe, state.tryAt, state.reason, state.since = nil, nil, nil, now
 if result == 'succeeded' then
-  state.state, state.error, state.openedAt, changed = 'closed', nil, nil, 'closed'
+  state.state, state.error, changed = 'closed', nil, 'closed'
 elseif result == 'failed' then
   state.state, state.trips, state.by, changed = 'open', before.trips + 1, holder, 'open'
   state.tryAt = now + open_for(before.rules, state.trips, tonumber(random))

@@ -140,10 +140,8 @@ export function probed(
   const { probe: _, tryAt: __, error, reason: ___, ...kept } = before;
   const rest = { ...kept, version: next(before) };
   switch (result) {
-    case 'succeeded': {
-      const { openedAt: _openedAt, ...closed } = rest;
-      return { state: { ...closed, state: 'closed', since: now }, changed: 'closed' };
-    }
+    case 'succeeded':
+      return { state: { ...rest, state: 'closed', since: now }, changed: 'closed' };
     case 'failed': {
       const trips = before.trips + 1;
       const last = more.error ?? error;

@@ -18,7 +18,7 @@ export interface BreakerState {
   readonly version: number;
   /** When it entered this state. */
   readonly since: number;
-  /** When it opened, if it has been probed since. Probes change `since`. */
+  /** When it opened, if it has been probed since. Probes change `since`. Kept when a probe closes it. */
   readonly openedAt?: number;
   /** The number of consecutive times it has opened. */
   readonly trips: number;

@@ -2,8 +2,9 @@
 import type { ErrorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { splitTaskId } from '../../base/names.js';
+import { chronologicalKey } from '../../base/paging.js';
 import type { InboxItem } from '../approvals/contract.js';
-import { readInbox } from '../approvals/inbox.js';
+import { actionItems, taskItems } from '../approvals/inbox.js';
 import { actionText } from '../approvals/rules.js';
 import { tenantOf } from '../breakers/contract.js';
 import { capabilityOf } from '../breakers/rules.js';
@@ -35,14 +36,17 @@ export class Sources {
     this.#hide = hide;
   }
 
-  /** Every request in the approvals inbox. */
-  async approvals(now: number): Promise<Occurrence[]> {
+  /** The requests in the approvals inbox from this time on. */
+  async approvals(since: number, now: number): Promise<Occurrence[]> {
     const { tasks, sessions, overviews } = this.#ports;
-    const found: Found[] = [];
-    let after: string | undefined;
+    const stores = { tasks, sessions, overviews, now: async () => now };
+    const [latest] = await sessions.list(1);
+    const actions = latest !== undefined && latest.changedAt >= since ? await actionItems(stores) : [];
+    const found = actions.flatMap((item) => ofInbox(item, now)).filter(({ at }) => at >= since);
+    let after: string | undefined = chronologicalKey({ id: '', openedAt: since });
     do {
-      const { items, next } = await readInbox({ tasks, sessions, overviews, now: async () => now }, PAGE, after);
-      const ids = items.flatMap(({ type, id }) => (type === 'task' ? id : []));
+      const { items, next } = await taskItems(stores, PAGE, after);
+      const ids = items.map(({ id }) => id);
       const records = new Map((ids.length === 0 ? [] : await tasks.findTreeTasks(ids)).map((one) => [one.id, one]));
       for (const item of items) {
         const record = records.get(item.id);
@@ -53,14 +57,14 @@ export class Sources {
     return found.map((one) => this.#finish(one));
   }
 
-  /** The breakers that are not closed. Failed probes do not make a new occurrence. */
+  /** The last opening of each breaker, unless an operator has closed it. Failed probes do not make a new occurrence. */
   async breakers(): Promise<Occurrence[]> {
     return (await this.#ports.breakers.list()).flatMap(({ name, state }) => {
-      if (state === undefined || state.state === 'closed') return [];
+      if (state === undefined || (state.state === 'closed' && state.openedAt === undefined)) return [];
       const at = state.openedAt ?? state.since;
       const item = {
         title: name,
-        detail: state.reason ?? state.error?.message,
+        detail: state.state === 'closed' ? 'It has closed again.' : (state.reason ?? state.error?.message),
         page: page('fleet'),
         command: `muster breaker show ${name}`,
         capability: (tenantOf(name) ?? capabilityOf(name))?.capability,
@@ -108,7 +112,7 @@ export class Sources {
 
 const letterName = ({ id, diedAt }: LetterAt): string => `${id}@${diedAt}`;
 
-function ofInbox(waiting: InboxItem, now: number, capability: string | undefined, root: string): Found[] {
+function ofInbox(waiting: InboxItem, now: number, capability?: string, root?: string): Found[] {
   const { id, name: title } = waiting;
   const at = Date.parse(waiting.since);
   const common = { event: 'approval.requested', source: 'inbox', at } as const;

@@ -25,6 +25,8 @@ beforeEach(async () => {
       throw Object.assign(new Error(`no password=hunter2hunter2 at ${process.env[url_env]}`), { retryable: false });
     }),
     capability('ask').handle((_, context) => context.approval('ship', { question: 'Ship it?' })),
+    capability('guarded', { untrusted: 'ask' }).handle(() => 'done'),
+    capability('browse').handle((_, context) => context.markUntrusted('web:example.com')),
     capability('spend').handle((_, context) => context.spend({ usd: 2 })),
   ]).start(client);
 });
@@ -81,6 +83,40 @@ it('announces each approval once, without any rule', async () => {
   await scan();
   await scan();
   expect(heard).toMatchObject([{ task: id, kind: 'start', capability: 'deploy' }]);
+});
+
+it('reports a task that is held because of its untrusted origin', async () => {
+  await client.notifications.set({ ...rule, on: ['approval.requested'], filters: { capabilities: ['guarded'] } });
+  await client.run({ tasks: [{ capability: 'browse' }, { capability: 'guarded', after: ['browse'] }] });
+  await receiver.got('approval.requested', 1);
+  expect(items('approval.requested')).toMatchObject([
+    { kind: 'untrusted', detail: expect.stringContaining('web:example.com') },
+  ]);
+});
+
+it('reports a breaker that has closed again before the scan', async () => {
+  const { breakers } = client.instance.ports;
+  await client.notifications.set({ ...rule, on: ['breaker.opened'] });
+  await openBreaker(client.instance, 'billing', { by: 'ann', reason: 'maintenance', forMs: 0 });
+  await breakers.probe('billing', 'ann', 1000);
+  expect(await breakers.probed('billing', 'ann', 'succeeded', { random: 0 })).toMatchObject({ changed: 'closed' });
+  await scan();
+  await receiver.got('breaker.opened', 1);
+  await scan();
+  expect(await notifications()).toHaveLength(1);
+  expect(items('breaker.opened')).toMatchObject([{ breaker: 'billing', detail: 'It has closed again.' }]);
+});
+
+it('continues after a notification has outlived its deadline in the outbox', async () => {
+  const { notifications: store } = client.instance.ports;
+  await client.notifications.set({ ...rule, on: ['approval.requested'] });
+  const stored = (await store.find('ops'))!;
+  const at = new Date(Date.now() - 2 * 86_400_000).toISOString();
+  const outbox = [{ id: 'old', rule: 'ops', event: 'task.dead' as const, at, count: 1, items: [] }];
+  expect(await store.swap('ops', stored, { ...stored, outbox })).toBe(true);
+  await client.submit('deploy', {}, { requiresApproval: true });
+  await receiver.got('approval.requested', 1);
+  await letters(1);
 });
 
 it('groups and redacts failures, and reports breakers and each spent budget', async () => {
