@@ -119,6 +119,8 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     threadSends: MADE_ID,
     threadsBy: ['ticket', 'OPS-42'],
     threadsUnread: 'reviewer',
+    guestTasks: 'guest:key:a1b2',
+    guestDay: ['guest:key:a1b2', '20814'],
     messageChannel: 'reviewer',
     unread: [MADE_ID, 'reviewer'],
   };
