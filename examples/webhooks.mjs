@@ -1,19 +1,24 @@
-// An opened pull request starts pr-deployment, and an event on a topic starts a task.
+// A member's pull request starts pr-deployment, and an event on a topic starts a task.
 import { agent, capability, connect } from 'muster';
 
 const client = await connect();
 await client.triggers.set({
   name: 'pr', // POST /hooks/pr
-  when: { webhook: 'github', secret_env: 'MUSTER_SECRET_GITHUB', types: ['pull_request'], match: { action: 'opened' } },
+  when: {
+    webhook: 'github',
+    secret_env: 'MUSTER_SECRET_GITHUB',
+    types: ['pull_request'],
+    match: { action: 'opened', 'pull_request.author_association': ['OWNER', 'MEMBER'] },
+  },
   task: {
     capability: 'pr-deployment',
-    parameters: { repo: '/srv/shop', head: '${event.pull_request.head.sha}' },
+    parameters: { repo: '/srv/shop', head: '${event.pull_request.head.sha}', fetch: true },
     labels: { pr: '${event.number}' },
     budget: { usd: 2 },
   },
 });
 for (const action of ['opened', 'closed']) {
-  const event = { action, number: 7, pull_request: { head: { sha: 'a1b2c3d' } } };
+  const event = { action, number: 7, pull_request: { author_association: 'MEMBER', head: { sha: 'a1b2c3d' } } };
   const plan = await client.triggers.test('pr', { event });
   console.log(`${action}: ${plan.action}, ${plan.reason ?? JSON.stringify(plan.task.parameters)}`);
 }

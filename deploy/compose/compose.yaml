@@ -140,6 +140,8 @@ services:
   api:
     <<: *muster
     command: [api]
+    # The MUSTER_SECRET_* variables of webhook triggers.
+    env_file: [{ path: webhooks.env, required: false }]
     depends_on: &after-topology
       <<: *servers
       topology: { condition: service_completed_successfully }

@@ -21,7 +21,7 @@ export interface ReferenceContext {
   dependencies(): Promise<Record<string, unknown>>;
 }
 
-/** URLs are not accepted, so that an agent never contacts other machines. */
+/** URLs are not accepted, so that an input cannot choose a machine for an agent to contact. */
 export const repoField = z.string().min(1).max(4096).describe('Absolute path of a local git repository');
 export const refField = z.string().min(1).max(255).describe('Branch, tag or commit');
 export const headField = refField

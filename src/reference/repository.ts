@@ -37,6 +37,7 @@ export interface CheckoutOptions {
 }
 
 const maxOutputBytes = 32 * 1024 * 1024;
+const FULL_ID = /^[0-9a-f]{40,64}$/;
 
 // Overrides user and repository settings that could make git run programs or change its output.
 const settings = {
@@ -85,8 +86,23 @@ export async function resolveCommit(source: SourceRepository, ref: string, signa
     signal,
   );
   const commit = result.stdout.trim();
-  if (result.exitCode !== 0 || !/^[0-9a-f]{40,64}$/.test(commit)) throw unknownCommit(source, ref);
+  if (result.exitCode !== 0 || !FULL_ID.test(commit)) throw unknownCommit(source, ref);
   return commit;
+}
+
+/**
+ * Fetches a commit from the repository's remote `origin`, and changes no branch. GitHub serves the commits of pull
+ * requests from forks there too. Throws `UNSAFE_REF` unless `commit` is a full id, or `GIT_FAILED`.
+ */
+export async function fetchCommit(source: SourceRepository, commit: string, signal: AbortSignal): Promise<void> {
+  if (!FULL_ID.test(commit))
+    throw new ReferenceFailure('UNSAFE_REF', {
+      why: `${quoted(commit)} is not a full commit id.`,
+      effect: 'Nothing was fetched.',
+      next: 'Specify the full id, or omit `fetch`.',
+    });
+  const flags = ['--quiet', '--no-tags', '--no-recurse-submodules', '--no-write-fetch-head'];
+  await git(source.path, ['fetch', ...flags, '--', 'origin', commit], signal);
 }
 
 /** The newest common ancestor of two commits, or `null` if their histories are unrelated. */

@@ -96,7 +96,7 @@ class Installation {
 
   async environmentOf({ envFrom = [], env = [] }: Container): Promise<Record<string, string>> {
     const all: Record<string, string> = {};
-    for (const { secretRef, configMapRef } of envFrom)
+    for (const { secretRef, configMapRef } of envFrom.filter((one) => one.secretRef?.optional !== true))
       Object.assign(all, await this.dataOf(secretRef ? 'secret' : 'configmap', (secretRef ?? configMapRef)!.name));
     for (const { name, value, valueFrom } of env) {
       const secret = valueFrom?.secretKeyRef;

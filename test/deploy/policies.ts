@@ -24,6 +24,7 @@ export const SECRETS_FROM_OUTSIDE: Readonly<Record<string, readonly string[]>> =
   'muster-redis': ['REDIS_URL', 'MUSTER_USER', 'MUSTER_PASSWORD'],
   'muster-postgres': ['MUSTER_POSTGRES_URL'],
   'muster-blobs': ['MUSTER_BLOBS', 'AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_REGION', 'AWS_ENDPOINT_URL_S3'],
+  'muster-webhooks': [],
   'muster-rabbitmq-default-user': ['username', 'password'],
 };
 /** The possible ports of the addresses in those Secrets. */

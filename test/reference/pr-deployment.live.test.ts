@@ -3,14 +3,19 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';
 import { referenceAgents } from '../../src/reference/agents.js';
+import { makeDemoRepository } from '../../src/reference/demo-repository.js';
+import { git } from '../../src/reference/repository.js';
 import { stopDeployments } from '../../src/reference/sites.js';
 import { prDeploymentContract } from '../../src/reference/workflows/pr-deployment.js';
 import { environmentOf } from '../cli/terminal.js';
+import { fromGitHub, GITHUB, post, useSecrets } from '../features/triggers/deliveries.js';
 import { eventually } from '../support/eventually.js';
+import { serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
-import { aDirectory, aRepository, aRepositoryWithPackages, contentsOf } from './support.js';
+import { aCommit, aDirectory, aRepository, aRepositoryWithPackages, contentsOf, never } from './support.js';
 
 jest.setTimeout(240_000);
+useSecrets();
 
 const ROOT = resolve(__dirname, '../..');
 const children: ChildProcess[] = [];
@@ -70,6 +75,27 @@ it('resumes when its orchestrator is killed during the deployment, and deploys o
   expect(w.seen('task.started', { capability: 'deploy-site' })).toHaveLength(1);
   const steps = await w.client.workflows.steps(id);
   expect(steps.filter(({ name }) => name === 'deploy')).toHaveLength(1);
+});
+
+it("deploys a fork's pull request that a webhook announces, and that only the remote has", async () => {
+  await joins('orchestrator');
+  const [origin, fork, repo] = [join(await aDirectory(), 'origin'), await aDirectory(), await aDirectory()];
+  await makeDemoRepository(origin, never);
+  for (const clone of [fork, repo]) await git(clone, ['clone', '--quiet', '--no-local', origin, '.'], never);
+  await aCommit(fork, { 'NOTES.md': 'From a fork.\n' });
+  await git(fork, ['push', '--quiet', 'origin', 'HEAD:refs/pull/7/head'], never);
+  const sha = (await git(fork, ['rev-parse', 'HEAD'], never)).trim();
+  const http = await serving(w.client);
+  const opened = async (name: string, more: object) => {
+    const parameters = { repo, head: '${event.pull_request.head.sha}', ...more };
+    await w.client.triggers.set({ name, when: GITHUB, task: { capability: 'pr-deployment', parameters } });
+    return (await post(http.api.url, name, await fromGitHub({ pull_request: { head: { sha } } }))).body.task;
+  };
+  await expect(w.client.result(await opened('local', {}))).rejects.toThrow('has no commit named');
+  const id = await opened('fetching', { fetch: true });
+  await http.stop();
+  await eventually(() => w.client.approve(id), Boolean, SLOW);
+  expect(await w.client.result(id)).toMatchObject({ status: 'deployed', commit: sha });
 });
 
 it('deploys what a person approved, and serves the earlier release again if the new one is broken', async () => {

@@ -194,3 +194,10 @@ it('shows the question of an approval whose key only looks like a secret', () =>
 it.each(['token: "', 'token: {', 'pass: "'])('hides a value of 20 MB after %s', (name) => {
   expect(redactText(name + 'word '.repeat(4_000_000))).toBe(`${name.slice(0, -1)}[redacted]`);
 });
+
+it('shows the names of the variables that hold secrets, and no value in their place', () => {
+  const named = [{ secret_env: 'MUSTER_SECRET_A', url_env: 'MUSTER_SECRET_URL' }, { secret_env: ['OLD', 'NEW'] }];
+  expect(redactPayload(named)).toEqual(named);
+  for (const value of [{ secret_env: 'hunter2' }, { secret_env: ['OLD', 'hunter2'] }, { secret: 'HUNTER2' }])
+    expect(JSON.stringify(redactPayload(value))).not.toMatch(/hunter2/i);
+});

@@ -38,6 +38,8 @@ spec:
           args: [api]
           envFrom:
             - configMapRef: { name: muster-settings }
+            # The MUSTER_SECRET_* variables of webhook triggers.
+            - secretRef: { name: muster-webhooks, optional: true }
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { SecretUnavailable } from '../errors/errors.js';
 import { isSecretVariable } from '../telemetry/own-secrets.js';
+import { VARIABLE_NAME } from '../telemetry/redact.js';
 import { type Config, fromEnvironment } from './config.js';
 
 type Allowed = Pick<Config, 'MUSTER_ALLOWED_SECRETS'>;
@@ -10,10 +11,7 @@ type Allowed = Pick<Config, 'MUSTER_ALLOWED_SECRETS'>;
 /** The message does not repeat the input, which may be the secret itself. */
 export const secretName = z
   .string()
-  .regex(
-    /^[A-Z_][A-Z0-9_]{0,127}$/,
-    'must be the name of an environment variable, such as MUSTER_SECRET_GITHUB, not its value',
-  );
+  .regex(VARIABLE_NAME, 'must be the name of an environment variable, such as MUSTER_SECRET_GITHUB, not its value');
 
 /** Why a definition may not name this variable, or undefined if it may. The variable need not be set. */
 export function secretNameProblem(config: Allowed, name: string): string | undefined {

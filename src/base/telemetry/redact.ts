@@ -4,6 +4,7 @@ import { types } from 'node:util';
 import { errorRecord } from '../errors/record.js';
 
 export const REDACTED = '[redacted]';
+export const VARIABLE_NAME = /^[A-Z_][A-Z0-9_]{0,127}$/;
 
 /**
  * A name suggests a secret if it contains one of these. The same list applies to fields of objects and to `name=value`
@@ -147,7 +148,8 @@ export function redactPayload(value: unknown): unknown {
   return Object.fromEntries(
     Object.entries(value).map(([name, inner]) => {
       if (name === 'questions' && Array.isArray(approvals) && isRecord(inner)) return [name, redactQuestions(inner)];
-      const isSecret = (SECRET_NAME.test(name) && hasString(inner)) || isLogin(name, inner);
+      const isSecret =
+        (SECRET_NAME.test(name) && hasString(inner) && !namesVariables(name, inner)) || isLogin(name, inner);
       return [name, isSecret ? REDACTED : redactPayload(inner)];
     }),
   );
@@ -161,6 +163,10 @@ const isRecord = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const isLogin = (name: string, value: unknown): boolean => typeof value === 'string' && LOGIN_NAME.test(name);
+
+/** Triggers and notification rules refer to a secret by the name of its environment variable. */
+const namesVariables = (name: string, value: unknown): boolean =>
+  name === 'secret_env' && [value].flat().every((one) => typeof one === 'string' && VARIABLE_NAME.test(one));
 
 const hasString = (value: unknown): boolean =>
   typeof value === 'string' || (typeof value === 'object' && value !== null && Object.values(value).some(hasString));

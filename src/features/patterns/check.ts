@@ -7,7 +7,7 @@ import { validateRun } from '../tasks/rules/graph.js';
 import { KINDS, type Pattern, type PatternStep, pattern as patternSchema } from './contract.js';
 import { ancestors, dependenciesOf, type Steps } from './order.js';
 import { inputShape, objectOf, resultShape, type Shape, shapeAt } from './shapes.js';
-import { type Expression, expressionsIn, parseExpression } from './template.js';
+import { CONDITION, type Expression, expressionsIn, parseExpression } from './template.js';
 
 interface Issue {
   readonly path: readonly string[];
@@ -17,8 +17,6 @@ interface Issue {
 /** Workflow step names have at most 90 characters, and the name of a repeated step also includes its loop and round. */
 const MAX_NAME = 40;
 const MAX_STEPS = 200;
-/** Any other string would always be true. With several templates, at least one must be true. */
-const CONDITION = /^((\$\{[^}'][^}]*\})+|true|false)$/;
 /**
  * A gate allows only one template, since its value is also a result, and two would form a string such as 'falsefalse'.
  */

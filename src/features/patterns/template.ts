@@ -24,6 +24,9 @@ const WHOLE = /^\$\{([^}]*)\}$/;
 const EXPRESSION =
   /^(!?)\s*([\w.-]+(?:\s*\?\?\s*[\w.-]+)*)(?:\s*(==|!=)\s*('[^']*'|-?\d+(?:\.\d+)?|true|false|null))?$/;
 
+/** Any other string would always be true. With several templates, at least one must be true. */
+export const CONDITION = /^((\$\{[^}'][^}]*\})+|true|false)$/;
+
 /** undefined: the string is not a valid expression. */
 export function parseExpression(text: string): Expression | undefined {
   const [, not, paths, operator, literal] = EXPRESSION.exec(text.trim()) ?? [];

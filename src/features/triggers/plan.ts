@@ -3,7 +3,16 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { canonical } from '../../base/json/digest.js';
 import { show } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
-import { expressionsIn, fill, holds, parseExpression, type Scope, textOf, valueAt } from '../patterns/template.js';
+import {
+  CONDITION,
+  expressionsIn,
+  fill,
+  holds,
+  parseExpression,
+  type Scope,
+  textOf,
+  valueAt,
+} from '../patterns/template.js';
 import { TRUTH } from '../patterns/truth.js';
 import { scheduledTask } from '../schedules/contract.js';
 import { type EventTrigger, type Plan, recipient } from './contract.js';
@@ -23,8 +32,11 @@ const READABLE = /^(event(\..+)?|delivery(\.(id|type))?)$/;
 /** Throws INVALID_INPUT for a template that cannot be evaluated. */
 export function checkTemplates({ when: { match }, task, send }: EventTrigger): void {
   const condition = typeof match === 'string' ? match : undefined;
-  if (condition !== undefined && [...expressionsIn(condition)].length === 0)
-    throw InvalidInput('The trigger', `when.match: a condition needs a template, such as \${event.action == 'opened'}`);
+  if (condition !== undefined && !CONDITION.test(condition))
+    throw InvalidInput(
+      'The trigger',
+      `when.match: a condition needs a template and no other text, as in \${event.action == 'opened'}; to require several values, use an object`,
+    );
   if (typeof match === 'object' && [...expressionsIn([Object.keys(match), match])].length > 0)
     throw InvalidInput('The trigger', 'when.match: an object holds paths and values; use a string for a template');
   for (const text of expressionsIn([condition, task.parameters, task.labels, task.order_key, send])) {

@@ -6,13 +6,15 @@ import type { Flow } from '../../agent/workflow/flow.js';
 import { makeDemoRepository } from '../demo-repository.js';
 import { ReferenceFailure } from '../errors.js';
 import { exists } from '../paths.js';
-import { defaultBase, openRepository, resolveCommit } from '../repository.js';
+import { defaultBase, fetchCommit, openRepository, resolveCommit } from '../repository.js';
 
 export interface WantedChange {
   readonly repo?: string | undefined;
   /** If null, there is no comparison and the base is the head commit. */
   readonly base?: string | null | undefined;
   readonly head?: string | undefined;
+  /** Fetches `head` from the remote `origin` first. */
+  readonly fetch?: boolean | undefined;
 }
 
 export interface Change {
@@ -29,7 +31,9 @@ export async function changeOf(wanted: WantedChange, demoHead: string, flow: Flo
   return flow.step('find the commits', async () => {
     const { signal } = flow.context;
     const source = await openRepository(repo, signal);
-    const head = await resolveCommit(source, wanted.head ?? (wanted.repo === undefined ? demoHead : 'HEAD'), signal);
+    const ref = wanted.head ?? (wanted.repo === undefined ? demoHead : 'HEAD');
+    if (wanted.fetch === true) await fetchCommit(source, ref, signal);
+    const head = await resolveCommit(source, ref, signal);
     if (wanted.base === null) return { repo: source.path, base: head, head };
     const base =
       wanted.base === undefined

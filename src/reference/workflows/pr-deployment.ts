@@ -21,6 +21,7 @@ import { changeOf } from './change.js';
 export const prDeploymentInput = z.strictObject({
   repo: repoField.optional().describe('Absolute path of a local git repository; default: the demo repository'),
   head: refField.optional().describe('The commit to deploy; default: HEAD, or `plums` in the demo repository'),
+  fetch: z.boolean().optional().describe("Fetch `head`, a full commit id, from the repository's remote `origin` first"),
   base: refField.optional().describe('The commit to compare with; default: the merge base with the main branch'),
   site: z
     .string()

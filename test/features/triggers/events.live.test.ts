@@ -50,6 +50,7 @@ it('sets, tests and shows a webhook with the commands', async () => {
   expect(out).toMatch(new RegExp(`refused +its signature does not match.*\\n.*started +${task}`));
   expect(out).toContain(GITHUB.secret_env);
   expect((await run('list')).out).toContain(task);
+  expect((await json(['trigger', 'list'], environmentOf(w))).document).toMatchObject([{ when: GITHUB }]);
 });
 
 it('runs each webhook once, although the API and the agent are killed', async () => {

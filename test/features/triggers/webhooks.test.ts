@@ -98,6 +98,14 @@ it('starts one task for each body, whatever the ids, repetitions and concurrency
   );
 });
 
+it('starts the work of each trigger that receives the same delivery', async () => {
+  const signed = await fromGitHub(opened);
+  const task = { capability: 'shared' };
+  const answers = [await (await hook({ task })).post(signed), await (await hook({ task })).post(signed)];
+  expect(answers.map(({ status }) => status)).toEqual([202, 202]);
+  expect(answers[0]?.body.task).not.toBe(answers[1]?.body.task);
+});
+
 it.each([
   ['github', GITHUB, (n: number) => fromGitHub({ n }, { id: 'same' })],
   ['standard', STANDARD, (n: number) => standard({ n }, { id: 'same' })],
@@ -220,6 +228,8 @@ it.each<[Partial<TriggerSpec>, string]>([
   [{ when: { ...GITHUB, secret_env: 'REDIS_URL' } }, 'REDIS_URL does not start with MUSTER_SECRET_'],
   [{ when: { ...GITHUB, secret_env: 'hunter2' } }, 'the name of an environment variable'],
   [{ when: { ...GITHUB, match: 'opened' } }, 'a condition needs a template'],
+  [{ when: { ...GITHUB, match: "${event.action} == 'opened'" } }, 'no other text'],
+  [{ when: { ...GITHUB, match: '${event.merged} && ${!event.draft}' } }, 'no other text'],
   [{ when: { ...GITHUB, match: { '${delivery.type}': 'push' } } }, 'use a string for a template'],
   [{ task: { capability: 'a', parameters: '${input.a}' } }, 'must read event'],
   [{ task: { capability: 'a', labels: { a: '${event.a +}' } } }, 'must read event'],

@@ -129,7 +129,7 @@ export async function triggerShow(output: Output, [word = '']: Args): Promise<nu
       ['trigger', shown.name],
       ['when', when(shown)],
       ['match', jsonOf('match' in shown.when ? shown.when.match : undefined)],
-      ['secret', 'webhook' in trigger.when ? [trigger.when.secret_env].flat().join(', ') : undefined],
+      ['secret', 'webhook' in shown.when ? [shown.when.secret_env].flat().join(', ') : undefined],
       ['action', action(shown)],
       ['input', jsonOf(shown.send ?? shown.task.parameters)],
       ['trusted', shown.trusted === true ? 'yes' : undefined],
