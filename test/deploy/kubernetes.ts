@@ -284,7 +284,9 @@ function wrongUser({ metadata }: Resource, container: Container, all: readonly R
   );
   return [
     ...wrongLogin(environmentOf(container, all), secretOf(users?.metadata.name ?? '', all) ?? {}, roster, agent),
-    ...[...others, ...envFrom.flatMap(({ secretRef }) => secretRef?.name ?? [])].map((name) => `it is told ${name}`),
+    ...[...others, ...envFrom.flatMap(({ secretRef }) => secretRef?.name ?? [])]
+      .filter((name) => !(kind === 'api' && name === 'muster-webhooks'))
+      .map((name) => `it is told ${name}`),
   ];
 }
 
