@@ -282,11 +282,11 @@ function wrongUser({ metadata }: Resource, container: Container, all: readonly R
       ? []
       : [name],
   );
+  const own = { manager: 'muster-notifications', api: 'muster-webhooks' }[kind ?? ''];
+  const whole = envFrom.flatMap(({ secretRef }) => secretRef?.name ?? []).filter((name) => name !== own);
   return [
     ...wrongLogin(environmentOf(container, all), secretOf(users?.metadata.name ?? '', all) ?? {}, roster, agent),
-    ...[...others, ...envFrom.flatMap(({ secretRef }) => secretRef?.name ?? [])]
-      .filter((name) => !(kind === 'api' && name === 'muster-webhooks'))
-      .map((name) => `it is told ${name}`),
+    ...[...others, ...whole].map((name) => `it is told ${name}`),
   ];
 }
 
