@@ -24,6 +24,7 @@ components:
   - ../../components/external-redis
   - ../../components/external-postgres
   - ../../components/external-blobs
+  - ../../components/notification-egress
   - ../../components/network-policies
 `;
 const OVERLAYS = ['dev', 'prod', 'elsewhere', 'one-login'];
