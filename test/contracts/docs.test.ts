@@ -123,6 +123,17 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     guestDay: ['guest:key:a1b2', '20814'],
     messageChannel: 'reviewer',
     unread: [MADE_ID, 'reviewer'],
+    sessionCategory: [MADE_ID, 'hypothesis'],
+    syncRound: ['release-42', '1'],
+    syncCall: ['release-42', 'x7k2p9'],
+    syncParty: ['release-42', 'release-42.deploy'],
+    chartPeriod: ['hour', '498312'],
+    triggerLog: ['pr', 'deliveries'],
+    triggerReceipt: ['pr', '9f86d081'],
+    triggerRate: ['pr', '29972520'],
+    outputRecords: ['chunks', 'release-42.deploy'],
+    outputState: ['chunks', 'release-42.deploy'],
+    outputIndex: ['chunks', 'release-42'],
   };
   const example = (kind: string): string => {
     const key = keys[kind];
@@ -135,6 +146,7 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     const [type, ...rest] = description.split('; ');
     return [`\`${example(kind)}\``, type!, escaped(rest.join('; '))];
   });
+  expect(Object.keys(KEYS).filter((kind) => example(kind).includes('undefined'))).toEqual([]);
   generated('docs/reference/redis-keys.md', 'keys', table(['Key', 'Type', 'Contents and lifetime'], rows));
 });
 
