@@ -93,6 +93,8 @@ interface Loop {
 /** The first calls that are numbered together. */
 interface Series {
   readonly prefix: string;
+  /** The execution of a step or node that made the last call. */
+  pass?: object | undefined;
   count: number;
   /** By digest: how many calls have sent the prompt. */
   readonly prompts: Map<string, number>;
@@ -128,11 +130,13 @@ export class Conversations {
     const previous = this.#continued(prompt);
     if (previous !== undefined) return { ...previous, round: previous.round + 1, prompt: { all } };
     const prefix = [identity.name, this.#steps.scope()].map((part) => (part === undefined ? '' : `${part} `)).join('');
+    this.#enter(prefix);
     const resumed = this.#resumed(prefix, all);
     if (resumed !== undefined) return resumed;
     const by = this.#steps.capability;
     const series = this.#series.get(prefix) ?? seriesOf(recorded, prefix, by);
     this.#series.set(prefix, series);
+    series.pass = this.#steps.pass();
     const repeats = series.prompts.get(all) ?? 0;
     series.prompts.set(all, repeats + 1);
     const messages = exactDigest(prompt.filter(({ role }) => role !== 'system'));
@@ -186,6 +190,16 @@ export class Conversations {
     const count = before !== undefined && before.pass === pass ? before.count + 1 : 1;
     this.#unrequested.set(digest, { count, pass });
     return { position: `${digest}/${count}`, streamId: undefined };
+  }
+
+  /** A node that restarts after interrupt() replays its calls, as it would in another attempt. */
+  #enter(prefix: string): void {
+    const [series, pass] = [this.#series.get(prefix), this.#steps.pass()];
+    if (series === undefined || series.pass === pass) return;
+    if (this.#steps.wasInterrupted(series.pass)) {
+      this.#series.delete(prefix);
+      this.#loops.delete(prefix);
+    } else series.pass = pass;
   }
 
   /** The first turn of a loop that an earlier execution of the calling step began with this prompt. */

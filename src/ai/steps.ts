@@ -10,6 +10,7 @@ import type { Flow } from '../agent/workflow/flow.js';
 import type { RunningFlow } from '../agent/workflow/running-flow.js';
 import type { RetryPolicy } from '../base/async/retry.js';
 import { digestOf } from '../base/json/digest.js';
+import type { StepRun } from '../features/output/segments.js';
 import { policyOf } from '../features/tasks/rules/verdict.js';
 import type { Progress, StepEntry } from '../features/workflows/history.js';
 
@@ -33,6 +34,8 @@ export interface Steps {
   scope(): string | undefined;
   /** Differs between the executions of a step's body or a node in one attempt. Undefined outside them. */
   pass(): object | undefined;
+  /** Whether that execution belonged to a node and has not failed. If the node runs again, interrupt() has stopped it. */
+  wasInterrupted(pass: object | undefined): boolean;
   code<T>(name: string, act: (idempotencyKey: string) => Promise<T>, retry?: RetryPolicy): Promise<T>;
   decision(name: string, options: DecisionOptions): Promise<Decision>;
   task(name: string, capability: Named, input: unknown, options: SubtaskOptions): Promise<unknown>;
@@ -72,6 +75,7 @@ export function stepsOf(target: Flow | Context): Steps {
       return (received ?? within) && digestOf([received, within]).slice(0, 8);
     },
     pass: () => attempt.calls.node ?? attempt.calls.pass,
+    wasInterrupted: (pass: object | undefined) => (pass as StepRun | undefined)?.returned !== undefined,
     hasBegun(name: string) {
       const { steps, waits, requested } = progress();
       // ContextSteps records a subtask under a name with this prefix.
@@ -121,6 +125,7 @@ function unrecorded(context: Context): Steps {
     isUnhandled: () => false,
     scope: () => undefined,
     pass: () => undefined,
+    wasInterrupted: () => false,
     async code(name, act, retry) {
       if (failure !== undefined) throw failure.error;
       const ran = await runWithRetries(context, retry, () => act(`${context.id}/${name}`));

@@ -84,12 +84,14 @@ export class RecordedAsks {
     signal?.throwIfAborted();
     checkJson(input, `The input of '${named.name}'`);
     const run = this.#runOf(call);
-    const digest = digestOf([named.name, input]);
+    // A call within once() or a tool is not made again, so it has no position or count among those of the node.
+    const { scopeKey, step } = this.#context.calls;
+    const within = scopeKey?.startsWith('once ') ? scopeKey : step;
+    const hasPosition = within === undefined;
+    const digest = digestOf(hasPosition ? [named.name, input] : [named.name, input, within]);
     const count = (run.counts.get(digest) ?? 0) + 1;
     run.counts.set(digest, count);
     const submit = submission(this.#context.client, named, input, options);
-    // A call within once() is not made again, so it has no position among those of the node.
-    const hasPosition = this.#context.calls.scopeKey?.startsWith('once ') !== true;
     await run.ready;
     const execution = await this.#steps.open();
     const name = stepOf(execution.progress, run, call, `${digest}/${count}`, hasPosition);

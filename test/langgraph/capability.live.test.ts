@@ -76,6 +76,33 @@ function testGraphs(open: () => Promise<Opened>): void {
     return found!.approvals;
   };
 
+  it('hands a task off to another graph, and resumes when it comes back', async () => {
+    const triage = new StateGraph(State)
+      .addNode('first', () => ({ log: ['triage'] }))
+      .addNode('route', async (_, runtime) => {
+        const context = contextOf(runtime)!;
+        const [, back] = await context.handoffs();
+        if (back === undefined) await context.handOff('expert', { reason: 'difficult' });
+        return { log: [back!.reason] };
+      })
+      .addEdge(START, 'first')
+      .addEdge('first', 'route');
+    const expert = new StateGraph(State)
+      .addNode('first', () => ({ log: ['expert'] }))
+      .addNode('route', ({ log }, runtime) => {
+        const reason = [...log, interrupt('Verdict?')].join();
+        return contextOf(runtime)!.handOff('triage', { reason }) as never;
+      })
+      .addEdge(START, 'first')
+      .addEdge('first', 'route');
+    await start('ann', graphCapability('triage', triage.compile()));
+    await start('ben', graphCapability('expert', expert.compile()));
+    const task = await opened.client.submit('triage', { pr: 7 });
+    await questions(task);
+    await opened.client.approve(task, { note: 'safe' });
+    expect(await opened.client.result(task)).toEqual({ pr: 7, log: ['triage', 'expert,safe'] });
+  });
+
   it('runs a graph, whose nodes ask other agents', async () => {
     const { client } = opened;
     const codeReview = capability('code-review', { input: z.object({ pr: z.number() }), output: z.string() });

@@ -1,6 +1,8 @@
 // Graphs that hand their task off to each other.
-import { interrupt, START, StateGraph } from '@langchain/langgraph';
+import { END, interrupt, START, StateGraph } from '@langchain/langgraph';
+import { Handoffs } from '../../src/features/handoffs/client.js';
 import { contextOf, graphCapability } from '../../src/langgraph/index.js';
+import { eventually } from '../support/eventually.js';
 import { parallel, Stage, State } from './stage.js';
 
 let stage: Stage;
@@ -58,4 +60,30 @@ it('rejects another version of the graph that has received the task', async () =
     code: 'GRAPH_CHANGED',
     message: expect.stringContaining('started by graph expert, version 1'),
   });
+});
+
+it('gives each run of a node the response to its own request', async () => {
+  const asking = new StateGraph(State)
+    .addNode('offer', async ({ log }, runtime) => {
+      const { reason } = await contextOf(runtime)!.handOff('expert', { reason: `offer ${log.length}`, ask: true });
+      interrupt('Continue?');
+      interrupt('Really?');
+      return { log: [`${log.length}: ${reason}`] };
+    })
+    .addEdge(START, 'offer')
+    .addConditionalEdges('offer', ({ log }) => (log.length < 2 ? 'offer' : END))
+    .compile();
+  await stage.start(graphCapability('asking', asking), graphCapability('expert', expert));
+  const task = await stage.client.submit('asking', { log: [] });
+  const handoffs = new Handoffs(stage.client.instance, 'worker-0');
+  for (const round of [0, 1]) {
+    const open = async () => (await handoffs.list(task.id)).find(({ status }) => status === 'requested');
+    const { id, reason } = (await eventually(open, (found) => found !== undefined))!;
+    expect(reason).toBe(`offer ${round}`);
+    await stage.untilSuspended(task);
+    await handoffs.decline(id, `no to ${reason}`);
+    await stage.answer(task, 'Continue?', 'yes');
+    await stage.answer(task, 'Really?', 'yes');
+  }
+  expect(await stage.client.result(task)).toEqual({ log: ['0: no to offer 0', '1: no to offer 1'] });
 });

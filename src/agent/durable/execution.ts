@@ -743,7 +743,8 @@ export class Execution implements Engine {
   #isBlocked(): boolean {
     const { waits } = this.#sequencer;
     const { rules } = this;
-    if (rules === undefined || this.#starting.size + this.#holds.size > 0) return false;
+    if (rules === undefined || this.#starting.size > 0) return false;
+    for (const { covers } of this.#holds) if (covers === undefined) return false;
     const waiting = new Set<string>();
     for (const wait of waits.keys()) {
       const around = this.#nested.around(wait);

@@ -29,8 +29,8 @@ type Pending = { readonly target: string; readonly until: number | undefined };
 export class HandOffs {
   readonly #host: Host;
   readonly #execution: Execution;
-  /** By receiver: how often this attempt has called handOff(). */
-  readonly #calls = new Map<string, number>();
+  /** By receiver: how often this attempt, or a run of a graph's node, has called handOff(). */
+  readonly #calls = new WeakMap<object, Map<string, number>>();
 
   constructor(host: Host, execution: Execution) {
     this.#host = host;
@@ -40,8 +40,10 @@ export class HandOffs {
   /** Resolves only if the handoff is declined. Otherwise the attempt ends. */
   async handOff(to: string | Named, options: HandOffOptions = { reason: '' }): Promise<Declined> {
     const release = this.#execution.hold();
-    const countCall = (receiver: string): number =>
-      this.#calls.set(receiver, (this.#calls.get(receiver) ?? 0) + 1).get(receiver)!;
+    const caller = this.#host.calls.node ?? this;
+    const calls = this.#calls.get(caller) ?? new Map<string, number>();
+    this.#calls.set(caller, calls);
+    const countCall = (receiver: string): number => calls.set(receiver, (calls.get(receiver) ?? 0) + 1).get(receiver)!;
     const [now, { rules }] = [this.#execution.now(), this.#execution];
     const answer = await requestHandOff(this.#host, to, options, now, countCall, rules).finally(release);
     return 'target' in answer ? this.#execution.suspendFor(answer) : answer;
@@ -68,7 +70,7 @@ export async function requestHandOff(
   const receiverAfter = (before: number): string => `${before} ${terms.capability} ${terms.agent ?? ''}${within}`;
   const refusal = step !== undefined && transfers.length > 0 ? rules?.handedBack(step, transfers.at(-1)!) : undefined;
   if (refusal !== undefined && (await hasHandedOff(host, transfers, receiverAfter))) throw refusal;
-  const receiver = receiverAfter(transfers.length);
+  const receiver = await ofNode(host, receiverAfter(transfers.length));
   const count = countCall(receiver);
   const asked = await host.effects.once(
     `#hand:${shortKey(count === 1 ? receiver : `${receiver} ${count}`)}`,
@@ -87,6 +89,17 @@ export async function requestHandOff(
   }
   const isOver = asked.until !== undefined && asked.until <= now;
   return isOver ? { accepted: false, reason: 'nobody answered in time' } : { target, until: asked.until };
+}
+
+/**
+ * A graph skips its finished nodes, so each node has its own requests. The first node keeps the plain key, under which
+ * an agent of format 1 may have recorded its request.
+ */
+async function ofNode({ calls, effects }: Host, receiver: string): Promise<string> {
+  const scope = calls.node?.scope;
+  if (scope === undefined) return receiver;
+  const first = await effects.once(`#hand by:${shortKey(receiver)}`, () => scope);
+  return first === scope ? receiver : `${receiver} in ${scope}`;
 }
 
 /** Whether the calling step has requested one of the transfers, and the task has since come back. */
