@@ -9,6 +9,7 @@ import { errorMessage } from '../base/errors/record.js';
 import { type AddressRules, guardedLookup, urlProblem } from '../base/net/addresses.js';
 import { SSE_TYPE, toWebStream } from '../base/net/sse.js';
 import { isCertificateRefused, whyUnreachable } from '../base/net/unreachable.js';
+import { systemClock } from '../base/time/clock.js';
 import { codeOf, quoted, refused, unavailable } from './errors.js';
 
 export const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
@@ -103,7 +104,7 @@ function isRpcError(body: Buffer): boolean {
 function statusError({ base, token }: FetchOptions, url: URL, { statusCode: status = 0, headers }: IncomingMessage) {
   const why = `${quoted(url.host + url.pathname)} responded with ${status}`;
   if (status >= 500 || TRANSIENT_4XX.includes(status))
-    return unavailable(base.host, why, failedResponseIn([{ status, headers }], Date.now()));
+    return unavailable(base.host, why, failedResponseIn([{ status, headers }], systemClock.now()));
   if (status !== 401 && status !== 403) return refused(base.host, why);
   if (token === undefined) return refused(base.host, `${why}. Name a token with token_env or --token-env`);
   const next = url.origin === base.origin ? 'Check the token' : `The token is sent only to ${base.origin}`;

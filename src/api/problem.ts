@@ -40,6 +40,13 @@ export function problemOf(error: MusterError, request: string, traceId: string):
   };
 }
 
+/** An error as a caller outside the fleet sees it. The message of an outage may name the fleet's servers. */
+export function withoutInternals(error: MusterError): MusterError {
+  const { code, status, retryable } = error;
+  if (code === 'OVERLOADED' || code === 'INTERNAL' || statusOf(code, status) < 500) return error;
+  return new MusterError(code, { status, retryable }, 'The agent is unavailable. Send the same request again later.');
+}
+
 /** 'TASK_NOT_FOUND' -> 'Task not found' */
 function titleOf(code: string): string {
   const words = code.replaceAll('_', ' ').toLowerCase();

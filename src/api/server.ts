@@ -21,7 +21,7 @@ import { translateRequest, translateResponse } from './aliases.js';
 import { ANY_TYPE, addBodyParsers, addRawRoute, JSON_TYPE } from './body-parsers.js';
 import { allowOrigins } from './cors.js';
 import { linger } from './linger.js';
-import { toMusterError } from './problem.js';
+import { toMusterError, withoutInternals } from './problem.js';
 import { redactFor } from './redact-response.js';
 import { onRequestEnd, REQUEST_ENDED } from './request-end.js';
 import { onBodyTimeout, parserError, RECEIVE_TIMEOUT_MS } from './request-timeouts.js';
@@ -290,7 +290,8 @@ class Server {
       });
     }
     state.code = error.code;
-    return sendProblem(reply, error, state);
+    const isForOutsiders = state.route?.role === 'guest' || state.route?.tag === 'a2a';
+    return sendProblem(reply, isForOutsiders ? withoutInternals(error) : error, state);
   }
 
   /**

@@ -109,6 +109,8 @@ const BARE_ERRORS = [
   'agent/http/steps/completions.ts',
   // A broken invariant of the model: a bug in the model itself.
   'features/tasks/memory/moves.ts',
+  // Thrown by a handler. Muster's own errors would not count for the capability's breakers.
+  'a2a/errors.ts',
   // Failures of other programs, shown in a terminal or stored in a task's record.
   'local/',
   'reference/',

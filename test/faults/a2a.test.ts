@@ -1,8 +1,10 @@
 // An A2A caller loses nothing when the API process that serves it, or the agent, is killed.
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { resolve } from 'node:path';
 import { ListTasksRequest } from '@a2a-js/sdk';
+import { findExposed } from '../../src/features/exposure/exposed.js';
+import { capability } from '../../src/index.js';
 import { a2aClient, collect, ref, say, send, summary, valuesOf } from '../api/a2a/client.js';
 import { environmentOf } from '../cli/terminal.js';
 import { eventually } from '../support/eventually.js';
@@ -61,6 +63,27 @@ it('continues a blocking call, a stream and a question after their processes are
   expect(histories).toEqual([['hang', 'Who are you?', 'Ann']]);
 });
 
+it('withdraws the text when Redis loses a part of it, and keeps the card after the agent has stopped', async () => {
+  const gate = new EventEmitter();
+  const tell = capability('tell', { expose: ['a2a'] }).handle(async (_, { emit }) => {
+    const lost = once(gate, 'lost');
+    await emit('first');
+    await lost;
+    await emit('rest');
+    return 'done';
+  });
+  const teller = await fleet.join('teller', tell);
+  const client = await clientOf(survivor.api.url, 'tell');
+  const task = await collect(client.sendMessageStream(say('a')), async (soFar) => {
+    if (summary(soFar).stream === undefined || gate.listenerCount('lost') === 0) return;
+    await fleet.redis.del(await fleet.redis.keys(`*:once:#*:chunks:${soFar.id}`));
+    gate.emit('lost');
+  });
+  expect(summary(task)).toEqual({ state: 'COMPLETED', stream: [''], result: ['done'] });
+  await teller.stop();
+  expect((await findExposed((await fleet.connect('late')).instance, 'a2a', 'tell')).name).toBe('tell');
+});
+
 it('answers with 503, and names no server, while Redis is unreachable', async () => {
   const proxy = await TcpProxy.start(String(fleet.settings.REDIS_URL));
   const client = await fleet.connect('cut', { REDIS_URL: proxy.url });
@@ -69,8 +92,13 @@ it('answers with 503, and names no server, while Redis is unreachable', async ()
     proxy.refuse(true);
     proxy.cut();
     const body = { jsonrpc: '2.0', id: 1, method: 'GetTask', params: { id: 'a' } };
-    const response = await http.ask('POST /a2a/interview', { body, headers: { 'a2a-version': '1.0' } });
-    expect(response.body).toMatchObject({ status: 503, detail: expect.stringMatching(/^The agent is unavailable/) });
+    const responses = await Promise.all([
+      http.ask('POST /a2a/interview', { body, headers: { 'a2a-version': '1.0' } }),
+      http.ask('GET /a2a/unknown/.well-known/agent-card.json'),
+      http.ask('GET /a2a/interview/tasks/a/artifacts/b'),
+    ]);
+    for (const response of responses)
+      expect(response.body).toMatchObject({ status: 503, detail: expect.stringMatching(/^The agent is unavailable/) });
   } finally {
     proxy.refuse(false);
     await http.stop();

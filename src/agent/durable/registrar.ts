@@ -156,8 +156,10 @@ export class Registrar {
       case 'lock':
         return { target: step.newTicket() };
       case 'event':
-        if (step.question !== undefined) return { question: step.question };
-        return step.inbox === undefined ? {} : { inbox: step.inbox };
+        if (step.question === undefined) return step.inbox === undefined ? {} : { inbox: step.inbox };
+        // The caller stops reading at a question, so the chunks that lead up to it are stored first.
+        await host.calls.storeOutput();
+        return { question: step.question };
       case 'approval': {
         // An earlier request under this key must be neither answerable nor answered when the new one begins.
         const earlier = [REQUESTED, `${APPROVAL}:${step.key}`, `${REFUSAL}:${step.key}`];

@@ -77,7 +77,7 @@ export async function* follow(
     const { parts, replaces } = await view.newChunks();
     if (parts.length > 0 || (replaces && hasChunks)) {
       yield update(artifactOf(STREAM, parts), hasChunks && !replaces, false);
-      hasChunks = true;
+      hasChunks = parts.length > 0;
     }
     if (status === undefined || (status.state === sent.state && status.message?.messageId === sent.message?.messageId))
       continue;

@@ -9,12 +9,22 @@ interface Shape {
   readonly type?: unknown;
   readonly properties?: Readonly<Record<string, Shape | undefined>>;
   readonly required?: readonly string[];
+  readonly anyOf?: readonly Shape[];
+  readonly oneOf?: readonly Shape[];
 }
 
 const isObject = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
-const hasType = (shape: Shape | undefined, type: string): boolean => [shape?.type].flat().includes(type);
-const shapeOf = (schema: unknown): Shape => (isObject(schema) ? schema : {});
+const hasType = (shape: Shape | undefined, type: string): boolean => [shapeOf(shape).type].flat().includes(type);
+
+/** A union has the types of its members, if each has one. */
+function shapeOf(schema: unknown): Shape {
+  const shape: Shape = isObject(schema) ? schema : {};
+  const members = shape.anyOf ?? shape.oneOf;
+  if (shape.type !== undefined || !Array.isArray(members)) return shape;
+  const types = members.flatMap((member) => shapeOf(member).type);
+  return types.includes(undefined) ? shape : { ...shape, type: types };
+}
 
 const part = (content: Part['content'], mediaType = '', filename = ''): Part => ({
   content,
@@ -49,14 +59,15 @@ function textField({ properties, required = [] }: Shape, given: Fields): string 
   return other === undefined ? only : undefined;
 }
 
-const takesFiles = ({ type, properties }: Shape): boolean =>
-  (type === undefined || type === 'object') && (properties === undefined || Object.hasOwn(properties, 'files'));
+const takesFields = (shape: Shape): boolean => shape.type === undefined || hasType(shape, 'object');
+const takesFiles = (shape: Shape): boolean =>
+  takesFields(shape) && (shape.properties === undefined || Object.hasOwn(shape.properties, 'files'));
 
 /** The media types that valueFrom() accepts for a schema. */
 export function inputModes(schema: unknown): string[] {
   const shape = shapeOf(schema);
   if (shape.type === 'string') return ['text/plain'];
-  const takesText = (shape.type === undefined || shape.type === 'object') && textField(shape, {}) !== undefined;
+  const takesText = hasType(shape, 'string') || (takesFields(shape) && textField(shape, {}) !== undefined);
   return ['application/json', ...(takesText ? ['text/plain'] : []), ...(takesFiles(shape) ? ['*/*'] : [])];
 }
 
@@ -75,9 +86,10 @@ export function valueFrom(parts: readonly Part[], schema: unknown): unknown {
     if (shape.type === undefined || hasType(shape, 'string')) return text;
     // Clients that only send text can still fill in any schema.
     const parsed = parseJson(text);
-    if (hasType(shape, 'object') ? isObject(parsed) && fitsFields(parsed, shape) : parsed !== undefined) return parsed;
+    if (!hasType(shape, 'object')) return parsed === undefined ? text : parsed;
+    if (isObject(parsed) && fitsFields(parsed, shape)) return parsed;
   }
-  if (!data.every(isObject) || (shape.type !== undefined && !hasType(shape, 'object')))
+  if (!data.every(isObject) || !takesFields(shape))
     throw new ContentTypeNotSupportedError('These parts cannot be combined into one value. Send a single data part.');
   const entries = data.flatMap(Object.entries);
   const fields: Record<string, unknown> = Object.fromEntries(entries);
@@ -103,8 +115,8 @@ function fileOf({ content, filename, mediaType }: Part): Fields[] {
 }
 
 /** Other JSON is just text, such as a document to review. */
-const fitsFields = (value: Fields, { properties = {}, required = [] }: Shape): boolean =>
-  Object.keys(value).every((name) => Object.hasOwn(properties, name)) &&
+const fitsFields = (value: Fields, { properties, required = [] }: Shape): boolean =>
+  Object.keys(value).every((name) => properties === undefined || Object.hasOwn(properties, name)) &&
   required.every((name) => Object.hasOwn(value, name));
 
 function parseJson(text: string): unknown {

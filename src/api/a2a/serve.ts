@@ -9,13 +9,14 @@ import {
   VersionNotSupportedError,
 } from '@a2a-js/sdk/errors';
 import { JsonRpcTransportHandler, ServerCallContext } from '@a2a-js/sdk/server';
+import { z } from 'zod';
 import { reportFailure } from '../../base/async/service.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { SSE_TYPE, sseBody, UNBUFFERED } from '../../base/net/sse.js';
+import { validate } from '../../base/validation/validate.js';
 import { ArtifactNotFound } from '../../features/artifacts/errors.js';
 import { findExposed } from '../../features/exposure/exposed.js';
 import { Guest } from '../../features/exposure/guest.js';
-import { statusOf } from '../problem.js';
 import { type Call, ok, type RouteResponse } from '../route.js';
 import { artifactResponse } from '../routes/artifacts.js';
 import { cardOf } from './card.js';
@@ -23,11 +24,28 @@ import { Handler, ownTask } from './handler.js';
 
 type A2aCall<Params = object> = Call<Params & { readonly capability: string }>;
 
-/** The endpoint as the caller reaches it. Responses are not cached, so a false Host header misleads only its sender. */
+/** The library converts values of any other type to text, or fails on them. */
+const wireParams = z.object({
+  message: z
+    .object({
+      parts: z.array(z.object({ text: z.string().nullish(), raw: z.string().nullish(), url: z.string().nullish() })),
+    })
+    .partial()
+    .optional(),
+});
+
+/** The endpoint as the caller reaches it. Responses are not cached, so a false header misleads only its sender. */
 function endpointOf({ client, headers, params }: A2aCall): string {
   const { MUSTER_API_TLS, MUSTER_API_TLS_CERT } = client.instance.config;
-  const scheme = MUSTER_API_TLS_CERT !== undefined || MUSTER_API_TLS === 'elsewhere' ? 'https' : 'http';
-  return `${scheme}://${headers.host}/a2a/${params.capability}`;
+  // Each proxy appends its value, so the first is the caller's.
+  const forwarded = (name: string): string =>
+    String(headers[`x-forwarded-${name}`] ?? '')
+      .split(',', 1)[0]!
+      .trim();
+  const isTls = MUSTER_API_TLS_CERT !== undefined || MUSTER_API_TLS === 'elsewhere' || forwarded('proto') === 'https';
+  const prefix = forwarded('prefix').split('/').filter(Boolean);
+  const path = [...prefix, 'a2a', params.capability].join('/');
+  return `${isTls ? 'https' : 'http'}://${forwarded('host') || headers.host}/${path}`;
 }
 
 export async function serveCard(call: A2aCall): Promise<RouteResponse> {
@@ -55,14 +73,6 @@ function protocolError(error: unknown): A2AError | undefined {
   return error.code === 'INVALID_INPUT' ? new RequestMalformedError(error.message) : undefined;
 }
 
-/** The message of an outage may name the fleet's servers. */
-function withoutInternals(error: unknown): unknown {
-  if (!(error instanceof MusterError) || error.code === 'OVERLOADED' || statusOf(error.code, error.status) < 500)
-    return error;
-  const { code, status, retryable } = error;
-  return new MusterError(code, { status, retryable }, 'The agent is unavailable. Send the same request again later.');
-}
-
 /** The library would send the message of any error to the caller. `onError` receives the errors of methods instead. */
 function reporting(handler: Handler, onError: (error: unknown) => void): Handler {
   return new Proxy(handler, {
@@ -83,12 +93,17 @@ export async function serveRpc(call: A2aCall): Promise<RouteResponse> {
   const failure = (error: unknown) => ({ jsonrpc: '2.0', id: body.id ?? null, error: toJsonRpcError(error) });
   const refuse = (error: unknown): RouteResponse => {
     const known = protocolError(error);
-    if (known === undefined) throw withoutInternals(error);
+    if (known === undefined) throw error;
     return ok(JSON.stringify(failure(known)));
   };
   // Without the header, a client speaks version 0.3.
   if (!/^1\.\d+(\.\d+)?$/.test(String(headers['a2a-version'])))
     return refuse(new VersionNotSupportedError("This agent speaks A2A 1.x. Send the header 'A2A-Version: 1.0'."));
+  try {
+    validate(wireParams, body.params ?? {}, 'The request');
+  } catch (error) {
+    return refuse(error);
+  }
 
   let signal = call.signal;
   const handler = new Handler({

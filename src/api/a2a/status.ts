@@ -49,7 +49,7 @@ export function statusOf(task: Task, question: Question | undefined): TaskStatus
   if (isFinal(task.status)) {
     if (task.reason === 'refused') return status(TaskState.TASK_STATE_REJECTED, 'An operator refused the task.');
     if (task.status === 'cancelled') return status(TaskState.TASK_STATE_CANCELED);
-    const { code, message } = publicError(task);
+    const { code, message } = publicError(task, task.labels?.[AGENT_LABEL]);
     const state = task.reason === 'invalid_input' ? TaskState.TASK_STATE_REJECTED : TaskState.TASK_STATE_FAILED;
     return status(state, `${code}: ${message}`);
   }

@@ -61,7 +61,7 @@ export class TaskView {
     const { id, parameters, parameters_blob } = this.#task;
     const [outline] = (await tasks.page({ run: id, limit: 1, outline: true })).tasks;
     const task =
-      outline === undefined || isFinal(outline.status)
+      outline?.id !== id || isFinal(outline.status)
         ? await tasks.find(id)
         : { ...outline, parameters, parameters_blob };
     if (task === undefined) throw TaskNotFound(id);
@@ -77,7 +77,7 @@ export class TaskView {
   /** The status is read first, so the artifacts include everything that was produced before it. */
   async show({ historyLength = Infinity, includeArtifacts = true }: ShowOptions): Promise<A2aTask> {
     const status = await this.status();
-    const chunks = includeArtifacts ? partsOfEntries(await this.#readStream(START)) : [];
+    const chunks = includeArtifacts ? await this.#allChunks() : [];
     const streamed = chunks.length === 0 ? [] : [artifactOf(STREAM, chunks)];
     return {
       id: this.#task.id,
@@ -92,19 +92,23 @@ export class TaskView {
   /** The chunks since the last call or show(). `replaces`: some were discarded, so these are all that count. */
   async newChunks(): Promise<{ parts: Part[]; replaces: boolean }> {
     const entries = await this.#readStream(this.#cursor);
-    const replaces = entries.some(({ type }) => type === 'reset');
-    return { parts: partsOfEntries(replaces ? await this.#readStream(START) : entries), replaces };
+    const replaces = entries === undefined || entries.some(({ type }) => type === 'reset');
+    return { parts: replaces ? await this.#allChunks() : partsOfEntries(entries), replaces };
   }
 
-  async #readStream(after: string): Promise<StreamEntry[]> {
+  async #allChunks(): Promise<Part[]> {
+    return partsOfEntries((await this.#readStream(START)) ?? []);
+  }
+
+  /** undefined: some chunks have expired, or Redis has lost them. */
+  async #readStream(after: string): Promise<StreamEntry[] | undefined> {
     const entries: StreamEntry[] = [];
     try {
       for await (const page of readStreamPages(this.instance, this.#task.id, { after, follow: false }))
         for (const entry of page) entries.push(entry);
     } catch (error) {
-      // Chunks expire before their task does.
       if (errorRecord(error).code !== 'OUTPUT_GONE') throw error;
-      return [];
+      return undefined;
     }
     this.#cursor = entries.at(-1)?.cursor ?? after;
     return entries;

@@ -45,11 +45,16 @@ export function guestKey(caller: string): string {
 /** A handler marks an error as meant for the caller by giving it a code with this prefix. */
 const PUBLIC = 'PUBLIC_';
 
-/** The error of a dead or cancelled task for its owner. Other messages may describe the fleet's internals. */
-export function publicError({ status, reason, error, capability }: Task): { code: string; message: string } {
+/**
+ * The error of a dead or cancelled task for its owner. Other messages may describe the fleet's internals. `called`: the
+ * capability that the owner called, which a handoff may have replaced.
+ */
+export function publicError(task: Task, called = task.capability): { code: string; message: string } {
+  const { status, reason, error } = task;
   if (status === 'cancelled')
     return { code: 'CANCELLED', message: `The task was ${reason === 'refused' ? 'refused' : 'cancelled'}.` };
   const { code = 'ERROR', message = '' } = error ?? {};
-  const isOwnInput = code === 'INVALID_INPUT' && message.startsWith(`The input of '${capability}'`);
+  const ownInputs = [`The input of '${called}'`, "The answer to 'caller:"];
+  const isOwnInput = code === 'INVALID_INPUT' && ownInputs.some((start) => message.startsWith(start));
   return { code, message: isOwnInput || code.startsWith(PUBLIC) ? message : 'The task failed.' };
 }

@@ -45,7 +45,7 @@ export function joinAgentStores(stores: readonly AgentStore[], tasks: readonly P
     setHealth: (...args) => everywhere((store) => store.setHealth(...args)),
     setPaused: (...args) => first.setPaused(...args),
     paused: () => first.paused(),
-    leftExposed: () => first.leftExposed(),
+    leftExposed: (name) => first.leftExposed(name),
     pauses: () => first.pauses(),
     async setLent(instance, count) {
       const held = await Promise.all(tasks.map((store) => (count === 0 ? [] : store.held(instance))));

@@ -109,9 +109,11 @@ export class MemoryAgentStore implements AgentStore {
     return [...this.#world.entries].map(([agent, entry]) => this.#world.record(agent, entry));
   }
 
-  async leftExposed(): Promise<readonly CapabilityRecord[]> {
+  async leftExposed(name?: string): Promise<readonly CapabilityRecord[]> {
     const since = this.#world.clock.now() - KEEP_EXPOSED_MS;
-    return [...this.#world.leftExposed.values()].filter(({ at }) => at > since).map(({ record }) => record);
+    return [...this.#world.leftExposed.values()]
+      .filter(({ at, record }) => at > since && (name === undefined || record.name === name))
+      .map(({ record }) => record);
   }
 
   async setDraining(agent: string, draining: boolean): Promise<boolean> {

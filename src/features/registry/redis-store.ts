@@ -95,10 +95,13 @@ export class RedisAgentStore implements AgentStore {
     return left;
   }
 
-  async leftExposed(): Promise<readonly CapabilityRecord[]> {
-    const stored = await withStoreErrors(() => this.#redis.hgetall(this.#keys.leftExposed), 'exposed capabilities');
+  async leftExposed(name?: string): Promise<readonly CapabilityRecord[]> {
+    const key = this.#keys.leftExposed;
+    const read = async () =>
+      name === undefined ? Object.values(await this.#redis.hgetall(key)) : [(await this.#redis.hget(key, name)) ?? ''];
+    const stored = await withStoreErrors(read, 'exposed capabilities');
     const since = (this.#now?.() ?? this.#clock.now()) - KEEP_EXPOSED_MS;
-    const recent = Object.values(stored).filter((text) => Number.parseInt(text, 10) > since);
+    const recent = stored.filter((text) => Number.parseInt(text, 10) > since);
     return recent.map((text) => JSON.parse(text.slice(text.indexOf(' '))) as CapabilityRecord);
   }
 

@@ -48,8 +48,8 @@ export interface AgentStore {
   all(): Promise<readonly AgentRecord[]>;
   /** The current record of an agent, or undefined if there is none. */
   find(agentId: string): Promise<AgentRecord | undefined>;
-  /** The capabilities whose last agent to stop exposed them, and stopped within KEEP_EXPOSED_MS. */
-  leftExposed(): Promise<readonly CapabilityRecord[]>;
+  /** The capabilities whose last agent to stop exposed them, and stopped within KEEP_EXPOSED_MS. Default: all. */
+  leftExposed(name?: string): Promise<readonly CapabilityRecord[]>;
   setDraining(agentId: string, draining: boolean): Promise<boolean>;
   setHealth(agentId: string, health: AgentRecord['health_status']): Promise<boolean>;
   /** Pausing again with a reason replaces the details of the pause. Without a reason it changes nothing. */

@@ -42,6 +42,12 @@ const offers = [
     await context.askCaller('city', 'Where to?'),
     await context.askCaller('nights', 'How long?', { schema: z.object({ nights: z.int() }) }),
   ]),
+  capability('draft', { expose }).handle(async (_, context) => {
+    for (const word of ['a ', 'short ', 'draft']) await context.emit(word);
+    return context.askCaller('ok', 'Send it?', { schema: z.string().refine((text) => text === 'yes', 'must be yes') });
+  }),
+  capability('misdirect', { expose }).handle((_, context) => context.handOff('strict', { reason: 'internal' })),
+  capability('strict', { input: z.object({ account: z.int() }) }).handle(() => 'ran'),
   capability('hurry', { expose }).handle(
     async (_, context) => (await context.askCaller('now', 'Now?', { expiresMs: 50 })) ?? 'no answer',
   ),
@@ -106,6 +112,16 @@ describe('exposure', () => {
     });
   });
 
+  it('names the endpoint as the caller reaches it through proxies', async () => {
+    const headers = {
+      'x-forwarded-proto': 'https, http',
+      'x-forwarded-host': 'agents.example, inner.example',
+      'x-forwarded-prefix': '/fleet/',
+    };
+    const { body } = await http.ask('GET /a2a/review/.well-known/agent-card.json', { headers });
+    expect(body.supportedInterfaces[0].url).toBe('https://agents.example/fleet/a2a/review');
+  });
+
   it.each(['hidden', 'unknown'])('offers nothing of the capability %s', async (name) => {
     const message = { messageId: 'm', role: 'ROLE_USER', parts: [{ text: 'a' }] };
     expect((await http.ask(`GET /a2a/${name}/.well-known/agent-card.json`)).body.code).toBe('NOT_EXPOSED');
@@ -160,6 +176,10 @@ describe('messages', () => {
     await expect(send(dan, [{ url: 'https://files.example/a' }])).rejects.toMatchObject(code(-32005));
     for (const message of [{ messageId: '' }, { parts: [] }, { parts: [{}] }, { role: 'ROLE_AGENT' }])
       await expect(send(dan, 'a', message)).rejects.toMatchObject(INVALID);
+    for (const part of [null, { text: { a: 1 } }, { raw: 5 }]) {
+      const message = { messageId: 'm', role: 'ROLE_USER', parts: [part] };
+      expect((await rpc('review', 'guest.dan', 'SendMessage', { message })).body.error.code).toBe(-32602);
+    }
     const push = { url: 'https://hooks.example' };
     await expect(send(dan, 'a', {}, { taskPushNotificationConfig: push })).rejects.toMatchObject(NO_PUSH);
     expect((await rpc('review', 'guest.dan', 'CreateTaskPushNotificationConfig', push)).body.error.code).toBe(-32003);
@@ -172,6 +192,11 @@ describe('messages', () => {
     const task = await send(await as('ann', 'burn'), 'a');
     expect(summary(task)).toEqual({ state: 'FAILED', says: expect.stringContaining('BURNED') });
     expect(JSON.stringify(task)).not.toContain('db.internal');
+  });
+
+  it('says nothing about the capability that a task was handed off to', async () => {
+    const task = await send(await as('ann', 'misdirect'), 'a');
+    expect(summary(task)).toEqual({ state: 'REJECTED', says: 'INVALID_INPUT: The task failed.' });
   });
 
   it('cancels a task, and tells its subscribers', async () => {
@@ -246,6 +271,19 @@ describe('questions', () => {
     expect(history).toEqual(['a trip', 'Where to?', 'Oslo', 'How long?', { nights: 2 }]);
     expect((await ann.getTask({ ...ref(taskId), historyLength: 1 })).history).toEqual(task.history.slice(-1));
     await expect(send(ann, 'more', { taskId })).rejects.toMatchObject(UNSUPPORTED);
+  });
+
+  it('shows the text that leads up to a question', async () => {
+    const ann = await as('ann', 'draft');
+    const expected = { state: 'INPUT_REQUIRED', says: 'Send it?', stream: ['a short draft'] };
+    expect(summary(await send(ann, 'a'))).toEqual(expected);
+    expect(summary(await collect(ann.sendMessageStream(say('a'))))).toEqual(expected);
+  });
+
+  it('tells the caller why the handler rejected its answer', async () => {
+    const ann = await as('ann', 'draft');
+    const task = await send(ann, 'no', { taskId: (await send(ann, 'a')).id });
+    expect(summary(task)).toMatchObject({ state: 'REJECTED', says: expect.stringContaining('must be yes') });
   });
 
   it('never lets the caller decide an approval or send another event', async () => {

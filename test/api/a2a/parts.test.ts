@@ -17,6 +17,11 @@ it.each<[string, z.ZodType | undefined, object[], unknown]>([
   ['text beside data', pair, [{ text: 'b' }, { data: { from: 'a' } }], { from: 'a', to: 'b' }],
   ['JSON text with the fields', pair, [{ text: '{"from":"a","to":"b"}' }], { from: 'a', to: 'b' }],
   ['other JSON text', review, [{ text: '{"name":"x"}' }], { diff: '{"name":"x"}' }],
+  ['JSON text for a union', z.int().nullable(), [{ text: '2' }], 2],
+  ['JSON text for a union of objects', z.union([pair, review]), [{ text: '{"diff":"a"}' }], { diff: 'a' }],
+  ['JSON text for a record', z.record(z.string(), z.int()), [{ text: '{"a":1}' }], { a: 1 }],
+  ['text for a nullable string', z.object({ diff: z.string().nullable() }), [{ text: 'a' }], { diff: 'a' }],
+  ['other text, for the schema to refuse', z.boolean(), [{ text: 'yes' }], 'yes'],
   ['JSON text for an array', z.array(z.number()), [{ text: '[1]' }], [1]],
   [
     'files',
