@@ -282,9 +282,8 @@ function wrongUser({ metadata }: Resource, container: Container, all: readonly R
       ? []
       : [name],
   );
-  const whole = envFrom
-    .flatMap(({ secretRef }) => secretRef?.name ?? [])
-    .filter((name) => !(kind === 'manager' && name === 'muster-notifications'));
+  const own = { manager: 'muster-notifications', api: 'muster-webhooks' }[kind ?? ''];
+  const whole = envFrom.flatMap(({ secretRef }) => secretRef?.name ?? []).filter((name) => name !== own);
   return [
     ...wrongLogin(environmentOf(container, all), secretOf(users?.metadata.name ?? '', all) ?? {}, roster, agent),
     ...[...others, ...whole].map((name) => `it is told ${name}`),
