@@ -16,6 +16,15 @@ it('reads only prefixed and listed variables', () => {
   expect(() => secretFromEnv(config, 'UNSET')).toThrow('UNSET is not set');
 });
 
+it.each(['whsec_', 'whsec_==='])('refuses the secret %s, whose key is empty', (secret) => {
+  process.env.MUSTER_SECRET_HOOK = secret;
+  try {
+    expect(() => secretFromEnv(config, 'MUSTER_SECRET_HOOK')).toThrow('has no key');
+  } finally {
+    delete process.env.MUSTER_SECRET_HOOK;
+  }
+});
+
 it('hides their values, whatever their names suggest', () => {
   expect(redactorFor(variables, config)(Object.values(variables).join(', '))).toBe(
     '[redacted], [redacted], plain value',

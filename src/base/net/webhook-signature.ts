@@ -27,6 +27,9 @@ export function webhookSignature(secret: string, id: string, timestamp: string, 
     .join(' ');
 }
 
+/** Whether anyone could sign with this secret, as with a prefix that lacks its key. */
+export const isEmptySecret = (secret: string): boolean => keysOf(secret).some((key) => key.length === 0);
+
 /**
  * A prefixed secret is base64. An unprefixed one is ambiguous: the libraries decode it as base64, while other receivers
  * use the string itself as the key. Signing with both keys satisfies either kind of receiver.

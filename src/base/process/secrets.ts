@@ -1,7 +1,9 @@
 // Secrets that stored definitions refer to by the name of an environment variable. A definition may not name any
 // variable, since its author could otherwise have a process send REDIS_URL to a URL.
+
 import { z } from 'zod';
 import { SecretUnavailable } from '../errors/errors.js';
+import { isEmptySecret } from '../net/webhook-signature.js';
 import { isSecretVariable } from '../telemetry/own-secrets.js';
 import { VARIABLE_NAME } from '../telemetry/redact.js';
 import { type Config, fromEnvironment } from './config.js';
@@ -26,5 +28,7 @@ export function secretFromEnv(config: Allowed, name: string): string {
   const value = fromEnvironment(name);
   if (value === undefined)
     throw SecretUnavailable(`${name} is not set`, 'set it, and restart the process that uses it');
+  if (isEmptySecret(value))
+    throw SecretUnavailable(`${name} has no key after its prefix`, 'correct it, and restart the process that uses it');
   return value;
 }
