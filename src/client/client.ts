@@ -58,7 +58,8 @@ import type { RunOutcome } from '../features/tasks/store-types.js';
 import type { TaskTree } from '../features/tasks/tree-view/contract.js';
 import { markOnRead, type OnRead } from '../features/tasks/untrusted/caller.js';
 import type { Untrusted } from '../features/tasks/untrusted/contract.js';
-import { chainText, guardOf, markOfResult } from '../features/tasks/untrusted/rules.js';
+import { findGuard } from '../features/tasks/untrusted/guard.js';
+import { chainText, markOfResult } from '../features/tasks/untrusted/rules.js';
 import { listApprovals } from '../features/tasks/views/approvals.js';
 import type { WaitingApproval } from '../features/tasks/views/contract.js';
 import { findTasks, type LabelFilter, type TaskListOptions, toPageFilter } from '../features/tasks/views/list.js';
@@ -405,8 +406,7 @@ export class Client {
 
   /** Throws UNTRUSTED_REFUSED if any agent guards the action, whichever agent would get the request. */
   async #checkGuard(action: string, mark: Untrusted): Promise<void> {
-    if (guardOf((await this.#instance.agents()).byCapability(action), action) !== undefined)
-      throw UntrustedRefused(action, chainText(mark), true);
+    if ((await findGuard(this.#instance, action)) !== undefined) throw UntrustedRefused(action, chainText(mark), true);
   }
 
   /**

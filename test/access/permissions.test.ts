@@ -21,6 +21,7 @@ import './apply.suite.js';
 import './broker-only.suite.js';
 import './doctor.suite.js';
 import './doctor-queues.suite.js';
+import './outside.suite.js';
 import './refused-queue.suite.js';
 import './tls.suite.js';
 

@@ -119,6 +119,7 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     threadSends: MADE_ID,
     threadsBy: ['ticket', 'OPS-42'],
     threadsUnread: 'reviewer',
+    leftGuards: 'deploy',
     guestTasks: 'guest:key:a1b2',
     guestDay: ['guest:key:a1b2', '20814'],
     messageChannel: 'reviewer',

@@ -10,7 +10,7 @@ import type { Role } from '../../src/features/access/contract.js';
 import { listExposed } from '../../src/features/exposure/exposed.js';
 import { Guest } from '../../src/features/exposure/guest.js';
 import { agentCard } from '../../src/features/registry/contract.js';
-import { KEEP_EXPOSED_MS } from '../../src/features/registry/store.js';
+import { KEEP_LEFT_MS } from '../../src/features/registry/store.js';
 import { agent, capability, connect, workflow } from '../../src/index.js';
 import { ManualWorld } from '../../src/testing/index.js';
 import { eventually } from '../support/eventually.js';
@@ -392,7 +392,7 @@ describe('on a manual clock', () => {
   });
 
   it('a capability without agents is withdrawn after 15 minutes', async () => {
-    await manual.advance(KEEP_EXPOSED_MS - 1000);
+    await manual.advance(KEEP_LEFT_MS - 1000);
     expect(await listExposed(manual.client.instance, 'mcp')).toHaveLength(1);
     await manual.advance(1000);
     expect(await listExposed(manual.client.instance, 'mcp')).toEqual([]);

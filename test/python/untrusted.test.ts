@@ -1,4 +1,5 @@
 // A Python agent marks its work as untrusted, passes the mark on, and guards a capability.
+import { capability } from '../../src/agent/capability.js';
 import { agent } from '../../src/agent/define.js';
 import { workflow } from '../../src/agent/workflow/workflow.js';
 import type { Client } from '../../src/client/client.js';
@@ -38,5 +39,26 @@ it('marks the events that a workflow sends after a marked step', async () => {
   const sender = await client.submit('notify', { workflow: waiting.id });
   await client.result(sender);
   expect((await client.outcome(waiting)).untrusted).toEqual({ source: 'web', via: [expect.any(String), sender.id] });
+  await ann.stop();
+});
+
+it.each(['stream', 'tree', 'artifact'])('marks a handler that reads the %s of a marked task', async (channel) => {
+  const write = capability('write').handle(async (isFromOutside, context) => {
+    if (isFromOutside === true) await context.markUntrusted('web');
+    await context.emit('page');
+    await context.artifact('page.txt', 'page');
+    return null;
+  });
+  const delegate = capability('delegate').handle(async (input, { client }) => (await client.submit('write', input)).id);
+  const ann = await agent('ann', [write, delegate]).start(client);
+  const sources = [];
+  for (const isFromOutside of [false, true]) {
+    const top = await client.submit('delegate', isFromOutside);
+    const writer = String(await client.result(top));
+    await client.result(writer);
+    const task = channel === 'tree' ? top.id : writer;
+    sources.push(await client.result(await client.submit('read', { task, channel })));
+  }
+  expect(sources).toEqual([null, 'web']);
   await ann.stop();
 });

@@ -46,6 +46,7 @@ export function joinAgentStores(stores: readonly AgentStore[], tasks: readonly P
     setPaused: (...args) => first.setPaused(...args),
     paused: () => first.paused(),
     leftExposed: (name) => first.leftExposed(name),
+    leftGuards: (capability) => first.leftGuards(capability),
     pauses: () => first.pauses(),
     async setLent(instance, count) {
       const held = await Promise.all(tasks.map((store) => (count === 0 ? [] : store.held(instance))));

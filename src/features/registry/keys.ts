@@ -31,6 +31,10 @@ export const registryKeys = {
     'left-exposed',
     'hash; capability -> ms when an agent that exposed it stopped, and JSON of its record; TTL 15 min',
   ),
+  leftGuards: key(
+    (capability: string) => `left-guards:${capability}`,
+    'zset per capability; "<guard> <agent id>" -> ms when an agent that guarded it stopped; TTL 15 min',
+  ),
   owners: key('owners', 'hash; instance -> agent id'),
   offers: key(
     (capability: string) => `offers:${capability}`,

@@ -3,7 +3,7 @@
 -- it is shown as offline. A stopped instance that holds no tasks is removed immediately. Any other is declared dead,
 -- and a manager rescues its tasks.
 --
--- ARGV[3..]: agent, instance, reason: "stopped" | "lease_expired", ms to keep exposed capabilities
+-- ARGV[3..]: agent, instance, reason: "stopped" | "lease_expired", ms to keep exposed capabilities and guards
 -- ARGV[7..]: name and JSON of each capability that a stopping agent exposes
 -- Reply: 1: the instance was the agent's current one; or it stopped, and an offline record was deleted | 0
 local agent, instance, reason = unpack(ARGV, 3, 5)
@@ -26,7 +26,16 @@ for _, capability in ipairs(record.capabilities) do
 end
 if was_online and reason == 'stopped' then
   local exposed = PREFIX .. ':left-exposed'
-  for _, capability in ipairs(record.capabilities) do redis.pcall('HDEL', exposed, capability.name) end
+  for _, capability in ipairs(record.capabilities) do
+    redis.pcall('HDEL', exposed, capability.name)
+    local guards, guard = PREFIX .. ':left-guards:' .. capability.name, capability.untrusted
+    redis.pcall('ZREM', guards, 'ask ' .. agent, 'refuse ' .. agent)
+    if guard == 'ask' or guard == 'refuse' then
+      redis.pcall('ZREMRANGEBYSCORE', guards, '-inf', ms(now - tonumber(ARGV[6])))
+      redis.pcall('ZADD', guards, ms(now), guard .. ' ' .. agent)
+      redis.pcall('PEXPIRE', guards, ARGV[6])
+    end
+  end
   for i = 7, #ARGV, 2 do redis.pcall('HSET', exposed, ARGV[i], ms(now) .. ' ' .. ARGV[i + 1]) end
   if #ARGV > 6 then redis.pcall('PEXPIRE', exposed, ARGV[6]) end
 end

@@ -7,7 +7,14 @@ import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 import type { Choice, MemoryRegistryWorld, SilentCause } from './memory-world.js';
 import { ProcessWatch } from './process-watch.js';
-import { type AgentStore, type InstanceBeat, KEEP_EXPOSED_MS, type Pause, type RegistryChange } from './store.js';
+import {
+  type AgentStore,
+  type InstanceBeat,
+  KEEP_LEFT_MS,
+  type LeftGuard,
+  type Pause,
+  type RegistryChange,
+} from './store.js';
 
 /** Per capability. */
 const MAX_CHOICES = 100;
@@ -70,6 +77,9 @@ export class MemoryAgentStore implements AgentStore {
     for (const record of owned && reason === 'stopped' ? capabilities : []) {
       if (record.expose === undefined) world.leftExposed.delete(record.name);
       else world.leftExposed.set(record.name, { record, at: world.clock.now() });
+      const { name: capability, untrusted: guard } = record;
+      if (guard === undefined) world.leftGuards.delete(`${capability} ${agent}`);
+      else world.leftGuards.set(`${capability} ${agent}`, { capability, agent, guard, at: world.clock.now() });
     }
     world.lent.delete(instance);
     world.forgetOpenings(agent);
@@ -110,10 +120,18 @@ export class MemoryAgentStore implements AgentStore {
   }
 
   async leftExposed(name?: string): Promise<readonly CapabilityRecord[]> {
-    const since = this.#world.clock.now() - KEEP_EXPOSED_MS;
+    const since = this.#world.clock.now() - KEEP_LEFT_MS;
     return [...this.#world.leftExposed.values()]
       .filter(({ at, record }) => at > since && (name === undefined || record.name === name))
       .map(({ record }) => record);
+  }
+
+  async leftGuards(name: string): Promise<readonly LeftGuard[]> {
+    const { leftGuards, clock } = this.#world;
+    for (const [key, { at }] of leftGuards) if (at <= clock.now() - KEEP_LEFT_MS) leftGuards.delete(key);
+    return [...leftGuards.values()].flatMap(({ capability, agent, guard }) =>
+      capability === name ? [{ agent, guard }] : [],
+    );
   }
 
   async setDraining(agent: string, draining: boolean): Promise<boolean> {

@@ -6,7 +6,7 @@ import { BUS_ONLY, isAlive } from '../../base/instances.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
-import type { Pause, RegistryChange } from './store.js';
+import type { LeftGuard, Pause, RegistryChange } from './store.js';
 
 export type SilentCause = 'lease_expired' | 'agent_gone';
 
@@ -74,6 +74,8 @@ export class MemoryRegistryWorld {
   readonly entries = new Map<string, Entry>();
   readonly leases = new Map<string, { endsAt: number; condemned?: SilentCause }>();
   readonly leftExposed = new Map<string, { readonly record: CapabilityRecord; readonly at: number }>();
+  /** By capability and agent. */
+  readonly leftGuards = new Map<string, LeftGuard & { readonly capability: string; readonly at: number }>();
   readonly owners = new Map<string, string>();
   readonly beats = new Map<string, number>();
   /** By capability: when its queues were last needed, or until when a manager is deleting them. */

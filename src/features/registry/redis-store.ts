@@ -12,7 +12,14 @@ import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 import { type CachedRecord, openBreakers, type StoredRecord, upToDate } from './live-fields.js';
 import { ProcessWatch } from './process-watch.js';
-import { type AgentStore, type InstanceBeat, KEEP_EXPOSED_MS, type Pause, type RegistryChange } from './store.js';
+import {
+  type AgentStore,
+  type InstanceBeat,
+  KEEP_LEFT_MS,
+  type LeftGuard,
+  type Pause,
+  type RegistryChange,
+} from './store.js';
 
 const script = (name: string) => loadScript('features/registry', name, ['common']);
 const scripts = {
@@ -90,7 +97,7 @@ export class RedisAgentStore implements AgentStore {
     // Serialized here, because cjson would damage the schemas.
     const offered = reason === 'stopped' ? ((await this.find(agentId))?.capabilities ?? []) : [];
     const exposed = offered.flatMap((one) => (one.expose === undefined ? [] : [one.name, JSON.stringify(one)]));
-    const left = (await this.#run('leave', [agentId, instance, reason, KEEP_EXPOSED_MS, ...exposed])) === 1;
+    const left = (await this.#run('leave', [agentId, instance, reason, KEEP_LEFT_MS, ...exposed])) === 1;
     await this.#changes.caughtUp();
     return left;
   }
@@ -100,9 +107,23 @@ export class RedisAgentStore implements AgentStore {
     const read = async () =>
       name === undefined ? Object.values(await this.#redis.hgetall(key)) : [(await this.#redis.hget(key, name)) ?? ''];
     const stored = await withStoreErrors(read, 'exposed capabilities');
-    const since = (this.#now?.() ?? this.#clock.now()) - KEEP_EXPOSED_MS;
+    const since = (this.#now?.() ?? this.#clock.now()) - KEEP_LEFT_MS;
     const recent = stored.filter((text) => Number.parseInt(text, 10) > since);
     return recent.map((text) => JSON.parse(text.slice(text.indexOf(' '))) as CapabilityRecord);
+  }
+
+  async leftGuards(capability: string): Promise<readonly LeftGuard[]> {
+    const since = (this.#now?.() ?? this.#clock.now()) - KEEP_LEFT_MS;
+    const read = () =>
+      this.#redis.zrangebyscore(this.#keys.leftGuards(capability), `(${since}`, '+inf').catch((error: Error) => {
+        // A user that an earlier version created lacks the key.
+        if (!error.message.startsWith('NOPERM')) throw error;
+        return [];
+      });
+    return (await withStoreErrors(read, 'guards')).map((member) => {
+      const [guard, agent] = member.split(' ');
+      return { agent, guard } as LeftGuard;
+    });
   }
 
   beat(instance: string, leaseMs: number): Promise<InstanceBeat['outcome']> {

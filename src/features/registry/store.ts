@@ -1,5 +1,6 @@
 // The registry store interface: agents, their leases and their queues. Implemented on Redis and in memory.
 import type { Cancel } from '../../base/time/clock.js';
+import type { UntrustedGuard } from '../tasks/untrusted/contract.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 
 export type RegistryChange =
@@ -36,8 +37,13 @@ export interface Pause {
   readonly since?: number;
 }
 
-/** How long a capability stays exposed after its last agent has stopped. */
-export const KEEP_EXPOSED_MS = 900_000;
+export interface LeftGuard {
+  readonly agent: string;
+  readonly guard: UntrustedGuard;
+}
+
+/** How long a capability stays exposed or guarded after its agent has stopped. */
+export const KEEP_LEFT_MS = 900_000;
 
 export interface AgentStore {
   /** Adds or updates an agent. A newer instance of the same agent replaces the older. Its lease starts now. */
@@ -48,8 +54,10 @@ export interface AgentStore {
   all(): Promise<readonly AgentRecord[]>;
   /** The current record of an agent, or undefined if there is none. */
   find(agentId: string): Promise<AgentRecord | undefined>;
-  /** The capabilities whose last agent to stop exposed them, and stopped within KEEP_EXPOSED_MS. Default: all. */
+  /** The capabilities whose last agent to stop exposed them, and stopped within KEEP_LEFT_MS. Default: all. */
   leftExposed(name?: string): Promise<readonly CapabilityRecord[]>;
+  /** The guards of a capability that were declared by agents that stopped within KEEP_LEFT_MS. */
+  leftGuards(capability: string): Promise<readonly LeftGuard[]>;
   setDraining(agentId: string, draining: boolean): Promise<boolean>;
   setHealth(agentId: string, health: AgentRecord['health_status']): Promise<boolean>;
   /** Pausing again with a reason replaces the details of the pause. Without a reason it changes nothing. */

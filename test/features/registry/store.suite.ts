@@ -1,7 +1,7 @@
 // AgentStore contract tests for membership and leases, in memory and on Redis.
 import type { AgentCard } from '../../../src/features/registry/contract.js';
 import { agentRecord } from '../../../src/features/registry/contract.js';
-import type { AgentStore } from '../../../src/features/registry/store.js';
+import { type AgentStore, KEEP_LEFT_MS } from '../../../src/features/registry/store.js';
 import { type AgentStoreWorld, aCapability, aCard, eachWorld, LEASE } from './store-world.js';
 
 export function testAgentStore(make: () => Promise<AgentStoreWorld>): void {
@@ -11,6 +11,22 @@ export function testAgentStore(make: () => Promise<AgentStoreWorld>): void {
   beforeEach(() => {
     world = current();
     store = world.store;
+  });
+
+  it('keeps the last guard of each stopped agent for a while', async () => {
+    const stop = async (agent: string, untrusted?: 'ask' | 'refuse') => {
+      await join(agent, { capabilities: [{ ...aCapability('deploy'), untrusted }] });
+      await store.leave(agent, `${agent}-aaaaaa`, 'stopped');
+    };
+    await stop('ann', 'refuse');
+    await stop('ann', 'ask');
+    await stop('bob', 'refuse');
+    await stop('bob');
+    world.pass(KEEP_LEFT_MS - 1);
+    expect(await store.leftGuards('deploy')).toEqual([{ agent: 'ann', guard: 'ask' }]);
+    expect(await store.leftGuards('build')).toEqual([]);
+    world.pass(1);
+    expect(await store.leftGuards('deploy')).toEqual([]);
   });
 
   describe('unused queues', () => {

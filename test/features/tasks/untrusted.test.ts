@@ -1,9 +1,11 @@
 // The mark of untrusted work, and the guards of capabilities.
+import { Readable } from 'node:stream';
 import { capability, type Offer } from '../../../src/agent/capability.js';
 import { agent } from '../../../src/agent/define.js';
 import { workflow } from '../../../src/agent/workflow/workflow.js';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
+import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
 import type { TopicEvent } from '../../../src/features/events/topics.js';
 import { chainOf } from '../../../src/features/requests/chain.js';
 import { reportsOf } from '../../../src/features/tasks/bus-only/reports.js';
@@ -116,6 +118,18 @@ describe('a guard', () => {
     expect(ran).toEqual([]);
   });
 
+  it('outlasts a restart of the only agent that declares it, which can also lift it', async () => {
+    await (await start('new', deploy('ask'))).stop();
+    await (await start('other', deploy())).stop();
+    await start('old', deploy());
+    await expect(outside.request('any', 'deploy')).rejects.toMatchObject({ code: 'UNTRUSTED_REFUSED' });
+    await outside.submit('deploy');
+    await held();
+    expect(ran).toEqual([]);
+    await start('new', deploy());
+    expect(await client.result(await outside.submit('deploy'))).toBe('deployed');
+  });
+
   it('asks again after a handoff to another guarded capability', async () => {
     const review = capability('review', { untrusted: 'ask' }).handle(
       (_, { handOff }) => handOff('deploy', { reason: 'ok' }) as never,
@@ -196,6 +210,25 @@ describe('the mark', () => {
       body: JSON.stringify({ id, capability: 'crash', parameters: {} }),
     });
     expect(await client.result(id)).toBe('web');
+  });
+
+  it('stays on a dead letter that was handed over and is imported into another installation', async () => {
+    const triage = capability('triage').handle(async (_, context) => {
+      await context.markUntrusted('web');
+      return context.handOff('deploy', { reason: 'ok' }) as never;
+    });
+    await start('ann', triage, deploy('refuse'));
+    await client.outcome(await client.submit('triage'));
+    const lines: string[] = [];
+    await (await DeadLetters.of(client.instance)).export({}, (line) => void lines.push(`${JSON.stringify(line)}\n`));
+    await stops.pop()!();
+    await client.close();
+    client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+    await start('ann', deploy('ask'));
+    const letters = await DeadLetters.of(client.instance);
+    expect(await letters.import(Readable.from(lines))).toMatchObject({ imported: 1 });
+    await letters.replay({ filter: {} });
+    expect([await markOf(await held()), ran]).toEqual([{ source: 'web' }, []]);
   });
 
   it('is copied into the history, which may outlast the task store', async () => {

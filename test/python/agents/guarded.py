@@ -23,6 +23,15 @@ async def ask(context: Context) -> str:
     return await context.client.submit("deploy")
 
 
+@agent.capability
+async def read(task: str, channel: str, context: Context) -> str | None:
+    if channel == "artifact":
+        await context.client.artifact(task, "page.txt")
+    else:
+        await anext(context.client.stream(task, tree=channel == "tree"))
+    return str(context.untrusted["source"]) if context.untrusted else None
+
+
 @agent.workflow
 async def notify(workflow: str, flow: Flow) -> None:
     await flow.task("read", "browse")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from ._attempt import Attempt
@@ -19,7 +20,7 @@ from ._threads import SyncThreads
 from ._time import Duration, seconds
 from ._transport import Transport, idempotent, segment
 from ._votes import SyncVotes
-from .errors import TaskCancelled, TaskFailed, WaitTimeout
+from .errors import TaskCancelled, TaskFailed, TaskNotFound, WaitTimeout
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -130,7 +131,7 @@ class AsyncClient(Messaging):
 
     async def stream(self, task: str, *, tree: bool = False) -> AsyncGenerator[Chunk | Reset, None]:
         """Yields the chunks of a task from the first, with `tree` also its descendants'. Raises like result()."""
-        async for item in read_stream(self._transport, task, tree):
+        async for item in read_stream(self._transport, task, tree, self._mark_reader):
             yield item
         await self.result(task)
 
@@ -160,7 +161,19 @@ class AsyncClient(Messaging):
 
     async def artifact(self, task: str, name: str) -> bytes:
         """Downloads an artifact of a task."""
-        return (await self._transport.send("GET", _task(task, f"/artifacts/{segment(name)}"))).content
+        response = await self._transport.send("GET", _task(task, f"/artifacts/{segment(name)}"))
+        await self._mark_reader({task})
+        return response.content
+
+    async def _mark_reader(self, tasks: set[str]) -> None:
+        """Marks the handler if one of the tasks is marked. Call it after reading, since a task may acquire a mark."""
+        if self._attempt is None:
+            return
+        for task in tasks:
+            # A descendant may have been deleted before its chunks.
+            with suppress(TaskNotFound):
+                if "untrusted" in await self.task(task):
+                    return
 
 
 def _task(task: str, rest: str = "") -> str:

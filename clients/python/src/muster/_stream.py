@@ -1,7 +1,7 @@
 """Reads the stream of a task, and resumes it after a lost connection."""
 
 import json
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -30,7 +30,13 @@ class Reset:
     task: str
 
 
-async def read_stream(transport: Transport, task: str, tree: bool) -> AsyncGenerator[Chunk | Reset, None]:
+OnRead = Callable[[set[str]], Awaitable[None]]
+
+
+async def read_stream(
+    transport: Transport, task: str, tree: bool, on_read: OnRead
+) -> AsyncGenerator[Chunk | Reset, None]:
+    """`on_read` gets the tasks whose chunks have arrived, before those chunks are yielded."""
     cursor: str | None = None
     while True:
         query = present(after=cursor, tree="true" if tree else None)
@@ -38,7 +44,7 @@ async def read_stream(transport: Transport, task: str, tree: bool) -> AsyncGener
         try:
             if response.status_code == 204:
                 return
-            async for item in _events(response):
+            async for item in _events(response, on_read):
                 cursor = item.get("cursor", cursor)
                 if item.get("type") == "chunk":
                     yield Chunk(item["data"], item["task"], item["segment"])
@@ -55,11 +61,12 @@ async def read_stream(transport: Transport, task: str, tree: bool) -> AsyncGener
         await pause(0.25)
 
 
-async def _events(response: httpx.Response) -> AsyncGenerator[dict[str, Any], None]:
+async def _events(response: httpx.Response, on_read: OnRead) -> AsyncGenerator[dict[str, Any], None]:
     # aiter_lines() also splits at Unicode line separators, which JSON strings may contain.
     rest = b""
     async for data in response.aiter_bytes():
         *lines, rest = (rest + data).split(b"\n")
-        for line in lines:
-            if line.startswith(b"data:"):
-                yield json.loads(line[5:])
+        items = [json.loads(line[5:]) for line in lines if line.startswith(b"data:")]
+        await on_read({item["task"] for item in items if item.get("type") == "chunk"})
+        for item in items:
+            yield item

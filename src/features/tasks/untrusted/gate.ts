@@ -9,7 +9,8 @@ import { undoneBy } from '../rules/of-workflow.js';
 import { APPROVAL, REFUSAL } from '../rules/reserved-keys.js';
 import type { AttemptEnd } from '../rules/verdict.js';
 import { remoteSource, type Untrusted, type UntrustedGuard } from './contract.js';
-import { chainText, guardOf, type Offering, UNTRUSTED_APPROVAL } from './rules.js';
+import { findGuard } from './guard.js';
+import { chainText, type Offering, UNTRUSTED_APPROVAL } from './rules.js';
 
 export interface GuardedAttempt {
   readonly id: string;
@@ -70,27 +71,20 @@ async function obstacleTo(
   if (mark.source === remoteSource(message.capability) && !mark.via?.length) return undefined;
   const key = UNTRUSTED_APPROVAL + message.capability;
   // Without the token, which would consume a wake-up that is meant for the handler's steps.
-  const [seen, agents] = await Promise.all([
+  const [seen, guard] = await Promise.all([
     instance.ports.tasks.observe({ id, keys: [`${APPROVAL}:${key}`, `${REFUSAL}:${key}`] }),
-    offeringAgents(instance, attempt),
+    guardOfAttempt(instance, attempt),
   ]);
   if (seen.outcome !== 'seen') throw LeaseLost(id);
   const [approval, refusal] = seen.values;
   if (refusal !== undefined) return JSON.parse(refusal) as StoredAnswer;
-  const guard = guardOf(agents, message.capability);
   if (guard === undefined || (guard === 'ask' && approval !== undefined)) return undefined;
   return (await isCompensation(instance, attempt)) ? undefined : guard;
 }
 
-/** The agent of the attempt, and the registered agents of its capability, including those that are offline. */
-async function offeringAgents(instance: Instance, { agent, message }: GuardedAttempt): Promise<readonly Offering[]> {
-  const { agents } = instance.ports;
-  const [registry, own] = await Promise.all([
-    instance.agents(),
-    typeof agent === 'string' ? agents.find(agent) : agent,
-  ]);
-  const registered = registry.freshness.stale ? await agents.all() : registry.byCapability(message.capability);
-  return own === undefined ? registered : [own, ...registered];
+async function guardOfAttempt(instance: Instance, { agent, message }: GuardedAttempt) {
+  const own = typeof agent === 'string' ? await instance.ports.agents.find(agent) : agent;
+  return findGuard(instance, message.capability, own);
 }
 
 /** Compensation undoes steps that were allowed to run. Any input may claim to be one, so the history must confirm it. */
