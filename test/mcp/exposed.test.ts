@@ -50,6 +50,8 @@ const OFFERS = [
     source: context.untrusted?.source ?? null,
   })),
   capability('private').handle(() => 1),
+  capability('misdirect', { expose }).handle((_, context) => context.handOff('strict', { reason: 'internal' })),
+  capability('strict', { input: z.object({ account: z.int() }) }).handle(() => 1),
   capability('for-a2a', { expose: ['a2a'] }).handle(() => 1),
 ];
 
@@ -117,7 +119,8 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
 
     it('lists and calls only what is exposed over MCP', async () => {
       const ann = await caller();
-      expect(ann.tools.map(({ name }) => name).join(' ')).toBe('add delegate fail first hold getTaskResult cancelTask');
+      const names = 'add delegate fail first hold misdirect getTaskResult cancelTask';
+      expect(ann.tools.map(({ name }) => name).join(' ')).toBe(names);
       expect(ann.tools[0]).toMatchObject({
         description: 'Adds two numbers.',
         inputSchema: { type: 'object', required: ['a', 'b'] },
@@ -137,6 +140,13 @@ describe.each(Object.entries(BACKENDS))('with %s', (_, open) => {
       expect(await client.tasks({ labels: guestOf(client, ann.name).labels })).toEqual([]);
       expect(await ann.refused('fail', { code: 'NO_ORDER' })).toMatch(/^NO_ORDER: The task failed\. \(task \S+\)$/);
       expect(await ann.refused('fail', { code: 'PUBLIC_NO_ORDER' })).toContain('has no such order');
+    });
+
+    it('learns nothing about the capability that a task was handed off to', async () => {
+      const ann = await caller();
+      const text = await ann.refused('misdirect', {});
+      expect(text).toMatch(/^INVALID_INPUT: The task failed\. /);
+      expect(await ann.refused('getTaskResult', { task_id: /\(task (\S+)\)$/.exec(text)![1] })).toBe(text);
     });
 
     it('starts untrusted work with the budget, and sees only its own tasks', async () => {

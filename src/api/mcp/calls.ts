@@ -19,7 +19,7 @@ import { REQUEST_ENDED } from '../request-end.js';
 import type { Call } from '../route.js';
 import { structured, toolError } from './results.js';
 import { taskOf } from './tasks.js';
-import { CANCEL, GET_RESULT, inputOf, resultOf, working } from './tools.js';
+import { CANCEL, GET_RESULT, inputOf, resultOf, TOOL_LABEL, working } from './tools.js';
 
 /** Most clients give up after a minute. */
 const WAIT_S = 45;
@@ -71,7 +71,7 @@ export class ToolCalls {
     const key = validate(idempotencyKey, _meta?.[IDEMPOTENCY_KEY], `The field '${IDEMPOTENCY_KEY}'`);
     // A caller with a key expects to repeat the call, so only an explicit cancellation ends its task.
     const label = key === undefined ? this.#labelOf(request) : undefined;
-    const labels = label === undefined ? undefined : { [REQUEST_LABEL]: label };
+    const labels = { [TOOL_LABEL]: name, ...(label !== undefined && { [REQUEST_LABEL]: label }) };
     const id = await this.guest.submit(name, input, { idempotencyKey: key, labels });
     const canPoll = declaresTasksExtension(context);
     const task = await this.#wait(id, canPoll ? BRIEF_WAIT_S : WAIT_S, context);

@@ -9,6 +9,8 @@ import { inputSchemaOf, isWrapped, objectWith, type Schema } from './schemas.js'
 /** Capability names have no capital letters, so these cannot collide with one. */
 export const GET_RESULT = 'getTaskResult';
 export const CANCEL = 'cancelTask';
+/** Keeps the tool that started a task, since a handoff changes its capability. */
+export const TOOL_LABEL = 'mcp.tool';
 
 export function toolOf({ name, description, parameters, result = {} }: ExposedCapability): Tool {
   return {
@@ -69,6 +71,6 @@ export function resultOf(task: Task): CallToolResult {
   const { id, status, result } = task;
   if (!isFinal(status)) return working(id);
   if (status === 'completed') return structured({ task_id: id, status, result });
-  const { code, message } = publicError(task);
+  const { code, message } = publicError(task, task.labels?.[TOOL_LABEL]);
   return toolError(`${code}: ${message} (task ${id})`);
 }
