@@ -64,6 +64,20 @@ export class Dialogue {
       .flatMap((wait) => questionOf(wait, wait.number))[0];
   }
 
+  /**
+   * Records that the caller is shown `question`. Resolves to true if it may still believe an earlier question to be
+   * open: one has closed without its answer, and it has not been shown this one before. A message does not name the
+   * question that it answers.
+   */
+  async reveal(task: Task, question: Question): Promise<boolean> {
+    const answered = new Set(this.turns.flatMap((turn) => ('topic' in turn ? [turn.topic] : [])));
+    const isMissed = (turn: Question | Answer): boolean =>
+      'event' in turn && turn.number < question.number && turn.event !== question.event && !answered.has(turn.event);
+    if (!this.turns.some(isMissed)) return false;
+    const { outcome } = await this.#instance.ports.workflows.write(task.id, { once: `shown ${question.number}` });
+    return outcome === 'written';
+  }
+
   has(messageId: string): boolean {
     return this.turns.some((turn) => 'messageId' in turn && turn.messageId === messageId);
   }

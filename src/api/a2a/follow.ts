@@ -34,7 +34,7 @@ async function* watch(
       }
       cancelPoll?.();
       await view.refresh();
-      const status = await view.status();
+      const status = await view.status({ isShown: true });
       yield status;
       if (endsTurn(status)) return;
       cancelPoll = ports.clock.after(ms, () => news.add(true), 'poll');

@@ -161,6 +161,10 @@ export class Handler implements A2ARequestHandler {
     if ((await dialogue.read(task)).has(messageId)) return;
     const question = isFinal(task.status) ? undefined : dialogue.open;
     if (question !== undefined) {
+      if (await dialogue.reveal(task, question))
+        throw new UnsupportedOperationError(
+          `The message was not accepted, because an earlier question has closed. The task now asks: ${question.text}`,
+        );
       const data = valueFrom(parts, question.schema);
       const problems = schemas.check(question.schema ?? {}, data);
       if (problems.length > 0) throw InvalidInput('The answer', problems.join('; '));

@@ -53,7 +53,7 @@ export async function listTasks(deps: ListDeps, request: ListTasksRequest): Prom
   const since = statusTimestampAfter === undefined ? 0 : Date.parse(statusTimestampAfter);
   const matching: { readonly id: string; readonly token: string }[] = [];
   for (const task of found) {
-    const { state, timestamp } = await viewOf(task).status();
+    const { state, timestamp } = await viewOf(task).status({ isShown: false });
     if ((wanted === TaskState.TASK_STATE_UNSPECIFIED || state === wanted) && Date.parse(timestamp!) >= since)
       matching.push({ id: task.id, token: `${timestamp} ${task.id}` });
   }

@@ -68,15 +68,18 @@ export class TaskView {
     this.#task = task;
   }
 
-  async status(): Promise<TaskStatus> {
+  /** `isShown`: the status is sent to the caller. */
+  async status({ isShown }: { readonly isShown: boolean }): Promise<TaskStatus> {
     const task = this.#task;
     const mayAsk = task.attempt > 0 && !isFinal(task.status);
-    return statusOf(task, mayAsk ? (await this.dialogue.read(task)).open : undefined);
+    const question = mayAsk ? (await this.dialogue.read(task)).open : undefined;
+    if (isShown && question !== undefined) await this.dialogue.reveal(task, question);
+    return statusOf(task, question);
   }
 
   /** The status is read first, so the artifacts include everything that was produced before it. */
   async show({ historyLength = Infinity, includeArtifacts = true }: ShowOptions): Promise<A2aTask> {
-    const status = await this.status();
+    const status = await this.status({ isShown: true });
     const chunks = includeArtifacts ? await this.#allChunks() : [];
     const streamed = chunks.length === 0 ? [] : [artifactOf(STREAM, chunks)];
     return {

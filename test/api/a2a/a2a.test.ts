@@ -51,6 +51,19 @@ const offers = [
   capability('hurry', { expose }).handle(
     async (_, context) => (await context.askCaller('now', 'Now?', { expiresMs: 50 })) ?? 'no answer',
   ),
+  workflow(capability('tidy', { expose }), async (_, { context }) => [
+    (await context.askCaller('keep', 'Keep the files?', { expiresMs: 2000 })) ?? 'no answer',
+    await context.askCaller('delete', 'Delete the files?'),
+  ]),
+  workflow(capability('race', { expose }), async (_, flow) => {
+    const { context } = flow;
+    const size = await Promise.race([
+      context.askCaller('size', 'Which size?', { schema: z.int() }),
+      flow.event('size'),
+    ]);
+    await context.client.workflows.send(context.id, 'caller:size');
+    return [size, await context.askCaller('color', 'Which color?')];
+  }),
   capability('delegate', { expose }).handle((_, context) =>
     context.subtask('book', 'book').catch(({ cause }) => cause.code),
   ),
@@ -118,8 +131,12 @@ describe('exposure', () => {
       'x-forwarded-host': 'agents.example, inner.example',
       'x-forwarded-prefix': '/fleet/',
     };
-    const { body } = await http.ask('GET /a2a/review/.well-known/agent-card.json', { headers });
-    expect(body.supportedInterfaces[0].url).toBe('https://agents.example/fleet/a2a/review');
+    const card = `${http.api.url}/a2a/review/.well-known/agent-card.json`;
+    const response = await fetch(card, { headers });
+    expect(await response.text()).toContain('"url":"https://agents.example/fleet/a2a/review"');
+    // Otherwise one caller could choose where others send their tokens.
+    expect(response.headers.get('cache-control')).toBe('no-store');
+    expect(await (await fetch(card)).text()).not.toContain('agents.example');
   });
 
   it.each(['hidden', 'unknown'])('offers nothing of the capability %s', async (name) => {
@@ -322,6 +339,37 @@ describe('questions', () => {
     const ann = await as('ann', 'hurry');
     const { id } = await send(ann, 'a', {}, NOW);
     expect(await client.result(id)).toBe('no answer');
+  });
+
+  it('does not take a late answer for that of the next question', async () => {
+    const ann = await as('ann', 'tidy');
+    const ids = (await Promise.all([1, 2, 3].map(() => send(ann, 'a', {}, NOW)))).map(({ id }) => id);
+    for (const id of ids)
+      await eventually(
+        () => client.task(id),
+        (task) => task!.waiting_for.includes('#event:caller:delete'),
+      );
+    const [late, read, listed] = ids as [string, string, string];
+    const answer = async (taskId: string, text: string) => summary(await send(ann, text, { taskId })).result;
+    // A list that leaves out a task does not show its question.
+    await ann.listTasks(ListTasksRequest.fromJSON({ status: 'TASK_STATE_COMPLETED' }));
+    await expect(answer(late, 'yes')).rejects.toThrow('The task now asks: Delete the files?');
+    expect(await answer(late, 'no')).toEqual([['no answer', 'no']]);
+    await ann.getTask(ref(read));
+    expect(await answer(read, 'no')).toEqual([['no answer', 'no']]);
+    await ann.listTasks(ListTasksRequest.fromJSON({}));
+    expect(await answer(listed, 'no')).toEqual([['no answer', 'no']]);
+  });
+
+  it('lets a handler withdraw a question that has lost a race', async () => {
+    const ann = await as('ann', 'race');
+    const { id: taskId } = await send(ann, 'a');
+    await client.workflows.send(taskId, 'size', 3);
+    await eventually(
+      async () => summary(await ann.getTask(ref(taskId))).says,
+      (says) => says === 'Which color?',
+    );
+    expect(summary(await send(ann, 'red', { taskId })).result).toEqual([[3, 'red']]);
   });
 
   it('asks after a handoff', async () => {
