@@ -23,6 +23,7 @@ const MIN_POLL_MS = 50;
 const IDLE_MS = 10_000;
 /** Leaves room for the host within the 1000 characters of an approval's question. */
 const MAX_QUESTION = 700;
+const MAX_PROBLEM = 200;
 /** The progress note during an outage. It carries the start from poll to poll, and a replay clears it. */
 const OUTAGE_NOTE = /^no response since (\S+Z)\. /;
 
@@ -200,24 +201,36 @@ export class RemoteCall {
     }
   }
 
-  /** Asks a person, and sends the answer. Resolves to false if it was sent before, and the agent has yet to read it. */
+  /**
+   * Asks a person until the agent accepts the answer. Resolves to false if it was sent before, and the agent has yet to
+   * read it.
+   */
   async #answer(task: Task, question: string): Promise<boolean> {
     const { host } = this.#peer;
     const { message, timestamp } = task.status!;
-    const key = this.#key(`question ${digestOf([message?.messageId || timestamp || '', question]).slice(0, 16)}`);
-    await this.#attempt.effects.once(`${key} noted`, () => this.#note(`the remote agent at ${host} requires input`));
-    const decision = await this.#attempt.decision(key, {
-      question: `The remote agent at ${host} asks: ${this.#peer.quote(this.#caller, question, MAX_QUESTION)}`,
-    });
-    if (!decision.approved) throw refused(host, `its question was ${decision.outcome}`);
-    const answer = this.#message(key, decision.data ?? decision.comment ?? 'yes', task);
-    let isNew = false;
-    this.#sentAt = await this.#attempt.effects.once(key, async () => {
-      await this.#orLater(() => this.#peer.send(this.#caller, answer));
-      isNew = true;
-      return this.#now();
-    });
-    return isNew;
+    const first = this.#key(`question ${digestOf([message?.messageId || timestamp || '', question]).slice(0, 16)}`);
+    await this.#attempt.effects.once(`${first} noted`, () => this.#note(`the remote agent at ${host} requires input`));
+    for (let count = 1, before = ''; ; count++) {
+      const key = count === 1 ? first : `${first} ${count}`;
+      const asked = this.#peer.quote(this.#caller, question, MAX_QUESTION - before.length);
+      const decision = await this.#attempt.decision(key, {
+        question: `The remote agent at ${host} ${before}asks: ${asked}`,
+      });
+      if (!decision.approved) throw refused(host, `its question was ${decision.outcome}`);
+      const answer = this.#message(key, decision.data ?? decision.comment ?? 'yes', task);
+      let isNew = false;
+      // When the answer was accepted, or why it was not.
+      const sent = await this.#attempt.effects.once(key, async () => {
+        const problem = await this.#orLater(() => this.#peer.answer(this.#caller, answer));
+        isNew = true;
+        return problem === undefined ? this.#now() : this.#peer.quote(this.#caller, problem, MAX_PROBLEM);
+      });
+      if (typeof sent === 'number') {
+        this.#sentAt = sent;
+        return isNew;
+      }
+      before = `rejected the answer with ${sent}, and `;
+    }
   }
 
   /**

@@ -1,5 +1,5 @@
 // A remote agent: its card, and the A2A calls to it.
-import type { AgentCard, Message, SendMessageResult, StreamResponse, Task } from '@a2a-js/sdk';
+import type { AgentCard, Message, SendMessageRequest, SendMessageResult, StreamResponse, Task } from '@a2a-js/sdk';
 import type { Client } from '@a2a-js/sdk/client';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { callbackRules } from '../base/net/addresses.js';
@@ -19,6 +19,8 @@ const SEND_TIMEOUT_MS = 5 * 60_000;
 
 const TASK_NOT_FOUND = -32001;
 const NOT_CANCELABLE = -32002;
+/** Invalid parameters, and an unsupported content type. */
+const INVALID_CODES: readonly unknown[] = [-32602, -32005];
 /** JSON-RPC's internal error and generic server error. */
 const TRANSIENT_CODES: readonly unknown[] = [-32603, -32000];
 
@@ -74,9 +76,16 @@ export class Peer {
   }
 
   send(caller: Caller, message: Message, metadata?: Record<string, unknown>): Promise<SendMessageResult> {
-    const configuration = this.sdk.SendMessageConfiguration.fromJSON({ returnImmediately: true, historyLength: 0 });
+    return this.#call(caller, SEND_TIMEOUT_MS, (client) => client.sendMessage(this.#request(message, metadata)));
+  }
+
+  /** Sends the answer to a question. If the agent finds it invalid, resolves to its reason, which is not yet quoted. */
+  answer(caller: Caller, message: Message): Promise<string | undefined> {
     return this.#call(caller, SEND_TIMEOUT_MS, (client) =>
-      client.sendMessage({ tenant: '', message, configuration, metadata }),
+      client.sendMessage(this.#request(message)).then(
+        () => undefined,
+        (error) => (INVALID_CODES.includes(rpcCodeOf(error)) ? errorMessage(error) : Promise.reject(error)),
+      ),
     );
   }
 
@@ -109,6 +118,11 @@ export class Peer {
   quote({ config }: Caller, text: string, max?: number): string {
     const token = this.#token(config);
     return quoted(token === undefined ? text : text.replaceAll(token, '[redacted]'), max);
+  }
+
+  #request(message: Message, metadata?: Record<string, unknown>): SendMessageRequest {
+    const configuration = this.sdk.SendMessageConfiguration.fromJSON({ returnImmediately: true, historyLength: 0 });
+    return { tenant: '', message, configuration, metadata };
   }
 
   async #call<T>(caller: Caller, timeoutMs: number, call: (client: Client) => Promise<T>): Promise<T> {

@@ -15,6 +15,12 @@ const offers = [
     await context.emit(`${title} ${name}`);
     return `bonjour ${title} ${name}`;
   }),
+  capability('stay', { expose }).handle(
+    async (_, context) => `${await context.askCaller('nights', 'How many nights?', { schema: z.int() })} nights`,
+  ),
+  capability('hurry', { expose }).handle(
+    async (_, context) => (await context.askCaller('now', 'Now?', { expiresMs: 2000 })) ?? 'no answer',
+  ),
   capability('hang', { expose }).handle((_, { signal }) => once(signal, 'abort')),
   capability('count', { expose }).handle(() => ({ words: 2 })),
 ];
@@ -44,6 +50,36 @@ it('passes on chunks, a question and the result, each once', async () => {
   for await (const entry of client.stream(task)) entries.push(entry);
   const chunks = applyEntries(entries).map(({ data }) => data);
   expect(chunks.join('')).toBe('bonjour Dr Ann');
+});
+
+it('asks again if the answer is not valid', async () => {
+  const { client } = fleet;
+  await fleet.bridge(`${http.api.url}/a2a/stay`);
+  const task = await client.submit('translate', {});
+  for (const [asked, note] of [
+    [/\d asks: "How many/, 'two'],
+    [/rejected the answer with ".*must be integer.*", and asks: "How many/, '2'],
+  ] as const) {
+    await eventually(
+      async () => (await client.approvals()).flatMap(({ questions = {} }) => Object.values(questions)),
+      ([question = '']) => asked.test(question),
+    );
+    await client.approve(task, { note });
+  }
+  expect(await client.result(task)).toMatchObject({ text: '2 nights' });
+});
+
+it('drops the answer to a question that has expired', async () => {
+  const { client } = fleet;
+  await fleet.bridge(`${http.api.url}/a2a/hurry`);
+  const task = await client.submit('translate', {});
+  await eventually(
+    () => theirs.tasks({ capability: 'hurry' }),
+    ([remote]) => remote?.status === 'completed',
+  );
+  // A slow bridge may not have seen the question.
+  await eventually(async () => (await client.task(task.id))?.status === 'completed' || client.approve(task), Boolean);
+  expect(await client.result(task)).toMatchObject({ text: 'no answer' });
 });
 
 it('starts one task if the response to the message is lost', async () => {
