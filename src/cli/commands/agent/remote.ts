@@ -1,6 +1,9 @@
 // `muster agent remote URL --as NAME`: offers a remote A2A agent as a capability, until Ctrl-C.
+import { codeOf, REFUSED } from '../../../a2a/errors.js';
 import { remote } from '../../../a2a/remote.js';
 import { agent } from '../../../agent/define.js';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { errorMessage } from '../../../base/errors/record.js';
 import { randomName } from '../../../base/time/clock.js';
 import { AgentReplaced } from '../../../features/registry/errors.js';
 import { readAmounts } from '../../input/budget-options.js';
@@ -24,7 +27,12 @@ export async function agentRemote(
   const price = prices.length === 0 ? undefined : readAmounts(prices, '--price');
   liveConfig();
   const description = text(options, 'description');
-  const bridge = agent(id, await remote(url ?? '', { as, token_env: text(options, 'tokenEnv'), price, description }));
+  const offers = await remote(url ?? '', { as, token_env: text(options, 'tokenEnv'), price, description }).catch(
+    (error) => {
+      throw codeOf(error) === REFUSED ? InvalidInput('The URL or token', errorMessage(error)) : error;
+    },
+  );
+  const bridge = agent(id, offers);
   const interruption = listenForInterrupt();
   const running = await exitOnInterrupt(
     interruption,
