@@ -21,6 +21,8 @@ export function documentAliases(schemas: Readonly<Record<string, Schema>>): Reco
 
 function or(schema: Schema, type: string): Schema {
   const { description, ...rest } = schema;
+  // An empty schema already accepts every type.
+  if (Object.values(rest).every((keyword) => keyword === undefined)) return schema;
   return { description, default: rest.default, anyOf: [...(rest.anyOf ?? [rest]), { type }] };
 }
 
