@@ -17,6 +17,14 @@ const OPTIONS = {
   logLevel: 'warning',
 };
 
+/** zod is large, and it calls `new Function`, which violates the content security policy. */
+function refuseZod({ inputs }) {
+  const isZod = ({ path }) => path.includes('node_modules/zod/');
+  const importers = Object.keys(inputs).filter((file) => file.startsWith('src/') && inputs[file].imports.some(isZod));
+  if (importers.length > 0)
+    throw new Error(`The dashboard includes zod through ${importers.join(', ')}. Import only types from these files.`);
+}
+
 /** File names contain a content hash, so browsers may cache them. */
 function buildDashboard(folder) {
   const { metafile } = buildSync({
@@ -30,6 +38,7 @@ function buildDashboard(folder) {
     metafile: true,
     loader: { '.woff2': 'file' },
   });
+  refuseZod(metafile);
   const outputs = Object.entries(metafile.outputs);
   const [script, { cssBundle, imports }] = outputs.find(([, output]) => output.entryPoint === 'src/dashboard/main.tsx');
   // The style sheet of the entry point also contains the styles of all chunks.

@@ -12,8 +12,7 @@ import type { Client } from '../client/client.js';
 import type { Handoff } from '../features/handoffs/contract.js';
 import type { Origin } from '../features/tasks/commands.js';
 import { LeaseLost } from '../features/tasks/errors.js';
-import type { Untrusted } from '../features/tasks/untrusted/contract.js';
-import { markOfResult } from '../features/tasks/untrusted/rules.js';
+import { markOfResult, type Untrusted } from '../features/tasks/untrusted/contract.js';
 
 /**
  * A model may forget a task while this process keeps renewing the lease, so a task fails if no call refers to it for

@@ -171,7 +171,7 @@ describe('passwords from the environment, as deploy/ provides them', () => {
   });
 });
 
-const everywhere = ['ann', 'cut'].map((id) => expect.stringMatching(`[.]agent[.]${id}$`));
+const everywhere = ['ann', 'cut', 'ops/cy'].map((id) => expect.stringMatching(`[.]agent[.]${id}$`));
 
 describe('in a Redis Cluster', () => {
   let cluster: RedisCluster;
@@ -233,6 +233,6 @@ describe('behind Sentinels', () => {
     expect(notes).toEqual([
       expect.stringMatching(`^Redis 127[.]0[.]0[.]1:${replica} could not be reached .*muster access apply --redis`),
     ]);
-    expect((await usersOf(group.servers[0]!)).length).toBe(3);
+    expect((await usersOf(group.servers[0]!)).length).toBe(everywhere.length + 1);
   });
 });

@@ -1,8 +1,7 @@
 // Implements context.dependencies().
 
 import type { TaskStore } from '../../features/tasks/store.js';
-import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
-import { markOfResult } from '../../features/tasks/untrusted/rules.js';
+import { markOfResult, type Untrusted } from '../../features/tasks/untrusted/contract.js';
 import type { Values } from '../../features/values/values.js';
 
 /**

@@ -8,7 +8,7 @@ import { TaskNotFound } from '../../features/tasks/errors.js';
 import type { TaskCycle } from '../../features/tasks/rules/cycle.js';
 import { WAIT_CYCLES } from '../../features/tasks/rules/reserved-keys.js';
 import type { RequestedApproval, TaskTimes } from '../../features/tasks/store-types.js';
-import { markOfResult } from '../../features/tasks/untrusted/rules.js';
+import { markOfResult } from '../../features/tasks/untrusted/contract.js';
 import { VoteNotFound } from '../../features/votes/errors.js';
 import type { MessageEntry, Numbered } from '../../features/workflows/history.js';
 import {

@@ -7,7 +7,7 @@ import { agentOf } from '../../base/instances.js';
 import { redactError } from '../../base/telemetry/redact.js';
 import { sleep } from '../../base/time/clock.js';
 import type { Task } from '../../features/tasks/contract.js';
-import { markOfResult } from '../../features/tasks/untrusted/rules.js';
+import { markOfResult } from '../../features/tasks/untrusted/contract.js';
 import { CannotUndo, UndoIncomplete } from '../../features/workflows/errors.js';
 import type { StepEntry, WaitEntry } from '../../features/workflows/history.js';
 import { recordEnd } from '../../features/workflows/outside.js';

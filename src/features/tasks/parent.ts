@@ -12,7 +12,7 @@ import { TaskNotFound } from './errors.js';
 import { originBelow, placeOf } from './lineage.js';
 import { rootOfTask } from './records.js';
 import type { TaskStore } from './store.js';
-import { markOfResult } from './untrusted/rules.js';
+import { markOfResult } from './untrusted/contract.js';
 
 /**
  * The origin that the handler of `parent` would have, with the identity of `caller`. The parent may have finished,

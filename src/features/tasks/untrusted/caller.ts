@@ -2,7 +2,8 @@
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import type { Origin } from '../commands.js';
 import type { TaskStore } from '../store.js';
-import { chainText, markOfResult } from './rules.js';
+import { markOfResult } from './contract.js';
+import { chainText } from './rules.js';
 
 /** Call it after reading output of these tasks and before returning it, since a running task may acquire a mark. */
 export type OnRead = (tasks: readonly string[]) => Promise<void>;

@@ -43,3 +43,7 @@ export function passedOn(id: string, { source, via = [], omitted = 0 }: Untruste
   if (chain.length <= MAX_VIA) return { source, via: chain, ...(omitted > 0 && { omitted }) };
   return { source, via: [chain[0]!, ...chain.slice(2)], omitted: omitted + 1 };
 }
+
+/** The mark that the reader of a task's result or record gets. */
+export const markOfResult = (task: { readonly id: string; readonly untrusted?: Untrusted | undefined }) =>
+  task.untrusted && passedOn(task.id, task.untrusted);

@@ -1,5 +1,5 @@
 // The stored form of the mark, its wording, and the guard of a capability. Pure functions.
-import { passedOn, type Untrusted, type UntrustedGuard } from './contract.js';
+import type { Untrusted, UntrustedGuard } from './contract.js';
 
 /** The prefix of the key of the approval that lets a capability run an untrusted task. approve.lua uses it too. */
 export const UNTRUSTED_APPROVAL = '#untrusted:';
@@ -7,10 +7,6 @@ export const UNTRUSTED_APPROVAL = '#untrusted:';
 /** The JSON in the task store. Scripts rely on the order of its fields. */
 export const markJson = ({ source, via, omitted }: Untrusted): string =>
   JSON.stringify({ source, via: via?.length ? via : undefined, omitted });
-
-/** The mark that the reader of a task's result or record gets. */
-export const markOfResult = (task: { readonly id: string; readonly untrusted?: Untrusted | undefined }) =>
-  task.untrusted && passedOn(task.id, task.untrusted);
 
 /** Such as `"webhook:pr" -> triage -> fix`. The source is quoted, because an outside caller may choose part of it. */
 export function chainText({ source, via = [], omitted }: Untrusted): string {
