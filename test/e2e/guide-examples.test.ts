@@ -21,7 +21,8 @@ afterAll(() => rmSync(blobs, { recursive: true }));
 
 let examples: ChildProcess;
 let errors = '';
-beforeAll(() => {
+let isRunning = false;
+function start(): void {
   const { AMQP_URL: _, REDIS_URL: __, MUSTER_PREFIX: ___, ...rest } = process.env;
   examples = fork(path.join(__dirname, 'example-process.mjs'), {
     cwd: tmpdir(),
@@ -31,6 +32,14 @@ beforeAll(() => {
   examples.stderr!.setEncoding('utf8').on('data', (text: string) => {
     errors += text;
   });
+}
+beforeAll(start);
+// An example that has timed out must not block the later ones.
+afterEach(() => {
+  if (!isRunning) return;
+  isRunning = false;
+  examples.kill('SIGKILL');
+  start();
 });
 afterAll(() => void examples.kill('SIGKILL'));
 
@@ -39,9 +48,11 @@ function run(file: string, environment: Record<string, string> = {}): Promise<st
   return new Promise((resolve, reject) => {
     const ended = (code: number | null): void => reject(new Error(`${file} ended its process (${code}).\n${errors}`));
     examples.once('exit', ended).once('message', (out) => {
+      isRunning = false;
       examples.off('exit', ended);
       resolve(String(out));
     });
+    isRunning = true;
     examples.send({ file: pathToFileURL(file).href, environment });
   });
 }
