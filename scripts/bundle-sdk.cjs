@@ -9,6 +9,15 @@ const { buildSync } = require('esbuild');
 
 const ENTRY = 'index.js';
 const BUNDLE = 'sdk-bundle.js';
+const LEASE_THREAD = 'agent/lease/lease-thread.js';
+const OPTIONS = {
+  bundle: true,
+  platform: 'node',
+  packages: 'external',
+  // The compiler has applied tsconfig.json. Its `paths` must not apply again.
+  tsconfigRaw: { compilerOptions: { alwaysStrict: true } },
+  logLevel: 'warning',
+};
 
 /** `dist`: the compiler's output folder. */
 function bundleSdk(dist) {
@@ -19,20 +28,23 @@ function bundleSdk(dist) {
   );
   const names = bundled.map((file) => relative(dist, file).split(sep).join('/')).sort();
   const all = readdirSync(dist, { recursive: true }).map((name) => join(dist, name));
+  // A thread shares no modules with the main thread. Through the stubs it would parse the whole SDK for a few of them.
   buildSync({
+    ...OPTIONS,
+    absWorkingDir: dist,
+    entryPoints: [LEASE_THREAD],
+    outfile: LEASE_THREAD,
+    allowOverwrite: true,
+  });
+  buildSync({
+    ...OPTIONS,
     stdin: {
       contents: names.map((name) => `exports['${name}'] = () => require('./${name}');`).join('\n'),
       resolveDir: dist,
     },
     absWorkingDir: dist,
     outfile: BUNDLE,
-    bundle: true,
-    platform: 'node',
-    packages: 'external',
     external: all.filter((file) => file.endsWith('.js') && !bundled.includes(file)),
-    // The compiler has applied tsconfig.json. Its `paths` must not apply again.
-    tsconfigRaw: { compilerOptions: { alwaysStrict: true } },
-    logLevel: 'warning',
   });
   for (const name of names) writeFileSync(join(dist, name), stub(name, name === ENTRY ? exported : []));
 }

@@ -2,6 +2,7 @@
 // runs it. This file connects them; docs/internals/architecture.md has the diagram.
 
 import { inBackground } from '../../base/async/service.js';
+import { toClass } from '../../base/priority.js';
 import type { Instance } from '../../features/instance.js';
 import type { AttemptDeps } from '../attempt/attempt.js';
 import type { Offer } from '../capability.js';
@@ -43,8 +44,8 @@ export class Intake {
   readonly #assigned: AssignedSource;
   readonly #verifier: ClaimVerifier;
   readonly #lent: LentSlots;
-  #isUpdating = false;
-  #needsUpdate = false;
+  #isFilling = false;
+  #isUpdateDue = false;
 
   constructor(options: IntakeOptions) {
     const { instance, agentId, agentName, offers, capacity, reserveP0, drain, ackAfterMs } = options;
@@ -69,14 +70,14 @@ export class Intake {
       if (scheduler.shouldPrefetch(work)) void this.runner.prefetch(work);
       else scheduler.add(work);
     };
-    const update = (): void => this.#update();
+    const update = (): void => this.#fillSlots();
     const gates = new OpenCapabilities({ instance, agentId, offers, queues, sources, scheduler });
     const verifier = new ClaimVerifier(instance);
     const attempt: AttemptDeps = {
       ...options.attempt,
       onEnded: (ended, end) => {
         gates.ended(ended, end);
-        scheduler.handlerEnded();
+        scheduler.handlerEnded(toClass(ended.priority));
       },
       waiting: () => scheduler.slots.lent,
     };
@@ -95,6 +96,7 @@ export class Intake {
       lent: () => scheduler.slots.lent + tasks.count('prefetched'),
     });
     scheduler.on('work', update);
+    scheduler.on('demand', () => this.#queues.fetchSoon());
     scheduler.on('busy', options.onBusy);
     scheduler.on('settings', () => {
       this.#queues.configure();
@@ -107,25 +109,33 @@ export class Intake {
     });
   }
 
-  /**
-   * Carries out the scheduler's decisions. A change that happens meanwhile causes another pass instead of a nested
-   * call.
-   */
-  #update(): void {
-    this.#needsUpdate = true;
-    if (this.#isUpdating) return;
-    this.#isUpdating = true;
+  /** Starts work in the free slots. Work that arrives meanwhile is found by the same loop instead of a nested call. */
+  #fillSlots(): void {
+    if (this.#isFilling) return;
+    this.#isFilling = true;
     try {
-      while (this.#needsUpdate) {
-        this.#needsUpdate = false;
-        for (let work = this.#scheduler.next(); work !== undefined; work = this.#scheduler.next()) void this.#run(work);
-        this.#queues.update();
-        for (const work of this.#scheduler.takeSurplus())
-          inBackground(this.#instance.emitter, 'decline', this.#giveBack(work));
-      }
+      for (let work = this.#scheduler.next(); work !== undefined; work = this.#scheduler.next()) void this.#run(work);
     } finally {
-      this.#isUpdating = false;
+      this.#isFilling = false;
     }
+    this.#updateSoon();
+  }
+
+  /** Tasks arrive and settle in batches, and one update serves a whole batch. */
+  #updateSoon(): void {
+    if (this.#isUpdateDue) return;
+    this.#isUpdateDue = true;
+    void Promise.resolve().then(() => {
+      this.#isUpdateDue = false;
+      this.#update();
+    });
+  }
+
+  /** Fetches for the slots that are still free, and gives back the work that cannot start. */
+  #update(): void {
+    this.#queues.update();
+    for (const work of this.#scheduler.takeSurplus())
+      inBackground(this.#instance.emitter, 'decline', this.#giveBack(work));
     this.#lent.changed();
   }
 

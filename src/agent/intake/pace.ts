@@ -11,6 +11,7 @@ const MIN_SAMPLES = 4;
 const MIN_WINDOW = 20;
 /** Turnover is fast if a full agent frees a slot at least this often on average. */
 const FAST_TURNOVER_MS = 100;
+const ASSUMED_MS = 3000;
 
 export class Pace {
   readonly #clock: Clock;
@@ -44,8 +45,13 @@ export class Pace {
     return this.#meanMs;
   }
 
+  /** The mean, or until enough tasks have ended, an assumption under which agents with many slots turn over quickly. */
+  get expectedMs(): number {
+    return this.#samples < MIN_SAMPLES ? ASSUMED_MS : this.#meanMs;
+  }
+
   get hasFastTurnover(): boolean {
-    return this.#samples >= MIN_SAMPLES && this.#meanMs <= FAST_TURNOVER_MS * this.#capacity;
+    return this.expectedMs <= FAST_TURNOVER_MS * this.#capacity;
   }
 
   /** The time since a task last started or ended in a slot that any class may use. */
@@ -60,6 +66,11 @@ export class Pace {
     this.#changedAt = now;
     if (!isReserved) this.#turnedOverAt = now;
     this.#busy = busy;
+  }
+
+  /** The slot stays occupied until the result is stored, but it is about to become free. */
+  handlerEnded(isReserved: boolean): void {
+    if (!isReserved) this.#turnedOverAt = this.#clock.monotonic();
   }
 
   taskEnded(isReserved: boolean): void {

@@ -34,6 +34,8 @@ interface Refusal {
 export class QueueAccess implements TaskQueues {
   readonly #deps: QueueAccessDeps;
   readonly #refusals = new Map<string, Refusal>();
+  /** RabbitMQ 4.3.0 requires the permission to configure a queue for an inspection. */
+  readonly #uninspectable = new Set<string>();
   readonly #reportedAt = new Map<string | undefined, number>();
 
   constructor(deps: QueueAccessDeps) {
@@ -54,13 +56,26 @@ export class QueueAccess implements TaskQueues {
     return this.#unlessRefused(queue, () => this.#deps.queues.get(queue));
   }
 
-  async take(queue: string, max: number): Promise<Batch> {
-    const batch = await this.#unlessRefused(queue, () => this.#deps.queues.take(queue, max));
+  async take(queue: string, max: number, depth?: number): Promise<Batch> {
+    const batch = await this.#unlessRefused(queue, () => this.#deps.queues.take(queue, max, depth));
     return batch ?? { deliveries: [], remaining: 0 };
   }
 
   async inspect(queue: string): ReturnType<TaskQueues['inspect']> {
     return this.#retryIn(queue) > 0 ? undefined : this.#deps.queues.inspect(queue);
+  }
+
+  /** false if only a read can tell: the queue must be declared again, or this user may not inspect it. */
+  async isEmpty(queue: string): Promise<boolean> {
+    if (this.#retryIn(queue) > 0) return true;
+    if (this.#uninspectable.has(queue)) return false;
+    try {
+      return (await this.#deps.queues.inspect(queue))?.messages === 0;
+    } catch (error) {
+      if (causeCode(error) !== ACCESS_REFUSED) throw error;
+      this.#uninspectable.add(queue);
+      return false;
+    }
   }
 
   /** A refused subscription starts delivering once the queue is readable. */

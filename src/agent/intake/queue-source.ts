@@ -1,5 +1,5 @@
 // Produces work from the agent's queues in RabbitMQ (docs/internals/adr/0018).
-//   pull  Fetches one message for each free slot, all concurrently. An empty queue is watched instead of polled.
+//   pull  Fetches one message for each free slot, in one step. An empty queue is watched instead of polled.
 //   push  Consumes from every queue with a prefetch. For short tasks, where a round trip for each would cost too much.
 
 import { type FailureEmitter, reportFailure } from '../../base/async/service.js';
@@ -7,8 +7,9 @@ import { waitForAll } from '../../base/async/wait-for-all.js';
 import type { Delivery } from '../../base/bus/port.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Batch, TaskQueues } from '../../features/tasks/dispatch/packs/unpacker.js';
+import type { Batch } from '../../features/tasks/dispatch/packs/unpacker.js';
 import { Work } from './local-tasks.js';
+import type { QueueAccess } from './queue-access.js';
 import { QueueConsumer } from './queue-consumer.js';
 import { classOf, type Source } from './round-robin.js';
 import type { Scheduler } from './scheduler.js';
@@ -17,8 +18,8 @@ import type { Scheduler } from './scheduler.js';
  * Limits a fetch, so that its first tasks start early, and so that an urgent task does not wait for the whole of a
  * large one.
  */
-const MAX_FETCH = 32;
-/** While slots are being filled, an empty poll is trusted for this long. Then the queue is watched. */
+const MAX_FETCH = 128;
+/** While slots are being filled, an empty result is trusted for this long. Then the queue is watched. */
 const TRUST_EMPTY_MS = 100;
 /** A fetch continues without a queue that has not responded within this time, such as one that is electing a leader. */
 const SLOW_MS = 500;
@@ -26,7 +27,7 @@ const FAILED_QUEUE_PAUSE_MS = 1000;
 const NO_MESSAGES: Batch = { deliveries: [], remaining: 0 };
 
 export interface QueueSourceDeps {
-  readonly queues: TaskQueues;
+  readonly queues: QueueAccess;
   readonly sources: readonly Source[];
   readonly scheduler: Scheduler;
   readonly clock: Clock;
@@ -37,7 +38,7 @@ export interface QueueSourceDeps {
 }
 
 type QueueState =
-  /** Must be polled. */
+  /** Must be inspected. */
   | 'unknown'
   /** Held `depth` messages when last read. */
   | 'backlog'
@@ -45,8 +46,6 @@ type QueueState =
   | 'empty'
   /** A consumer receives its next message. */
   | 'consumed'
-  /** Was empty before the agent became full. Must be polled, but is probably still empty. */
-  | 'stale'
   /** Paused or stopped. */
   | 'off'
   /** Skipped until it responds to a fetch. */
@@ -61,6 +60,9 @@ interface Queue extends Source {
   readAt: number;
 }
 
+/** The number of messages to fetch from each queue. 0: only check whether it is empty. */
+type Plan = Map<Queue, number>;
+
 export class QueueSource {
   readonly #deps: QueueSourceDeps;
   readonly #all: readonly Queue[];
@@ -70,6 +72,7 @@ export class QueueSource {
   /** undefined until start(). */
   #mode: 'pull' | 'push' | undefined;
   #isFetching = false;
+  #isFetchDue = false;
   /** The inbox begins with a message that may not use a reserved slot. */
   #isInboxBlocked = false;
   #cancelRetry: Cancel | undefined;
@@ -137,10 +140,25 @@ export class QueueSource {
         openClasses[0] && isInbox(queue) && (isEmpty || (mayHaveMessages(queue) && !this.#isInboxBlocked));
       if (mayHaveP0 || (isEmpty && expectsFreeSlot)) this.#watch(queue);
       // A consumer would take a message that this agent cannot start soon.
-      else if (isEmpty) this.#set(queue, 'stale');
+      else if (isEmpty) this.#set(queue, 'unknown');
     }
     // A changed backlog may let buffered work start. update() is called again after that.
-    if (this.#reportBacklog() || this.#isFetching) return;
+    if (!this.#reportBacklog()) this.#fetchForSlots();
+  }
+
+  /** Call it when a handler has ended. Handlers that end together share one fetch. */
+  fetchSoon(): void {
+    if (this.#isFetchDue) return;
+    this.#isFetchDue = true;
+    this.#deps.clock.after(0, () => {
+      this.#isFetchDue = false;
+      this.#fetchForSlots();
+    });
+  }
+
+  /** In pull mode, fetches for the slots that are free or about to be. One fetch runs at a time. */
+  #fetchForSlots(): void {
+    if (this.#mode !== 'pull' || this.#isFetching) return;
     const plan = this.#plan();
     if (plan.size > 0) this.#fetch(plan);
     else for (const queue of this.#all) if (queue.state === 'empty') this.#watch(queue);
@@ -175,6 +193,7 @@ export class QueueSource {
   #onDelivery(queue: Queue, delivery: Delivery): void {
     if (this.#mode === 'pull' && queue.state === 'consumed') this.#set(queue, 'unknown');
     this.#emit(queue, delivery);
+    if (this.#mode === 'pull') this.#reportBacklog();
   }
 
   #emit(queue: Queue, delivery: Delivery): void {
@@ -189,22 +208,22 @@ export class QueueSource {
    * How many messages to fetch from each queue; never more in total than there are free slots. A plan stops at the
    * first class that has a queue of unknown depth, because that class may need all remaining slots.
    */
-  #plan(): Map<Queue, number> {
-    const plan = new Map<Queue, number>();
+  #plan(): Plan {
+    const { scheduler } = this.#deps;
+    const plan: Plan = new Map();
+    const hasUnknown = this.#byClass.map((queues) => queues.some(isUnknown));
     let total = 0;
-    let probed: PriorityClass | undefined;
-    for (const priority of this.#deps.scheduler.demand()) {
-      const queue = this.#nextInTurn(probed ?? priority, (one) => {
-        const planned = plan.get(one) ?? 0;
-        // A stale queue may also be polled in the turn of another class: a surplus is unlikely, and one poll for each
-        // round trip is slow.
-        if (one.state === 'stale') return planned === 0;
-        return (
-          one.priority === priority && planned < (one.state === 'backlog' ? one.depth : Number(one.state === 'unknown'))
-        );
-      });
+    for (const priority of scheduler.demand()) {
+      if (hasUnknown[priority]) {
+        for (const queue of this.#all.filter(isUnknown)) {
+          if (!isInbox(queue)) plan.set(queue, 0);
+          // The inbox expires unless it is read, and an inspection does not count as a read.
+          else if (priority === queue.priority || scheduler.openClasses[queue.priority]) plan.set(queue, 1);
+        }
+        break;
+      }
+      const queue = this.#nextInTurn(priority, (one) => one.state === 'backlog' && (plan.get(one) ?? 0) < one.depth);
       if (queue === undefined) break;
-      if (queue.state !== 'backlog') probed = queue.priority;
       plan.set(queue, (plan.get(queue) ?? 0) + 1);
       if (++total === MAX_FETCH) break;
     }
@@ -223,8 +242,8 @@ export class QueueSource {
     return undefined;
   }
 
-  #fetch(plan: ReadonlyMap<Queue, number>): void {
-    const { queues, clock, onChange } = this.#deps;
+  #fetch(plan: Plan): void {
+    const { clock, onChange } = this.#deps;
     const batches = new Map<Queue, Batch>();
     let isFinished = false;
     const finish = (): void => {
@@ -244,11 +263,17 @@ export class QueueSource {
     this.#isFetching = true;
     const cancelTimeout = clock.after(SLOW_MS, finish);
     for (const [queue, count] of plan) {
-      void queues
-        .take(queue.queue, count)
+      void this.#read(queue, count)
         .catch((error) => this.#fail(queue, error))
         .then((batch) => onBatch(queue, batch ?? NO_MESSAGES));
     }
+  }
+
+  async #read({ queue, depth }: Queue, count: number): Promise<Batch> {
+    const { queues } = this.#deps;
+    if (count > 0) return queues.take(queue, count, depth);
+    // The first message shows the depth, and whether the queue holds packs.
+    return { deliveries: [], remaining: (await queues.isEmpty(queue)) ? 0 : 1 };
   }
 
   #receive(batches: ReadonlyMap<Queue, Batch>): void {
@@ -293,4 +318,5 @@ export class QueueSource {
 }
 
 const isInbox = ({ capability }: Queue): boolean => capability === undefined;
-const mayHaveMessages = ({ state }: Queue): boolean => state === 'unknown' || state === 'backlog' || state === 'stale';
+const mayHaveMessages = ({ state }: Queue): boolean => state === 'unknown' || state === 'backlog';
+const isUnknown = ({ state }: Queue): boolean => state === 'unknown';

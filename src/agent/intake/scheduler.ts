@@ -39,6 +39,8 @@ export interface SchedulerDeps {
 interface SchedulerEvents {
   /** next(), demand() or takeSurplus() may have a new result. */
   work: [];
+  /** Only demand() may have a new result. */
+  demand: [];
   /** The mode, the prefetch or the accepted capabilities have changed. */
   settings: [];
   busy: [slots: number];
@@ -178,9 +180,10 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     return true;
   }
 
-  handlerEnded(): void {
+  handlerEnded(priority: PriorityClass): void {
     this.#settling += 1;
-    if (this.mode === 'pull') this.emit('work');
+    this.#pace.handlerEnded(this.slots.isOnlyForP0(priority));
+    if (this.mode === 'pull') this.emit('demand');
   }
 
   taskEnded(priority: PriorityClass): void {
@@ -200,7 +203,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    */
   next(): Work | undefined {
     if (this.#probes.length > 0) return this.#probes.shift();
-    if (this.slots.isFull) return undefined;
+    if (this.slots.isFull || this.#buffered === 0) return undefined;
     const waiting = this.#buffers.map((buffer, priority) => buffer.length > 0 || this.#backlog[priority]!);
     const choice = nextClass(this.#order, this.slots.open(waiting));
     if (choice === undefined) return undefined;
@@ -247,8 +250,8 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * before they end.
    */
   get expectsFreeSlot(): boolean {
-    const { hasFastTurnover, quietMs, meanMs } = this.#pace;
-    return hasFastTurnover && quietMs < Math.min(MAX_WATCH_MS, Math.max(HOLD_MS, 1.5 * meanMs));
+    const { hasFastTurnover, quietMs, expectedMs } = this.#pace;
+    return hasFastTurnover && quietMs < Math.min(MAX_WATCH_MS, Math.max(HOLD_MS, 1.5 * expectedMs));
   }
 
   /**
@@ -316,7 +319,8 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   }
 
   get #buffered(): number {
-    return this.#buffers.reduce((sum, buffer) => sum + buffer.length, 0);
+    const buffers = this.#buffers;
+    return buffers[0]!.length + buffers[1]!.length + buffers[2]!.length + buffers[3]!.length;
   }
 
   // ---------------------------------------------------------------- work that waits too long

@@ -11,6 +11,7 @@ import { Declarer, type TopologyMode } from './declarer.js';
 import { ChannelPool } from './delivery-channel.js';
 import { loginOf } from './dial.js';
 import { Getter } from './getter.js';
+import { Inspector } from './inspector.js';
 import type { PublishLimits } from './pending.js';
 import type { Bus, BusState, ConsumeOptions, Delivery } from './port.js';
 import { Publisher } from './publisher.js';
@@ -94,7 +95,8 @@ export async function openBus(options: BusOptions): Promise<Bus> {
     },
   });
   const pause = (ms: number) => sleep(clock, ms);
-  const declarer = new Declarer(consuming, pause, onProblem, options.topology ?? 'create', () => clock.monotonic());
+  const inspector = new Inspector(consuming, clock);
+  const declarer = new Declarer(consuming, pause, onProblem, options.topology ?? 'create', inspector);
   const channels = new ChannelPool(() => consuming.openChannel('plain'), clock);
   const suspensions = new QueueSuspensions(consuming, declarer, clock);
   const getter = new Getter(consuming, declarer, channels, suspensions);

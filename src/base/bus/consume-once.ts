@@ -3,8 +3,12 @@
 import type { Clock } from '../time/clock.js';
 import type { Bus, Delivery } from './port.js';
 
-/** AMQP does not report that a queue has run empty, so the consumer waits this long for missing messages. */
-const WAIT_MS = 50;
+/**
+ * AMQP does not report that a queue has run empty, so the consumer waits for missing messages: this long, or on a slow
+ * or busy system, twice as long as it took to subscribe.
+ */
+const MIN_WAIT_MS = 50;
+const MAX_WAIT_MS = 300;
 
 /**
  * Up to `count` messages in queue order. The prefetch bounds their number, since the caller can settle none before the
@@ -21,15 +25,18 @@ export async function consumeOnce(
   const ended = new Promise<void>((resolve) => {
     end = resolve;
   });
+  const since = clock.monotonic();
   const subscription = await bus.consume(queue, { prefetch: count }, (delivery) => {
-    if (deliveries.push(delivery) === count) end();
+    // A consumer that was restarted gets its prefetch again.
+    if (deliveries.length === count) delivery.requeue();
+    else if (deliveries.push(delivery) === count) end();
   });
-  const cancelWait = clock.after(WAIT_MS, end);
+  const cancelWait = clock.after(Math.min(MAX_WAIT_MS, Math.max(MIN_WAIT_MS, 2 * (clock.monotonic() - since))), end);
   await ended;
   cancelWait();
-  await subscription.cancel();
-  // A consumer that was restarted has had its prefetch twice.
+  const cancelled = subscription.cancel();
+  // With its prefetch used up, the consumer receives nothing more, and the broker reads the cancel before any ack.
+  if (deliveries.length < count) await cancelled;
   const valid = deliveries.filter((delivery) => !delivery.lost);
-  for (const surplus of valid.splice(count)) surplus.requeue();
   return valid;
 }

@@ -108,7 +108,7 @@ export class Consumer implements Subscription {
       channel.onLost = undefined;
       try {
         await this.#stop(channel);
-        this.#context.channels.release(channel);
+        this.#context.channels.release(channel, this.queue);
       } catch (error) {
         // The broker may still deliver. Close the channel once the deliveries in progress are settled.
         this.#isAbandoned = true;
@@ -153,7 +153,7 @@ export class Consumer implements Subscription {
     try {
       let channel = this.#channel;
       if (channel === undefined || !channel.isOpen) {
-        const taken = await this.#context.channels.take();
+        const taken = await this.#context.channels.take(this.queue);
         taken.onLost = () => this.#lost(taken);
         channel = taken;
         this.#channel = channel;

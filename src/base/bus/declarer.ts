@@ -1,10 +1,11 @@
-// Declares exchanges, queues and bindings, and redeclares them on every new connection. Also inspects and deletes
-// queues. Calls run one at a time on a dedicated channel, so a 404 or 406 closes only that channel.
+// Declares exchanges, queues and bindings, and redeclares them on every new connection. Also deletes queues, and
+// remembers which exist. Calls run one at a time on a dedicated channel, so a 404 or 406 closes only that channel.
 import type { Channel } from 'amqplib';
 import { TopologyMissing } from '../errors/errors.js';
 import { causeCode } from './amqp-errors.js';
 import type { Connection } from './connection.js';
-import type { Topology } from './port.js';
+import type { Inspector } from './inspector.js';
+import type { QueueState, Topology } from './port.js';
 import { withNoWait } from './socket.js';
 
 type Exchange = Topology['exchanges'][number];
@@ -23,11 +24,6 @@ const MAX_SEEN = 10_000;
  * s.
  */
 const DECLARE_BATCH_SIZE = 12;
-/**
- * RabbitMQ reports a quorum queue as empty and unused if it does not respond for this long. Such a result is rechecked.
- */
-const SLOW_INSPECT_MS = 250;
-const MAX_INSPECTIONS = 5;
 
 /**
  * - create: declare now and after each reconnect.
@@ -43,8 +39,7 @@ export class Declarer {
   readonly #pause: (ms: number) => Promise<void>;
   readonly #onProblem: (where: string, error: unknown) => void;
   readonly #mode: TopologyMode;
-  /** The monotonic clock, in ms. */
-  readonly #now: () => number;
+  readonly #inspector: Inspector;
   readonly #exchanges = new Map<string, Exchange>();
   readonly #queues = new Map<string, Queue>();
   readonly #bindings = new Map<string, Binding>();
@@ -62,9 +57,9 @@ export class Declarer {
     pause: (ms: number) => Promise<void>,
     onProblem: (where: string, error: unknown) => void,
     mode: TopologyMode,
-    now: () => number,
+    inspector: Inspector,
   ) {
-    this.#now = now;
+    this.#inspector = inspector;
     this.#connection = connection;
     this.#pause = pause;
     this.#onProblem = onProblem;
@@ -215,16 +210,11 @@ export class Declarer {
     return true;
   }
 
-  async inspect(queue: string): Promise<{ messages: number; consumers: number } | undefined> {
-    for (let tries = 1; ; tries++) {
-      const since = this.#now();
-      const found = await this.#connection.attempt(() => this.#found('queue.declare', (ch) => ch.checkQueue(queue)));
-      if (found === undefined) this.#seenQueues.delete(queue);
-      else this.#rememberQueue(queue);
-      const isUnsure = found?.messageCount === 0 && found.consumerCount === 0 && this.#now() - since >= SLOW_INSPECT_MS;
-      if (!isUnsure || tries === MAX_INSPECTIONS)
-        return found && { messages: found.messageCount, consumers: found.consumerCount };
-    }
+  async inspect(queue: string): Promise<QueueState | undefined> {
+    const state = await this.#inspector.inspect(queue);
+    if (state === undefined) this.#seenQueues.delete(queue);
+    else this.#rememberQueue(queue);
+    return state;
   }
 
   async removeQueue(queue: string): Promise<void> {

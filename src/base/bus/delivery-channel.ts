@@ -113,6 +113,11 @@ export class ChannelPool {
   readonly #open: () => Promise<Channel>;
   readonly #clock: Clock;
   #idle: DeliveryChannel[] = [];
+  /**
+   * By queue: the released channels that have unsettled deliveries. Only that queue may use them, since the failure of
+   * another would close them. Without reuse, each long task could occupy a channel, and a connection has only 2,047.
+   */
+  readonly #settling = new Map<string, Set<DeliveryChannel>>();
   readonly #all = new Set<DeliveryChannel>();
 
   constructor(open: () => Promise<Channel>, clock: Clock) {
@@ -120,7 +125,13 @@ export class ChannelPool {
     this.#clock = clock;
   }
 
-  async take(): Promise<DeliveryChannel> {
+  /** `queue`: the only queue that the caller will read. */
+  async take(queue?: string): Promise<DeliveryChannel> {
+    const [settling] = (queue !== undefined && this.#settling.get(queue)) || [];
+    if (settling !== undefined) {
+      this.#stopSettling(settling, queue!);
+      return settling;
+    }
     const idle = this.#idle.pop();
     if (idle?.isOpen) return idle;
     const channel = new DeliveryChannel(await this.#open(), this.#clock);
@@ -132,16 +143,25 @@ export class ChannelPool {
     return channel;
   }
 
-  /** Returns a channel to the pool once all its deliveries are settled. */
-  release(channel: DeliveryChannel): void {
+  /** Returns a channel that was used for `queue`. Other queues may use it once all its deliveries are settled. */
+  release(channel: DeliveryChannel, queue: string): void {
+    this.#stopSettling(channel, queue);
     if (!channel.isOpen) return;
     if (channel.unsettled > 0) {
-      channel.onIdle = () => this.release(channel);
+      this.#settling.set(queue, (this.#settling.get(queue) ?? new Set()).add(channel));
+      channel.onIdle = () => this.release(channel, queue);
+      channel.onLost = channel.onIdle;
       return;
     }
-    channel.onIdle = undefined;
     if (this.#idle.length < MAX_IDLE) this.#idle.push(channel);
     else this.retire(channel);
+  }
+
+  #stopSettling(channel: DeliveryChannel, queue: string): void {
+    channel.onIdle = undefined;
+    channel.onLost = undefined;
+    const channels = this.#settling.get(queue);
+    if (channels?.delete(channel) === true && channels.size === 0) this.#settling.delete(queue);
   }
 
   /** Closes a channel once all its deliveries are settled. */

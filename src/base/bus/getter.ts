@@ -69,7 +69,7 @@ export class Getter {
       if (!isShared) {
         if (this.#readable.size >= MAX_READABLE) this.#readable.clear();
         this.#readable.add(queue);
-        this.#channels.release(channel);
+        this.#channels.release(channel, queue);
       }
       return delivery;
     } catch (error) {

@@ -119,6 +119,12 @@ export interface Topology {
   readonly links?: readonly { readonly exchange: string; readonly to: string; readonly routingKey: string }[];
 }
 
+export interface QueueState {
+  /** The ready messages; unacknowledged ones are excluded. */
+  readonly messages: number;
+  readonly consumers: number;
+}
+
 /** The broker. After a reconnect, topology, subscriptions and unconfirmed publishes are restored automatically. */
 export interface Bus {
   readonly state: BusState;
@@ -159,9 +165,9 @@ export interface Bus {
   /**
    * The number of ready messages and of consumers, or undefined if the queue does not exist. A process that holds
    * unacked messages from get() also counts as a consumer. A quorum queue that is unresponsive for over a second is
-   * reported as empty and unused.
+   * reported as empty and unused. Inspections run concurrently, and cost the broker no write.
    */
-  inspect(queue: string): Promise<{ messages: number; consumers: number } | undefined>;
+  inspect(queue: string): Promise<QueueState | undefined>;
   removeQueue(queue: string): Promise<void>;
   /** Flushes buffered messages and closes, within 5 s. */
   close(): Promise<void>;

@@ -25,7 +25,7 @@ import { Packer } from './packer.js';
 /** Up to RabbitMQ 4.2, each requeue counts towards the delivery limit of 20. */
 const MAX_REQUEUES = 10;
 /** For fewer messages, the additional round trips of a consumer outweigh its savings. */
-const MIN_CONSUMED = 32;
+const MIN_CONSUMED = 16;
 
 export const isNearDeliveryLimit = ({ message }: Delivery): boolean =>
   Number(message.headers['x-delivery-count']) >= MAX_REQUEUES;
@@ -119,7 +119,8 @@ export class Unpacker implements TaskQueues {
     if (count >= MIN_CONSUMED && depth >= 2 * count) {
       const deliveries = await consumeOnce(bus, clock, queue, count);
       // Only a get can tell that the queue is empty.
-      if (deliveries.length > 0) return { deliveries, remaining: deliveries.length === count ? depth - count : 1 };
+      if (deliveries.length === 0) return this.#fetch(queue, 1, 0);
+      return { deliveries, remaining: deliveries.length === count ? depth - count : 1 };
     }
     const results = await Promise.allSettled(Array.from({ length: count }, () => bus.get(queue)));
     const deliveries = results.flatMap((result) => (result.status === 'fulfilled' ? (result.value ?? []) : []));
