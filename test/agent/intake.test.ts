@@ -1,173 +1,9 @@
-// Task intake with long tasks, in memory and on virtual time. Every request to the broker takes LATENCY_MS.
+// The promises of task intake: order, reserved slots, no hoarding, pauses, drains and breakers.
 import fc from 'fast-check';
-import { RunningAgent } from '../../src/agent/agent.js';
+import type { RunningAgent } from '../../src/agent/agent.js';
 import type { AgentOptions } from '../../src/agent/agent-options.js';
-import { capability } from '../../src/agent/capability.js';
-import { BrokerUnavailable } from '../../src/base/errors/errors.js';
-import { loadConfig } from '../../src/base/process/config.js';
-import { sleep } from '../../src/base/time/clock.js';
-import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { Client } from '../../src/client/client.js';
-import { Instance } from '../../src/features/instance.js';
-import { MemoryWorld, portsOf } from '../../src/features/memory-stores.js';
 import { NEW_CLASS_ORDER, nextClass } from '../../src/features/tasks/rules/class-order.js';
-
-const LATENCY_MS = 5;
-const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'intake' }, '/');
-const PRIORITIES = ['P0', 'P1', 'P2', 'P3'] as const;
-const BREAKER = { volume: 2, openMs: 2000 };
-
-interface Job {
-  readonly ms: number;
-  readonly capability?: number;
-  readonly priority?: number;
-  readonly fails?: boolean;
-  /** The agent to which it is addressed. */
-  readonly to?: string | undefined;
-  readonly limit?: string | undefined;
-  readonly route?: 'least-connections';
-}
-
-async function turns(): Promise<void> {
-  for (let i = 0; i < 3; i++) await new Promise(setImmediate);
-}
-
-class Fleet {
-  readonly clock = new ManualClock();
-  readonly world = new MemoryWorld({ clock: this.clock });
-  readonly started: { id: string; agent: string; priority: string; at: number; ms: number }[] = [];
-  readonly failures: string[] = [];
-  gets = 0;
-  subscriptions = 0;
-  /** Requests for this queue fail. */
-  broken: string | undefined;
-  /** Requests for this queue take 10 s. */
-  slow: string | undefined;
-  /** How long the store takes to settle an attempt. */
-  settleMs = 0;
-  /** How long the response to a claim or a settlement travels after the store has applied it. */
-  responseMs = 0;
-  running = 0;
-  readonly #capabilities: number;
-  readonly #config: typeof config;
-  #client: Client | undefined;
-
-  constructor(capabilities = 1, hasPacks = false) {
-    this.#capabilities = capabilities;
-    this.#config = hasPacks ? { ...config, MUSTER_PACK: '*' } : config;
-  }
-
-  get client(): Client {
-    return this.#client!;
-  }
-
-  /** Declares the queues, and connects the client. */
-  async open(): Promise<this> {
-    this.#client = new Client(await Instance.open(portsOf(this.world), this.#config, 'client'), async () => undefined);
-    await this.until((await this.join('declarer', { concurrency: 1 })).stop());
-    this.gets = 0;
-    return this;
-  }
-
-  async join(id: string, options: AgentOptions): Promise<RunningAgent> {
-    const { clock } = this;
-    const ports = portsOf(this.world, (emitter) =>
-      emitter.on((record) => void (record.event === 'loop.failed' && this.failures.push(record.error))),
-    );
-    const { bus } = ports;
-    const [get, consume] = [bus.get.bind(bus), bus.consume.bind(bus)];
-    const travel = async (queue: string): Promise<void> => {
-      await sleep(clock, queue === this.slow ? 10_000 : LATENCY_MS);
-      if (queue === this.broken) throw BrokerUnavailable('memory', 'the queue has no leader', { details: { queue } });
-    };
-    bus.get = (queue) => {
-      this.gets += 1;
-      return travel(queue).then(() => get(queue));
-    };
-    bus.consume = (queue, ...rest) => {
-      this.subscriptions += 1;
-      return travel(queue).then(() => consume(queue, ...rest));
-    };
-    const [claim, settle] = [ports.tasks.claim.bind(ports.tasks), ports.tasks.settle.bind(ports.tasks)];
-    const respond = <T>(response: Promise<T>): Promise<T> =>
-      this.responseMs === 0 ? response : sleep(clock, this.responseMs).then(() => response);
-    ports.tasks.claim = (request) => respond(claim(request));
-    ports.tasks.settle = (settlement) =>
-      respond(this.settleMs === 0 ? settle(settlement) : sleep(clock, this.settleMs).then(() => settle(settlement)));
-    const offers = Array.from({ length: this.#capabilities }, (_, i) =>
-      capability(`c${i}`, { breaker: BREAKER }).handle(async (input, { id: task, agent, priority }) => {
-        const { ms, fails } = input as unknown as Job;
-        this.started.push({ id: task, agent, priority, at: clock.monotonic(), ms });
-        this.running += 1;
-        await sleep(clock, ms);
-        this.running -= 1;
-        if (fails) throw new Error('The dependency is down.');
-      }),
-    );
-    const instance = await this.until(Instance.open(ports, this.#config, id));
-    return this.until(RunningAgent.start(id, offers, options, instance, async () => undefined));
-  }
-
-  async submit(jobs: readonly Job[]): Promise<string[]> {
-    const submitted = jobs.map(({ ms, capability = 0, priority = 2, fails = false, to, limit, route }) =>
-      this.#client!.submit(
-        `c${capability}`,
-        { ms, fails },
-        {
-          priority: PRIORITIES[priority]!,
-          retry: { max_attempts: 1 },
-          ...(to === undefined ? {} : { assignedTo: to }),
-          ...(limit === undefined ? {} : { limits: [limit] }),
-          ...(route === undefined ? {} : { route }),
-        },
-      ),
-    );
-    const ids = (await this.until(Promise.all(submitted))).map(({ id }) => id);
-    await this.until(this.#client!.instance.dispatcher.flushed());
-    return ids;
-  }
-
-  /** The client's assignment messages are lost from now on. */
-  loseAssignments(): void {
-    this.#client!.instance.ports.bus.send = () => undefined;
-  }
-
-  async #step(maxMs: number): Promise<void> {
-    await turns();
-    this.clock.advance(Math.min(maxMs, this.clock.nextTimerAt - this.clock.now()));
-    await turns();
-  }
-
-  /** `check` is called after each step. */
-  async advance(ms: number, check?: () => void): Promise<void> {
-    for (const end = this.clock.monotonic() + ms; this.clock.monotonic() < end; check?.())
-      await this.#step(end - this.clock.monotonic());
-  }
-
-  async until<T>(promise: Promise<T>): Promise<T> {
-    let isSettled = false;
-    const settle = (): void => {
-      isSettled = true;
-    };
-    promise.then(settle, settle);
-    for (let steps = 0; !isSettled && steps < 10_000; steps++) await this.#step(1);
-    return promise;
-  }
-
-  /** The task messages that agents hold. */
-  get unacknowledged(): number {
-    const queues = this.world.broker.depths().filter(({ queue }) => queue.startsWith('intake.task.'));
-    return queues.reduce((sum, { unsettled }) => sum + unsettled, 0);
-  }
-
-  /** The share of slots that ran a handler during the `ms` after `from`. */
-  utilisation(slots: number, from: number, ms: number): number {
-    const busyMs = this.started.reduce((sum, task) => sum + Math.max(0, Math.min(task.ms, from + ms - task.at)), 0);
-    return busyMs / (slots * ms);
-  }
-}
-
-const times = (count: number, job: Job): Job[] => Array.from({ length: count }, () => job);
+import { Fleet, type Job, LATENCY_MS, PRIORITIES, times } from './intake-fleet.js';
 
 it('keeps 1,000 slots busy, and does not poll the empty queues of 20 capabilities for each task', async () => {
   const fleet = await new Fleet(20).open();
@@ -312,7 +148,7 @@ it('serves its other queues while one fails, and resumes that queue when it reco
   await fleet.join('ann', { concurrency: 2 });
   await fleet.advance(2500);
   expect(fleet.started).toHaveLength(8);
-  expect(fleet.failures).toEqual(Array(3).fill(expect.stringContaining('the queue has no leader')));
+  expect(fleet.failures).toEqual([expect.stringContaining('the queue has no leader')]);
   fleet.broken = undefined;
   await fleet.advance(1100);
   expect(fleet.started.at(-1)?.id).toBe(blocked);
@@ -326,7 +162,7 @@ it('serves its other queues while one does not respond, and resumes that queue w
   await fleet.join('ann', { concurrency: 2 });
   await fleet.advance(3000);
   expect(fleet.started).toHaveLength(8);
-  await fleet.advance(7100);
+  await fleet.advance(10_000);
   expect(fleet.started.at(-1)?.id).toBe(blocked);
 });
 

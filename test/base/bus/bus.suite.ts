@@ -760,6 +760,14 @@ export function testBus(name: string, make: () => Promise<BusWorld>, features: B
         expect((await bus.get(queue))?.message.redelivered).toBe(false);
       });
 
+      it('inspects many queues concurrently, although some are missing', async () => {
+        const queue = await aQueue();
+        await put(queue, '1', '2');
+        const names = Array.from({ length: 60 }, (_, i) => (i % 3 === 0 ? fresh('missing') : queue));
+        const states = await Promise.all(names.map((name) => bus.inspect(name)));
+        expect(states.map((state) => state?.messages)).toEqual(names.map((name) => (name === queue ? 2 : undefined)));
+      });
+
       it('removes a queue permanently', async () => {
         const { exchange, queues } = await bound('direct', ['a']);
         await bus.removeQueue(queues[0]!);

@@ -2,7 +2,9 @@
 // alone.
 import { randomBytes } from 'node:crypto';
 import { openBus } from '../../../src/base/bus/bus.js';
-import type { Bus } from '../../../src/base/bus/port.js';
+import { consumeOnce } from '../../../src/base/bus/consume-once.js';
+import type { Bus, Delivery } from '../../../src/base/bus/port.js';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { eventually } from '../../support/eventually.js';
 import { TcpProxy } from '../../support/tcp-proxy.js';
 import { testBus } from './bus.suite.js';
@@ -67,3 +69,24 @@ testBus(
   },
   { exactCounts: false },
 );
+
+it('needs no channel for each cancelled consumer whose deliveries are still unsettled', async () => {
+  const queue = `t-${randomBytes(6).toString('hex')}`;
+  const bus = await openBus({ urls: [`${url}${url.includes('?') ? '&' : '?'}channelMax=8`], name: queue });
+  try {
+    await bus.declare({ exchanges: [], queues: [{ name: queue, kind: 'quorum' }], bindings: [] });
+    const bodies = Array.from({ length: 60 }, (_, i) => String(i));
+    for (const body of bodies) await bus.publish({ exchange: '', routingKey: queue, body: Buffer.from(body) });
+    const held: Delivery[] = [];
+    while (held.length < bodies.length) held.push(...(await consumeOnce(bus, systemClock, queue, 2)));
+    expect(held.map(({ message }) => message.body.toString())).toEqual(bodies);
+    expect(held.map((delivery) => delivery.ack())).toEqual(bodies.map(() => 'sent'));
+    await eventually(
+      () => bus.inspect(queue),
+      (state) => state?.messages === 0 && state.consumers === 0,
+    );
+  } finally {
+    await bus.removeQueue(queue);
+    await bus.close();
+  }
+});

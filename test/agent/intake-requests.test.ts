@@ -1,0 +1,85 @@
+// How many requests and round trips an agent needs to fill its slots.
+import fc from 'fast-check';
+import { Fleet, LATENCY_MS, times } from './intake-fleet.js';
+
+it('refills a slot in a few round trips, however many capabilities the agent offers', async () => {
+  const fleet = await new Fleet(20).open();
+  await fleet.submit(times(10, { ms: 1000, capability: 19, priority: 3 }));
+  await fleet.join('ann', { concurrency: 1 });
+  await fleet.advance(11_000);
+  const gaps = fleet.started.slice(1).map(({ at }, i) => at - fleet.started[i]!.at - 1000);
+  expect(gaps).toEqual(Array(9).fill(2 * LATENCY_MS));
+  // One for the task and one for the inbox.
+  expect(fleet.gets).toBeLessThanOrEqual(2 * 11);
+});
+
+it('fetches for many slots without a request for each task', async () => {
+  const fleet = await new Fleet(3).open();
+  await fleet.submit(times(1000, { ms: 2000 }));
+  await fleet.join('ann', { concurrency: 100 });
+  await fleet.advance(1000);
+  const before = fleet.gets + fleet.subscriptions + fleet.inspections;
+  await fleet.advance(6000);
+  expect(fleet.started).toHaveLength(400);
+  // For each wave: the task that started first, and the others.
+  expect(fleet.gets + fleet.subscriptions + fleet.inspections - before).toBeLessThanOrEqual(3 * 2);
+});
+
+it('stops watching its queues if its first tasks do not end soon', async () => {
+  const fleet = await new Fleet().open();
+  await fleet.submit(times(100, { ms: 60_000 }));
+  await fleet.join('ann', { concurrency: 100 });
+  await fleet.advance(200);
+  await fleet.submit([{ ms: 10, priority: 0 }]);
+  await fleet.advance(1000);
+  expect(fleet.unacknowledged).toBe(100);
+  await fleet.advance(2500);
+  const { consumers } = (await fleet.client.instance.ports.bus.inspect('intake.task.c0.p1'))!;
+  expect(consumers).toBe(0);
+});
+
+it('reads its empty inbox while it is busy, since an unread inbox expires', async () => {
+  const fleet = await new Fleet().open();
+  const { instance } = await fleet.join('ann', { concurrency: 1 });
+  await fleet.submit(times(5, { ms: 1000 }));
+  await fleet.advance(500);
+  const { bus } = instance.ports;
+  const get = bus.get.bind(bus);
+  const read: string[] = [];
+  bus.get = (queue) => {
+    read.push(queue);
+    return get(queue);
+  };
+  await fleet.advance(3000);
+  expect(read.filter((queue) => queue.includes('inbox'))).toHaveLength(3);
+});
+
+it('polls the queues that it may not inspect, and does not repeat the refused request', async () => {
+  const fleet = await new Fleet(2).open();
+  const low = await fleet.submit(times(3, { ms: 500, priority: 3 }));
+  const urgent = await fleet.submit(times(3, { ms: 500, capability: 1, priority: 0 }));
+  fleet.refusesInspections = true;
+  await fleet.join('ann', { concurrency: 1 });
+  await fleet.advance(4000);
+  expect(fleet.started.map(({ id }) => id)).toEqual([...urgent, ...low]);
+  expect(fleet.inspections).toBe(8);
+  expect(fleet.failures).toEqual([]);
+});
+
+it('lets several agents finish a backlog in order, although each overestimates its depth', async () => {
+  const slots = fc.array(fc.constantFrom(20, 40, 150), { minLength: 2, maxLength: 4 });
+  const property = fc.asyncProperty(slots, fc.integer({ min: 100, max: 700 }), async (capacities, count) => {
+    const fleet = await new Fleet().open();
+    const ids = await fleet.submit(times(count, { ms: 1000 }));
+    for (const [i, concurrency] of capacities.entries()) await fleet.join(`agent-${i}`, { concurrency });
+    const total = capacities.reduce((sum, capacity) => sum + capacity);
+    await fleet.advance(1100 * Math.ceil(count / total), () => expect(fleet.unacknowledged).toBeLessThanOrEqual(total));
+    expect(fleet.started.map(({ id }) => id).sort()).toEqual(ids.toSorted());
+    for (const i of capacities.keys()) {
+      const own = fleet.started.filter(({ agent }) => agent === `agent-${i}`).map(({ id }) => id);
+      expect(own).toEqual(ids.filter((id) => own.includes(id)));
+    }
+    expect(fleet.failures).toEqual([]);
+  });
+  await fc.assert(property, { numRuns: 8, endOnFailure: true });
+});
