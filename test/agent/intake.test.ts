@@ -162,8 +162,17 @@ it('serves its other queues while one does not respond, and resumes that queue w
   await fleet.join('ann', { concurrency: 2 });
   await fleet.advance(3000);
   expect(fleet.started).toHaveLength(8);
-  await fleet.advance(10_000);
+  await fleet.advance(9000);
   expect(fleet.started.at(-1)?.id).toBe(blocked);
+});
+
+it('does not wait for an unresponsive queue before each task', async () => {
+  const fleet = await new Fleet(2).open();
+  await fleet.submit(times(10, { ms: 1000 }));
+  fleet.slow = 'intake.task.c1.p0';
+  await fleet.join('ann', { concurrency: 1 });
+  await fleet.advance(10_500);
+  expect(fleet.started).toHaveLength(10);
 });
 
 describe.each(['pull', 'push'] as const)('in %s mode', (drain) => {
@@ -228,7 +237,7 @@ describe.each(['pull', 'push'] as const)('in %s mode', (drain) => {
     fleet.slow = 'intake.task.c1.p0';
     await fleet.advance(5000);
     await fleet.submit([{ ms: 20_000 }]);
-    await fleet.advance(8000, () => expect(fleet.running).toBeLessThanOrEqual(1));
+    await fleet.advance(10_000, () => expect(fleet.running).toBeLessThanOrEqual(1));
     expect(fleet.started[2]?.id).toBe(probe);
   });
 
@@ -244,8 +253,8 @@ describe.each(['pull', 'push'] as const)('in %s mode', (drain) => {
     fleet.slow = 'intake.task.c1.p0';
     await fleet.advance(5000);
     const drained = agent.drain();
-    await fleet.advance(8000);
-    await drained;
+    await fleet.advance(10_000);
+    await fleet.until(drained);
     expect(fleet.started).toHaveLength(2);
     expect(fleet.unacknowledged).toBe(0);
   });

@@ -269,11 +269,13 @@ export class QueueSource {
     }
   }
 
-  async #read({ queue, depth }: Queue, count: number): Promise<Batch> {
+  async #read(queue: Queue, count: number): Promise<Batch> {
     const { queues } = this.#deps;
-    if (count > 0) return queues.take(queue, count, depth);
+    if (count > 0) return queues.take(queue.queue, count, queue.depth);
+    // RabbitMQ reports an unresponsive queue as empty, so a late result is not trusted.
+    const isEmpty = (await queues.isEmpty(queue.queue)) && queue.state !== 'slow';
     // The first message shows the depth, and whether the queue holds packs.
-    return { deliveries: [], remaining: (await queues.isEmpty(queue)) ? 0 : 1 };
+    return { deliveries: [], remaining: isEmpty ? 0 : 1 };
   }
 
   #receive(batches: ReadonlyMap<Queue, Batch>): void {
