@@ -1,4 +1,4 @@
-// How many requests and round trips an agent needs to fill its slots.
+// How an agent fills its slots: the requests and round trips that it needs, and fetches for many slots.
 import fc from 'fast-check';
 import { Fleet, LATENCY_MS, times } from './intake-fleet.js';
 
@@ -72,7 +72,7 @@ it('lets several agents finish a backlog in order, although each overestimates i
     const fleet = await new Fleet().open();
     const ids = await fleet.submit(times(count, { ms: 1000 }));
     for (const [i, concurrency] of capacities.entries()) await fleet.join(`agent-${i}`, { concurrency });
-    const total = capacities.reduce((sum, capacity) => sum + capacity);
+    const total = capacities.reduce<number>((sum, capacity) => sum + capacity, 0);
     await fleet.advance(1100 * Math.ceil(count / total), () => expect(fleet.unacknowledged).toBeLessThanOrEqual(total));
     expect(fleet.started.map(({ id }) => id).sort()).toEqual(ids.toSorted());
     for (const i of capacities.keys()) {
@@ -82,4 +82,46 @@ it('lets several agents finish a backlog in order, although each overestimates i
     expect(fleet.failures).toEqual([]);
   });
   await fc.assert(property, { numRuns: 8, endOnFailure: true });
+});
+
+it('does not keep a task in one of many full agents that have passed it around', async () => {
+  const fleet = await new Fleet().open();
+  for (let i = 0; i < 12; i++) await fleet.join(`agent-${i}`, { concurrency: 30 });
+  await fleet.advance(200);
+  await fleet.submit(times(360, { ms: 600_000 }));
+  await fleet.advance(1000);
+  const [urgent] = await fleet.submit([{ ms: 10, priority: 0 }]);
+  await fleet.advance(500);
+  await fleet.join('idle', { concurrency: 1 });
+  await fleet.advance(3000);
+  expect(fleet.started.at(-1)).toMatchObject({ id: urgent, agent: 'idle' });
+});
+
+it.each([0, 2])('does not wait for the inspection of a slow P3 queue before P%d tasks', async (priority) => {
+  const fleet = await new Fleet().open();
+  await fleet.submit(times(20, { ms: 1000, priority }));
+  fleet.slow = 'intake.task.c0.p3';
+  await fleet.join('ann', { concurrency: 1 });
+  const from = fleet.clock.monotonic();
+  await fleet.advance(10_000);
+  expect(fleet.utilisation(1, from, 10_000)).toBeGreaterThan(0.98);
+});
+
+it('does not take a pack for each free slot if single tasks precede the packs', async () => {
+  const fleet = await new Fleet(1, true).open();
+  for (const count of [1, 1, 5000]) await fleet.submit(times(count, { ms: 60_000 }));
+  await fleet.join('ann', { concurrency: 200 });
+  await fleet.advance(900, () => expect(fleet.unacknowledged).toBeLessThanOrEqual(33));
+  expect(fleet.running).toBe(200);
+});
+
+it.each([0, 4, 8, 12, 16, 20, 24])('runs each task once if the connection is cut %d ms into a fill', async (ms) => {
+  const fleet = await new Fleet().open();
+  const ids = await fleet.submit(times(300, { ms: 1000 }));
+  const { instance } = await fleet.join('ann', { concurrency: 100 });
+  await fleet.advance(ms);
+  fleet.world.broker.cut(instance.ports.bus);
+  await fleet.advance(8000);
+  expect(fleet.started.map(({ id }) => id).sort()).toEqual(ids.toSorted());
+  expect(fleet.unacknowledged).toBe(0);
 });

@@ -603,6 +603,37 @@ describe('[describe] the bus under faults', () => {
     expect(came).toHaveLength(1);
   });
 
+  it('returns what a consumer receives after its start has timed out, and keeps earlier deliveries', async () => {
+    const proxy = await AmqpProxy.start(url);
+    proxies.push(proxy);
+    const [clock, queue, other] = [new ManualClock(), fresh('late'), await enter()];
+    const bus = await enter({ urls: [proxy.url], clock });
+    await bus.declare(quorum(queue));
+    for (const id of ['running', 'a', 'b']) await other.publish(message(queue, id));
+    const came: Delivery[] = [];
+    const first = await bus.consume(queue, { prefetch: 1 }, (delivery) => void came.push(delivery));
+    await eventually(
+      () => came.length,
+      (count) => count === 1,
+    );
+    await first.cancel();
+    const isStarted = new Promise<void>((resolve) =>
+      proxy.judge(({ method }) => {
+        if (method === 'basic.consume') clock.advance(10_000);
+        if (method === 'basic.deliver') resolve();
+        return 'pass';
+      }),
+    );
+    const late = bus.consume(queue, { prefetch: 5 }, (delivery) => void came.push(delivery));
+    await expect(late).rejects.toThrow('no response to basic.consume');
+    await isStarted;
+    await allArrive(other, queue, ['a', 'b']);
+    expect(came.map((delivery) => delivery.ack())).toEqual(['sent']);
+    // Closing waits on this clock for recent acks.
+    await turn();
+    clock.advance(1000);
+  });
+
   it('stays closed when closed while reconnecting', async () => {
     for (let round = 0; round < 20; round++) {
       const { bus, proxy } = await viaProxy();

@@ -86,7 +86,8 @@ export class Intake {
     this.#verifier = verifier;
     this.gates = gates;
     this.runner = new TaskRunner({ instance, tasks, scheduler, verifier, gates, agentName, attempt, ackAfterMs });
-    this.#queues = new QueueSource({ queues, sources, scheduler, clock, emitter, onWork, onChange: update });
+    const hasPacks = config.MUSTER_PACK.length > 0;
+    this.#queues = new QueueSource({ queues, sources, scheduler, clock, emitter, hasPacks, onWork, onChange: update });
     this.#assigned = new AssignedSource({ instance, agentId, capabilities, scheduler, onWork });
     this.#lent = new LentSlots({
       agents: ports.agents,

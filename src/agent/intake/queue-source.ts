@@ -19,6 +19,8 @@ import type { Scheduler } from './scheduler.js';
  * large one.
  */
 const MAX_FETCH = 128;
+/** Any message may turn out to be a pack, whose surplus tasks lose their position in the queue. */
+const MAX_FETCH_WITH_PACKS = 32;
 /** While slots are being filled, an empty result is trusted for this long. Then the queue is watched. */
 const TRUST_EMPTY_MS = 100;
 /** A fetch continues without a queue that has not responded within this time, such as one that is electing a leader. */
@@ -32,6 +34,8 @@ export interface QueueSourceDeps {
   readonly scheduler: Scheduler;
   readonly clock: Clock;
   readonly emitter: FailureEmitter;
+  /** Whether this installation packs tasks. */
+  readonly hasPacks: boolean;
   readonly onWork: (work: Work) => void;
   /** Called when update() has something to do, although the scheduler has not changed. */
   readonly onChange: () => void;
@@ -40,6 +44,7 @@ export interface QueueSourceDeps {
 type QueueState =
   /** Must be inspected. */
   | 'unknown'
+  | 'inspecting'
   /** Held `depth` messages when last read. */
   | 'backlog'
   /** Held none at `readAt`. */
@@ -48,7 +53,7 @@ type QueueState =
   | 'consumed'
   /** Paused or stopped. */
   | 'off'
-  /** Skipped until it responds to a fetch. */
+  /** Skipped until it responds to a fetch or an inspection. */
   | 'slow'
   /** Skipped until the next retry. */
   | 'failed';
@@ -60,8 +65,12 @@ interface Queue extends Source {
   readAt: number;
 }
 
-/** The number of messages to fetch from each queue. 0: only check whether it is empty. */
-type Plan = Map<Queue, number>;
+interface Plan {
+  /** How many messages to fetch from each queue; never more in total than there are free slots. */
+  readonly counts: Map<Queue, number>;
+  /** The plan ends at this class, which has a queue of unknown depth and may need all remaining slots. */
+  readonly blockedBy?: PriorityClass;
+}
 
 export class QueueSource {
   readonly #deps: QueueSourceDeps;
@@ -159,9 +168,18 @@ export class QueueSource {
   /** In pull mode, fetches for the slots that are free or about to be. One fetch runs at a time. */
   #fetchForSlots(): void {
     if (this.#mode !== 'pull' || this.#isFetching) return;
-    const plan = this.#plan();
-    if (plan.size > 0) this.#fetch(plan);
-    else for (const queue of this.#all) if (queue.state === 'empty') this.#watch(queue);
+    const { counts, blockedBy } = this.#plan();
+    if (blockedBy !== undefined) {
+      const { openClasses } = this.#deps.scheduler;
+      const unknown = this.#all.filter(
+        ({ state, priority }) => state === 'unknown' && (priority === blockedBy || openClasses[priority]),
+      );
+      // The inbox expires unless it is read, and an inspection does not count as a read.
+      for (const inbox of unknown.filter(isInbox)) counts.set(inbox, 1);
+      this.#inspect(unknown.filter((queue) => !isInbox(queue)));
+    }
+    if (counts.size > 0) this.#fetch(counts);
+    else if (blockedBy === undefined) for (const queue of this.#all) if (queue.state === 'empty') this.#watch(queue);
   }
 
   /** Resolves once the message can be returned to its queue without coming straight back. */
@@ -204,30 +222,20 @@ export class QueueSource {
     this.#deps.onWork(Work.ofMessage(delivery, priority as PriorityClass, queue.capability));
   }
 
-  /**
-   * How many messages to fetch from each queue; never more in total than there are free slots. A plan stops at the
-   * first class that has a queue of unknown depth, because that class may need all remaining slots.
-   */
   #plan(): Plan {
-    const { scheduler } = this.#deps;
-    const plan: Plan = new Map();
-    const hasUnknown = this.#byClass.map((queues) => queues.some(isUnknown));
-    let total = 0;
+    const { scheduler, hasPacks } = this.#deps;
+    const counts = new Map<Queue, number>();
+    const isUncertain = this.#byClass.map((queues) => queues.some(hasUnknownDepth));
+    const hasMore = (queue: Queue): boolean => queue.state === 'backlog' && (counts.get(queue) ?? 0) < queue.depth;
+    let left = hasPacks ? MAX_FETCH_WITH_PACKS : MAX_FETCH;
     for (const priority of scheduler.demand()) {
-      if (hasUnknown[priority]) {
-        for (const queue of this.#all.filter(isUnknown)) {
-          if (!isInbox(queue)) plan.set(queue, 0);
-          // The inbox expires unless it is read, and an inspection does not count as a read.
-          else if (priority === queue.priority || scheduler.openClasses[queue.priority]) plan.set(queue, 1);
-        }
-        break;
-      }
-      const queue = this.#nextInTurn(priority, (one) => one.state === 'backlog' && (plan.get(one) ?? 0) < one.depth);
+      if (isUncertain[priority]) return { counts, blockedBy: priority };
+      const queue = this.#nextInTurn(priority, hasMore);
       if (queue === undefined) break;
-      plan.set(queue, (plan.get(queue) ?? 0) + 1);
-      if (++total === MAX_FETCH) break;
+      counts.set(queue, (counts.get(queue) ?? 0) + 1);
+      if (--left === 0) break;
     }
-    return plan;
+    return { counts };
   }
 
   /** Within a class, capabilities take turns. */
@@ -242,8 +250,8 @@ export class QueueSource {
     return undefined;
   }
 
-  #fetch(plan: Plan): void {
-    const { clock, onChange } = this.#deps;
+  #fetch(plan: ReadonlyMap<Queue, number>): void {
+    const { queues, clock, onChange } = this.#deps;
     const batches = new Map<Queue, Batch>();
     let isFinished = false;
     const finish = (): void => {
@@ -263,19 +271,43 @@ export class QueueSource {
     this.#isFetching = true;
     const cancelTimeout = clock.after(SLOW_MS, finish);
     for (const [queue, count] of plan) {
-      void this.#read(queue, count)
+      void queues
+        .take(queue.queue, count, queue.depth)
         .catch((error) => this.#fail(queue, error))
         .then((batch) => onBatch(queue, batch ?? NO_MESSAGES));
     }
   }
 
-  async #read(queue: Queue, count: number): Promise<Batch> {
-    const { queues } = this.#deps;
-    if (count > 0) return queues.take(queue.queue, count, queue.depth);
-    // RabbitMQ reports an unresponsive queue as empty, so a late result is not trusted.
-    const isEmpty = (await queues.isEmpty(queue.queue)) && queue.state !== 'slow';
-    // The first message shows the depth, and whether the queue holds packs.
-    return { deliveries: [], remaining: isEmpty ? 0 : 1 };
+  /** Each result is applied when it arrives, so a slow queue delays only the turns of its own class. */
+  #inspect(unknown: readonly Queue[]): void {
+    if (unknown.length === 0) return;
+    const { queues, clock, onChange } = this.#deps;
+    const pending = new Set(unknown);
+    const cancelTimeout = clock.after(SLOW_MS, () => {
+      for (const queue of pending) if (queue.state === 'inspecting') queue.state = 'slow';
+      onChange();
+    });
+    for (const queue of unknown) {
+      queue.state = 'inspecting';
+      void queues
+        .isEmpty(queue.queue)
+        .catch((error) => this.#fail(queue, error))
+        .then((isEmpty) => {
+          pending.delete(queue);
+          if (pending.size === 0) cancelTimeout();
+          // RabbitMQ reports an unresponsive queue as empty, so a late result is not trusted. Only one message is
+          // fetched at first: it shows the depth, and whether the queue holds packs.
+          if (queue.state === 'inspecting') this.#setDepth(queue, isEmpty ? 0 : 1);
+          else if (queue.state === 'slow') this.#setDepth(queue, 1);
+          onChange();
+        });
+    }
+  }
+
+  #setDepth(queue: Queue, depth: number): void {
+    queue.state = depth > 0 ? 'backlog' : 'empty';
+    queue.depth = depth;
+    queue.readAt = this.#deps.clock.monotonic();
   }
 
   #receive(batches: ReadonlyMap<Queue, Batch>): void {
@@ -289,9 +321,7 @@ export class QueueSource {
     const now = this.#deps.clock.monotonic();
     for (const [queue, { remaining }] of batches) {
       if (!mayHaveMessages(queue) && queue.state !== 'slow') continue;
-      queue.state = remaining > 0 ? 'backlog' : 'empty';
-      queue.depth = remaining;
-      queue.readAt = now;
+      this.#setDepth(queue, remaining);
       if (isInbox(queue) && remaining === 0) this.#isInboxBlocked = false;
     }
     if (!hasMessages) return;
@@ -320,5 +350,5 @@ export class QueueSource {
 }
 
 const isInbox = ({ capability }: Queue): boolean => capability === undefined;
-const mayHaveMessages = ({ state }: Queue): boolean => state === 'unknown' || state === 'backlog';
-const isUnknown = ({ state }: Queue): boolean => state === 'unknown';
+const hasUnknownDepth = ({ state }: Queue): boolean => state === 'unknown' || state === 'inspecting';
+const mayHaveMessages = (queue: Queue): boolean => queue.state === 'backlog' || hasUnknownDepth(queue);

@@ -331,14 +331,17 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     if (this.mode === 'push')
       return this.#deps.drain === 'auto' ? this.#buffered > 0 : this.#deps.tasks.count('prefetched') > 0;
     const isAwaitingSlot = !this.openClasses[3] && this.expectsFreeSlot;
-    return isAwaitingSlot || this.#buffers.some((buffer) => buffer.some(isReturnable));
+    return isAwaitingSlot || this.#buffers.some((buffer) => buffer.some(isWantedElsewhere));
   }
 
   #check(): void {
     this.#cancelCheck = undefined;
     const now = this.#deps.clock.monotonic();
-    if (this.mode === 'pull') this.#evict((work) => isReturnable(work) && now - work.queuedAt >= HOLD_MS);
-    else if (this.#isStalled(now)) {
+    if (this.mode === 'pull') {
+      const { expectsFreeSlot } = this;
+      const mustLeave = (work: Work): boolean => isReturnable(work) || (!expectsFreeSlot && isWantedElsewhere(work));
+      this.#evict((work) => mustLeave(work) && now - work.queuedAt >= HOLD_MS);
+    } else if (this.#isStalled(now)) {
       this.#evict(isClaimed);
       this.#pace.stalled();
       this.prefetch.waited(LONG_WAIT_MS, 'here');
@@ -378,8 +381,13 @@ function precedes({ task, priority }: Work, queued: Work): boolean {
 
 /**
  * A duplicate of a running task is not worth returning: no other agent could start it either. A message near the
- * delivery limit waits for the next slot here, since returning it would move it to the end of its queue.
+ * delivery limit waits here while a free slot is expected, since returning it would move it to the end of its queue.
  */
 function isReturnable({ task, delivery, duplicateSince }: Work): boolean {
   return task !== undefined || (duplicateSince === undefined && !isNearDeliveryLimit(delivery!));
+}
+
+/** Includes messages near the delivery limit, unless they come from the inbox, which no other agent reads. */
+function isWantedElsewhere(work: Work): boolean {
+  return isReturnable(work) || (work.duplicateSince === undefined && work.capability !== undefined);
 }

@@ -50,6 +50,8 @@ export class Consumer implements Subscription {
   #orphaned = 0;
   #isCancelled = false;
   #isAbandoned = false;
+  /** What arrived after the subscription was abandoned. */
+  readonly #unwanted: ConsumeMessage[] = [];
   #failures = 0;
   #retry: Cancel | undefined;
   /** Serializes starts, prefetch changes and cancels. */
@@ -201,6 +203,11 @@ export class Consumer implements Subscription {
       ).consumerTag;
     } catch (error) {
       this.#tags = this.#tags.filter((other) => other !== consumer);
+      // After a timeout the broker may still start the consumer.
+      this.#returnUnwanted(
+        channel,
+        consuming.then(({ consumerTag }) => channel.amqp.cancel(consumerTag)),
+      );
       throw error;
     }
   }
@@ -223,9 +230,14 @@ export class Consumer implements Subscription {
     const consumers = this.#tags;
     this.#tags = [];
     for (const consumer of consumers) {
+      let cancelling: Promise<unknown> | undefined;
       try {
-        if (channel.isOpen) await this.#context.connection.rpc('basic.cancel', channel.amqp.cancel(consumer.tag));
+        if (channel.isOpen) {
+          cancelling = channel.amqp.cancel(consumer.tag);
+          await this.#context.connection.rpc('basic.cancel', cancelling);
+        }
       } catch (error) {
+        if (cancelling !== undefined) this.#returnUnwanted(channel, cancelling);
         // On a lost channel there is nothing to cancel.
         if (channel.isOpen) throw this.#context.connection.errorOf(error);
       }
@@ -233,6 +245,19 @@ export class Consumer implements Subscription {
       // The deliveries of a lost channel are back in the queue, and must not count against the next channel.
       if (this.#channel === channel) this.#orphaned += consumer.unsettled;
     }
+  }
+
+  /**
+   * The channel may stay open for long, for the deliveries of earlier consumers. A message is returned only after the
+   * cancel, or it would come straight back. If the channel closes first, the broker returns it.
+   */
+  #returnUnwanted(channel: DeliveryChannel, cancelled: Promise<unknown>): void {
+    cancelled
+      .then(() => {
+        // The newest go first: RabbitMQ puts each returned message at the front of its queue.
+        for (const raw of this.#unwanted.splice(0).reverse()) channel.amqp.nack(raw, false, true);
+      })
+      .catch(() => {});
   }
 
   #receive(channel: DeliveryChannel, consumer: ConsumerTag, raw: ConsumeMessage | null): void {
@@ -245,7 +270,10 @@ export class Consumer implements Subscription {
       this.#scheduleRestart(undefined);
       return;
     }
-    if (this.#isAbandoned) return;
+    if (this.#isAbandoned) {
+      this.#unwanted.push(raw);
+      return;
+    }
     const message = fromAmqp(raw, this.queue);
     let delivery: Delivery;
     if (this.#noAck) delivery = new NoAckDelivery(message, channel);
