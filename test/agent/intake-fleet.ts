@@ -26,6 +26,8 @@ export interface Job {
   readonly route?: 'least-connections';
 }
 
+const refusal = (): Error => new Error('Access is refused.', { cause: { code: 403 } });
+
 async function turns(): Promise<void> {
   for (let i = 0; i < 3; i++) await new Promise(setImmediate);
 }
@@ -44,6 +46,10 @@ export class Fleet {
   broken: string | undefined;
   /** Reading this queue takes 10 s. */
   slow: string | undefined;
+  /** Replace it to make several queues slow. */
+  isSlow = (queue: string): boolean => queue === this.slow;
+  /** The agents' user may not read these queues. */
+  isRefused = (_queue: string): boolean => false;
   /** How long the store takes to settle an attempt. */
   settleMs = 0;
   /** How long the response to a claim or a settlement travels after the store has applied it. */
@@ -79,7 +85,8 @@ export class Fleet {
     const { bus } = ports;
     const [get, consume, inspect] = [bus.get.bind(bus), bus.consume.bind(bus), bus.inspect.bind(bus)];
     const travel = async (queue: string): Promise<void> => {
-      await sleep(clock, queue === this.slow ? 10_000 : LATENCY_MS);
+      await sleep(clock, this.isSlow(queue) ? 10_000 : LATENCY_MS);
+      if (this.isRefused(queue)) throw refusal();
       if (queue === this.broken) throw BrokerUnavailable('memory', 'the queue has no leader', { details: { queue } });
     };
     bus.get = (queue) => {
@@ -92,10 +99,10 @@ export class Fleet {
     };
     bus.inspect = async (queue) => {
       this.inspections += 1;
-      await sleep(clock, queue === this.slow ? 1250 : LATENCY_MS);
-      if (this.refusesInspections) throw new Error('Access is refused.', { cause: { code: 403 } });
+      await sleep(clock, this.isSlow(queue) ? 1250 : LATENCY_MS);
+      if (this.refusesInspections) throw refusal();
       // RabbitMQ reports a queue that does not respond as empty and unused.
-      return queue === this.broken || queue === this.slow ? { messages: 0, consumers: 0 } : inspect(queue);
+      return queue === this.broken || this.isSlow(queue) ? { messages: 0, consumers: 0 } : inspect(queue);
     };
     const [claim, settle] = [ports.tasks.claim.bind(ports.tasks), ports.tasks.settle.bind(ports.tasks)];
     const respond = <T>(response: Promise<T>): Promise<T> =>

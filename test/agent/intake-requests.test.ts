@@ -125,3 +125,26 @@ it.each([0, 4, 8, 12, 16, 20, 24])('runs each task once if the connection is cut
   expect(fleet.started.map(({ id }) => id).sort()).toEqual(ids.toSorted());
   expect(fleet.unacknowledged).toBe(0);
 });
+
+it('serves a backlog while the queues of seven other capabilities do not respond', async () => {
+  const fleet = await new Fleet(8).open();
+  await fleet.submit(times(40, { ms: 1000 }));
+  fleet.isSlow = (queue) => queue.startsWith('intake.task.') && !queue.includes('.c0.');
+  await fleet.join('ann', { concurrency: 1 });
+  const from = fleet.clock.monotonic();
+  await fleet.advance(30_000);
+  expect(fleet.utilisation(1, from, 30_000)).toBeGreaterThan(0.9);
+});
+
+it('notices that it may read an empty queue again, although it is always busy', async () => {
+  const fleet = await new Fleet(2).open();
+  fleet.isRefused = (queue) => queue.includes('.c1.');
+  const { instance } = await fleet.join('ann', { concurrency: 2 });
+  await fleet.advance(500);
+  await fleet.submit(times(40, { ms: 2000, priority: 3 }));
+  await fleet.advance(5000);
+  expect(instance.refusals).toHaveLength(1);
+  fleet.isRefused = () => false;
+  await fleet.advance(15_000);
+  expect(instance.refusals).toEqual([]);
+});

@@ -355,6 +355,19 @@ it.each(['pull', 'auto'] as const)(
   },
 );
 
+it('does not hoard long tasks because short P0 tasks in its many reserved slots made it prefetch', async () => {
+  const fleet = await new Fleet().open();
+  await fleet.submit(times(180, { ms: 700 }));
+  await fleet.join('ann', { concurrency: 30, reserveP0: 25 });
+  for (let i = 0; i < 15; i++) {
+    await fleet.submit(times(30, { ms: 1, priority: 0 }));
+    await fleet.advance(100);
+  }
+  await fleet.join('bob', { concurrency: 180, drain: 'pull' });
+  await fleet.advance(2000);
+  expect(fleet.started).toHaveLength(180 + 15 * 30);
+});
+
 it('does not return a message until it reaches the delivery limit, however often it is paused', async () => {
   const fleet = await new Fleet().open();
   const [, waiting] = await fleet.submit([{ ms: 5000 }, { ms: 10 }]);

@@ -634,6 +634,17 @@ describe('[describe] the bus under faults', () => {
     clock.advance(1000);
   });
 
+  it('inspects a queue while many other inspections get no response', async () => {
+    const proxy = await AmqpProxy.start(url);
+    proxies.push(proxy);
+    const [bus, queue] = [await enter({ urls: [proxy.url] }), fresh('healthy')];
+    await bus.declare(quorum(queue));
+    proxy.judge(({ bytes }, way) => (way === 'to-server' && bytes.includes('unanswered') ? 'swallow' : 'pass'));
+    const unanswered = Array.from({ length: 40 }, () => bus.inspect(fresh('unanswered')).catch(() => 'failed'));
+    expect(await Promise.race([bus.inspect(queue), ...unanswered])).toEqual({ messages: 0, consumers: 0 });
+    await proxy.stop();
+  });
+
   it('stays closed when closed while reconnecting', async () => {
     for (let round = 0; round < 20; round++) {
       const { bus, proxy } = await viaProxy();

@@ -65,10 +65,10 @@ export class QueueAccess implements TaskQueues {
     return this.#retryIn(queue) > 0 ? undefined : this.#deps.queues.inspect(queue);
   }
 
-  /** false if only a read can tell: the queue must be declared again, or this user may not inspect it. */
+  /** Also false if a read is needed: to declare the queue again, to retry a refusal, or instead of an inspection. */
   async isEmpty(queue: string): Promise<boolean> {
     if (this.#retryIn(queue) > 0) return true;
-    if (this.#uninspectable.has(queue)) return false;
+    if (this.#refusals.has(queue) || this.#uninspectable.has(queue)) return false;
     try {
       return (await this.#deps.queues.inspect(queue))?.messages === 0;
     } catch (error) {

@@ -251,7 +251,7 @@ export class QueueSource {
   }
 
   #fetch(plan: ReadonlyMap<Queue, number>): void {
-    const { queues, clock, onChange } = this.#deps;
+    const { clock, onChange } = this.#deps;
     const batches = new Map<Queue, Batch>();
     let isFinished = false;
     const finish = (): void => {
@@ -263,19 +263,24 @@ export class QueueSource {
       onChange();
     };
     const onBatch = (queue: Queue, batch: Batch): void => {
-      if (isFinished) {
-        this.#receive(new Map([[queue, batch]]));
-        onChange();
-      } else if (batches.set(queue, batch).size === plan.size) finish();
+      if (isFinished) this.#receiveLate(queue, batch);
+      else if (batches.set(queue, batch).size === plan.size) finish();
     };
     this.#isFetching = true;
     const cancelTimeout = clock.after(SLOW_MS, finish);
-    for (const [queue, count] of plan) {
-      void queues
-        .take(queue.queue, count, queue.depth)
-        .catch((error) => this.#fail(queue, error))
-        .then((batch) => onBatch(queue, batch ?? NO_MESSAGES));
-    }
+    for (const [queue, count] of plan) void this.#take(queue, count).then((batch) => onBatch(queue, batch));
+  }
+
+  #take(queue: Queue, count: number): Promise<Batch> {
+    return this.#deps.queues.take(queue.queue, count, queue.depth).catch((error) => {
+      this.#fail(queue, error);
+      return NO_MESSAGES;
+    });
+  }
+
+  #receiveLate(queue: Queue, batch: Batch): void {
+    this.#receive(new Map([[queue, batch]]));
+    this.#deps.onChange();
   }
 
   /** Each result is applied when it arrives, so a slow queue delays only the turns of its own class. */
@@ -295,10 +300,11 @@ export class QueueSource {
         .then((isEmpty) => {
           pending.delete(queue);
           if (pending.size === 0) cancelTimeout();
-          // RabbitMQ reports an unresponsive queue as empty, so a late result is not trusted. Only one message is
-          // fetched at first: it shows the depth, and whether the queue holds packs.
-          if (queue.state === 'inspecting') this.#setDepth(queue, isEmpty ? 0 : 1);
-          else if (queue.state === 'slow') this.#setDepth(queue, 1);
+          // RabbitMQ reports an unresponsive queue as empty. Read it instead, without making a slot wait for it.
+          if (queue.state === 'slow' && isEmpty)
+            void this.#take(queue, 1).then((late) => this.#receiveLate(queue, late));
+          // Only one message is fetched at first: it shows the depth, and whether the queue holds packs.
+          else if (queue.state === 'slow' || queue.state === 'inspecting') this.#setDepth(queue, isEmpty ? 0 : 1);
           onChange();
         });
     }

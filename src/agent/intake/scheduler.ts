@@ -5,7 +5,7 @@ import { EventEmitter } from 'node:events';
 import { COPY_HEADER } from '../../base/bus/names.js';
 import type { PriorityClass } from '../../base/priority.js';
 import { type Cancel, type Clock, isSubmittedBefore } from '../../base/time/clock.js';
-import { isNearDeliveryLimit } from '../../features/tasks/dispatch/packs/unpacker.js';
+import { isNearDeliveryLimit, isRoutable } from '../../features/tasks/dispatch/packs/unpacker.js';
 import { type ClassOrder, NEW_CLASS_ORDER, nextClass } from '../../features/tasks/rules/class-order.js';
 import type { WaitingTaskFilter } from '../../features/tasks/store-types.js';
 import type { LocalTasks, Work } from './local-tasks.js';
@@ -352,8 +352,9 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
   /** In push mode: whether tasks that are not short after all have taken the slots. */
   #isStalled(now: number): boolean {
-    const isLate = (work: Work): boolean =>
-      now - work.queuedAt >= LONG_WAIT_MS && (isClaimed(work) || this.#pace.quietMs >= LONG_WAIT_MS);
+    // An agent with free reserved slots claims nothing in advance, and its P0 tasks make the others look short.
+    const isBlocked = this.#pace.quietMs >= LONG_WAIT_MS || !this.slots.isFull;
+    const isLate = (work: Work): boolean => now - work.queuedAt >= LONG_WAIT_MS && (isClaimed(work) || isBlocked);
     return this.#buffers.some((buffer) => buffer.some(isLate));
   }
 
@@ -387,7 +388,7 @@ function isReturnable({ task, delivery, duplicateSince }: Work): boolean {
   return task !== undefined || (duplicateSince === undefined && !isNearDeliveryLimit(delivery!));
 }
 
-/** Includes messages near the delivery limit, unless they come from the inbox, which no other agent reads. */
+/** Includes messages near the delivery limit that can be replaced by a copy. */
 function isWantedElsewhere(work: Work): boolean {
-  return isReturnable(work) || (work.duplicateSince === undefined && work.capability !== undefined);
+  return isReturnable(work) || (work.duplicateSince === undefined && isRoutable(work.delivery!));
 }

@@ -51,7 +51,7 @@ export class Consumer implements Subscription {
   #isCancelled = false;
   #isAbandoned = false;
   /** What arrived after the subscription was abandoned. */
-  readonly #unwanted: ConsumeMessage[] = [];
+  readonly #unwanted = new WeakMap<DeliveryChannel, ConsumeMessage[]>();
   #failures = 0;
   #retry: Cancel | undefined;
   /** Serializes starts, prefetch changes and cancels. */
@@ -255,7 +255,7 @@ export class Consumer implements Subscription {
     cancelled
       .then(() => {
         // The newest go first: RabbitMQ puts each returned message at the front of its queue.
-        for (const raw of this.#unwanted.splice(0).reverse()) channel.amqp.nack(raw, false, true);
+        for (const raw of this.#unwanted.get(channel)?.splice(0).reverse() ?? []) channel.amqp.nack(raw, false, true);
       })
       .catch(() => {});
   }
@@ -271,7 +271,9 @@ export class Consumer implements Subscription {
       return;
     }
     if (this.#isAbandoned) {
-      this.#unwanted.push(raw);
+      const unwanted = this.#unwanted.get(channel) ?? [];
+      unwanted.push(raw);
+      this.#unwanted.set(channel, unwanted);
       return;
     }
     const message = fromAmqp(raw, this.queue);

@@ -6,8 +6,9 @@ import { amqpCode } from './amqp-errors.js';
 import type { Connection } from './connection.js';
 import type { QueueState } from './port.js';
 
-/** Channels are opened on demand. */
-const MAX_CHANNELS = 16;
+const MAX_RUNNING = 16;
+/** This many unanswered inspections do not count as running, so that they do not delay those of healthy queues. */
+const MAX_OVERDUE = 64;
 /**
  * RabbitMQ reports a quorum queue as empty and unused if it does not respond for this long. Such a result is rechecked.
  */
@@ -21,6 +22,7 @@ export class Inspector {
   /** The inspections that wait for a channel, oldest first. */
   readonly #waiting = new Set<() => void>();
   #running = 0;
+  #overdue = 0;
 
   constructor(connection: Connection, clock: Clock) {
     this.#connection = connection;
@@ -37,15 +39,28 @@ export class Inspector {
   }
 
   async #inTurn<T>(action: () => Promise<T>): Promise<T> {
-    if (this.#running < MAX_CHANNELS) this.#running += 1;
+    if (this.#running < MAX_RUNNING) this.#running += 1;
     else await new Promise<void>((resolve) => this.#waiting.add(resolve));
+    let isOverdue = false;
+    const cancel = this.#clock.after(SLOW_MS, () => {
+      if (this.#overdue === MAX_OVERDUE) return;
+      isOverdue = true;
+      this.#overdue += 1;
+      this.#endTurn();
+    });
     try {
       return await action();
     } finally {
-      const next = takeFirst(this.#waiting);
-      if (next === undefined) this.#running -= 1;
-      else next();
+      cancel();
+      if (isOverdue) this.#overdue -= 1;
+      else this.#endTurn();
     }
+  }
+
+  #endTurn(): void {
+    const next = takeFirst(this.#waiting);
+    if (next === undefined) this.#running -= 1;
+    else next();
   }
 
   async #read(queue: string): Promise<{ state: QueueState | undefined; ms: number }> {
@@ -53,7 +68,8 @@ export class Inspector {
     const since = this.#clock.monotonic();
     try {
       const { messageCount, consumerCount } = await this.#connection.rpc('queue.declare', channel.checkQueue(queue));
-      this.#idle.add(channel);
+      if (this.#idle.size < MAX_RUNNING) this.#idle.add(channel);
+      else channel.close().catch(() => {});
       return { state: { messages: messageCount, consumers: consumerCount }, ms: this.#clock.monotonic() - since };
     } catch (error) {
       // A response may still arrive after a timeout, and must not be mistaken for that of the next call.

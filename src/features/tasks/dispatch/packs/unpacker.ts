@@ -30,6 +30,12 @@ const MIN_CONSUMED = 16;
 export const isNearDeliveryLimit = ({ message }: Delivery): boolean =>
   Number(message.headers['x-delivery-count']) >= MAX_REQUEUES;
 
+/** Whether a copy would reach the same queue. Not true for an inbox, or a message that bypassed the task exchange. */
+export function isRoutable({ message: { queue, routingKey } }: Delivery): boolean {
+  const key = plainKey(routingKey);
+  return key.startsWith('task.') && queue.endsWith(`.${key}`);
+}
+
 export interface Batch {
   /** In queue order. */
   readonly deliveries: readonly Delivery[];
@@ -181,10 +187,7 @@ export class Unpacker implements TaskQueues {
    * instead.
    */
   giveBack(delivery: Delivery): void {
-    const { queue, routingKey } = delivery.message;
-    // Not true for an inbox, or for a message that bypassed the task exchange.
-    const isRoutable = (): boolean => queue === `${this.#deps.prefix}.${plainKey(routingKey)}`;
-    if (!isNearDeliveryLimit(delivery) || !isRoutable()) delivery.requeue();
+    if (!isNearDeliveryLimit(delivery) || !isRoutable(delivery)) delivery.requeue();
     else this.#republish(delivery, 'alone', (how) => (how === 'ack' ? delivery.ack() : delivery.requeue()));
   }
 
