@@ -603,6 +603,38 @@ describe('[describe] the bus under faults', () => {
     expect(came).toHaveLength(1);
   });
 
+  it('cancels all consumer tags of a subscription, although the first cancel times out', async () => {
+    const proxy = await AmqpProxy.start(url);
+    proxies.push(proxy);
+    const [clock, queue, other] = [new ManualClock(), fresh('tags'), await enter()];
+    const bus = await enter({ urls: [proxy.url], clock });
+    await bus.declare(quorum(queue));
+    await other.publish(message(queue, 'running'));
+    const came: Delivery[] = [];
+    const subscription = await bus.consume(queue, { prefetch: 1 }, (delivery) => void came.push(delivery));
+    await eventually(
+      () => came.length,
+      (count) => count === 1,
+    );
+    await subscription.setPrefetch(5);
+    let cancels = 0;
+    proxy.judge(({ method }) => {
+      if (method === 'basic.cancel' && ++cancels === 1) clock.advance(10_000);
+      return 'pass';
+    });
+    await subscription.cancel();
+    await eventually(
+      () => cancels,
+      (count) => count === 2,
+    );
+    for (const id of ['a', 'b']) await other.publish(message(queue, id));
+    await allArrive(other, queue, ['a', 'b']);
+    expect(came.map((delivery) => delivery.ack())).toEqual(['sent']);
+    // Closing waits on this clock for recent acks.
+    await turn();
+    clock.advance(1000);
+  });
+
   it('returns what a consumer receives after its start has timed out, and keeps earlier deliveries', async () => {
     const proxy = await AmqpProxy.start(url);
     proxies.push(proxy);

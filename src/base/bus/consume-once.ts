@@ -37,6 +37,5 @@ export async function consumeOnce(
   const cancelled = subscription.cancel();
   // With its prefetch used up, the consumer receives nothing more, and the broker reads the cancel before any ack.
   if (deliveries.length < count) await cancelled;
-  const valid = deliveries.filter((delivery) => !delivery.lost);
-  return valid;
+  return deliveries.filter((delivery) => !delivery.lost);
 }

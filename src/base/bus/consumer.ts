@@ -229,18 +229,18 @@ export class Consumer implements Subscription {
   async #stop(channel: DeliveryChannel): Promise<void> {
     const consumers = this.#tags;
     this.#tags = [];
-    for (const consumer of consumers) {
-      let cancelling: Promise<unknown> | undefined;
+    if (channel.isOpen) {
+      // All cancels are sent at once, so that a timeout leaves no consumer running.
+      const cancelling = Promise.all(consumers.map(async ({ tag }) => channel.amqp.cancel(tag)));
       try {
-        if (channel.isOpen) {
-          cancelling = channel.amqp.cancel(consumer.tag);
-          await this.#context.connection.rpc('basic.cancel', cancelling);
-        }
+        await this.#context.connection.rpc('basic.cancel', cancelling);
       } catch (error) {
-        if (cancelling !== undefined) this.#returnUnwanted(channel, cancelling);
+        this.#returnUnwanted(channel, cancelling);
         // On a lost channel there is nothing to cancel.
         if (channel.isOpen) throw this.#context.connection.errorOf(error);
       }
+    }
+    for (const consumer of consumers) {
       consumer.isRunning = false;
       // The deliveries of a lost channel are back in the queue, and must not count against the next channel.
       if (this.#channel === channel) this.#orphaned += consumer.unsettled;
