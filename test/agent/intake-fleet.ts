@@ -44,8 +44,9 @@ export class Fleet {
   refusesInspections = false;
   /** Reading this queue fails. */
   broken: string | undefined;
-  /** Reading this queue takes 10 s. */
+  /** Reading this queue takes `slowMs`. */
   slow: string | undefined;
+  slowMs = 10_000;
   /** Replace it to make several queues slow. */
   isSlow = (queue: string): boolean => queue === this.slow;
   /** The agents' user may not read these queues. */
@@ -85,7 +86,7 @@ export class Fleet {
     const { bus } = ports;
     const [get, consume, inspect] = [bus.get.bind(bus), bus.consume.bind(bus), bus.inspect.bind(bus)];
     const travel = async (queue: string): Promise<void> => {
-      await sleep(clock, this.isSlow(queue) ? 10_000 : LATENCY_MS);
+      await sleep(clock, this.isSlow(queue) ? this.slowMs : LATENCY_MS);
       if (this.isRefused(queue)) throw refusal();
       if (queue === this.broken) throw BrokerUnavailable('memory', 'the queue has no leader', { details: { queue } });
     };

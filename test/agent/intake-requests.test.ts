@@ -148,3 +148,31 @@ it('notices that it may read an empty queue again, although it is always busy', 
   await fleet.advance(15_000);
   expect(instance.refusals).toEqual([]);
 });
+
+describe('a slow queue beside a backlog of another class', () => {
+  async function run(concurrency: number, slowMs: number): Promise<{ fleet: Fleet; urgent: number }> {
+    const fleet = await new Fleet().open();
+    await fleet.submit(times(10, { ms: 1000, priority: 0 }));
+    await fleet.submit(times(50 * concurrency, { ms: 1000, priority: 3 }));
+    fleet.slow = 'intake.task.c0.p0';
+    fleet.slowMs = slowMs;
+    await fleet.join('ann', { concurrency });
+    await fleet.advance(45_000);
+    return { fleet, urgent: fleet.started.filter(({ priority }) => priority === 'P0').length };
+  }
+
+  it.each([
+    [1, 600],
+    [4, 600],
+    [4, 2500],
+  ])('does not starve with %d slots if it takes %d ms', async (concurrency, slowMs) => {
+    const { fleet, urgent } = await run(concurrency, slowMs);
+    expect(urgent).toBe(10);
+    expect(fleet.failures).toEqual([]);
+  });
+
+  it('is reported if it is too slow to wait for', async () => {
+    const { fleet } = await run(1, 4100);
+    expect(fleet.failures[0]).toContain("Queue 'intake.task.c0.p0' took 4100 ms to deliver");
+  });
+});

@@ -73,8 +73,10 @@ export class Pace {
     if (!isReserved) this.#turnedOverAt = this.#clock.monotonic();
   }
 
+  /** Short P0 tasks in reserved slots must not make the tasks that wait for the other slots look short. */
   taskEnded(isReserved: boolean): void {
     this.setBusy(this.#busy, isReserved);
+    if (isReserved) return;
     this.#samples += 1;
     // Tasks that start together end together, and the first of them carries the slot time of all. The window spans two
     // such waves.
@@ -83,12 +85,14 @@ export class Pace {
     this.#busyMs = 0;
     if (!this.#isAuto || this.#samples < MIN_SAMPLES) return;
     // Early on, long tasks have had no time to raise the mean. Wait until most of the tasks that started have ended.
-    if (!isReserved && this.#meanMs < PUSH_BELOW_MS && this.#samples >= 2 * this.#busy) this.#mode = 'push';
+    if (this.#meanMs < PUSH_BELOW_MS && this.#samples >= 2 * this.#busy) this.#mode = 'push';
     else if (this.#meanMs > PULL_ABOVE_MS) this.#mode = 'pull';
   }
 
-  /** Long tasks block the slots. The mean would show that only after they end. */
+  /** Long tasks block the slots. The mean would show that only after many have ended, so it is measured again. */
   stalled(): void {
-    if (this.#isAuto) this.#mode = 'pull';
+    if (!this.#isAuto) return;
+    this.#mode = 'pull';
+    this.#samples = 0;
   }
 }

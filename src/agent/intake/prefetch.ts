@@ -11,6 +11,7 @@ export const LONG_WAIT_MS = 1000;
 
 export interface PrefetchDeps {
   readonly clock: Clock;
+  /** The slots that every class may use. */
   readonly capacity: number;
   /** Called when `assigned` has changed. */
   readonly onChange: () => void;

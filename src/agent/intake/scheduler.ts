@@ -78,12 +78,12 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     this.reserveP0 = reserveP0;
     this.#grantable = deps.capabilities;
     this.#pace = new Pace(clock, capacity, drain);
-    this.prefetch = new Prefetch({ clock, capacity, onChange: () => this.emit('settings') });
+    this.prefetch = new Prefetch({ clock, capacity: capacity - reserveP0, onChange: () => this.emit('settings') });
     this.slots = new Slots({
       capacity,
       reserveP0,
       onBusy: (busy, priority) => {
-        this.#pace.setBusy(busy, this.slots.isOnlyForP0(priority));
+        this.#pace.setBusy(busy, this.slots.isReserved(priority));
         this.emit('busy', busy);
       },
       onLent: () => this.emit('lent'),
@@ -182,7 +182,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
   handlerEnded(priority: PriorityClass): void {
     this.#settling += 1;
-    this.#pace.handlerEnded(this.slots.isOnlyForP0(priority));
+    this.#pace.handlerEnded(this.slots.isReserved(priority));
     if (this.mode === 'pull') this.emit('demand');
   }
 
@@ -190,9 +190,15 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     const { mode } = this;
     // A slot can also end without a handler, if its claim finds nothing to run.
     this.#settling = Math.max(0, this.#settling - 1);
-    this.#pace.taskEnded(this.slots.isOnlyForP0(priority));
+    this.#pace.taskEnded(this.slots.isReserved(priority));
     this.prefetch.ended(this.mode === 'push' ? this.#pace.meanMs : undefined);
-    if (this.mode !== mode) this.emit('settings');
+    if (this.mode !== mode) this.#modeChanged();
+  }
+
+  /** New consumers get a full prefetch, so what the previous ones delivered would add up with each switch. */
+  #modeChanged(): void {
+    if (this.mode === 'pull') this.#evict(isReturnable);
+    this.emit('settings');
   }
 
   // ---------------------------------------------------------------- decisions
@@ -341,21 +347,22 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
       const { expectsFreeSlot } = this;
       const mustLeave = (work: Work): boolean => isReturnable(work) || (!expectsFreeSlot && isWantedElsewhere(work));
       this.#evict((work) => mustLeave(work) && now - work.queuedAt >= HOLD_MS);
-    } else if (this.#isStalled(now)) {
-      this.#evict(isClaimed);
-      this.#pace.stalled();
-      this.prefetch.waited(LONG_WAIT_MS, 'here');
-      this.emit('settings');
-    }
+    } else this.#checkPushed(now);
     this.emit('work');
   }
 
-  /** In push mode: whether tasks that are not short after all have taken the slots. */
-  #isStalled(now: number): boolean {
-    // An agent with free reserved slots claims nothing in advance, and its P0 tasks make the others look short.
-    const isBlocked = this.#pace.quietMs >= LONG_WAIT_MS || !this.slots.isFull;
-    const isLate = (work: Work): boolean => now - work.queuedAt >= LONG_WAIT_MS && (isClaimed(work) || isBlocked);
-    return this.#buffers.some((buffer) => buffer.some(isLate));
+  /**
+   * A message of a low class may wait long while the slots turn over. It is held back from other agents only if it is
+   * claimed, or if long tasks have taken the slots.
+   */
+  #checkPushed(now: number): void {
+    const isStalled = this.#pace.quietMs >= LONG_WAIT_MS;
+    const isLate = (work: Work): boolean => now - work.queuedAt >= LONG_WAIT_MS && (isStalled || isClaimed(work));
+    if (!this.#buffers.some((buffer) => buffer.some(isLate))) return;
+    this.#evict(isClaimed);
+    if (isStalled) this.#pace.stalled();
+    this.prefetch.waited(LONG_WAIT_MS, 'here');
+    if (this.mode === 'pull') this.#modeChanged();
   }
 
   /** The newest go first: RabbitMQ puts each returned message at the front of its queue. */

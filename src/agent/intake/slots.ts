@@ -69,10 +69,10 @@ export class Slots {
     return priority === 0 ? free : Math.min(free, capacity - reserveP0 - this.#busyBelowP0);
   }
 
-  /** Whether the slot of a task of this class is useless to other classes, because they fill all unreserved slots. */
-  isOnlyForP0(priority: PriorityClass): boolean {
-    const { capacity, reserveP0 } = this.#deps;
-    return priority === 0 && this.#busyBelowP0 >= capacity - reserveP0;
+  /** Whether a running task of this class has a reserved slot, so that its end frees none for other classes. */
+  isReserved(priority: PriorityClass): boolean {
+    const { reserveP0 } = this.#deps;
+    return priority === 0 && reserveP0 > 0 && this.#busy - this.#busyBelowP0 <= reserveP0;
   }
 
   /** Which of these classes have a free slot. */

@@ -1,0 +1,53 @@
+// An agent that switches between pull and push: what it holds, and the order of its tasks.
+import fc from 'fast-check';
+import { Fleet, times } from './intake-fleet.js';
+
+it('holds no more than one prefetch of each queue, however often it switches', async () => {
+  const load = fc.record({
+    concurrency: fc.constantFrom(2, 4, 10),
+    reserveP0: fc.nat(1),
+    priorities: fc.subarray([0, 1, 2, 3], { minLength: 2, maxLength: 3 }),
+    shortMs: fc.constantFrom(30, 80),
+    /** Runs of long tasks take all slots, with this many short tasks for each slot between them. */
+    shortRun: fc.constantFrom(6, 20, 1000),
+    longMs: fc.constantFrom(700, 1100, 1600),
+  });
+  const property = fc.asyncProperty(load, async ({ concurrency, reserveP0, priorities, shortMs, shortRun, longMs }) => {
+    const fleet = await new Fleet().open();
+    const durationOf = (i: number): number => (Math.floor(i / concurrency + 1) % shortRun === 0 ? longMs : shortMs);
+    for (const priority of priorities)
+      await fleet.submit(Array.from({ length: 60 * concurrency }, (_, i) => ({ ms: durationOf(i), priority })));
+    await fleet.join('ann', { concurrency, reserveP0 });
+    const limit = concurrency + priorities.length * 2 * concurrency;
+    await fleet.advance(8000, () => {
+      if (fleet.unacknowledged > limit) throw new Error(`The agent holds ${fleet.unacknowledged} messages`);
+    });
+    expect(fleet.started.length).toBeGreaterThan(6 * concurrency);
+    expect(fleet.failures).toEqual([]);
+  });
+  await fc.assert(property, { numRuns: 12, endOnFailure: true });
+});
+
+it.each([0, 1])('stays in push mode while a low class waits behind short tasks (reserveP0: %d)', async (reserveP0) => {
+  const fleet = await new Fleet().open();
+  await fleet.submit([...times(400, { ms: 50 }), ...times(100, { ms: 50, priority: 3 })]);
+  await fleet.join('ann', { concurrency: 4, reserveP0 });
+  await fleet.advance(1000);
+  const { subscriptions, gets } = fleet;
+  await fleet.advance(3500);
+  expect(fleet).toMatchObject({ subscriptions, gets });
+});
+
+it('keeps long tasks in order while short P0 tasks run in its reserved slots', async () => {
+  const fleet = await new Fleet().open();
+  const ids = await fleet.submit(Array.from({ length: 60 }, (_, i) => ({ ms: 1500 + ((i * 577) % 1000) })));
+  await fleet.join('ann', { concurrency: 12, reserveP0: 8 });
+  for (let i = 0; i < 80; i++) {
+    await fleet.submit(times(8, { ms: 1, priority: 0 }));
+    await fleet.advance(100);
+    expect(fleet.unacknowledged).toBeLessThanOrEqual(12);
+  }
+  const long = fleet.started.filter(({ priority }) => priority === 'P2').map(({ id }) => id);
+  expect(long.length).toBeGreaterThan(12);
+  expect(long).toEqual(ids.slice(0, long.length));
+});
