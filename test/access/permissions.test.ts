@@ -707,7 +707,7 @@ describe('outside its permissions', () => {
       ['EVAL', "return redis.call('GET', 'elsewhere')", '0'],
     ])('is denied %s %s', async (...command) => {
       await expect(redis.call(...(command as [string, ...string[]]))).rejects.toThrow(
-        /NOPERM|can't (run|access)|DEBUG command not allowed/i,
+        /NOPERM|can't (run|access)|no permissions|DEBUG command not allowed/i,
       );
     });
 
@@ -715,7 +715,9 @@ describe('outside its permissions', () => {
       const keys = keysFor(p());
       for (const key of [keys.journal, keys.accessKeys, keys.letter]) {
         await expect(redis.call('DEL', key)).rejects.toThrow(/NOPERM/);
-        await expect(redis.call('EVAL', `return redis.call('DEL', '${key}')`, '0')).rejects.toThrow(/can't access/);
+        await expect(redis.call('EVAL', `return redis.call('DEL', '${key}')`, '0')).rejects.toThrow(
+          /can't access|No permissions to access/,
+        );
       }
       await expect(redis.sadd(keys.held('bob-aaaaaa'), 'x')).rejects.toThrow(/NOPERM/);
       await expect(redis.sadd(keys.held('ann-admin-aaaaaa'), 'x')).rejects.toThrow(/NOPERM/);

@@ -25,11 +25,6 @@ const MAX_FETCH_WITH_PACKS = 32;
 const TRUST_EMPTY_MS = 100;
 /** A fetch continues without a queue that has not responded within this time, such as one that is electing a leader. */
 const SLOW_MS = 500;
-/**
- * A message that arrives after its fetch has ended finds no free slot. So that a slow queue does not starve, a fetch
- * waits twice as long as that queue last took to deliver, up to this limit.
- */
-const MAX_SLOW_MS = 3000;
 const FAILED_QUEUE_PAUSE_MS = 1000;
 const NO_MESSAGES: Batch = { deliveries: [], remaining: 0 };
 
@@ -68,8 +63,6 @@ interface Queue extends Source {
   state: QueueState;
   depth: number;
   readAt: number;
-  /** How long the last fetch took; 0 if it found no message. */
-  fetchMs: number;
 }
 
 interface Plan {
@@ -97,7 +90,7 @@ export class QueueSource {
     this.#deps = deps;
     this.#all = deps.sources.map((source) => {
       const consumer = new QueueConsumer(deps.queues, source.queue, (delivery) => this.#onDelivery(queue, delivery));
-      const queue: Queue = { ...source, consumer, state: 'off', depth: 0, readAt: 0, fetchMs: 0 };
+      const queue: Queue = { ...source, consumer, state: 'off', depth: 0, readAt: 0 };
       return queue;
     });
     this.#byClass = [0, 1, 2, 3].map((priority) => this.#all.filter((queue) => queue.priority === priority));
@@ -274,22 +267,15 @@ export class QueueSource {
       else if (batches.set(queue, batch).size === plan.size) finish();
     };
     this.#isFetching = true;
-    const expectedMs = Math.max(...Array.from(plan.keys(), ({ fetchMs }) => fetchMs));
-    const cancelTimeout = clock.after(Math.min(MAX_SLOW_MS, Math.max(SLOW_MS, 2 * expectedMs)), finish);
+    const cancelTimeout = clock.after(SLOW_MS, finish);
     for (const [queue, count] of plan) void this.#take(queue, count).then((batch) => onBatch(queue, batch));
   }
 
-  async #take(queue: Queue, count: number): Promise<Batch> {
-    const { queues, clock, emitter } = this.#deps;
-    const since = clock.monotonic();
-    const batch = await queues.take(queue.queue, count, queue.depth).catch((error) => {
+  #take(queue: Queue, count: number): Promise<Batch> {
+    return this.#deps.queues.take(queue.queue, count, queue.depth).catch((error) => {
       this.#fail(queue, error);
       return NO_MESSAGES;
     });
-    const wasTooSlow = queue.fetchMs > MAX_SLOW_MS;
-    queue.fetchMs = batch.deliveries.length > 0 ? clock.monotonic() - since : 0;
-    if (wasTooSlow && queue.fetchMs > MAX_SLOW_MS) reportFailure(emitter, 'intake', explainSlowQueue(queue));
-    return batch;
   }
 
   #receiveLate(queue: Queue, batch: Batch): void {
@@ -369,9 +355,6 @@ export class QueueSource {
   }
 }
 
-const explainSlowQueue = ({ queue, fetchMs }: Queue): string =>
-  `Queue '${queue}' took ${Math.round(fetchMs)} ms to deliver, so tasks from other queues get its slots. ` +
-  'Check the load of the RabbitMQ node that leads this queue.';
 const isInbox = ({ capability }: Queue): boolean => capability === undefined;
 const hasUnknownDepth = ({ state }: Queue): boolean => state === 'unknown' || state === 'inspecting';
 const mayHaveMessages = (queue: Queue): boolean => queue.state === 'backlog' || hasUnknownDepth(queue);
