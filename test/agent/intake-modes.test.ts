@@ -51,3 +51,14 @@ it('keeps long tasks in order while short P0 tasks run in its reserved slots', a
   expect(long.length).toBeGreaterThan(12);
   expect(long).toEqual(ids.slice(0, long.length));
 });
+
+it('switches to push for a backlog of short P0 tasks, although most of its slots are reserved', async () => {
+  const fleet = await new Fleet().open();
+  fleet.responseMs = 2;
+  await fleet.submit(times(300, { ms: 30, priority: 0 }));
+  await fleet.join('ann', { concurrency: 4, reserveP0: 3 });
+  await fleet.advance(1000);
+  const { gets } = fleet;
+  await fleet.advance(1000);
+  expect(fleet).toMatchObject({ gets, running: 4 });
+});

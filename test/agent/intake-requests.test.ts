@@ -149,30 +149,51 @@ it('notices that it may read an empty queue again, although it is always busy', 
   expect(instance.refusals).toEqual([]);
 });
 
-describe('a slow queue beside a backlog of another class', () => {
-  async function run(concurrency: number, slowMs: number): Promise<{ fleet: Fleet; urgent: number }> {
-    const fleet = await new Fleet().open();
-    await fleet.submit(times(10, { ms: 1000, priority: 0 }));
-    await fleet.submit(times(50 * concurrency, { ms: 1000, priority: 3 }));
-    fleet.slow = 'intake.task.c0.p0';
+describe('a queue that responds slowly', () => {
+  it.each([
+    [1, 600, 0],
+    [4, 600, 0],
+    [4, 4100, 0],
+    [1, 600, 1],
+  ])('does not starve beside a backlog (%d slots, %d ms, P%d)', async (concurrency, slowMs, priority) => {
+    const fleet = await new Fleet(2).open();
+    const ids = await fleet.submit(times(4, { ms: 1000, capability: 1, priority }));
+    await fleet.submit(times(50 * concurrency, { ms: 1000, priority: 1 }));
+    fleet.slow = `intake.task.c1.p${priority}`;
     fleet.slowMs = slowMs;
     await fleet.join('ann', { concurrency });
-    await fleet.advance(45_000);
-    return { fleet, urgent: fleet.started.filter(({ priority }) => priority === 'P0').length };
-  }
-
-  it.each([
-    [1, 600],
-    [4, 600],
-    [4, 2500],
-  ])('does not starve with %d slots if it takes %d ms', async (concurrency, slowMs) => {
-    const { fleet, urgent } = await run(concurrency, slowMs);
-    expect(urgent).toBe(10);
+    await fleet.advance(45_000, () => expect(fleet.running).toBeLessThanOrEqual(concurrency));
+    expect(fleet.started.map(({ id }) => id).filter((id) => ids.includes(id))).toEqual(ids);
     expect(fleet.failures).toEqual([]);
   });
 
-  it('is reported if it is too slow to wait for', async () => {
-    const { fleet } = await run(1, 4100);
-    expect(fleet.failures[0]).toContain("Queue 'intake.task.c0.p0' took 4100 ms to deliver");
+  it('does not make the other slots wait for its response', async () => {
+    const fleet = await new Fleet(2).open();
+    await fleet.submit(Array.from({ length: 400 }, (_, i) => ({ ms: 400 + ((i * 577) % 400) })));
+    await fleet.submit(times(50, { ms: 600, capability: 1 }));
+    fleet.slow = 'intake.task.c1.p2';
+    fleet.slowMs = 2500;
+    await fleet.join('ann', { concurrency: 10 });
+    const from = fleet.clock.monotonic();
+    await fleet.advance(15_000);
+    expect(fleet.utilisation(10, from, 15_000)).toBeGreaterThan(0.8);
+  });
+
+  it('leaves no slot or message behind, whenever the agent is drained or the capability paused', async () => {
+    const property = fc.asyncProperty(fc.nat(6000), fc.boolean(), async (afterMs, drains) => {
+      const fleet = await new Fleet().open();
+      await fleet.submit([...times(10, { ms: 1000, priority: 0 }), ...times(10, { ms: 1000 })]);
+      fleet.slow = 'intake.task.c0.p0';
+      fleet.slowMs = 900;
+      const agent = await fleet.join('ann', { concurrency: 1 });
+      await fleet.advance(afterMs);
+      if (drains) void agent.drain();
+      else await agent.instance.ports.agents.setPaused('c0', true);
+      await fleet.advance(1);
+      const started = fleet.started.length;
+      await fleet.advance(3000);
+      expect([fleet.started.length, agent.busy, fleet.unacknowledged]).toEqual([started, 0, 0]);
+    });
+    await fc.assert(property, { numRuns: 30, endOnFailure: true });
   });
 });

@@ -78,6 +78,8 @@ export class QueueSource {
   readonly #byClass: readonly (readonly Queue[])[];
   /** By class: the index of the queue whose turn is next. */
   readonly #turns = [0, 0, 0, 0];
+  /** Messages that arrived after their fetch had continued without them. */
+  readonly #late = new WeakSet<Delivery>();
   /** undefined until start(). */
   #mode: 'pull' | 'push' | undefined;
   #isFetching = false;
@@ -183,11 +185,12 @@ export class QueueSource {
   }
 
   /** Resolves once the message can be returned to its queue without coming straight back. */
-  prepareReturn({ message }: Delivery): Promise<void> {
-    const queue = this.#all.find((one) => one.queue === message.queue)!;
+  prepareReturn(delivery: Delivery): Promise<void> {
+    const queue = this.#all.find((one) => one.queue === delivery.message.queue)!;
     if (this.#mode === 'pull' && queue.state !== 'off' && queue.state !== 'failed' && queue.state !== 'slow') {
       queue.depth = queue.state === 'backlog' ? queue.depth + 1 : 1;
-      this.#set(queue, 'backlog');
+      if (this.#late.has(delivery)) void this.#fetchIntoSlot(queue);
+      else this.#set(queue, 'backlog');
       this.#reportBacklog();
     }
     return queue.consumer.settled;
@@ -278,7 +281,27 @@ export class QueueSource {
     });
   }
 
+  /**
+   * A slow queue would starve if other queues always got the slots before its messages arrive. After such a lost turn,
+   * it gets the next free slot for itself, and the other slots do not wait for it.
+   */
+  async #fetchIntoSlot(queue: Queue): Promise<void> {
+    const { scheduler } = this.#deps;
+    this.#set(queue, 'slow');
+    const slot = await scheduler.slots.acquire(queue.priority);
+    if (queue.state !== 'slow') return slot.free();
+    const batch = await this.#take(queue, 1);
+    const [delivery] = batch.deliveries;
+    if (delivery === undefined || queue.state !== 'slow') {
+      this.#receive(new Map([[queue, batch]]));
+      return slot.free();
+    }
+    this.#setDepth(queue, batch.remaining);
+    void scheduler.addWithSlot(Work.ofMessage(delivery, queue.priority, queue.capability), slot);
+  }
+
   #receiveLate(queue: Queue, batch: Batch): void {
+    for (const delivery of batch.deliveries) this.#late.add(delivery);
     this.#receive(new Map([[queue, batch]]));
     this.#deps.onChange();
   }

@@ -56,7 +56,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   readonly #pace: Pace;
   /** Work that waits for a slot, by class, oldest first. */
   readonly #buffers: Work[][] = [[], [], [], []];
-  readonly #probes: Work[] = [];
+  readonly #withSlot: Work[] = [];
   readonly #surplus: Work[] = [];
   readonly #paused = new Set<string>();
   #refused: readonly string[] = [];
@@ -159,15 +159,15 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   }
 
   /**
-   * The probe of a circuit breaker starts in the slot acquired for it, although its capability is paused. Resolves when
-   * it has ended.
+   * Starts work in the slot that was acquired for it, even if its capability is paused, as for the probe of a circuit
+   * breaker. Resolves when it has ended.
    */
-  addProbe(work: Work, slot: Slot): Promise<void> {
+  addWithSlot(work: Work, slot: Slot): Promise<void> {
     return new Promise((resolve) => {
       work.slot = slot;
       work.onEnd = resolve;
       this.#deps.tasks.set(work, 'waiting');
-      this.#probes.push(work);
+      this.#withSlot.push(work);
       this.emit('work');
     });
   }
@@ -190,7 +190,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     const { mode } = this;
     // A slot can also end without a handler, if its claim finds nothing to run.
     this.#settling = Math.max(0, this.#settling - 1);
-    this.#pace.taskEnded(this.slots.isReserved(priority));
+    this.#pace.taskEnded(this.slots.isReserved(priority) && this.#hasLowerClasses);
     this.prefetch.ended(this.mode === 'push' ? this.#pace.meanMs : undefined);
     if (this.mode !== mode) this.#modeChanged();
   }
@@ -208,7 +208,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * that is not fetched yet.
    */
   next(): Work | undefined {
-    if (this.#probes.length > 0) return this.#probes.shift();
+    if (this.#withSlot.length > 0) return this.#withSlot.shift();
     if (this.slots.isFull || this.#buffered === 0) return undefined;
     const waiting = this.#buffers.map((buffer, priority) => buffer.length > 0 || this.#backlog[priority]!);
     const choice = nextClass(this.#order, this.slots.open(waiting));
@@ -318,6 +318,13 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    */
   #mayBeReserved(priority: PriorityClass): boolean {
     return priority === 0 && this.reserveP0 > 0;
+  }
+
+  /** Whether tasks below P0 run or may be waiting. */
+  get #hasLowerClasses(): boolean {
+    const isWaiting = (priority: PriorityClass): boolean =>
+      this.#backlog[priority]! || this.#buffers[priority]!.length > 0;
+    return this.slots.busyBelowP0 > 0 || isWaiting(1) || isWaiting(2) || isWaiting(3);
   }
 
   get #isTurningOver(): boolean {

@@ -50,6 +50,10 @@ export class Slots {
     return this.#busy;
   }
 
+  get busyBelowP0(): number {
+    return this.#busyBelowP0;
+  }
+
   /** The number of unfinished handlers without a slot. */
   get lent(): number {
     return this.#lent;
