@@ -179,6 +179,33 @@ describe('a queue that responds slowly', () => {
     expect(fleet.utilisation(10, from, 15_000)).toBeGreaterThan(0.8);
   });
 
+  it('leaves its task to an idle agent, instead of keeping it behind a long task', async () => {
+    const fleet = await new Fleet().open();
+    const [urgent] = await fleet.submit([{ ms: 10, priority: 0 }]);
+    await fleet.submit([{ ms: 600_000 }]);
+    fleet.slow = 'intake.task.c0.p0';
+    fleet.slowMs = 900;
+    await fleet.join('ann', { concurrency: 1 });
+    await fleet.advance(3000);
+    await fleet.join('bob', { concurrency: 1 });
+    await fleet.advance(3000);
+    expect(fleet.started.at(-1)).toMatchObject({ id: urgent, agent: 'bob' });
+  });
+
+  it('does not delay the P0 tasks of a healthy queue for more than one fetch', async () => {
+    const fleet = await new Fleet(4).open();
+    for (const capability of [1, 2, 3]) await fleet.submit(times(10, { ms: 300, capability }));
+    await fleet.submit(times(100, { ms: 300 }));
+    fleet.isSlow = (queue) => /c[1-3]\.p2$/.test(queue);
+    fleet.slowMs = 5000;
+    await fleet.join('ann', { concurrency: 1 });
+    for (let i = 0; i < 12; i++) {
+      const [urgent] = await fleet.submit([{ ms: 10, priority: 0 }]);
+      await fleet.advance(1700);
+      expect(fleet.started.map(({ id }) => id)).toContain(urgent);
+    }
+  });
+
   it('leaves no slot or message behind, whenever the agent is drained or the capability paused', async () => {
     const property = fc.asyncProperty(fc.nat(6000), fc.boolean(), async (afterMs, drains) => {
       const fleet = await new Fleet().open();

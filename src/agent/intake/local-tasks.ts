@@ -41,6 +41,8 @@ export class Work {
   queuedAt = 0;
   /** For a duplicate message of a task that runs elsewhere: when that was first seen, on the monotonic clock. */
   duplicateSince: number | undefined;
+  /** Its slow queue has lost a turn before. It waits here for the next slot instead of being returned. */
+  isOverdue = false;
   /** Set if its slot was acquired in advance. */
   slot: Slot | undefined;
   /** Called when it releases its slot. */

@@ -214,7 +214,7 @@ export class OpenCapabilities {
     const { name } = gate.offer;
     const probe = { ...reserved, delivery };
     gate.probe = probe;
-    await scheduler.addWithSlot(Work.ofMessage(delivery, classOf(delivery), name), slot);
+    await scheduler.addProbe(Work.ofMessage(delivery, classOf(delivery), name), slot);
     const mayContinue = (): boolean => gate.probe === probe && !scheduler.isStopped && !gate.paused;
     let free: Slot | undefined;
     try {

@@ -78,8 +78,6 @@ export class QueueSource {
   readonly #byClass: readonly (readonly Queue[])[];
   /** By class: the index of the queue whose turn is next. */
   readonly #turns = [0, 0, 0, 0];
-  /** Messages that arrived after their fetch had continued without them. */
-  readonly #late = new WeakSet<Delivery>();
   /** undefined until start(). */
   #mode: 'pull' | 'push' | undefined;
   #isFetching = false;
@@ -185,12 +183,11 @@ export class QueueSource {
   }
 
   /** Resolves once the message can be returned to its queue without coming straight back. */
-  prepareReturn(delivery: Delivery): Promise<void> {
-    const queue = this.#all.find((one) => one.queue === delivery.message.queue)!;
+  prepareReturn({ message }: Delivery): Promise<void> {
+    const queue = this.#all.find((one) => one.queue === message.queue)!;
     if (this.#mode === 'pull' && queue.state !== 'off' && queue.state !== 'failed' && queue.state !== 'slow') {
       queue.depth = queue.state === 'backlog' ? queue.depth + 1 : 1;
-      if (this.#late.has(delivery)) void this.#fetchIntoSlot(queue);
-      else this.#set(queue, 'backlog');
+      this.#set(queue, 'backlog');
       this.#reportBacklog();
     }
     return queue.consumer.settled;
@@ -217,12 +214,15 @@ export class QueueSource {
     if (this.#mode === 'pull') this.#reportBacklog();
   }
 
-  #emit(queue: Queue, delivery: Delivery): void {
+  #emit(queue: Queue, delivery: Delivery, isOverdue = false): void {
     // The inbox holds all classes but is fetched in the turn of one. A less urgent message must still get the slot that
-    // it was fetched for.
-    const priority = this.#mode === 'pull' ? Math.min(classOf(delivery), queue.priority) : classOf(delivery);
+    // it was fetched for. So must an overdue one, whose turn has passed.
+    const priority =
+      this.#mode === 'pull' ? Math.min(classOf(delivery), queue.priority, isOverdue ? 1 : 3) : classOf(delivery);
     if (isInbox(queue)) this.#isInboxBlocked = priority > 0 && !this.#deps.scheduler.openClasses[1];
-    this.#deps.onWork(Work.ofMessage(delivery, priority as PriorityClass, queue.capability));
+    const work = Work.ofMessage(delivery, priority as PriorityClass, queue.capability);
+    work.isOverdue = isOverdue;
+    this.#deps.onWork(work);
   }
 
   #plan(): Plan {
@@ -282,27 +282,12 @@ export class QueueSource {
   }
 
   /**
-   * A slow queue would starve if other queues always got the slots before its messages arrive. After such a lost turn,
-   * it gets the next free slot for itself, and the other slots do not wait for it.
+   * Other queues may have got the slots meanwhile, so the messages are returned. A queue that is always slow would
+   * starve that way. If no other agent has taken the first message since it was last returned, it stays.
    */
-  async #fetchIntoSlot(queue: Queue): Promise<void> {
-    const { scheduler } = this.#deps;
-    this.#set(queue, 'slow');
-    const slot = await scheduler.slots.acquire(queue.priority);
-    if (queue.state !== 'slow') return slot.free();
-    const batch = await this.#take(queue, 1);
-    const [delivery] = batch.deliveries;
-    if (delivery === undefined || queue.state !== 'slow') {
-      this.#receive(new Map([[queue, batch]]));
-      return slot.free();
-    }
-    this.#setDepth(queue, batch.remaining);
-    void scheduler.addWithSlot(Work.ofMessage(delivery, queue.priority, queue.capability), slot);
-  }
-
   #receiveLate(queue: Queue, batch: Batch): void {
-    for (const delivery of batch.deliveries) this.#late.add(delivery);
-    this.#receive(new Map([[queue, batch]]));
+    const [first] = batch.deliveries;
+    this.#receive(new Map([[queue, batch]]), first?.message.redelivered ? first : undefined);
     this.#deps.onChange();
   }
 
@@ -339,13 +324,13 @@ export class QueueSource {
     queue.readAt = this.#deps.clock.monotonic();
   }
 
-  #receive(batches: ReadonlyMap<Queue, Batch>): void {
+  #receive(batches: ReadonlyMap<Queue, Batch>, overdue?: Delivery): void {
     let hasMessages = false;
     // The messages go first: once the scheduler learns that their class has no backlog, it gives their slots to other
     // classes.
     for (const [queue, { deliveries }] of batches) {
       hasMessages ||= deliveries.length > 0;
-      for (const delivery of deliveries) this.#emit(queue, delivery);
+      for (const delivery of deliveries) this.#emit(queue, delivery, delivery === overdue);
     }
     const now = this.#deps.clock.monotonic();
     for (const [queue, { remaining }] of batches) {

@@ -56,7 +56,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   readonly #pace: Pace;
   /** Work that waits for a slot, by class, oldest first. */
   readonly #buffers: Work[][] = [[], [], [], []];
-  readonly #withSlot: Work[] = [];
+  readonly #probes: Work[] = [];
   readonly #surplus: Work[] = [];
   readonly #paused = new Set<string>();
   #refused: readonly string[] = [];
@@ -159,15 +159,15 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   }
 
   /**
-   * Starts work in the slot that was acquired for it, even if its capability is paused, as for the probe of a circuit
-   * breaker. Resolves when it has ended.
+   * The probe of a circuit breaker starts in the slot acquired for it, although its capability is paused. Resolves when
+   * it has ended.
    */
-  addWithSlot(work: Work, slot: Slot): Promise<void> {
+  addProbe(work: Work, slot: Slot): Promise<void> {
     return new Promise((resolve) => {
       work.slot = slot;
       work.onEnd = resolve;
       this.#deps.tasks.set(work, 'waiting');
-      this.#withSlot.push(work);
+      this.#probes.push(work);
       this.emit('work');
     });
   }
@@ -208,7 +208,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * that is not fetched yet.
    */
   next(): Work | undefined {
-    if (this.#withSlot.length > 0) return this.#withSlot.shift();
+    if (this.#probes.length > 0) return this.#probes.shift();
     if (this.slots.isFull || this.#buffered === 0) return undefined;
     const waiting = this.#buffers.map((buffer, priority) => buffer.length > 0 || this.#backlog[priority]!);
     const choice = nextClass(this.#order, this.slots.open(waiting));
@@ -394,15 +394,18 @@ function precedes({ task, priority }: Work, queued: Work): boolean {
   return isNew && priority === queued.priority && isSubmittedBefore(id, queued.delivery!.message.messageId ?? '');
 }
 
+/** A duplicate of a running task is not worth returning: no other agent could start it either. */
+const mustStay = (work: Work): boolean => work.isOverdue || work.duplicateSince !== undefined;
+
 /**
- * A duplicate of a running task is not worth returning: no other agent could start it either. A message near the
- * delivery limit waits here while a free slot is expected, since returning it would move it to the end of its queue.
+ * A message near the delivery limit waits here while a free slot is expected, since returning it would move it to the
+ * end of its queue.
  */
-function isReturnable({ task, delivery, duplicateSince }: Work): boolean {
-  return task !== undefined || (duplicateSince === undefined && !isNearDeliveryLimit(delivery!));
+function isReturnable(work: Work): boolean {
+  return isClaimed(work) || (!mustStay(work) && !isNearDeliveryLimit(work.delivery!));
 }
 
 /** Includes messages near the delivery limit that can be replaced by a copy. */
 function isWantedElsewhere(work: Work): boolean {
-  return isReturnable(work) || (work.duplicateSince === undefined && isRoutable(work.delivery!));
+  return isReturnable(work) || (!mustStay(work) && isRoutable(work.delivery!));
 }
