@@ -57,6 +57,17 @@ describe.each(Object.entries(opened))('an inbox %s whose agent left', (_, open) 
   });
 });
 
+it('reports an inbox that is deleted during the check as missing', async () => {
+  const prefix = 'test';
+  const broker = new MemoryBroker({ clock: new ManualClock() });
+  const [manager, agent] = [broker.connect(), broker.connect()];
+  await agent.declare(baseTopology(prefix));
+  await agent.declare(inboxTopology(prefix, 'gone'));
+  const emptied = emptyInbox({ bus: manager, prefix }, 'gone');
+  await agent.removeQueue(inboxQueue(prefix, 'gone'));
+  expect(await emptied).toBe(false);
+});
+
 it('requeues a message that cannot be moved, for the next check', async () => {
   const prefix = 'test';
   const bus = new MemoryBroker({ clock: new ManualClock() }).connect();

@@ -65,6 +65,10 @@ export async function emptyInbox({ bus, prefix }: { bus: Bus; prefix: string }, 
       }
       await replace(bus, delivery, exchangeName(prefix, 'rescue'), '');
     }
+  } catch (error) {
+    // The inbox may have been deleted since the inspection.
+    if ((await bus.inspect(queue)) === undefined) return false;
+    throw error;
   } finally {
     // Republish instead of requeuing: every manager does this every few seconds, and RabbitMQ drops a message after 20
     // requeues.
