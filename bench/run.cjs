@@ -48,12 +48,10 @@ function chosen() {
   const all = Object.entries(figures);
   if (flags.only === undefined) return all;
   const named = (part) => all.filter(([name]) => name === part || name.startsWith(`${part}-`));
-  const some = [...new Set(flags.only.flatMap(named))];
-  if (some.length === 0)
-    throw new Error(
-      `--only ${flags.only.join(' ')}: no such figure. There are: ${all.map(([name]) => name).join(', ')}.`,
-    );
-  return some;
+  const unknown = flags.only.find((part) => named(part).length === 0);
+  if (unknown !== undefined)
+    throw new Error(`--only ${unknown}: no such figure. There are: ${all.map(([name]) => name).join(', ')}.`);
+  return [...new Set(flags.only.flatMap(named))];
 }
 
 const lineOf = (row) => `${JSON.stringify(row)}\n`;
