@@ -1,5 +1,6 @@
 // An agent that switches between pull and push: what it holds, and the order of its tasks.
 import fc from 'fast-check';
+import { DEFAULT_WEIGHTS, starvationBound } from '../../src/features/tasks/rules/class-order.js';
 import { Fleet, times } from './intake-fleet.js';
 
 it('holds no more than one prefetch of each queue, however often it switches', async () => {
@@ -61,4 +62,38 @@ it('switches to push for a backlog of short P0 tasks, although most of its slots
   const { gets } = fleet;
   await fleet.advance(1000);
   expect(fleet).toMatchObject({ gets, running: 4 });
+});
+
+it('serves P3 within its starvation bound, however often it switches', async () => {
+  const load = fc.record({
+    concurrency: fc.constantFrom(1, 2, 4),
+    priority: fc.nat(2),
+    shortMs: fc.constantFrom(5, 20, 40, 70),
+    shortRun: fc.integer({ min: 6, max: 60 }),
+    longMs: fc.constantFrom(1300, 1600, 2500),
+  });
+  const property = fc.asyncProperty(load, async ({ concurrency, priority, shortMs, shortRun, longMs }) => {
+    const fleet = await new Fleet().open();
+    const durationOf = (i: number): number => (Math.floor(i / concurrency + 1) % shortRun === 0 ? longMs : shortMs);
+    await fleet.submit(Array.from({ length: 260 }, (_, i) => ({ ms: durationOf(i), priority })));
+    await fleet.submit(times(30, { ms: shortMs, priority: 3 }));
+    await fleet.join('ann', { concurrency });
+    while (fleet.started.length < 250) await fleet.advance(1000);
+    const classes = fleet.started.slice(0, 250).map((task) => task.priority[1]);
+    const runs = classes.join('').split('3');
+    expect(Math.max(...runs.map((run) => run.length))).toBeLessThanOrEqual(starvationBound(DEFAULT_WEIGHTS, 3));
+  });
+  const examples = [[{ concurrency: 1, priority: 1, shortMs: 40, shortRun: 38, longMs: 2500 }]];
+  await fc.assert(property, { numRuns: 12, endOnFailure: true, examples });
+});
+
+it('returns its prefetched messages after ackAfterMs, so that RabbitMQ does not close the channel', async () => {
+  const fleet = await new Fleet().open();
+  const [, waiting] = await fleet.submit([{ ms: 60_000 }, { ms: 10 }]);
+  await fleet.join('ann', { concurrency: 1, fetchMode: 'push', ackAfterMs: 10_000 });
+  await fleet.advance(1000);
+  expect(fleet.unacknowledged).toBe(2);
+  await fleet.join('bob', { concurrency: 1, fetchMode: 'push' });
+  await fleet.advance(40_000);
+  expect(fleet.started.at(-1)).toMatchObject({ id: waiting, agent: 'bob' });
 });

@@ -63,6 +63,8 @@ interface Queue extends Source {
   state: QueueState;
   depth: number;
   readAt: number;
+  /** The messages of its last fetch arrived late. */
+  wasLate: boolean;
 }
 
 interface Plan {
@@ -90,7 +92,7 @@ export class QueueSource {
     this.#deps = deps;
     this.#all = deps.sources.map((source) => {
       const consumer = new QueueConsumer(deps.queues, source.queue, (delivery) => this.#onDelivery(queue, delivery));
-      const queue: Queue = { ...source, consumer, state: 'off', depth: 0, readAt: 0 };
+      const queue: Queue = { ...source, consumer, state: 'off', depth: 0, readAt: 0, wasLate: false };
       return queue;
     });
     this.#byClass = [0, 1, 2, 3].map((priority) => this.#all.filter((queue) => queue.priority === priority));
@@ -216,9 +218,10 @@ export class QueueSource {
 
   #emit(queue: Queue, delivery: Delivery, isOverdue = false): void {
     // The inbox holds all classes but is fetched in the turn of one. A less urgent message must still get the slot that
-    // it was fetched for. So must an overdue one, whose turn has passed.
+    // it was fetched for. So must an overdue one, unless another queue with a backlog has kept the turn of its class.
+    const hasLostTurn = isOverdue && !this.#byClass[queue.priority]!.some(({ state }) => state === 'backlog');
     const priority =
-      this.#mode === 'pull' ? Math.min(classOf(delivery), queue.priority, isOverdue ? 1 : 3) : classOf(delivery);
+      this.#mode === 'pull' ? Math.min(classOf(delivery), queue.priority, hasLostTurn ? 1 : 3) : classOf(delivery);
     if (isInbox(queue)) this.#isInboxBlocked = priority > 0 && !this.#deps.scheduler.openClasses[1];
     const work = Work.ofMessage(delivery, priority as PriorityClass, queue.capability);
     work.isOverdue = isOverdue;
@@ -267,7 +270,10 @@ export class QueueSource {
     };
     const onBatch = (queue: Queue, batch: Batch): void => {
       if (isFinished) this.#receiveLate(queue, batch);
-      else if (batches.set(queue, batch).size === plan.size) finish();
+      else {
+        queue.wasLate = false;
+        if (batches.set(queue, batch).size === plan.size) finish();
+      }
     };
     this.#isFetching = true;
     const cancelTimeout = clock.after(SLOW_MS, finish);
@@ -283,11 +289,13 @@ export class QueueSource {
 
   /**
    * Other queues may have got the slots meanwhile, so the messages are returned. A queue that is always slow would
-   * starve that way. If no other agent has taken the first message since it was last returned, it stays.
+   * starve that way. If it is late again and no other agent has taken the returned message, that message stays.
    */
   #receiveLate(queue: Queue, batch: Batch): void {
     const [first] = batch.deliveries;
-    this.#receive(new Map([[queue, batch]]), first?.message.redelivered ? first : undefined);
+    const isOverdue = queue.wasLate && first?.message.redelivered === true;
+    queue.wasLate = first !== undefined;
+    this.#receive(new Map([[queue, batch]]), isOverdue ? first : undefined);
     this.#deps.onChange();
   }
 

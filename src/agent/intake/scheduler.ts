@@ -6,7 +6,12 @@ import { COPY_HEADER } from '../../base/bus/names.js';
 import type { PriorityClass } from '../../base/priority.js';
 import { type Cancel, type Clock, isSubmittedBefore } from '../../base/time/clock.js';
 import { isNearDeliveryLimit, isRoutable } from '../../features/tasks/dispatch/packs/unpacker.js';
-import { type ClassOrder, NEW_CLASS_ORDER, nextClass } from '../../features/tasks/rules/class-order.js';
+import {
+  type ClassOrder,
+  DEFAULT_WEIGHTS,
+  NEW_CLASS_ORDER,
+  nextClass,
+} from '../../features/tasks/rules/class-order.js';
 import type { WaitingTaskFilter } from '../../features/tasks/store-types.js';
 import type { LocalTasks, Work } from './local-tasks.js';
 import { type DrainMode, Pace } from './pace.js';
@@ -20,6 +25,8 @@ const HOLD_MS = 500;
 /** A full agent stops watching its queues at the latest this long after a task last started or ended. */
 const MAX_WATCH_MS = 3000;
 const CHECK_MS = 250;
+/** After a switch to push, a class that had a backlog keeps its turn this long, while its consumers start. */
+const KEEP_TURN_MS = 1000;
 const MAX_PUSH_SURPLUS = 500;
 /**
  * Every 16th settlement asks the store for no successor, so that the agent polls its queues and queued tasks cannot
@@ -64,6 +71,8 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   /** By class: whether the queues may hold messages that have not been fetched. */
   #backlog: readonly boolean[] = [false, false, false, false];
   #order: ClassOrder = NEW_CLASS_ORDER;
+  /** The backlog at the last switch to push, and when it is no longer expected, on the monotonic clock. */
+  #expected: { readonly classes: readonly boolean[]; readonly until: number } | undefined;
   #isStopped = false;
   #settlements = 0;
   /** Slots whose handler has ended, and whose result is being stored. */
@@ -198,6 +207,8 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   /** New consumers get a full prefetch, so what the previous ones delivered would add up with each switch. */
   #modeChanged(): void {
     if (this.mode === 'pull') this.#evict(isReturnable);
+    const until = this.#deps.clock.monotonic() + KEEP_TURN_MS;
+    this.#expected = this.mode === 'push' ? { classes: this.#backlog, until } : undefined;
     this.emit('settings');
   }
 
@@ -211,7 +222,9 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     if (this.#probes.length > 0) return this.#probes.shift();
     if (this.slots.isFull || this.#buffered === 0) return undefined;
     const waiting = this.#buffers.map((buffer, priority) => buffer.length > 0 || this.#backlog[priority]!);
-    const choice = nextClass(this.#order, this.slots.open(waiting));
+    if (this.#expected !== undefined && this.#expected.until <= this.#deps.clock.monotonic())
+      this.#expected = undefined;
+    const choice = nextClass(this.#order, this.slots.open(waiting), DEFAULT_WEIGHTS, this.#expected?.classes);
     if (choice === undefined) return undefined;
     const buffer = this.#buffers[choice.class]!;
     // In pull mode an assigned task is usually newer than those in the queues, which then go first.
@@ -337,6 +350,13 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   }
 
   // ---------------------------------------------------------------- work that waits too long
+
+  /** Gives back the messages that have waited for a slot for longer than this, in either mode. */
+  evictOlderThan(ms: number): void {
+    const since = this.#deps.clock.monotonic() - ms;
+    this.#evict((work) => isFromQueue(work) && work.queuedAt < since && (work.isOverdue || isWantedElsewhere(work)));
+    if (this.#surplus.length > 0) this.emit('work');
+  }
 
   /** Whether the passing of time alone can change a decision. */
   #needsCheck(): boolean {

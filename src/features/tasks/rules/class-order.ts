@@ -25,21 +25,26 @@ const LOWER = [1, 2, 3] as const;
  * waits for at most one other. Below P0, the class that has been owed a turn longest goes first, otherwise the most
  * urgent. `waiting[class]` is whether the class has tasks; an empty class loses its turn. Returns undefined if all
  * classes are empty; continue with NEW_CLASS_ORDER.
+ *
+ * `expected` adds the classes whose tasks are on their way. They cannot be chosen yet, but keep their turn.
  */
 export function nextClass(
   state: ClassOrder,
   waiting: readonly boolean[],
   weights: Weights = DEFAULT_WEIGHTS,
+  expected?: readonly boolean[],
 ): { class: PriorityClass; state: ClassOrder } | undefined {
   const first = waiting.indexOf(true);
   if (first < 0) return undefined;
+  const competes = expected === undefined ? waiting : waiting.map((has, c) => has || expected[c]);
   // The usual case: no other class waits, so none is passed over.
-  if (!waiting.includes(true, first + 1)) return { class: first as PriorityClass, state: NEW_CLASS_ORDER };
-  const owed = state.owed.filter((c) => waiting[c]);
-  const lower = owed[0] ?? LOWER.find((c) => waiting[c])!;
+  if (!competes.includes(true, first + 1) && competes.indexOf(true) === first)
+    return { class: first as PriorityClass, state: NEW_CLASS_ORDER };
+  const owed = state.owed.filter((c) => competes[c]);
+  const lower = owed.find((c) => waiting[c]) ?? LOWER.find((c) => waiting[c]) ?? 0;
   const chosen = waiting[0] && state.p0Run < P0_RUN ? 0 : lower;
 
-  const passed = LOWER.map((c) => (!waiting[c] || c === chosen ? 0 : state.passed[c - 1]! + (chosen < c ? 1 : 0)));
+  const passed = LOWER.map((c) => (!competes[c] || c === chosen ? 0 : state.passed[c - 1]! + (chosen < c ? 1 : 0)));
   const stillOwed = owed.filter((c) => c !== chosen);
   const newlyOwed = LOWER.filter((c) => c !== chosen && !owed.includes(c) && passed[c - 1]! >= weights[c - 1]!);
   return {
