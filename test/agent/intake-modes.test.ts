@@ -86,14 +86,3 @@ it('serves P3 within its starvation bound, however often it switches', async () 
   const examples = [[{ concurrency: 1, priority: 1, shortMs: 40, shortRun: 38, longMs: 2500 }]];
   await fc.assert(property, { numRuns: 12, endOnFailure: true, examples });
 });
-
-it('returns its prefetched messages after ackAfterMs, so that RabbitMQ does not close the channel', async () => {
-  const fleet = await new Fleet().open();
-  const [, waiting] = await fleet.submit([{ ms: 60_000 }, { ms: 10 }]);
-  await fleet.join('ann', { concurrency: 1, fetchMode: 'push', ackAfterMs: 10_000 });
-  await fleet.advance(1000);
-  expect(fleet.unacknowledged).toBe(2);
-  await fleet.join('bob', { concurrency: 1, fetchMode: 'push' });
-  await fleet.advance(40_000);
-  expect(fleet.started.at(-1)).toMatchObject({ id: waiting, agent: 'bob' });
-});

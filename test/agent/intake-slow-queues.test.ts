@@ -102,16 +102,15 @@ describe('a queue that responds slowly', () => {
     expect(fleet.started.at(-1)).toMatchObject({ id: urgent, agent: 'bob' });
   });
 
-  it('has its task returned after ackAfterMs, if a long task holds the slot', async () => {
+  it('does not starve beside tasks that outlast ackAfterMs', async () => {
     const fleet = await new Fleet().open();
-    await fleet.submit([{ ms: 10, priority: 0 }, { ms: 3000 }, { ms: 600_000 }]);
+    const [urgent] = await fleet.submit([{ ms: 10, priority: 0 }]);
+    await fleet.submit(times(6, { ms: 30_000 }));
     fleet.slow = 'intake.task.c0.p0';
     fleet.slowMs = 900;
-    await fleet.join('ann', { concurrency: 1, ackAfterMs: 20_000 });
-    await fleet.advance(10_000);
-    expect(fleet).toMatchObject({ running: 1, unacknowledged: 2 });
-    await fleet.advance(30_000);
-    expect(fleet).toMatchObject({ running: 1, unacknowledged: 0 });
+    await fleet.join('ann', { concurrency: 1, ackAfterMs: 10_000 });
+    await fleet.advance(100_000);
+    expect(fleet.started.map(({ id }) => id)).toContain(urgent);
   });
 });
 

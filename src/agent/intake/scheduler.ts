@@ -351,13 +351,6 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
   // ---------------------------------------------------------------- work that waits too long
 
-  /** Gives back the messages that have waited for a slot for longer than this, in either mode. */
-  evictOlderThan(ms: number): void {
-    const since = this.#deps.clock.monotonic() - ms;
-    this.#evict((work) => isFromQueue(work) && work.queuedAt < since && (work.isOverdue || isWantedElsewhere(work)));
-    if (this.#surplus.length > 0) this.emit('work');
-  }
-
   /** Whether the passing of time alone can change a decision. */
   #needsCheck(): boolean {
     if (this.#isStopped) return false;
