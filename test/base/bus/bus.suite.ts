@@ -846,24 +846,6 @@ export function testBus(name: string, make: () => Promise<BusWorld>, features: B
         await other.close();
       });
 
-      it('completes a declaration although its queue is removed before all bindings exist', async () => {
-        const { exchange } = await bound('direct', []);
-        const queue = fresh('queue');
-        const other = await world.connect();
-        const declared = bus.declare({
-          exchanges: [],
-          queues: [{ name: queue, kind: 'quorum' }],
-          bindings: Array.from({ length: 600 }, (_, i) => ({ exchange, queue, routingKey: `key${i}` })),
-        });
-        const removed = eventually(
-          () => other.inspect(queue),
-          (state) => state !== undefined,
-          { everyMs: 1 },
-        ).then(() => other.removeQueue(queue));
-        await expect(Promise.all([declared, removed])).resolves.toBeDefined();
-        await other.close();
-      });
-
       it('resubscribes when a queue is removed and redeclared', async () => {
         const other = await world.connect();
         const queue = await aQueue({}, other);

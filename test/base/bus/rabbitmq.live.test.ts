@@ -5,6 +5,7 @@ import { openBus } from '../../../src/base/bus/bus.js';
 import { consumeOnce } from '../../../src/base/bus/consume-once.js';
 import type { Bus, Delivery } from '../../../src/base/bus/port.js';
 import { systemClock } from '../../../src/base/time/clock.js';
+import { AmqpProxy } from '../../support/amqp-proxy.js';
 import { eventually } from '../../support/eventually.js';
 import { TcpProxy } from '../../support/tcp-proxy.js';
 import { testBus } from './bus.suite.js';
@@ -88,5 +89,41 @@ it('needs no channel for each cancelled consumer whose deliveries are still unse
   } finally {
     await bus.removeQueue(queue);
     await bus.close();
+  }
+});
+
+it('completes a declaration although its queue is removed before all bindings exist', async () => {
+  const queue = `t-${randomBytes(6).toString('hex')}`;
+  const exchange = 'amq.direct';
+  const bindings = Array.from({ length: 60 }, (_, i) => ({ exchange, queue, routingKey: `${queue}.${i}` }));
+  const proxy = await AmqpProxy.start(url);
+  const bus = await openBus({ urls: [proxy.url], name: queue });
+  const other = await openBus({ urls: [url], name: `${queue} remover` });
+  try {
+    // Not as soon as the queue is visible: deleting it while RabbitMQ 3.10 still creates it breaks the shared broker.
+    const firstBound = new Promise<void>((resolve) =>
+      proxy.judge(({ method }) => {
+        if (method !== 'queue.bind-ok') return 'pass';
+        proxy.judge(undefined);
+        proxy.hold('to-client');
+        resolve();
+        return 'pass';
+      }),
+    );
+    const declared = bus.declare({ exchanges: [], queues: [{ name: queue, kind: 'quorum' }], bindings });
+    await Promise.race([firstBound, declared]);
+    await other.removeQueue(queue);
+    proxy.heal();
+    await declared;
+    await Promise.all(bindings.map(({ routingKey }) => other.publish({ exchange, routingKey, body: Buffer.alloc(0) })));
+    await eventually(
+      () => other.inspect(queue),
+      (state) => state?.messages === bindings.length,
+    );
+  } finally {
+    await bus.close();
+    await proxy.stop();
+    await other.removeQueue(queue);
+    await other.close();
   }
 });
