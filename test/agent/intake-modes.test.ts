@@ -86,3 +86,52 @@ it('serves P3 within its starvation bound, however often it switches', async () 
   const examples = [[{ concurrency: 1, priority: 1, shortMs: 40, shortRun: 38, longMs: 2500 }]];
   await fc.assert(property, { numRuns: 12, endOnFailure: true, examples });
 });
+
+describe("with fetchMode 'push' and tasks so long that RabbitMQ would close the channel of a waiting message", () => {
+  const ackAfterMs = 10_000;
+
+  it('holds no message much longer than ackAfterMs, and runs each task once, in order', async () => {
+    const load = fc.record({
+      concurrency: fc.constantFrom(1, 2, 4),
+      priorities: fc.subarray([0, 1, 2, 3], { minLength: 2, maxLength: 3 }),
+      // Tasks shorter than ackAfterMs also keep the last of several messages waiting for longer.
+      ms: fc.constantFrom(9000, 25_000, 60_000),
+    });
+    const property = fc.asyncProperty(load, async ({ concurrency, priorities, ms }) => {
+      const fleet = await new Fleet().open();
+      const classes = [];
+      for (const priority of priorities) classes.push(await fleet.submit(times(5 * concurrency, { ms, priority })));
+      await fleet.join('ann', { concurrency, fetchMode: 'push', ackAfterMs });
+      await fleet.advance(2 * ackAfterMs);
+      await fleet.advance(5 * priorities.length * ms, () => {
+        if (fleet.unacknowledged > concurrency) throw new Error(`The agent holds ${fleet.unacknowledged} messages`);
+      });
+      const started = fleet.started.map(({ id }) => id);
+      for (const ids of classes) expect(started.filter((id) => ids.includes(id))).toEqual(ids);
+      expect(fleet.failures).toEqual([]);
+    });
+    await fc.assert(property, { numRuns: 6, endOnFailure: true });
+  });
+
+  it('leaves the waiting tasks to an idle agent', async () => {
+    const fleet = await new Fleet().open();
+    const [, waiting] = await fleet.submit([{ ms: 60_000 }, { ms: 10 }]);
+    await fleet.join('ann', { concurrency: 1, fetchMode: 'push', ackAfterMs });
+    await fleet.join('bob', { concurrency: 1, fetchMode: 'push' });
+    await fleet.advance(ackAfterMs - 1000);
+    expect(fleet.started).toHaveLength(1);
+    await fleet.advance(ackAfterMs);
+    expect(fleet.started.at(-1)).toMatchObject({ id: waiting, agent: 'bob' });
+  });
+
+  it('returns to push mode once tasks are short', async () => {
+    const fleet = await new Fleet().open();
+    await fleet.submit([{ ms: 20_000 }, ...times(400, { ms: 20 })]);
+    await fleet.join('ann', { concurrency: 1, fetchMode: 'push', ackAfterMs });
+    await fleet.advance(24_000);
+    const { gets } = fleet;
+    expect(gets).toBeGreaterThan(0);
+    await fleet.advance(10_000);
+    expect([fleet.gets, fleet.started.length]).toEqual([gets, 401]);
+  });
+});

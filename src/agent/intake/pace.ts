@@ -16,7 +16,7 @@ const ASSUMED_MS = 3000;
 export class Pace {
   readonly #clock: Clock;
   readonly #capacity: number;
-  readonly #isAuto: boolean;
+  readonly #drain: DrainMode;
   #mode: 'pull' | 'push';
   #meanMs = 0;
   #samples = 0;
@@ -29,7 +29,7 @@ export class Pace {
   constructor(clock: Clock, capacity: number, drain: DrainMode) {
     this.#clock = clock;
     this.#capacity = capacity;
-    this.#isAuto = drain === 'auto';
+    this.#drain = drain;
     this.#mode = drain === 'push' ? 'push' : 'pull';
   }
 
@@ -83,15 +83,17 @@ export class Pace {
     const window = Math.max(MIN_WINDOW, 2 * this.#capacity);
     this.#meanMs += (this.#busyMs - this.#meanMs) / Math.min(this.#samples, window);
     this.#busyMs = 0;
-    if (!this.#isAuto || this.#samples < MIN_SAMPLES) return;
+    if (this.#drain === 'pull' || this.#samples < MIN_SAMPLES) return;
     // Early on, long tasks have had no time to raise the mean. Wait until most of the tasks that started have ended.
     if (this.#meanMs < PUSH_BELOW_MS && this.#samples >= 2 * this.#busy) this.#mode = 'push';
-    else if (this.#meanMs > PULL_ABOVE_MS) this.#mode = 'pull';
+    else if (this.#drain === 'auto' && this.#meanMs > PULL_ABOVE_MS) this.#mode = 'pull';
   }
 
-  /** Long tasks block the slots. The mean would show that only after many have ended, so it is measured again. */
+  /**
+   * Long tasks block the slots: switches to pull until tasks are short again. The mean would show the change only after
+   * many have ended, so it is measured again.
+   */
   stalled(): void {
-    if (!this.#isAuto) return;
     this.#mode = 'pull';
     this.#samples = 0;
   }

@@ -351,6 +351,18 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
   // ---------------------------------------------------------------- work that waits too long
 
+  /**
+   * Leaves push mode, even if it is configured, once a message has waited this long for a slot. Returning only that
+   * message would not do: a consumer would receive it again.
+   */
+  limitWait(ms: number): void {
+    const since = this.#deps.clock.monotonic() - ms;
+    const isTooOld = (work: Work): boolean => isFromQueue(work) && work.queuedAt < since;
+    if (this.mode !== 'push' || !this.#buffers.some((buffer) => buffer.some(isTooOld))) return;
+    this.#pace.stalled();
+    this.#modeChanged();
+  }
+
   /** Whether the passing of time alone can change a decision. */
   #needsCheck(): boolean {
     if (this.#isStopped) return false;
@@ -380,7 +392,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     const isLate = (work: Work): boolean => now - work.queuedAt >= LONG_WAIT_MS && (isStalled || isClaimed(work));
     if (!this.#buffers.some((buffer) => buffer.some(isLate))) return;
     this.#evict(isClaimed);
-    if (isStalled) this.#pace.stalled();
+    if (isStalled && this.#deps.drain === 'auto') this.#pace.stalled();
     this.prefetch.waited(LONG_WAIT_MS, 'here');
     if (this.mode === 'pull') this.#modeChanged();
   }

@@ -60,7 +60,7 @@ export class TaskRunner {
     const everyMs = Math.min(30_000, this.#ackAfterMs / 2);
     this.#services = [
       lostClaims(instance, { isOurs: (id) => tasks.has(id), onHandedBack: (id) => verifier.doubt(id) }),
-      repeat('acks', async () => this.#ackLongTasks(), { clock: ports.clock, emitter, everyMs, startsWithWait: true }),
+      repeat('acks', async () => this.#settleOld(), { clock: ports.clock, emitter, everyMs, startsWithWait: true }),
     ];
   }
 
@@ -273,8 +273,12 @@ export class TaskRunner {
     }
   }
 
-  /** RabbitMQ closes a channel on which a message stays unacknowledged for 30 minutes. */
-  #ackLongTasks(): void {
+  /**
+   * RabbitMQ closes a channel on which a message stays unacknowledged for 30 minutes, and counts that towards the
+   * delivery limit of every message on it.
+   */
+  #settleOld(): void {
+    this.#deps.scheduler.limitWait(this.#ackAfterMs);
     for (const work of this.#deps.tasks.allRunning())
       if (work.attempt!.durationMs > this.#ackAfterMs) work.acknowledge();
   }
