@@ -7,7 +7,7 @@ async function returnOnce(fleet: Fleet, queue: string, count: number): Promise<v
   const { bus } = fleet.client.instance.ports;
   const held = [];
   for (let i = 0; i < count; i++) held.push((await fleet.until(bus.get(queue)))!);
-  for (const delivery of held.reverse()) delivery.requeue();
+  for (const delivery of held) delivery.requeue();
   await fleet.advance(1);
 }
 

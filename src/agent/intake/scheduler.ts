@@ -397,11 +397,10 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     if (this.mode === 'pull') this.#modeChanged();
   }
 
-  /** The newest go first: RabbitMQ puts each returned message at the front of its queue. */
+  /** The oldest go first: RabbitMQ delivers returned messages in the order of their return. */
   #evict(isSurplus: (work: Work) => boolean): void {
     for (const buffer of this.#buffers) {
-      for (let i = buffer.length - 1; i >= 0; i--)
-        if (isSurplus(buffer[i]!)) this.#surplus.push(...buffer.splice(i, 1));
+      for (const work of buffer.splice(0)) (isSurplus(work) ? this.#surplus : buffer).push(work);
     }
   }
 }

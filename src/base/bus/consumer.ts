@@ -254,8 +254,7 @@ export class Consumer implements Subscription {
   #returnUnwanted(channel: DeliveryChannel, cancelled: Promise<unknown>): void {
     cancelled
       .then(() => {
-        // The newest go first: RabbitMQ puts each returned message at the front of its queue.
-        for (const raw of this.#unwanted.get(channel)?.splice(0).reverse() ?? []) channel.amqp.nack(raw, false, true);
+        for (const raw of this.#unwanted.get(channel)?.splice(0) ?? []) channel.amqp.nack(raw, false, true);
       })
       .catch(() => {});
   }

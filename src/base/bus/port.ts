@@ -68,7 +68,8 @@ export interface Delivery {
   /** Acks are batched, so 'sent' does not prove that the broker has received this one. */
   ack(): 'sent' | 'stale';
   /**
-   * Returns the message to the front of its queue. With 'failed', the return counts towards the queue's delivery limit.
+   * Returns the message to the front of its queue, behind the messages that were returned before it. With 'failed', the
+   * return counts towards the queue's delivery limit.
    * Otherwise it counts only on RabbitMQ 4.2 and earlier.
    */
   requeue(why?: 'failed'): 'sent' | 'stale';

@@ -373,18 +373,21 @@ export function testBus(name: string, make: () => Promise<BusWorld>, features: B
         for (const delivery of deliveries) delivery.ack();
       });
 
-      it('returns a requeued delivery to the front, marked as redelivered', async () => {
+      it('returns requeued deliveries to the front in the order of their return, marked as redelivered', async () => {
         const queue = await aQueue();
         await put(queue, '1', '2', '3');
         const first = await bus.get(queue);
         const second = await bus.get(queue);
         expect(second?.requeue()).toBe('sent');
         expect(first?.requeue()).toBe('sent');
+        await eventually(
+          () => bus.inspect(queue),
+          (state) => state?.messages === 3,
+        );
         const again = await bus.get(queue);
-        expect(text(again)).toMatch(/[12]/);
-        expect(again?.message.redelivered).toBe(true);
+        expect([text(again), again?.message.redelivered]).toEqual(['2', true]);
         again?.ack();
-        expect(text(await bus.get(queue))).toMatch(/[12]/);
+        expect(await drain(queue)).toEqual(['1', '3']);
       });
 
       it('settles a delivery once', async () => {

@@ -7,8 +7,6 @@ import type { IncomingMessage, Topology } from '../port.js';
 /** A message in a queue. */
 export interface Stored {
   readonly message: Omit<IncomingMessage, 'queue' | 'redelivered'>;
-  /** The position in the queue, which a requeued message keeps. */
-  position: number;
   /** How often it was requeued or lost with its consumer. */
   returns: number;
   expiresAt: number | undefined;
@@ -41,7 +39,6 @@ export class MemoryQueue {
   readonly #clock: Clock;
   readonly #events: QueueEvents;
   #ready: Stored[] = [];
-  #nextPosition = 0;
   #nextConsumer = 0;
   #timer: Cancel | undefined;
   #cancelExpiry: Cancel | undefined;
@@ -73,12 +70,12 @@ export class MemoryQueue {
     }
     const ttl = this.number('x-message-ttl');
     const expiresAt = ttl === undefined ? undefined : this.#clock.monotonic() + ttl;
-    this.#ready.push({ message, position: this.#nextPosition++, returns: 0, expiresAt });
+    this.#ready.push({ message, returns: 0, expiresAt });
     this.#scheduleTtl();
     return true;
   }
 
-  /** Returns a delivery to its original position, unless it has exceeded the delivery limit. */
+  /** Puts a delivery behind those returned earlier and ahead of all others, unless it has exceeded the delivery limit. */
   requeue(stored: Stored): void {
     stored.returns += 1;
     const limit = this.number('x-delivery-limit');
@@ -87,7 +84,7 @@ export class MemoryQueue {
       return;
     }
     let at = 0;
-    while (at < this.#ready.length && this.#ready[at]!.position < stored.position) at += 1;
+    while (at < this.#ready.length && this.#ready[at]!.returns > 0) at += 1;
     this.#ready.splice(at, 0, stored);
     this.#scheduleTtl();
   }
