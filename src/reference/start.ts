@@ -1,7 +1,6 @@
 // Starts a reference agent. A model in its settings adds the planner, which the roster of its RabbitMQ user may lack.
 import type { RunningAgent } from '../agent/agent.js';
-import { ACCESS_REFUSED } from '../agent/intake/queue-access.js';
-import { causeCode } from '../base/bus/amqp-errors.js';
+import { ACCESS_REFUSED, causeCode } from '../base/bus/amqp-errors.js';
 import { taskQueue } from '../base/bus/names.js';
 import { type ConnectOptions, configOf } from '../client/connect.js';
 import { PLAN_AND_RUN } from '../planner/contract.js';

@@ -13,13 +13,15 @@ import { MemoryWorld, portsOf } from '../../src/features/memory-stores.js';
 export const LATENCY_MS = 5;
 const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'intake' }, '/');
 export const PRIORITIES = ['P0', 'P1', 'P2', 'P3'] as const;
-const BREAKER = { volume: 2, openMs: 2000 };
+export const BREAKER = { volume: 2, openMs: 2000, maxOpenMs: 10_000 };
 
 export interface Job {
   readonly ms: number;
   readonly capability?: number;
   readonly priority?: number;
   readonly fails?: boolean;
+  /** It waits for a subtask of its own capability. */
+  readonly hasChild?: boolean;
   /** The agent to which it is addressed. */
   readonly to?: string | undefined;
   readonly limit?: string | undefined;
@@ -112,12 +114,14 @@ export class Fleet {
     ports.tasks.settle = (settlement) =>
       respond(this.settleMs === 0 ? settle(settlement) : sleep(clock, this.settleMs).then(() => settle(settlement)));
     const offers = Array.from({ length: this.#capabilities }, (_, i) =>
-      capability(`c${i}`, { breaker: BREAKER }).handle(async (input, { id: task, agent, priority }) => {
-        const { ms, fails } = input as unknown as Job;
+      capability(`c${i}`, { breaker: BREAKER }).handle(async (input, context) => {
+        const { id: task, agent, priority } = context;
+        const { ms, fails, hasChild } = input as unknown as Job;
         this.started.push({ id: task, agent, priority, at: clock.monotonic(), ms });
         this.running += 1;
         await sleep(clock, ms);
         this.running -= 1;
+        if (hasChild) await context.client.result(await context.client.submit(`c${i}`, { ms }));
         if (fails) throw new Error('The dependency is down.');
       }),
     );
@@ -126,10 +130,10 @@ export class Fleet {
   }
 
   async submit(jobs: readonly Job[]): Promise<string[]> {
-    const submitted = jobs.map(({ ms, capability = 0, priority = 2, fails = false, to, limit, route }) =>
+    const submitted = jobs.map(({ ms, capability = 0, priority = 2, fails = false, hasChild, to, limit, route }) =>
       this.#client!.submit(
         `c${capability}`,
-        { ms, fails },
+        { ms, fails, ...(hasChild ? { hasChild } : {}) },
         {
           priority: PRIORITIES[priority]!,
           retry: { max_attempts: 1 },

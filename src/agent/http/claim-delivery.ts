@@ -46,11 +46,16 @@ export class DeliveryClaimer {
     return { capability, agent, holder, tenant };
   }
 
-  /**
-   * Claims the task of the delivery, or requeues the message. `reserved`: set if the task is the probe of a breaker.
-   */
-  async claim(delivery: Delivery, reserved?: ProbePermit): Promise<void> {
-    this.#keep(await this.#claim(delivery, reserved));
+  /** Claims the task of the delivery, or requeues the message. */
+  async claim(delivery: Delivery): Promise<void> {
+    this.#keep(await this.#claim(delivery));
+  }
+
+  /** Claims the task as the probe of a breaker. 'stale': the message was dropped, and the permit is unused. */
+  async claimProbe(delivery: Delivery, permit: ProbePermit): Promise<'stale' | 'done'> {
+    const task = await this.#claim(delivery, permit);
+    this.#keep(task);
+    return task === 'stale' ? task : 'done';
   }
 
   /** Claims concurrently, and keeps the order of the deliveries. */
@@ -58,16 +63,18 @@ export class DeliveryClaimer {
     for (const task of await Promise.all(deliveries.map((delivery) => this.#claim(delivery)))) this.#keep(task);
   }
 
-  #keep(task: HttpTask | undefined): void {
+  #keep(task: HttpTask | 'stale' | undefined): void {
+    if (task === undefined || task === 'stale') return;
     // After a lost response from the store, two messages of one task may both find its grant.
-    const isKnown = this.claimed.some(({ id, token }) => id === task?.id && token === task.token);
-    if (task !== undefined && !isKnown) this.claimed.push(task);
+    const isKnown = this.claimed.some(({ id, token }) => id === task.id && token === task.token);
+    if (!isKnown) this.claimed.push(task);
   }
 
-  async #claim(delivery: Delivery, reserved?: ProbePermit): Promise<HttpTask | undefined> {
+  async #claim(delivery: Delivery, reserved?: ProbePermit): Promise<HttpTask | 'stale' | undefined> {
     const { openCapabilities, holder, holding, isOver } = this.#deps;
     const { emitter } = this.#instance;
     let permit = reserved;
+    let isStale = false;
     const claimer: Claimer = {
       holder,
       get isOver() {
@@ -89,11 +96,16 @@ export class DeliveryClaimer {
       onHeld: ({ id, message: { capability } }) => {
         emitter.emit('task.duplicate', { task: id, capability, state: 'running' });
         delivery.ack();
+        isStale = true;
+      },
+      onObsolete: () => {
+        isStale = true;
       },
     };
     const task = await readTask(this.#instance, delivery, claimer);
     const claimed = task === undefined ? undefined : await claimTask(this.#instance, task, delivery, claimer);
     if (claimed === undefined) {
+      if (isStale && permit === reserved) return 'stale';
       await permit?.release();
       return undefined;
     }

@@ -11,7 +11,7 @@ import type { Instance } from '../../features/instance.js';
 import { CapabilityPaused } from '../../features/registry/errors.js';
 import { failureOf } from '../../features/tasks/attempts/settle.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
-import { PAUSED_RETRY_MS } from '../intake/open-capabilities.js';
+import { PAUSED_RETRY_MS, PROBE_SEARCH_MS } from '../intake/open-capabilities.js';
 import type { RoundRobin } from '../intake/round-robin.js';
 
 /** The delay before the next check if no task is queued as a probe, or another agent in this process has the probe. */
@@ -100,28 +100,33 @@ export class HttpOpenCapabilities {
   }
 
   /**
-   * Finds a task to run as the probe, with its permit. undefined: no task is queued, or another agent has the probe.
+   * Passes the most urgent queued task to `claim` as the probe. If that resolves to 'stale', it has not used the permit,
+   * and gets the next message. false: no task is queued, or another agent has the probe.
    */
-  async findProbe(
+  async claimProbe(
     of: InstanceCapability,
     turns: RoundRobin,
-  ): Promise<{ readonly delivery: Delivery; readonly permit: ProbePermit } | undefined> {
-    const { taskQueues } = this.#instance;
-    if (this.#searching.has(of.capability) || !this.#isDue(of)) return undefined;
+    claim: (delivery: Delivery, permit: ProbePermit) => Promise<'stale' | 'done'>,
+  ): Promise<boolean> {
+    const { taskQueues, ports } = this.#instance;
+    if (this.#searching.has(of.capability) || !this.#isDue(of)) return false;
     this.#searching.add(of.capability);
+    let permit: ProbePermit | undefined;
     try {
       // Reserve the probe only if a task is queued, since a released probe cannot be reserved again for a second.
-      const hasTasks = (await turns.firstWaiting(taskQueues, of.capability)) !== undefined;
-      const permit = hasTasks ? await this.reserveProbe(of) : undefined;
-      if (permit === undefined) return undefined;
-      const delivery = await turns.getMostUrgent(taskQueues, of.capability).catch(async (error) => {
-        await permit.release();
-        throw error;
-      });
-      if (delivery === undefined) await permit.release();
-      return delivery === undefined ? undefined : { delivery, permit };
+      if ((await turns.firstWaiting(taskQueues, of.capability)) !== undefined) permit = await this.reserveProbe(of);
+      const until = ports.clock.monotonic() + PROBE_SEARCH_MS;
+      while (permit !== undefined && ports.clock.monotonic() < until) {
+        const delivery = await turns.getMostUrgent(taskQueues, of.capability);
+        if (delivery === undefined) break;
+        if ((await claim(delivery, permit)) === 'stale') continue;
+        permit = undefined;
+        return true;
+      }
+      return false;
     } finally {
       this.#searching.delete(of.capability);
+      await permit?.release();
     }
   }
 

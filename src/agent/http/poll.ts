@@ -12,7 +12,7 @@ import type { HttpBudgets } from './budget.js';
 import { DeliveryClaimer } from './claim-delivery.js';
 import type { HttpTask } from './claimed-task.js';
 import type { InputCheck } from './input-check.js';
-import { type HttpOpenCapabilities, PROBE_RETRY_MS } from './open-capabilities.js';
+import { type HttpOpenCapabilities, PROBE_RETRY_MS, type ProbePermit } from './open-capabilities.js';
 import type { QueueWaiter, SharedConsumers } from './shared-consumers.js';
 
 export interface HttpPollDeps {
@@ -188,11 +188,10 @@ export class HttpPoll implements QueueWaiter {
   /** Claims one task as the probe of an open breaker, if one is due. */
   async #claimProbe(): Promise<void> {
     const { offered, openCapabilities, turns } = this.#deps;
+    const claim = (delivery: Delivery, permit: ProbePermit) => this.#claimer.claimProbe(delivery, permit);
     for (const name of offered) {
-      const found = this.#isWanted(name)
-        ? await openCapabilities.findProbe(this.#claimer.capability(name), turns)
-        : undefined;
-      if (found !== undefined) return this.#claimer.claim(found.delivery, found.permit);
+      if (this.#isWanted(name) && (await openCapabilities.claimProbe(this.#claimer.capability(name), turns, claim)))
+        return;
     }
   }
 

@@ -36,8 +36,8 @@ export const PAUSED_RETRY_MS = 5000;
  */
 const PROBE_JITTER_MS = 100;
 const LAST_PROBER_DELAY_MS = 700;
-/** How long a probe passes over the tasks of failing tenants, to find a task that can show a recovery. */
-const PROBE_SEARCH_MS = 5000;
+/** How long a probe passes over stale messages and the tasks of failing tenants, to find a task that can show a recovery. */
+export const PROBE_SEARCH_MS = 5000;
 
 export interface OpenCapabilitiesDeps {
   readonly instance: Instance;
@@ -56,11 +56,13 @@ interface Gate {
   readonly failures: Repeats;
   paused: boolean;
   isBlocked: boolean;
-  /** A probe is due, and has not started yet. */
-  needsSlot: boolean;
+  /** The classes for which a due probe waits for a slot. */
+  readonly awaited: Set<PriorityClass>;
   isReservingProbe: boolean;
   timer: Cancel | undefined;
   probe: RunningProbe | undefined;
+  /** By task: probes that still run without a reservation. A late success closes the breaker. */
+  readonly expired: Map<string, readonly Probe[]>;
   /** The tenant whose task failed the previous probe. */
   suspect?: string | undefined;
 }
@@ -91,10 +93,11 @@ export class OpenCapabilities {
       const idle = {
         paused: false,
         isBlocked: false,
-        needsSlot: false,
+        awaited: new Set<PriorityClass>(),
         isReservingProbe: false,
         timer: undefined,
         probe: undefined,
+        expired: new Map(),
       };
       this.#gates.set(name, { offer, fleet, own, failures: new Repeats(deps.instance.ports.clock), ...idle });
     }
@@ -144,7 +147,7 @@ export class OpenCapabilities {
     gate.timer?.();
     gate.timer = undefined;
     const wait = triedIn(breakers, open);
-    if (open.length > 0 && !gate.paused && gate.probe === undefined && !this.#stopped && wait !== undefined) {
+    if (open.length > 0 && !gate.paused && !this.#stopped && wait !== undefined) {
       const wasLastProber = breakers.known.state(gate.fleet)?.by.startsWith(`${this.#deps.instance.id}#`) === true;
       const jitter = ports.random() * PROBE_JITTER_MS + (wasLastProber ? LAST_PROBER_DELAY_MS : 0);
       this.#scheduleProbe(gate, wait + jitter);
@@ -167,18 +170,32 @@ export class OpenCapabilities {
 
   /** Runs one task as the probe in the next free slot, if a task waits and no other agent is probing. */
   async #probeWhenReady(gate: Gate): Promise<void> {
-    const { queues, scheduler } = this.#deps;
-    if (gate.needsSlot || gate.probe !== undefined || gate.paused || this.#stopped) return;
-    gate.needsSlot = true;
-    try {
-      // Reserve the probe only if a task waits: a reserved probe that is given back blocks other agents for a second.
-      const priority = scheduler.isStopped ? undefined : await this.#roundRobin.firstWaiting(queues, gate.offer.name);
-      if (priority !== undefined) await this.#startProbe(gate, priority, await scheduler.slots.acquire(priority));
-    } finally {
-      gate.needsSlot = false;
+    const { queues, scheduler, instance } = this.#deps;
+    if (gate.paused || this.#stopped) return;
+    if (gate.probe !== undefined) {
+      if (triedIn(instance.breakers, this.#openBreakers(gate)) !== 0) return this.#refresh(gate);
+      await this.#expireProbe(gate, gate.probe);
     }
-    if (gate.probe === undefined && gate.timer === undefined && !this.#stopped && this.#openBreakers(gate).length > 0)
+    // Reserve the probe only if a task waits: a reserved probe that is given back blocks other agents for a second.
+    const priority = scheduler.isStopped ? undefined : await this.#roundRobin.firstWaiting(queues, gate.offer.name);
+    // The checks continue during the wait for a slot, since a P0 task may arrive and find a reserved slot free.
+    if (gate.timer === undefined && !this.#stopped && this.#openBreakers(gate).length > 0)
       this.#scheduleProbe(gate, PROBE_POLL_MS);
+    if (priority === undefined || gate.awaited.has(priority)) return;
+    gate.awaited.add(priority);
+    const slot = await scheduler.slots.acquire(priority);
+    gate.awaited.delete(priority);
+    await this.#startProbe(gate, priority, slot);
+  }
+
+  /**
+   * The probe has lost its reservation, usually because it outlasted `maxOpenMs`. It must not block the next one: its
+   * handler may hang, or wait for a task of the same capability.
+   */
+  async #expireProbe(gate: Gate, { probes, task, isPassedOver }: RunningProbe): Promise<void> {
+    gate.probe = undefined;
+    if (task !== undefined && isPassedOver !== true) gate.expired.set(task, probes);
+    else for (const probe of probes) await probe.end('released');
   }
 
   /** Frees the slot unless a probe starts in it. */
@@ -208,17 +225,22 @@ export class OpenCapabilities {
     }
   }
 
-  /** Runs the task as the probe. If it is passed over, the next waiting task takes its place. Never rejects. */
+  /**
+   * Runs the task as the probe. If it is passed over, or its message is stale, the next waiting task takes its place.
+   * Never rejects.
+   */
   async #runProbe(gate: Gate, reserved: RunningProbe, delivery: Delivery, slot: Slot): Promise<void> {
     const { queues, scheduler, instance } = this.#deps;
     const { name } = gate.offer;
     const probe = { ...reserved, delivery };
     gate.probe = probe;
     await scheduler.addProbe(Work.ofMessage(delivery, classOf(delivery), name), slot);
-    const mayContinue = (): boolean => gate.probe === probe && !scheduler.isStopped && !gate.paused;
+    const mayContinue = (): boolean =>
+      gate.probe === probe && !scheduler.isStopped && !gate.paused && this.#openBreakers(gate).length > 0;
+    const wasStale = probe.task === undefined && this.#maySearch(probe);
     let free: Slot | undefined;
     try {
-      if (probe.isPassedOver !== true || !mayContinue()) return;
+      if (!(wasStale || probe.isPassedOver === true) || !mayContinue()) return;
       const priority = await this.#roundRobin.firstWaiting(queues, name);
       if (priority === undefined) return;
       free = await scheduler.slots.acquire(priority);
@@ -231,9 +253,13 @@ export class OpenCapabilities {
       reportFailure(instance.emitter, 'probe', error);
     } finally {
       free?.free();
-      // Ends a probe that had no result: its message was a duplicate or unreadable, or no other task was waiting.
+      // Ends a probe that had no result: the search took too long, or no other task was waiting.
       await this.#finishProbe(gate, delivery, 'released');
     }
+  }
+
+  #maySearch({ searchUntil = 0 }: RunningProbe): boolean {
+    return this.#deps.instance.ports.clock.monotonic() < searchUntil;
   }
 
   #reserveProbes(gate: Gate): Promise<readonly Probe[] | undefined> {
@@ -286,8 +312,8 @@ export class OpenCapabilities {
 
   /** Passes over the task of a failing tenant, which would keep the breaker open for all others. */
   async #probeOffer(gate: Gate, probe: RunningProbe, open: string, tenant: string | undefined): Promise<Offer> {
-    const { breakers, ports } = this.#deps.instance;
-    const maySearch = ports.clock.monotonic() < (probe.searchUntil ?? 0);
+    const { breakers } = this.#deps.instance;
+    const maySearch = this.#maySearch(probe);
     const offer =
       maySearch && tenant !== undefined && tenant === gate.suspect && (await this.#blocksEveryAgent(gate))
         ? refusing(gate.offer, breakers.known.refusal(open))
@@ -337,6 +363,12 @@ export class OpenCapabilities {
     const [result, error]: CountedResult =
       isCompensation || isTimeoutTooShort ? ['released'] : breakerResult(end, ignore);
     const wasTenantProbe = message.tenant !== undefined && this.#tenants.ended(id, result, error);
+    const expired = gate.expired.get(id);
+    if (expired !== undefined) {
+      gate.expired.delete(id);
+      for (const probe of expired) void probe.end(result, error);
+      return;
+    }
     if (gate.probe?.task === id) {
       if (gate.probe.isPassedOver !== true)
         void this.#finishProbe(gate, gate.probe.delivery, result, error, message.tenant);

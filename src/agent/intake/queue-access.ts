@@ -2,13 +2,12 @@
 // so the agent keeps serving its other queues, and recovers without a restart once an operator grants access.
 
 import { type FailureEmitter, reportFailure } from '../../base/async/service.js';
-import { causeCode, reason } from '../../base/bus/amqp-errors.js';
+import { ACCESS_REFUSED, causeCode, reason } from '../../base/bus/amqp-errors.js';
 import type { ConsumeOptions, Delivery, Subscription } from '../../base/bus/port.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Batch, TaskQueues } from '../../features/tasks/dispatch/packs/unpacker.js';
 import type { Source } from './round-robin.js';
 
-export const ACCESS_REFUSED = 403;
 /** RabbitMQ logs an error and closes a channel for each refusal. */
 const REFUSED_QUEUE_PROBE_MS = 10_000;
 /** A refusal that persists is reported again at this interval, which keeps the alert on failing loops active. */
@@ -34,8 +33,8 @@ interface Refusal {
 export class QueueAccess implements TaskQueues {
   readonly #deps: QueueAccessDeps;
   readonly #refusals = new Map<string, Refusal>();
-  /** RabbitMQ 4.3.0 requires the permission to configure a queue for an inspection. */
-  readonly #uninspectable = new Set<string>();
+  /** RabbitMQ 4.3.0 requires the permission to configure a queue for an inspection. The refusals, by queue. */
+  readonly #uninspectable = new Map<string, unknown>();
   readonly #reportedAt = new Map<string | undefined, number>();
 
   constructor(deps: QueueAccessDeps) {
@@ -62,18 +61,24 @@ export class QueueAccess implements TaskQueues {
   }
 
   async inspect(queue: string): ReturnType<TaskQueues['inspect']> {
-    return this.#retryIn(queue) > 0 ? undefined : this.#deps.queues.inspect(queue);
+    if (this.#retryIn(queue) > 0) return undefined;
+    if (this.#uninspectable.has(queue)) throw this.#uninspectable.get(queue);
+    try {
+      return await this.#deps.queues.inspect(queue);
+    } catch (error) {
+      if (causeCode(error) === ACCESS_REFUSED) this.#uninspectable.set(queue, error);
+      throw error;
+    }
   }
 
   /** Also false if a read is needed: to declare the queue again, to retry a refusal, or instead of an inspection. */
   async isEmpty(queue: string): Promise<boolean> {
     if (this.#retryIn(queue) > 0) return true;
-    if (this.#refusals.has(queue) || this.#uninspectable.has(queue)) return false;
+    if (this.#refusals.has(queue)) return false;
     try {
-      return (await this.#deps.queues.inspect(queue))?.messages === 0;
+      return (await this.inspect(queue))?.messages === 0;
     } catch (error) {
       if (causeCode(error) !== ACCESS_REFUSED) throw error;
-      this.#uninspectable.add(queue);
       return false;
     }
   }

@@ -1,6 +1,7 @@
 // Chooses the queue of an agent's next message, for HTTP agents and for circuit breaker probes. The class is chosen by
 // features/tasks/rules/class-order.ts. Within a class, capabilities are served round-robin.
 
+import { ACCESS_REFUSED, causeCode } from '../../base/bus/amqp-errors.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { inboxQueue, taskQueue } from '../../base/bus/topology.js';
 import { MusterError } from '../../base/errors/muster-error.js';
@@ -29,11 +30,19 @@ export class RoundRobin {
     this.#sources = sources;
   }
 
-  /** The most urgent class of which the capability has messages; undefined if its queues are empty. */
+  /**
+   * The most urgent class of which the capability has messages; undefined if its queues are empty. If they may not be
+   * inspected, the least urgent class, so that the caller reads all of them.
+   */
   async firstWaiting(queues: TaskQueues, capability: string): Promise<PriorityClass | undefined> {
-    for (const { queue, priority } of this.#sourcesOf(capability))
-      if (((await queues.inspect(queue))?.messages ?? 0) > 0) return priority;
-    return undefined;
+    try {
+      for (const { queue, priority } of this.#sourcesOf(capability))
+        if (((await queues.inspect(queue))?.messages ?? 0) > 0) return priority;
+      return undefined;
+    } catch (error) {
+      if (causeCode(error) !== ACCESS_REFUSED) throw error;
+      return 3;
+    }
   }
 
   /**

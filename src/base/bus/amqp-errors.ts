@@ -4,6 +4,9 @@ import { BrokerRefused, BrokerUnavailable, InvalidConfig, NotSupported } from '.
 import { MusterError } from '../errors/muster-error.js';
 import { whyUnreachable } from '../net/unreachable.js';
 
+/** The AMQP reply code for a missing permission. */
+export const ACCESS_REFUSED = 403;
+
 /** Retryable refusals: a virtual host, user or node is at its connection limit, or a virtual host is starting. */
 const TRANSIENT = /\blimit\b|is down|not running/;
 

@@ -45,7 +45,6 @@ export class Prober {
     // The holder is unique per probe, so that a late result is not attributed to a later probe.
     const holder = `${by}#${this.#count}`;
     const answer = await this.#ask(name, holder);
-    this.#deps.accept(answer);
     if (answer.outcome !== 'granted') return undefined;
     let ended = false;
     const end: Probe['end'] = async (result, error) => {
@@ -79,7 +78,7 @@ export class Prober {
       // Another process has ended the probe. Renewing could reserve a new probe by accident.
       if (known.state(name)?.probe?.holder !== holder) return cancel();
       if (!(await isRunning()) || over) return;
-      this.#deps.accept(await this.#ask(name, holder));
+      await this.#ask(name, holder);
     };
     turn();
     const cancel = (): void => {
@@ -97,14 +96,17 @@ export class Prober {
   }
 
   async #ask(name: string, holder: string): Promise<ProbeAnswer> {
-    const { store, known } = this.#deps;
+    const { store, known, accept } = this.#deps;
+    let answer: ProbeAnswer;
     try {
-      return await this.#withTimeout(store.probe(name, holder, PROBE_LEASE_MS));
+      answer = await this.#withTimeout(store.probe(name, holder, PROBE_LEASE_MS));
     } catch {
-      const before = known.state(name);
       const now = known.now();
-      return { name, now, ...probing(before, now, holder, PROBE_LEASE_MS) };
+      answer = { name, now, ...probing(known.state(name), now, holder, PROBE_LEASE_MS) };
     }
+    // Synchronously with a local decision, so that concurrent calls see it.
+    accept(answer);
+    return answer;
   }
 
   async end(name: string, holder: string, result: ProbeResult, error?: BreakerError): Promise<void> {

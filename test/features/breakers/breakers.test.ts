@@ -259,6 +259,16 @@ it('opens, probes and closes locally while the store is down, and notifies the f
   expect(await call(ann, up)).toEqual({ value: 'fine' });
 });
 
+it('admits one of many concurrent calls as the probe while the store is down', async () => {
+  const ann = await process('ann-a');
+  world.outage = 'Redis is away';
+  await many(20, ann, down);
+  await pass(6000);
+  const probe = jest.fn(down);
+  await Promise.all(Array.from({ length: 50 }, () => call(ann, probe)));
+  expect(probe).toHaveBeenCalledTimes(1);
+});
+
 it('counts an error response as a success, and ignores an aborted call', async () => {
   const ann = await process('ann-a');
   const notFound = () => Promise.reject(Object.assign(new Error('no such customer'), { code: 'NOT_FOUND' }));

@@ -137,6 +137,17 @@ it('releases the probe when its task is cancelled, and probes with another task'
   await agent.stop();
 });
 
+it('passes over the messages of cancelled tasks within one probe', async () => {
+  const agent = await overHttp('ann');
+  const stale = await submitMany(40);
+  await opened(agent);
+  await Promise.all(stale.map(({ id }) => w.client.cancel(id)));
+  const [live] = await submitMany(1);
+  expect((await agent.one({ wait_seconds: 20 })).id).toBe(live!.id);
+  // A probe for each message would be more than 30. A slow machine may need a few, since a search is limited to 5 s.
+  expect(w.seen('breaker.half_opened', { breaker: FLEET }).length).toBeLessThan(5);
+});
+
 it('counts attempts that a manager times out, using the rules in the agent card', async () => {
   const capabilities = [{ name: 'mill', breaker: { volume: 2, open_ms: 60_000, max_open_ms: 60_000 } }];
   const agent = await overHttp('ann', { capabilities });

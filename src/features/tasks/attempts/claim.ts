@@ -79,6 +79,8 @@ export interface Claimer {
    * eventually settle the delivery.
    */
   onHeld(task: TaskToClaim, by: string, delivery: Delivery): void;
+  /** Called if the message was dropped because its task has finished or is not ready. */
+  onObsolete?(): void;
 }
 
 /**
@@ -151,6 +153,7 @@ export async function claimTask(
           // The task has finished or is not ready, so the message is stale.
           deps.emitter.emit('task.duplicate', { task: id, capability: message.capability, state: answer.state });
           delivery.ack();
+          claimer.onObsolete?.();
           return undefined;
         case 'unknown': {
           if (!isKnown(id, deps.ports.partitions)) {

@@ -1,0 +1,77 @@
+// The probe of an open capability breaker: whatever waits in the queues, a recovered capability resumes soon.
+import fc from 'fast-check';
+import { PROBE_LEASE_MS } from '../../src/features/breakers/prober.js';
+import { BREAKER, Fleet, times } from './intake-fleet.js';
+
+async function trip(fleet: Fleet, capability = 0): Promise<void> {
+  await fleet.submit(times(BREAKER.volume, { ms: 10, capability, fails: true }));
+  await fleet.advance(500);
+  fleet.started.length = 0;
+}
+
+const startedIds = (fleet: Fleet): string[] => fleet.started.map(({ id }) => id);
+
+it('starts one live task as the probe, and the others after it, whatever stale messages precede it', async () => {
+  const load = fc.record({
+    stale: fc.constantFrom(0, 1, 60),
+    cause: fc.constantFrom('cancelled', 'limit paused'),
+    priority: fc.nat(3),
+    refusesInspections: fc.boolean(),
+    fetchMode: fc.constantFrom('pull', 'push'),
+  });
+  const property = fc.asyncProperty(load, async ({ stale, cause, priority, refusesInspections, fetchMode }) => {
+    const fleet = await new Fleet().open();
+    fleet.refusesInspections = refusesInspections;
+    await fleet.join('ann', { concurrency: 4, fetchMode });
+    await trip(fleet);
+    const ids = await fleet.submit(times(stale, { ms: 10, priority, limit: 'k' }));
+    if (cause === 'cancelled') await fleet.until(Promise.all(ids.map((id) => fleet.client.cancel(id))));
+    else await fleet.until(fleet.client.limits.pause('k', 3_600_000));
+    const live = await fleet.submit(times(3, { ms: 1000, priority }));
+    await fleet.advance(8000);
+    expect(startedIds(fleet)).toEqual(live);
+    expect(fleet.started[1]!.at).toBeGreaterThanOrEqual(fleet.started[0]!.at + 1000);
+    expect(fleet.failures).toEqual([]);
+  });
+  await fc.assert(property, { numRuns: 24, endOnFailure: true });
+});
+
+it('starts a P0 task as the probe in a reserved slot, although a P2 task has waited longer', async () => {
+  const fleet = await new Fleet(2).open();
+  await fleet.join('ann', { concurrency: 2, reserveP0: 1 });
+  await trip(fleet, 1);
+  const [long, waiting] = await fleet.submit([{ ms: 20_000 }, { ms: 10, capability: 1 }]);
+  await fleet.advance(5000);
+  const [urgent] = await fleet.submit([{ ms: 10, capability: 1, priority: 0 }]);
+  await fleet.advance(2000);
+  expect(startedIds(fleet)).toEqual([long, urgent]);
+  await fleet.advance(15_000);
+  expect(startedIds(fleet)).toEqual([long, urgent, waiting]);
+});
+
+describe('a probe that outlasts maxOpenMs', () => {
+  const NEXT_PROBE_MS = BREAKER.maxOpenMs + PROBE_LEASE_MS + 5000;
+
+  it('does not deadlock with a task of its capability that it waits for', async () => {
+    const fleet = await new Fleet().open();
+    const agent = await fleet.join('ann', { concurrency: 1 });
+    await trip(fleet);
+    const [parent] = await fleet.submit([{ ms: 10, hasChild: true }]);
+    await fleet.advance(BREAKER.maxOpenMs);
+    expect(startedIds(fleet)).toEqual([parent]);
+    await fleet.advance(NEXT_PROBE_MS - BREAKER.maxOpenMs);
+    expect([fleet.started.length, agent.busy]).toEqual([2, 0]);
+    expect(await fleet.until(fleet.client.outcome(parent!))).toMatchObject({ status: 'completed' });
+  });
+
+  it('is followed by one more probe, and closes the breaker if it succeeds late', async () => {
+    const fleet = await new Fleet().open();
+    await fleet.join('ann', { concurrency: 10 });
+    await trip(fleet);
+    await fleet.submit([{ ms: NEXT_PROBE_MS }, ...times(5, { ms: 600_000 })]);
+    await fleet.advance(NEXT_PROBE_MS);
+    expect(fleet.started).toHaveLength(2);
+    await fleet.advance(4000);
+    expect(fleet.started).toHaveLength(6);
+  });
+});
