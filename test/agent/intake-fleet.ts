@@ -22,6 +22,7 @@ export interface Job {
   readonly fails?: boolean;
   /** It waits for a subtask of its own capability. */
   readonly hasChild?: boolean;
+  readonly tenant?: string;
   /** The agent to which it is addressed. */
   readonly to?: string | undefined;
   readonly limit?: string | undefined;
@@ -130,18 +131,20 @@ export class Fleet {
   }
 
   async submit(jobs: readonly Job[]): Promise<string[]> {
-    const submitted = jobs.map(({ ms, capability = 0, priority = 2, fails = false, hasChild, to, limit, route }) =>
-      this.#client!.submit(
-        `c${capability}`,
-        { ms, fails, ...(hasChild ? { hasChild } : {}) },
-        {
-          priority: PRIORITIES[priority]!,
-          retry: { max_attempts: 1 },
-          ...(to === undefined ? {} : { assignedTo: to }),
-          ...(limit === undefined ? {} : { limits: [limit] }),
-          ...(route === undefined ? {} : { route }),
-        },
-      ),
+    const submitted = jobs.map(
+      ({ ms, capability = 0, priority = 2, fails = false, hasChild, tenant, to, limit, route }) =>
+        this.#client!.submit(
+          `c${capability}`,
+          { ms, fails, ...(hasChild ? { hasChild } : {}) },
+          {
+            priority: PRIORITIES[priority]!,
+            retry: { max_attempts: 1 },
+            ...(tenant === undefined ? {} : { tenant }),
+            ...(to === undefined ? {} : { assignedTo: to }),
+            ...(limit === undefined ? {} : { limits: [limit] }),
+            ...(route === undefined ? {} : { route }),
+          },
+        ),
     );
     const ids = (await this.until(Promise.all(submitted))).map(({ id }) => id);
     await this.until(this.#client!.instance.dispatcher.flushed());

@@ -49,6 +49,30 @@ it('starts a P0 task as the probe in a reserved slot, although a P2 task has wai
   expect(startedIds(fleet)).toEqual([long, urgent, waiting]);
 });
 
+it('keeps its slot while it skips stale messages, although another capability has a backlog', async () => {
+  const fleet = await new Fleet(2).open();
+  await fleet.join('ann', { concurrency: 1, fetchMode: 'push' });
+  await trip(fleet);
+  const [first] = await fleet.submit(times(10, { ms: 4000, capability: 1 }));
+  const stale = await fleet.submit(times(5, { ms: 10 }));
+  await fleet.until(Promise.all(stale.map((id) => fleet.client.cancel(id))));
+  const [live] = await fleet.submit([{ ms: 10 }]);
+  await fleet.advance(5000);
+  expect(startedIds(fleet).slice(0, 2)).toEqual([first, live]);
+});
+
+it('is not reserved for empty queues that may not be inspected, so that an addressed task can be the probe', async () => {
+  const fleet = await new Fleet().open();
+  fleet.refusesInspections = true;
+  await fleet.join('ann', { concurrency: 4 });
+  await trip(fleet);
+  for (const id of ['bob', 'cy', 'dan']) await fleet.join(id, { concurrency: 4 });
+  await fleet.advance(10_000);
+  const addressed = await fleet.submit([{ ms: 10, to: 'ann' }]);
+  await fleet.advance(100);
+  expect(startedIds(fleet)).toEqual(addressed);
+});
+
 describe('a probe that outlasts maxOpenMs', () => {
   const NEXT_PROBE_MS = BREAKER.maxOpenMs + PROBE_LEASE_MS + 5000;
 
@@ -62,6 +86,28 @@ describe('a probe that outlasts maxOpenMs', () => {
     await fleet.advance(NEXT_PROBE_MS - BREAKER.maxOpenMs);
     expect([fleet.started.length, agent.busy]).toEqual([2, 0]);
     expect(await fleet.until(fleet.client.outcome(parent!))).toMatchObject({ status: 'completed' });
+  });
+
+  it('is followed by a task of another tenant', async () => {
+    const fleet = await new Fleet().open();
+    await fleet.join('ann', { concurrency: 10 });
+    await trip(fleet);
+    const [hung] = await fleet.submit(times(5, { ms: 600_000, tenant: 'acme' }));
+    const [other] = await fleet.submit([{ ms: 10, tenant: 'bits' }]);
+    await fleet.advance(NEXT_PROBE_MS);
+    expect(startedIds(fleet).slice(0, 2)).toEqual([hung, other]);
+  });
+
+  it('closes the breaker if it succeeds after the next probe has found no task', async () => {
+    const fleet = await new Fleet().open();
+    const agent = await fleet.join('ann', { concurrency: 4 });
+    await trip(fleet);
+    const [, stale] = await fleet.submit([{ ms: 30_000 }, { ms: 10 }]);
+    await fleet.until(fleet.client.cancel(stale!));
+    await fleet.advance(29_000);
+    expect(agent.instance.breakers.known.state('capability:c0')?.state).toBe('open');
+    await fleet.advance(5000);
+    expect(agent.instance.breakers.known.isOpen('capability:c0')).toBe(false);
   });
 
   it('is followed by one more probe, and closes the breaker if it succeeds late', async () => {

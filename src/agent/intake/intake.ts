@@ -144,8 +144,8 @@ export class Intake {
     const slot = work.slot ?? this.#scheduler.slots.take(work.priority);
     await this.runner.run(work, slot);
     this.#scheduler.taskEnded(work.priority);
-    slot.free();
-    work.onEnd?.();
+    if (work.onEnd === undefined) slot.free();
+    else work.onEnd();
   }
 
   async #giveBack(work: Work): Promise<void> {

@@ -45,7 +45,7 @@ export class Work {
   isOverdue = false;
   /** Set if its slot was acquired in advance. */
   slot: Slot | undefined;
-  /** Called when it releases its slot. */
+  /** Called when it has ended. The callee then owns the slot, and must free it. */
   onEnd: (() => void) | undefined;
   /** Written by LocalTasks only. The id is unknown until the message is read. */
   state: WorkState | undefined;

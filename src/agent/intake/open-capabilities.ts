@@ -71,6 +71,7 @@ interface RunningProbe {
   readonly probes: readonly Probe[];
   readonly delivery?: Delivery | undefined;
   task?: string;
+  tenant?: string | undefined;
   /** Until this monotonic time, the probe may defer its task and take the next one. */
   readonly searchUntil?: number;
   isPassedOver?: boolean;
@@ -192,8 +193,9 @@ export class OpenCapabilities {
    * The probe has lost its reservation, usually because it outlasted `maxOpenMs`. It must not block the next one: its
    * handler may hang, or wait for a task of the same capability.
    */
-  async #expireProbe(gate: Gate, { probes, task, isPassedOver }: RunningProbe): Promise<void> {
+  async #expireProbe(gate: Gate, { probes, task, tenant, isPassedOver }: RunningProbe): Promise<void> {
     gate.probe = undefined;
+    gate.suspect = tenant;
     if (task !== undefined && isPassedOver !== true) gate.expired.set(task, probes);
     else for (const probe of probes) await probe.end('released');
   }
@@ -236,18 +238,21 @@ export class OpenCapabilities {
     gate.probe = probe;
     await scheduler.addProbe(Work.ofMessage(delivery, classOf(delivery), name), slot);
     const mayContinue = (): boolean =>
-      gate.probe === probe && !scheduler.isStopped && !gate.paused && this.#openBreakers(gate).length > 0;
+      gate.probe === probe && !scheduler.isStopped && !gate.paused && this.#isHalfOpen(gate);
     const wasStale = probe.task === undefined && this.#maySearch(probe);
-    let free: Slot | undefined;
+    let free: Slot | undefined = slot;
     try {
       if (!(wasStale || probe.isPassedOver === true) || !mayContinue()) return;
       const priority = await this.#roundRobin.firstWaiting(queues, name);
       if (priority === undefined) return;
-      free = await scheduler.slots.acquire(priority);
+      // The search keeps its slot, since waiting for another would block the probes of idle agents. It ends if that
+      // slot may be reserved for P0.
+      if (priority > 0 && classOf(delivery) === 0 && scheduler.reserveP0 > 0) return;
+      if (priority > 0) slot.reassign(priority);
       const next = mayContinue() ? await this.#roundRobin.getMostUrgent(queues, name, priority) : undefined;
       if (next === undefined) return;
       if (!mayContinue()) return void next.requeue();
-      void this.#runProbe(gate, reserved, next, free);
+      void this.#runProbe(gate, reserved, next, slot);
       free = undefined;
     } catch (error) {
       reportFailure(instance.emitter, 'probe', error);
@@ -256,6 +261,12 @@ export class OpenCapabilities {
       // Ends a probe that had no result: the search took too long, or no other task was waiting.
       await this.#finishProbe(gate, delivery, 'released');
     }
+  }
+
+  /** False once the breakers have closed, or an operator has opened one. */
+  #isHalfOpen(gate: Gate): boolean {
+    const open = this.#openBreakers(gate);
+    return open.length > 0 && open.every((name) => this.#deps.instance.breakers.known.state(name)?.state !== 'open');
   }
 
   #maySearch({ searchUntil = 0 }: RunningProbe): boolean {
@@ -287,6 +298,7 @@ export class OpenCapabilities {
     const { breakers } = this.#deps.instance;
     if (delivery !== undefined && gate.probe?.delivery === delivery) {
       gate.probe.task = task;
+      gate.probe.tenant = tenant;
       return this.#probeOffer(gate, gate.probe, open, tenant);
     }
     if (gate.probe === undefined && !gate.isReservingProbe && triedIn(breakers, this.#openBreakers(gate)) === 0) {
@@ -366,7 +378,7 @@ export class OpenCapabilities {
     const expired = gate.expired.get(id);
     if (expired !== undefined) {
       gate.expired.delete(id);
-      for (const probe of expired) void probe.end(result, error);
+      void this.#finishExpired(gate, expired, result, error);
       return;
     }
     if (gate.probe?.task === id) {
@@ -378,6 +390,18 @@ export class OpenCapabilities {
     const { breakers } = this.#deps.instance;
     if (error !== undefined && gate.failures.has(id, rulesOf(breakers.rules, breaker).windowMs)) return;
     count(breakers, this.#scopeOf(gate, message.tenant), breaker, error);
+  }
+
+  /** A later probe may have been released without a result. If the next one is due, a late success stands in for it. */
+  async #finishExpired(
+    gate: Gate,
+    probes: readonly Probe[],
+    result: CountedResult[0],
+    error?: CountedResult[1],
+  ): Promise<void> {
+    for (const probe of probes) await probe.end(result, error);
+    if (result !== 'succeeded' || triedIn(this.#deps.instance.breakers, this.#openBreakers(gate)) !== 0) return;
+    for (const probe of (await this.#reserveProbes(gate)) ?? []) await probe.end(result);
   }
 
   async #finishProbe(

@@ -30,19 +30,11 @@ export class RoundRobin {
     this.#sources = sources;
   }
 
-  /**
-   * The most urgent class of which the capability has messages; undefined if its queues are empty. If they may not be
-   * inspected, the least urgent class, so that the caller reads all of them.
-   */
+  /** The most urgent class of which the capability has messages; undefined if its queues are empty. */
   async firstWaiting(queues: TaskQueues, capability: string): Promise<PriorityClass | undefined> {
-    try {
-      for (const { queue, priority } of this.#sourcesOf(capability))
-        if (((await queues.inspect(queue))?.messages ?? 0) > 0) return priority;
-      return undefined;
-    } catch (error) {
-      if (causeCode(error) !== ACCESS_REFUSED) throw error;
-      return 3;
-    }
+    for (const { queue, priority } of this.#sourcesOf(capability))
+      if (await hasMessages(queues, queue)) return priority;
+    return undefined;
   }
 
   /**
@@ -88,6 +80,18 @@ export class RoundRobin {
       }
       waiting[choice.class] = false;
     }
+  }
+}
+
+/** Only RabbitMQ 4.3 refuses inspections, and there a returned message does not count towards the delivery limit. */
+async function hasMessages(queues: TaskQueues, queue: string): Promise<boolean> {
+  try {
+    return ((await queues.inspect(queue))?.messages ?? 0) > 0;
+  } catch (error) {
+    if (causeCode(error) !== ACCESS_REFUSED) throw error;
+    const delivery = await queues.get(queue);
+    delivery?.requeue();
+    return delivery !== undefined;
   }
 }
 

@@ -169,7 +169,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
   /**
    * The probe of a circuit breaker starts in the slot acquired for it, although its capability is paused. Resolves when
-   * it has ended.
+   * it has ended; the caller frees the slot.
    */
   addProbe(work: Work, slot: Slot): Promise<void> {
     return new Promise((resolve) => {
