@@ -46,7 +46,7 @@ const FEATURES = [
   'models',
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   // A script that stores chunks marks their task.
-  'tasks limits schedules output',
+  'tasks admission limits schedules output',
   'artifacts',
   'dead-letters',
   'audit',

@@ -1,11 +1,9 @@
 // Assigns ready tasks to agents with free slots. The model of free-agents.lua and assign-ready.lua.
 
-import type { PriorityClass } from '../../../base/priority.js';
 import { isAssignable } from '../rules/assignable.js';
-import type { Assignment, Openings, ReadyTask } from '../store-types.js';
-import { isStopped } from './cancel-marks.js';
+import type { Assignment, NewTask, Openings, ReadyTask } from '../store-types.js';
 import type { Opening, TaskModel, TaskRecord } from './model.js';
-import { grant, isLate } from './moves.js';
+import { tryStart } from './start.js';
 
 /** The part of the registry that assignment needs. */
 export interface AgentView {
@@ -50,18 +48,13 @@ export function forgetOpenings(model: TaskModel, agent: string): void {
 
 /** Returns undefined if the task is not assignable or no agent has a free slot. */
 export function assign(model: TaskModel, record: TaskRecord): Assignment | undefined {
-  const { task } = record;
-  if (!isAssignable(task) || isLate(model, record)) return undefined;
-  const agent = findFree(model, task.capability, task.priority);
-  return agent && { holder: agent.instance, grant: grant(model, record, agent.instance) };
+  const started = isAssignable(record.task) ? tryStart(model, record) : undefined;
+  return typeof started === 'object' ? started : undefined;
 }
 
 export function assignReady(model: TaskModel, ready: ReadyTask[], except: ReadonlySet<string> = new Set()): void {
   ready.forEach((task, i) => {
-    const record = model.tasks.get(task.id)!;
-    const isHeld =
-      except.has(task.id) || !isAssignable(record.task) || isLate(model, record) || isStopped(model, record);
-    const assigned = isHeld ? undefined : assign(model, record);
+    const assigned = except.has(task.id) ? undefined : assign(model, model.tasks.get(task.id)!);
     if (assigned !== undefined) ready[i] = { ...task, assigned };
   });
 }
@@ -76,7 +69,7 @@ function loadOf(running: number, slots: number, prefetch: number): number | unde
 }
 
 /** The least loaded agent that accepts another task. */
-function findFree(model: TaskModel, capability: string, priority: PriorityClass): Opening | undefined {
+export function findFree(model: TaskModel, { capability, priority }: NewTask): Opening | undefined {
   const openings = [...(model.openings.get(capability)?.values() ?? [])];
   const view = agentsOf(model);
   // Agents that only consume queues would otherwise get no tasks.

@@ -6,6 +6,7 @@ import type { TaskStore } from '../store.js';
 import type {
   ClaimAnswer,
   ClaimRequest,
+  Grant,
   Overdue,
   ReadyTask,
   SettleAnswer,
@@ -16,8 +17,8 @@ import { agentsOf, assignReady, useQueues } from './assign.js';
 import { isStopped } from './cancel-marks.js';
 import { releaseDependents } from './dependents.js';
 import { admitFreed } from './limit-admission.js';
-import { freeSlots, isPaused, stepBack, takeSlotsAnyway } from './limit-slots.js';
-import { hasLocks, keepsLocks, leaveAttemptLocks } from './locks.js';
+import { freeSlots, stepBack, takeSlotsAnyway } from './limit-slots.js';
+import { leaveAttemptLocks, takeLocksOrWait } from './locks.js';
 import {
   BACKSTOP_MS,
   DEPENDENT_BATCH_SIZE,
@@ -33,13 +34,13 @@ import {
   describe,
   endAttempt,
   endTask,
-  grant,
   isLate,
   makeReady,
   moveTo,
   newChanges,
   runOf,
 } from './moves.js';
+import { tryStart } from './start.js';
 import { resumeWaiters, suspend } from './suspended.js';
 
 /** After a bus-only agent starts a task, all tasks of that capability go through queues for this long. */
@@ -51,46 +52,53 @@ export function claim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
   if (record === undefined) return { outcome: 'unknown' };
   // The task was redriven after the message was published, possibly with another payload, capability or agent.
   if (deaths !== undefined && deaths !== record.deaths) return { outcome: 'obsolete', state: record.state };
-  const late = isLate(model, record) || isStopped(model, record);
-  if (record.state === 'ready' && !late && !mayStart(model, record, holder)) {
-    moveTo(record, 'limited');
-    model.ready[record.task.priority].delete(id);
-    model.slotsFreed.push(id);
+  const isReady =
+    record.state === 'ready' ||
+    (!isLate(model, record) && !isStopped(model, record) && makeClaimable(model, record, request));
+  const grant = isReady ? start(model, record, holder) : undefined;
+  if (grant === undefined) {
+    if (record.state !== 'running') return { outcome: 'obsolete', state: record.state };
+    return { outcome: 'held', by: record.holder!, ...(isSecondCopy(record, request) ? { second: true } : {}) };
   }
-  if (record.state === 'running') {
-    const by = record.holder!;
-    if (late || !isAbandoned(record, request))
-      return { outcome: 'held', by, ...(isSecondCopy(record, request) ? { second: true } : {}) };
-    removeFrom(model.held, by, id);
-    record.lost += 1;
-    const message = 'It was delivered again: its agent gave it up without a report.';
-    addToHistory(model, record, { code: 'AGENT_LOST', message });
-  } else if (isReturnedRetry(model, record) && !late) {
-    model.timers.delete(id);
-    record.readyAt = Math.min(model.now, record.dueAt!);
-  } else if (record.state === 'limited' && record.task.locks === undefined && holder.startsWith(BUS_ONLY) && !late) {
-    // A bus-only agent reports a task after starting it. Rejecting the claim at a full limit would run the task twice.
-    takeSlotsAnyway(model, record);
-    moveTo(record, 'ready');
-    record.readyAt = model.now;
-  } else if (record.state !== 'ready' || late) {
-    return { outcome: 'obsolete', state: record.state };
-  }
-  const granted = grant(model, record, holder);
   if (holder.startsWith(BUS_ONLY)) {
     record.beganWith = { attempt, copy };
     model.queued.set(record.task.capability, model.now + QUEUED_MS);
   }
-  return { outcome: 'granted', ...granted };
+  return { outcome: 'granted', ...grant };
 }
 
-/**
- * Whether a ready task still has its locks, and none of its limits is paused. If not, it now waits for them. A pause
- * does not stop a bus-only agent, which has already started the task.
- */
-function mayStart(model: TaskModel, record: TaskRecord, holder: string): boolean {
-  const mustWait = !holder.startsWith(BUS_ONLY) && isPaused(model, record);
-  return (!mustWait && keepsLocks(model, record)) || stepBack(model, record);
+/** A message can also start a task that is not stored as ready. Makes such a task ready. */
+function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimRequest): boolean {
+  if (record.state === 'running' && isAbandoned(record, request)) {
+    removeFrom(model.held, record.holder!, request.id);
+    record.lost += 1;
+    const message = 'It was delivered again: its agent gave it up without a report.';
+    addToHistory(model, record, { code: 'AGENT_LOST', message });
+  } else if (isReturnedRetry(model, record)) {
+    model.timers.delete(request.id);
+    record.readyAt = Math.min(model.now, record.dueAt!);
+  } else if (record.state === 'limited' && record.task.locks === undefined && request.holder.startsWith(BUS_ONLY)) {
+    // The agent has started it. Rejecting the claim would run the task twice.
+    takeSlotsAnyway(model, record);
+    record.readyAt = model.now;
+  } else return false;
+  moveTo(record, 'ready');
+  return true;
+}
+
+/** Starts a ready task, or makes it wait for what it lacks. */
+function start(model: TaskModel, record: TaskRecord, holder: string): Grant | undefined {
+  let started = tryStart(model, record, holder);
+  if (started === 'limit' || started === 'locks') {
+    if ((started === 'locks' && takeLocksOrWait(model, record)) || stepBack(model, record)) {
+      started = tryStart(model, record, holder);
+    } else {
+      moveTo(record, 'limited');
+      model.ready[record.task.priority].delete(record.task.id);
+      model.slotsFreed.push(record.task.id);
+    }
+  }
+  return typeof started === 'object' ? started.grant : undefined;
 }
 
 /**
@@ -244,11 +252,11 @@ function takeNext(
   );
   const task = released[at];
   if (task === undefined) return undefined;
-  const record = model.tasks.get(task.id)!;
-  const urgent = model.ready.slice(0, task.priority).some((index) => index.size > 0);
-  if (urgent || isLate(model, record) || isStopped(model, record)) return undefined;
+  if (model.ready.slice(0, task.priority).some((index) => index.size > 0)) return undefined;
+  const started = tryStart(model, model.tasks.get(task.id)!, holder);
+  if (typeof started === 'string') return undefined;
   released.splice(at, 1);
-  return { task, grant: grant(model, record, holder) };
+  return { task, grant: started.grant };
 }
 
 /** The model of take_waiting in settle.lua, for the agent that has just finished a task. */
@@ -259,17 +267,19 @@ function takeWaiting(
 ): SettleAnswer['next'] {
   const agents = agentsOf(model);
   const line = agents.isEligible(holder) ? capabilities.flatMap((name) => agents.unplaced(name)) : [];
-  const [first] = line
+  const records = line
     .map((id) => model.tasks.get(id)!)
-    .filter((record) => !isLate(model, record) && !isStopped(model, record))
-    .filter((record) => hasLocks(model, record) && !isPaused(model, record))
     .sort((a, b) => a.task.priority - b.task.priority || a.readyAt! - b.readyAt!);
-  if (first === undefined || first.task.priority > least) return undefined;
-  const { priority } = first.task;
-  const isUrgent = model.ready.slice(0, priority).some((index) => index.size > 0);
-  const othersWait = model.ready[priority].size > line.filter((id) => model.ready[priority].has(id)).length;
-  if (isUrgent || (yields && othersWait)) return undefined;
-  return { task: describe(first), grant: grant(model, first, holder) };
+  for (const record of records) {
+    const { priority } = record.task;
+    const isUrgent = model.ready.slice(0, priority).some((index) => index.size > 0);
+    const othersWait = model.ready[priority].size > line.filter((id) => model.ready[priority].has(id)).length;
+    if (priority > least || isUrgent || (yields && othersWait)) return undefined;
+    const task = describe(record);
+    const started = tryStart(model, record, holder);
+    if (typeof started === 'object') return { task, grant: started.grant };
+  }
+  return undefined;
 }
 
 /**

@@ -46,11 +46,6 @@ export function hasLocks(model: TaskModel, record: TaskRecord): boolean {
   return record.task.locks === undefined || locksOf(model).hasAll(record.task.id);
 }
 
-/** Returns false if a ready task has lost its locks and is waiting for them again. */
-export function keepsLocks(model: TaskModel, record: TaskRecord): boolean {
-  return hasLocks(model, record) || takeLocksOrWait(model, record);
-}
-
 /** Frees everything that a task holds or waits for. */
 export function leaveLocks(model: TaskModel, { task }: TaskRecord): void {
   locksOf(model).leaveAll(task.id, task.locks ?? []);

@@ -1,16 +1,15 @@
-// The basic task transitions that all model commands use: make ready, grant an attempt, and end. Each validates the new
-// state and updates the indexes. The model of common.lua, grant.lua and finish-task.lua.
+// The basic task transitions that all model commands use: make ready, and end. Each validates the new
+// state and updates the indexes. The model of common.lua and finish-task.lua.
 
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { FinalState, TaskOutcome, TaskReason } from '../contract.js';
 import { DISPATCH_MS } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import { isAllowed, type StoredState } from '../rules/states.js';
-import type { Grant, ReadyTask, SettleAnswer, StoreNotice } from '../store-types.js';
+import type { ReadyTask, SettleAnswer, StoreNotice } from '../store-types.js';
 import { isPaused, leaveLimit, stepBack, takeSlotOrWait } from './limit-slots.js';
-import { locksOf, takeLocksOrWait } from './locks.js';
+import { takeLocksOrWait } from './locks.js';
 import {
-  addTo,
   HISTORY,
   MAX_ENDINGS,
   NOTICE_BYTES,
@@ -98,39 +97,6 @@ export function describe({ task, context, attempt, deaths }: TaskRecord): ReadyT
 /** Whether the deadline has passed. Such a task is not started; a manager ends it soon. */
 export function isLate(model: TaskModel, { task }: TaskRecord): boolean {
   return task.deadlineAt !== undefined && task.deadlineAt <= model.now;
-}
-
-/**
- * Grants the next attempt of a ready task. The token is time-based, so that it increases even if Redis lost recent
- * writes.
- */
-export function grant(model: TaskModel, record: TaskRecord, holder: string): Grant {
-  const { task } = record;
-  moveTo(record, 'running');
-  record.attempt += 1;
-  record.token = Math.max(record.token + 1, model.now * 1000);
-  if (task.locks !== undefined) record.token = locksOf(model).hold(task.id, holder, record.token);
-  record.holder = holder;
-  delete record.beganWith;
-  record.startedAt = model.now;
-  model.ready[task.priority].delete(task.id);
-  addTo(model.held, holder, task.id);
-  if (task.unique?.until === 'started') releaseUnique(model, record);
-  model.slotsFreed.push(task.id);
-  if (task.timeoutMs !== undefined) {
-    model.deadlines.set(task.id, Math.min(model.now + task.timeoutMs, task.deadlineAt ?? Number.POSITIVE_INFINITY));
-  }
-  return {
-    id: task.id,
-    attempt: record.attempt,
-    token: record.token,
-    failedAttempts: record.failed,
-    maxAttempts: task.maxAttempts,
-    waitedMs: model.now - (record.readyAt ?? model.now),
-    deadlineAt: task.deadlineAt,
-    ...(record.emitted && { emitted: true }),
-    ...markOf(record),
-  };
 }
 
 /** Ends an attempt but not its task: removes its timeout, and keeps the deadline of the task. */

@@ -26,7 +26,7 @@ type ReadyReply = [
 type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', reason: TaskReason];
 /** A ReadyReply plus the fields that assign-ready.lua adds for an assigned task. */
 type AssignedReply = [...ReadyReply, holder: string, grant: GrantReply];
-/** The result of `begin_attempt` in grant.lua: GrantNumbers, separated by spaces, and the JSON of a mark. */
+/** The result of `begin_attempt` in start.lua: GrantNumbers, separated by spaces, and the JSON of a mark. */
 type GrantReply = string;
 type GrantNumbers = [
   attempt: number,

@@ -20,8 +20,10 @@ export const DEBOUNCE: LuaModule = { loads: 'load_debounce', files: [`${FOLDER}/
 export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER] as const;
 /** Loaded by scripts that store or start tasks, which a cancelled tree prevents. */
 export const CANCEL_GATE = ['cancel-gate', { loads: 'load_cancel_marks', files: [`${FOLDER}/cancel-marks`] }] as const;
+/** Loaded by scripts that start tasks. */
+const STARTING = [...CANCEL_GATE, '../../../admission/start'] as const;
 /** Loaded by scripts that assign ready tasks to agents with free slots. */
-const ASSIGNING = [...CANCEL_GATE, 'grant', FREE_AGENTS, 'assign-ready'] as const;
+const ASSIGNING = [...STARTING, FREE_AGENTS, 'assign-ready'] as const;
 
 /** Loaded by scripts that end tasks and release their dependents. */
 const FINISHING = [UNTRUSTED, 'finish-task'] as const;
@@ -35,7 +37,7 @@ export const taskReader = (name: string, ...shared: (string | LuaModule)[]) =>
 export const scripts = {
   submit: taskScript(
     'submit',
-    ...CANCEL_GATE,
+    ...STARTING,
     '../../../budgets/descendants',
     FREE_AGENTS,
     DEBOUNCE,
@@ -44,7 +46,7 @@ export const scripts = {
     'accept',
   ),
   submitRun: taskScript('submit-run', 'run-indexes', MERGES, SUSPENDED, ...FINISHING, ...ASSIGNING),
-  claim: taskScript('claim', ...CANCEL_GATE, 'grant'),
+  claim: taskScript('claim', ...STARTING),
   settle: taskScript('settle', SUSPENDED, WAIT_CYCLES, ...FINISHING, ...ASSIGNING),
   cancel: taskScript('cancel', SUSPENDED, ...FINISHING),
   approve: taskScript('approve', SUSPENDED, 'open-approvals'),

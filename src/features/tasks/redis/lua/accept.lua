@@ -5,10 +5,10 @@ local UNIQUES, WINDOWS = PREFIX .. ':uniques', PREFIX .. ':windows'
 -- -> the index in ARGV after the task that starts at ARGV[i]
 local function skip(i) return i + 6 + ARGV[i + 4] + ARGV[i + 5] end
 
-local into_sorted_sets, into_sets = {}, {}
+local into_sorted_sets, batch = {}, { held = {} }
 local function write_accepted()
   write_index('ZADD', into_sorted_sets)
-  write_index('SADD', into_sets)
+  write_index('SADD', batch.held)
 end
 
 -- Merges a submission into the task that holds its unique key.
@@ -27,7 +27,7 @@ local NO_OPTIONS = { '', '', '', '', '', '', '', '', '', '', '', '', '', '' }
 --   id
 --   body: the message
 --   class
---   direct: its capability, if it may be assigned to an agent with a free slot
+--   direct: its capability, if it may be assigned to an agent with a free slot. The script must then include start.lua
 --   the number of option arguments: all of them, or 0 if none is set
 --   the number of record arguments
 -- Options:
@@ -107,18 +107,12 @@ local function accept(i)
   elseif limit == '' and locks ~= '' and not task_locks().take_or_wait(id, locks, class) then
     state = 'limited'
   else
-    local is_over = deadline ~= '' and tonumber(deadline) <= now
-    local holder = direct ~= '' and not is_over and free_agents().assign(id, direct, tonumber(class), into_sets)
-    if holder then
-      local token = digits(now_us)
-      redis.call('HSET', key, TASK.state, 'running', TASK.submitted_at, NOW, TASK.ready_at, NOW, TASK.started_at, NOW,
-        TASK.attempt, '1', TASK.token, token, TASK.holder, holder, unpack(ARGV, first, following - 1))
-      if timeout ~= '' then
-        local ends = now + tonumber(timeout)
-        if deadline ~= '' then ends = math.min(ends, tonumber(deadline)) end
-        redis.call('ZADD', DEADLINES, ends, id)
-      end
-      return 'running ' .. holder .. ' ' .. token, following
+    if direct ~= '' then
+      local task = { capability = direct, priority = class, limit = limit ~= '' and limit,
+        timeout = timeout ~= '' and timeout, deadline_at = deadline ~= '' and deadline }
+      local unsaved = { TASK.submitted_at, NOW, unpack(ARGV, first, following - 1) }
+      local grant, holder = try_start(id, task, nil, batch, unsaved)
+      if grant then return 'running ' .. holder .. ' ' .. task.token, following end
     end
     -- The caller already has the task's data, so the reply omits it.
     collect(into_sorted_sets, ready_key(class), digits(now + DISPATCH_MS), id)

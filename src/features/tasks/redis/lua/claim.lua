@@ -8,7 +8,7 @@
 --   attempt: the attempt that the message was published for
 --   copy: the marker of a republished message | 0: the original
 -- Reply, per claim:
---   a grant, in the format of grant.lua
+--   a grant, in the format of start.lua
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
 --   {"obsolete", state}: the message is stale
 --   {"unknown"}
@@ -19,8 +19,6 @@ local EARLY_MS = 50
 -- After a bus-only agent starts a task, all tasks of that capability go through queues for this long. The agent would
 -- otherwise receive none.
 local QUEUED_MS = 60000
-
-local function is_bus_only(holder) return string.sub(holder, 1, 4) == 'bus:' end
 
 -- Whether both values are known and different.
 local function differ(a, b) return a ~= '' and b ~= '' and a ~= b end
@@ -49,93 +47,84 @@ local function is_second_copy(task, holder, attempt, copy)
   return not differ(begun_attempt, attempt) and differ(begun_copy, copy)
 end
 
--- Whether a ready task still has its locks, and none of its limits is paused. If not, it now waits for them. A pause does
--- not stop a bus-only agent, which has already started the task.
-local function may_start(id, task, holder)
-  local may_run = not (task.limit and not is_bus_only(holder) and limits().is_paused(task))
-    and (not task.locks or task_locks().has_all(id, task.locks) or task_locks().take_or_wait(id, task.locks, task.priority))
-  return may_run or task.limit and limits().step_back(id, task)
-end
-
-local answers = {}
 -- An instance that runs a task needs a lease, because managers reclaim tasks when a lease expires. An instance without
 -- one was declared lost while paused, or is dead and its claim arrived late. It gets the already expired lease 1, so
 -- managers reclaim its tasks immediately.
 local leased = {}
--- Pending changes to the running and ready indexes, written at the end.
-local now_held, not_ready = {}, {}
--- Handles the claim that starts at ARGV[i].
-local function claim(i)
-  local id, holder, redelivered, deaths, attempt, copy = unpack(ARGV, i, i + 5)
-  local key = key_of('task', id)
-  local task = read_task(id)
-  local answer
-  if not task.state then
-    answer = { 'unknown' }
-  elseif deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then
-    -- The task was redriven since, possibly with another payload, capability or agent.
-    answer = { 'obsolete', task.state }
-  else
-    local late = is_late(task.deadline_at) or is_stopped(id, task)
-    if task.state == 'ready' and not late and (task.limit or task.locks) and not may_start(id, task, holder) then
-      redis.call('ZREM', ready_key(task.priority), id)
-      redis.call('HSET', key, TASK.state, 'limited')
-      if task.reserved_agent then
-        redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
-        redis.call('HDEL', key, TASK.reserved_agent)
-      end
-      task.state = 'limited'
-    end
-    if not late and is_abandoned(task, redelivered, attempt, copy) then
-      redis.call('SREM', PREFIX .. ':held:' .. task.holder, id)
-      redis.call('HINCRBY', key, TASK.lost_attempts, 1)
-      add_to_history(id, task.attempt, task.holder, task.started_at,
-        '{"code":"AGENT_LOST","message":"It was delivered again: its agent gave it up without a report."}')
-      task.state = 'ready'
-    end
-    -- The broker returns a retry when it is due, so the task need not be made ready first.
-    local due = task.state == 'retrying' and tonumber(task.due_at or '')
-    local is_due = due and now + EARLY_MS >= due and not late
-    if is_due then task.state, task.ready_at = 'ready', math.min(now, due) end
-    -- A bus-only agent reports a task after starting it. Rejecting the claim at a full limit would run the task twice.
-    if task.state == 'limited' and not task.locks and is_bus_only(holder) and not late then
-      limits().take_slots_anyway(id, task)
-      task.state, task.ready_at = 'ready', now
-      redis.call('HSET', key, TASK.ready_at, now)
-    end
-    if task.state == 'ready' and not late then
-      -- The first grant proved that the caller may write this holder's set.
-      if leased[holder] then
-        answer = begin_attempt(id, holder, task)
-        collect(now_held, PREFIX .. ':held:' .. holder, id)
-        collect(not_ready, ready_key(task.priority), id)
-      else
-        answer = grant(id, holder, task)
-      end
-      if is_due then
-        redis.call('ZREM', PREFIX .. ':timers', id)
-        redis.call('HSET', key, TASK.ready_at, task.ready_at)
-      end
-      if is_bus_only(holder) then
-        -- No lease is needed: the agent's tasks return when the broker redelivers their messages.
-        redis.call('HSET', key, TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
-        redis.pcall('SET', PREFIX .. ':queued:' .. task.capability, now + QUEUED_MS, 'PX', QUEUED_MS)
-      elseif not leased[holder] then
-        leased[holder] = true
-        redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)
-      end
-    elseif task.state == 'running' then
-      answer = { 'held', task.holder, is_second_copy(task, holder, attempt, copy) and 1 or 0 }
-    else
-      answer = { 'obsolete', task.state }
-    end
+local batch = { held = {}, not_ready = {} }
+
+-- Starts a ready task, or makes it wait for what it lacks. -> the grant | nil
+local function start(id, task, holder)
+  -- The first grant proved that the caller may write this holder's set.
+  local grant, obstacle = try_start(id, task, holder, leased[holder] and batch)
+  if grant or obstacle == 'ended' then return grant end
+  if obstacle == 'locks' and task_locks().take_or_wait(id, task.locks, task.priority)
+    or task.limit and limits().step_back(id, task) then
+    grant = try_start(id, task, holder)
+    return grant
   end
-  answers[#answers + 1] = answer
+  task.state = 'limited'
+  redis.call('HSET', key_of('task', id), TASK.state, 'limited')
+  redis.call('ZREM', ready_key(task.priority), id)
+  if task.reserved_agent then
+    redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
+    redis.call('HDEL', key_of('task', id), TASK.reserved_agent)
+  end
 end
+
+-- A message can also start a task that is not stored as ready. Treats such a task as ready.
+-- -> whether it is such a task
+local function make_claimable(id, task, holder, redelivered, attempt, copy)
+  if is_abandoned(task, redelivered, attempt, copy) then
+    redis.call('SREM', PREFIX .. ':held:' .. task.holder, id)
+    redis.call('HINCRBY', key_of('task', id), TASK.lost_attempts, 1)
+    add_to_history(id, task.attempt, task.holder, task.started_at,
+      '{"code":"AGENT_LOST","message":"It was delivered again: its agent gave it up without a report."}')
+  elseif task.state == 'retrying' and task.due_at and now + EARLY_MS >= tonumber(task.due_at) then
+    -- The broker returns a retry when it is due.
+    task.ready_at = digits(math.min(now, tonumber(task.due_at)))
+  elseif task.state == 'limited' and not task.locks and is_bus_only(holder) then
+    -- The agent has started it. Rejecting the claim would run the task twice.
+    limits().take_slots_anyway(id, task)
+    task.ready_at = NOW
+  else
+    return false
+  end
+  task.state = 'ready'
+  return true
+end
+
+local function claim(id, holder, redelivered, deaths, attempt, copy)
+  local task = read_task(id)
+  if not task.state then return { 'unknown' } end
+  -- The task was redriven since, possibly with another payload, capability or agent.
+  if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
+  local is_retry = task.state == 'retrying'
+  local is_ready = task.state == 'ready' or not is_late(task.deadline_at) and not is_stopped(id, task)
+    and make_claimable(id, task, holder, redelivered, attempt, copy)
+  local grant = is_ready and start(id, task, holder)
+  -- Only now, so that a claim that the caller's Redis user may not make leaves the timer.
+  if is_ready and is_retry then redis.call('ZREM', PREFIX .. ':timers', id) end
+  if not grant then
+    if task.state ~= 'running' then return { 'obsolete', task.state } end
+    return { 'held', task.holder, is_second_copy(task, holder, attempt, copy) and 1 or 0 }
+  end
+  if is_bus_only(holder) then
+    -- No lease is needed: the agent's tasks return when the broker redelivers their messages.
+    redis.call('HSET', key_of('task', id), TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
+    redis.pcall('SET', PREFIX .. ':queued:' .. task.capability, now + QUEUED_MS, 'PX', QUEUED_MS)
+  elseif not leased[holder] then
+    leased[holder] = true
+    redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)
+  end
+  return grant
+end
+
+local answers = {}
 write_after(function()
-  for i = 4, #ARGV, 6 do claim(i) end
+  for i = 4, #ARGV, 6 do answers[#answers + 1] = claim(unpack(ARGV, i, i + 5)) end
 end, function()
-  write_index('SADD', now_held)
-  write_index('ZREM', not_ready)
+  write_index('SADD', batch.held)
+  write_index('ZREM', batch.not_ready)
 end)
 return answers

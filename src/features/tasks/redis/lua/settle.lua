@@ -63,10 +63,8 @@ local function take_next(ready, capabilities, holder)
     local id, capability, class, _, _, _, _, _, assigned_to, least_connections = unpack(described)
     local is_free = assigned_to == '' and least_connections == ''
     if is_free and string.find(capabilities, ',' .. capability .. ',', 1, true) then
-      local task = described.record
-      if is_late(task.deadline_at) or is_any_ready_before(class) or is_stopped(id, task) then return 0 end
-      table.remove(ready, n)
-      return { described, grant(id, holder, task) }
+      local grant = not is_any_ready_before(class) and try_start(id, described.record, holder)
+      return grant and { table.remove(ready, n), grant } or 0
     end
   end
   return 0
@@ -113,14 +111,10 @@ local function take_waiting(capabilities, least, yields, holder)
       if yields and redis.call('ZCARD', ready_key(class)) > count then return 0 end
       redis.call('ZREM', line, id)
       local task = read_task(id)
-      local may_begin = task.state == 'ready' and not task.reserved_agent and not is_late(task.deadline_at)
-        and not is_stopped(id, task)
-      -- While waiting, the task may have moved to another capability or agent, or lost its locks.
-      local is_same = task.capability == capability and not task.assigned_to
-      local is_paused = task.limit and limits().is_paused(task)
-      if may_begin and not is_paused and is_same and (not task.locks or task_locks().has_all(id, task.locks)) then
-        return { describe(id, task), grant(id, holder, task) }
-      end
+      -- While waiting, the task may have moved to another capability or agent.
+      local is_same = task.state == 'ready' and task.capability == capability and not task.assigned_to
+      local grant = is_same and not task.reserved_agent and try_start(id, task, holder)
+      if grant then return { describe(id, task), grant } end
       id, line, capability, count = first_waiting(names, class)
     end
   end

@@ -1,0 +1,64 @@
+-- The only way into the state `running` (docs/adr/0009). Included after common.lua and cancel-gate.lua.
+--
+-- `task`: the result of read_task for a ready task. A task that is being submitted has the same fields, but no state.
+
+local function is_bus_only(instance) return string.sub(instance, 1, 4) == 'bus:' end
+
+-- What keeps a task from starting now. A bus-only agent reports a task after starting it, so no limit can refuse it.
+-- -> 'ended': a manager ends it soon | 'limit' | 'locks' | nil
+local function obstacle_of(id, task, instance)
+  if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
+  if task.limit and not (instance and is_bus_only(instance)) and limits().is_paused(task) then return 'limit' end
+  if task.locks and not task_locks().has_all(id, task.locks) then return 'locks' end
+end
+
+-- -> '<attempt> <token> <failed attempts> <max attempts> <ms spent ready> <deadline | 0>', then ' 1' if it has chunks,
+--   then its mark if it is untrusted. Parsed by `grant` in replies.ts. A string costs Redis and its client less than
+--   a list.
+local function begin_attempt(id, task, holder, unsaved)
+  local key = key_of('task', id)
+  -- Time-based, so that tokens increase even if Redis lost its last second of writes.
+  local token = math.max((tonumber(task.token) or 0) + 1, now_us)
+  if task.locks then token = task_locks().hold(id, task.locks, holder, token) end
+  local attempt = digits((tonumber(task.attempt) or 0) + 1)
+  task.token, task.ready_at = digits(token), task.ready_at or NOW
+  redis.call('HSET', key, TASK.state, 'running', TASK.attempt, attempt, TASK.token, task.token, TASK.holder, holder,
+    TASK.started_at, NOW, TASK.ready_at, task.ready_at, unpack(unsaved or {}))
+  if task.reserved_agent then
+    redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
+    redis.call('HDEL', key, TASK.reserved_agent)
+  end
+  if task.unique and string.sub(task.unique, 1, 1) == 's' then release_unique(id, task.unique) end
+  if task.timeout then
+    local ends = now + tonumber(task.timeout)
+    if task.deadline_at and tonumber(task.deadline_at) < ends then ends = tonumber(task.deadline_at) end
+    redis.call('ZADD', PREFIX .. ':deadlines', ends, id)
+  end
+  return attempt .. ' ' .. task.token .. ' ' .. (task.failed_attempts or '0') .. ' ' .. (task.max_attempts or '1') .. ' '
+    .. digits(now - tonumber(task.ready_at)) .. ' ' .. (task.deadline_at or '0') .. (task.emitted and ' 1' or '')
+    .. (task.untrusted or '')
+end
+
+-- Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then.
+-- `instance`: the agent | nil: one with a free slot.
+-- `batch`: if given, index changes may be collected in its tables `held` and `not_ready`, which the caller must write.
+-- `unsaved`: for a task that is being submitted, the fields and values that its hash still needs.
+-- -> the grant and the agent's instance | nil and the result of obstacle_of, or 'agents' if none has a free slot
+local function try_start(id, task, instance, batch, unsaved)
+  local obstacle = obstacle_of(id, task, instance)
+  if obstacle then return nil, obstacle end
+  if not instance then
+    instance = free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held)
+    if not instance then return nil, 'agents' end
+  elseif batch then
+    collect(batch.held, PREFIX .. ':held:' .. instance, id)
+  else
+    -- First, so that nothing has changed if the caller's Redis user may not write this set.
+    redis.call('SADD', PREFIX .. ':held:' .. instance, id)
+  end
+  if task.state == 'ready' then
+    local index = ready_key(task.priority)
+    if batch then collect(batch.not_ready, index, id) else redis.call('ZREM', index, id) end
+  end
+  return begin_attempt(id, task, instance, unsaved), instance
+end

@@ -1,0 +1,57 @@
+// The only way into the state `running`. The model of start.lua.
+
+import { BUS_ONLY } from '../../../base/instances.js';
+import type { Assignment, Grant } from '../store-types.js';
+import { findFree } from './assign.js';
+import { isStopped } from './cancel-marks.js';
+import { isPaused } from './limit-slots.js';
+import { hasLocks, locksOf } from './locks.js';
+import { addTo, type TaskModel, type TaskRecord } from './model.js';
+import { isLate, moveTo, releaseUnique } from './moves.js';
+import { markOf } from './untrusted.js';
+
+/** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': none has a free slot. */
+export type Obstacle = 'ended' | 'limit' | 'locks' | 'agents';
+
+/**
+ * Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then. Without `instance`,
+ * an agent with a free slot gets the task.
+ */
+export function tryStart(model: TaskModel, record: TaskRecord, instance?: string): Assignment | Obstacle {
+  if (isLate(model, record) || isStopped(model, record)) return 'ended';
+  // A bus-only agent reports a task after starting it, so no limit can refuse it.
+  if (instance?.startsWith(BUS_ONLY) !== true && isPaused(model, record)) return 'limit';
+  if (!hasLocks(model, record)) return 'locks';
+  const holder = instance ?? findFree(model, record.task)?.instance;
+  return holder === undefined ? 'agents' : { holder, grant: beginAttempt(model, record, holder) };
+}
+
+/** The token is time-based, so that it increases even if Redis lost recent writes. */
+function beginAttempt(model: TaskModel, record: TaskRecord, holder: string): Grant {
+  const { task } = record;
+  moveTo(record, 'running');
+  record.attempt += 1;
+  record.token = Math.max(record.token + 1, model.now * 1000);
+  if (task.locks !== undefined) record.token = locksOf(model).hold(task.id, holder, record.token);
+  record.holder = holder;
+  delete record.beganWith;
+  record.startedAt = model.now;
+  model.ready[task.priority].delete(task.id);
+  addTo(model.held, holder, task.id);
+  if (task.unique?.until === 'started') releaseUnique(model, record);
+  model.slotsFreed.push(task.id);
+  if (task.timeoutMs !== undefined) {
+    model.deadlines.set(task.id, Math.min(model.now + task.timeoutMs, task.deadlineAt ?? Number.POSITIVE_INFINITY));
+  }
+  return {
+    id: task.id,
+    attempt: record.attempt,
+    token: record.token,
+    failedAttempts: record.failed,
+    maxAttempts: task.maxAttempts,
+    waitedMs: model.now - (record.readyAt ?? model.now),
+    deadlineAt: task.deadlineAt,
+    ...(record.emitted && { emitted: true }),
+    ...markOf(record),
+  };
+}
