@@ -6,7 +6,7 @@ export const routingEvents = {
     level: 'info',
     message: (e) =>
       e.used
-        ? `tasks of ${e.capability} now go to the best-performing agents, which are ${e.faster} times as fast as the others`
+        ? `tasks of ${e.capability} now go to the best-performing agents, which ${e.faster > 1 ? `are ${e.faster} times as fast as` : 'fail less often than'} the others`
         : `tasks of ${e.capability} go to the least loaded agent again: learned routing was no better`,
   }),
 };

@@ -1,5 +1,5 @@
 // Learns which agents perform best for a capability, and whether preferring them beats least-load routing. Pure
-// functions.
+// functions. Reliability comes first: speed is compared only between agents that fail about equally often.
 //
 // Whether or not learned routing is in use, some attempts go to the preferred agent and some to another. The split
 // depends on load and chance, not on the task, so the two groups are comparable.
@@ -19,6 +19,14 @@ const FAILURE = 2;
 const MIN_GAIN = 0.15;
 /** The gain must also be at least this many standard errors. */
 const MIN_STANDARD_ERRORS = 2;
+/** Shares of failed attempts that differ by no more than this are similar. */
+const SIMILAR_FAILURES = 0.02;
+/**
+ * The standard errors by which shares of failures must differ. A suspicion suffices to distrust speed, whereas moving
+ * tasks to a slower agent needs proof.
+ */
+const SUSPECTED = 1.5;
+const PROVEN = 3;
 /** The percentage of tasks sent to the preferred agent. The rest keep the comparison and the statistics current. */
 export const SHARE = 80;
 
@@ -95,10 +103,18 @@ function usualOf({ agents }: RoutingStats): number {
   return ok === 0 ? 0 : all.reduce((sum, one) => sum + one.log, 0) / ok;
 }
 
-/** The cost of a task in ms, for each agent with enough attempts. */
+/** Whether `one` fails more often than `other`, by more than this many standard errors. */
+function failsMore(one: Sums, other: Sums, standardErrors: number): boolean {
+  const pooled = (one.ok + other.ok) / (one.n + other.n);
+  const error = Math.sqrt(pooled * (1 - pooled) * (1 / one.n + 1 / other.n));
+  return other.ok / other.n - one.ok / one.n > Math.max(SIMILAR_FAILURES, standardErrors * error);
+}
+
+/** The cost of a task in ms, for each agent that may be preferred: it has enough attempts, and none is more reliable. */
 export function costsOf({ agents }: RoutingStats): ReadonlyMap<string, number> {
   const known = Object.entries(agents).filter(([, { n }]) => n >= MIN_AGENT_ATTEMPTS);
-  return new Map(known.map(([agent, { n, cost }]) => [agent, Math.round(2 ** (cost / n) * 1000) / 1000]));
+  const reliable = known.filter(([, own]) => !known.some(([, other]) => failsMore(own, other, SUSPECTED)));
+  return new Map(reliable.map(([agent, { n, cost }]) => [agent, Math.round(2 ** (cost / n) * 1000) / 1000]));
 }
 
 /** log2 of the speedup of learned routing, and its standard error. undefined with fewer than `enough` attempts. */
@@ -116,8 +132,11 @@ export function decide(stats: RoutingStats): RoutingStats {
   const found = gainOf(stats, stats.used ? MIN_ATTEMPTS_TO_DISABLE : MIN_ATTEMPTS_TO_ENABLE);
   if (found === undefined) return stats;
   const { gain, error } = found;
-  const changes = stats.used ? gain <= 0 : gain >= MIN_GAIN && gain >= MIN_STANDARD_ERRORS * error;
-  return changes ? { ...stats, used: !stats.used, learned: NOTHING, others: NOTHING } : stats;
+  const { used, learned, others } = stats;
+  const isFaster = used ? gain > 0 : gain >= MIN_GAIN && gain >= MIN_STANDARD_ERRORS * error;
+  const isMoreReliable = failsMore(others, learned, used ? 0 : PROVEN);
+  const isBetter = isMoreReliable || (isFaster && !failsMore(learned, others, SUSPECTED));
+  return isBetter === used ? stats : { ...stats, used: isBetter, learned: NOTHING, others: NOTHING };
 }
 
 /** The rounded speedup, or null if it is unknown. */
@@ -139,7 +158,7 @@ export function routingOf(
     mode === 'off'
       ? 'disabled: tasks go to the least loaded agent'
       : used
-        ? 'tasks go to the best-performing agents while that remains faster'
+        ? 'tasks go to the best-performing agents while they remain more reliable or faster'
         : mode === 'shadow'
           ? 'only compared: an operator set shadow mode'
           : missing > 0

@@ -41,6 +41,42 @@ it('is enabled once an agent fails clearly less often, even if it is slightly sl
   for (const seed of seeds) expect(play(fleet, 600, seed).used).toBe(true);
 });
 
+/** The share of 2,000 attempts during which learned routing sends the tasks to this agent. */
+function shareOf(agent: string, fleet: Fleet, seed: number): number {
+  let [lessons, times] = [EMPTY_STATS, 0];
+  for (let round = 0; round < 100; round++) {
+    lessons = play(fleet, 20, seed * 1000 + round, lessons);
+    const [best] = [...costsOf(lessons)].sort(([, a], [, b]) => a - b);
+    if (lessons.used && best?.[0] === agent) times += 1;
+  }
+  return times / 100;
+}
+const meanShareOf = (agent: string, fleet: Fleet): number =>
+  seeds.reduce((sum, seed) => sum + shareOf(agent, fleet, seed), 0) / seeds.length;
+
+it.each([
+  [0, 0.1],
+  [0, 0.33],
+  [0.1, 0.4],
+  [0.02, 0.9],
+])('prefers a slow agent that fails %d of its tasks to a fast one that fails %d', (rarely, often) => {
+  const fleet = { careful: { ms: 4000, fails: rarely }, hasty: { ms: 40, fails: often } };
+  expect(meanShareOf('hasty', fleet)).toBeLessThan(0.05);
+  expect(meanShareOf('careful', fleet)).toBeGreaterThan(0.5);
+});
+
+it.each([0, 0.02, 0.2])('prefers the faster of two agents that fail %d of their tasks', (fails) => {
+  const fleet = { slow: { ms: 400, fails }, fast: { ms: 100, fails }, hasty: { ms: 10, fails: 0.6 } };
+  expect(meanShareOf('fast', fleet)).toBeGreaterThan(0.7);
+});
+
+it('stops preferring a fast agent that begins to fail', () => {
+  for (const seed of seeds) {
+    const before = play({ a: { ms: 40 }, b: { ms: 400 } }, 400, seed);
+    expect([...costsOf(play({ a: { ms: 40, fails: 0.3 }, b: { ms: 400 } }, 100, seed, before)).keys()]).toEqual(['b']);
+  }
+});
+
 it('is not enabled on only a few attempts', () => {
   for (const seed of seeds) expect(play({ a: { ms: 10 }, b: { ms: 9000 } }, 90, seed).used).toBe(false);
 });
