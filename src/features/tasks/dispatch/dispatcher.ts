@@ -66,6 +66,8 @@ export class Dispatcher {
   readonly #waiting: { readonly task: Sending; readonly tries: number }[] = [];
   readonly #confirmations: Confirmations;
   readonly #packer: Packer;
+  /** Tasks that look for an agent again. They get only the publish slots that no other task needs. */
+  readonly #retries: { readonly task: Sending; readonly tries: number }[] = [];
   /** Tasks passed to this dispatcher that are neither confirmed nor abandoned. */
   #inFlight = 0;
   /** How many of these are being published now. */
@@ -147,11 +149,15 @@ export class Dispatcher {
 
   #done(): void {
     this.#active -= 1;
-    this.#inFlight -= 1;
-    const next = this.#waiting.shift();
+    const next = this.#waiting.shift() ?? this.#retries.shift();
     if (next !== undefined) this.#start(next.task, next.tries);
     if (this.#waiting.length === 0 && this.#capacityWaiters.length > 0)
       for (const resolve of this.#capacityWaiters.splice(0)) resolve();
+    this.#leave();
+  }
+
+  #leave(): void {
+    this.#inFlight -= 1;
     if (this.#inFlight === 0) for (const resolve of this.#idle.splice(0)) resolve();
   }
 
@@ -204,14 +210,20 @@ export class Dispatcher {
     return 'agent' in answer ? answer.agent : undefined;
   }
 
-  /** Retries after NO_SLOT_MS, up to LAST_TRY times. After that, the managers' relays publish the task. */
-  #later(task: Sending, tries: number, error?: unknown): Promise<void> {
-    if (tries >= LAST_TRY || this.#stopped) return error === undefined ? Promise.resolve() : Promise.reject(error);
-    return new Promise((resolve, reject) => {
-      this.#deps.clock.after(NO_SLOT_MS, () => {
-        if (this.#stopped) resolve();
-        else this.#publish(task, tries + 1).then(resolve, reject);
-      });
+  /**
+   * Retries after NO_SLOT_MS, up to LAST_TRY times. After that, the managers' relays publish the task. It holds no
+   * publish slot meanwhile, so that tasks that wait for a free agent do not delay others.
+   */
+  #later(task: Sending, tries: number, error?: unknown): void {
+    if (tries >= LAST_TRY || this.#stopped) {
+      if (error === undefined) return;
+      throw error;
+    }
+    this.#inFlight += 1;
+    this.#deps.clock.after(NO_SLOT_MS, () => {
+      if (this.#stopped) this.#leave();
+      else if (this.#active < MAX_ACTIVE) this.#start(task, tries + 1);
+      else (error === undefined ? this.#retries : this.#waiting).push({ task, tries: tries + 1 });
     });
   }
 
@@ -272,7 +284,7 @@ export class Dispatcher {
   stop(): void {
     this.#deps.assigned.stop();
     this.#stopped = true;
-    this.#inFlight -= this.#waiting.splice(0).length;
+    this.#inFlight -= this.#waiting.splice(0).length + this.#retries.splice(0).length;
     this.#confirmations.stop();
   }
 }
