@@ -70,3 +70,9 @@ def test_causes() -> None:
     assert not failure_of(wrapped(limited, NonRetryable("give up")))["retryable"]
     cyclic = RuntimeError("failed")
     assert advice(wrapped(cyclic, cyclic)) == (True, False, 0)
+
+
+@pytest.mark.parametrize(("status", "is_outage"), [(401, True), (503, True), (402, False), (404, False)])
+def test_a_permanent_failure_reports_the_outage_that_caused_it(status: int, is_outage: bool) -> None:
+    cause = httpx.HTTPStatusError("failed", request=REQUEST, response=httpx.Response(status, request=REQUEST))
+    assert ("OUTAGE" in failure_of(wrapped(cause, NonRetryable("no payment")))["classes"]) == is_outage

@@ -41,7 +41,7 @@ import { Probation } from './probation.js';
 import { Registrar } from './registrar.js';
 import { canOutrun, repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { ReplayTracker } from './replay-tracker.js';
-import { defersTask } from './run-code.js';
+import { defersTask, withoutRetry } from './run-code.js';
 import { Sequencer } from './sequencer.js';
 import {
   type CodeStep,
@@ -514,8 +514,8 @@ export class Execution implements Engine {
       reported?.retried ??
       causes.filter((name) => (this.#asked.get(name)!.step as CodeStep<unknown>).retry !== undefined);
     // Another attempt would fail in the same way, or multiply the retries of the step.
-    if (final !== undefined || (retried.length > 0 && !defersTask(error))) return withoutRetry(error);
-    return error;
+    if (final === undefined && (retried.length === 0 || defersTask(error))) return error;
+    return withoutRetry(error, (this.#asked.get(retried[0] ?? '')?.step as CodeStep<unknown> | undefined)?.retry);
   }
 
   async #allStarted(): Promise<void> {
@@ -857,11 +857,6 @@ export class Execution implements Engine {
 /** Resolves when the set is empty. */
 async function settled(set: ReadonlySet<Promise<unknown>>): Promise<void> {
   while (set.size > 0) await Promise.allSettled(set);
-}
-
-function withoutRetry(error: unknown): unknown {
-  if (typeof error === 'object' && error !== null) Reflect.defineProperty(error, 'retryable', { value: false });
-  return error;
 }
 
 /** The kinds of steps as named in error messages. */

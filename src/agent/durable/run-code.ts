@@ -3,11 +3,11 @@
 import { onAbort } from '../../base/async/on-abort.js';
 import { advisedMs, backoffMs, DEFAULT_RETRY, type RetryPolicy, rateLimitedMs } from '../../base/async/retry.js';
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
-import { adviceOf } from '../../base/errors/retry-advice.js';
+import { adviceOf, adviceWithSource, IMPOSED } from '../../base/errors/retry-advice.js';
 import type { Instance } from '../../features/instance.js';
 import { pauseLimit } from '../../features/tasks/attempts/pause-limit.js';
 import { deferringCause } from '../../features/tasks/attempts/settle.js';
-import { DEFERRING_CODES, shouldRetry } from '../../features/tasks/rules/verdict.js';
+import { DEFERRING_CODES, isDeclaredFinal, shouldRetry } from '../../features/tasks/rules/verdict.js';
 import type { RetryEntry } from '../../features/workflows/history.js';
 import type { Host } from './host.js';
 import { throughOutages } from './outage.js';
@@ -48,6 +48,16 @@ export async function runWithRetries<T>(
 /** Whether the task as a whole waits after this error, such as for an open breaker, without using up an attempt. */
 export const defersTask = (error: unknown): boolean =>
   DEFERRING_CODES.includes(propertyOf(error, 'code')) || deferringCause(error) !== undefined;
+
+/** Makes the error of a step fail its task permanently. `policy` is the step's own. */
+export function withoutRetry(error: unknown, policy: RetryPolicy = {}): unknown {
+  if (typeof error !== 'object' || error === null) return error;
+  const advice = adviceWithSource(error, 0);
+  if (!isDeclaredFinal({ error: errorRecord(error), ...advice }, policy))
+    Reflect.defineProperty(error, IMPOSED, { value: true });
+  Reflect.defineProperty(error, 'retryable', { value: false });
+  return error;
+}
 
 /** How often the code has failed, and how many rate-limit responses it has met that did not count as failures. */
 export type Tries = Pick<RetryEntry, 'attempts' | 'rateLimited'>;

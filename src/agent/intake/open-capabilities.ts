@@ -18,7 +18,7 @@ import type { TaskMessage } from '../../features/tasks/contract.js';
 import type { TaskQueues } from '../../features/tasks/dispatch/packs/unpacker.js';
 import { breakerResult } from '../../features/tasks/rules/attempt-result.js';
 import { undoneBy } from '../../features/tasks/rules/of-workflow.js';
-import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
+import { type AttemptEnd, policyOf } from '../../features/tasks/rules/verdict.js';
 import type { Offer } from '../capability.js';
 import { Work } from './local-tasks.js';
 import { classOf, RoundRobin, type Source } from './round-robin.js';
@@ -376,7 +376,9 @@ export class OpenCapabilities {
       end !== 'abandoned' && end.kind === 'timed_out' && allowedMs < (gate.offer.timeoutMs ?? 0);
     const ignore = breaker === false ? [] : breaker.ignore;
     const [result, error]: CountedResult =
-      isCompensation || isTimeoutTooShort ? ['released'] : breakerResult(end, ignore);
+      isCompensation || isTimeoutTooShort
+        ? ['released']
+        : breakerResult(end, ignore, policyOf({ message, offered: gate.offer.record.retry }));
     const wasTenantProbe = message.tenant !== undefined && this.#tenants.ended(id, result, error);
     const expired = gate.expired.get(id);
     if (expired !== undefined) {

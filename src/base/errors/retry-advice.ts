@@ -5,6 +5,8 @@ import { propertyOf } from './record.js';
 
 export interface RetryAdvice {
   readonly retryable: boolean;
+  /** The handler's code has not ruled out the retry: a provider's response has, or a step has used up its retries. */
+  readonly isImposed?: true | undefined;
   /** The minimum wait before the next attempt. */
   readonly retryAfterMs?: number | undefined;
   /** A provider refused the call because of its rate limit, which is no fault of the task or its capability. */
@@ -21,6 +23,9 @@ export interface RetryAdvice {
 
 /** The property with `classes` on an error that stands for an HTTP agent's exception. */
 export const ERROR_CLASSES = 'musterClasses';
+
+/** The property that is true on an error whose `retryable: false` was set by Muster. */
+export const IMPOSED = 'musterImposed';
 
 /** Chains of causes may be long or cyclic. */
 const MAX_CAUSES = 10;
@@ -51,6 +56,14 @@ export function adviceOf(thrown: unknown, nowMs: number): RetryAdvice {
     status: response?.status,
     classes: first(ERROR_CLASSES, Array.isArray),
   };
+}
+
+/** adviceOf(), and whether the code itself has ruled out a retry. */
+export function adviceWithSource(thrown: unknown, nowMs: number): RetryAdvice {
+  const advice = adviceOf(thrown, nowMs);
+  if (advice.retryable) return advice;
+  const isImposed = propertyOf(thrown, IMPOSED) === true || statedRetryable(causesOf(thrown)) === undefined;
+  return isImposed ? { ...advice, isImposed } : advice;
 }
 
 /**

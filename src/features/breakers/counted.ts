@@ -2,7 +2,9 @@
 // task or run must never open it.
 
 import * as httpErrors from '../../base/errors/http-errors.js';
+import { overrulingMeaning } from '../../base/errors/provider-faults.js';
 import { type ErrorRecord, isNamedIn, propertyOf } from '../../base/errors/record.js';
+import type { RetryAdvice } from '../../base/errors/retry-advice.js';
 import { errorTable } from '../catalog.js';
 import type { ProbeResult } from './store.js';
 
@@ -38,6 +40,29 @@ export function isCounted(error: ErrorRecord, ignore: readonly string[] = []): b
     if (at.errors?.length && !at.errors.some((inner) => isCounted(inner, ignore))) return false;
   }
   return !isNamedIn(ignore, error);
+}
+
+/** The codes and classes of a rejected key, an unavailable service, or a failed connection. */
+const OUTAGE_NAME = new RegExp(
+  `^(${[
+    'OUTAGE|(HTTP_)?(401|408|5[0-9][0-9])',
+    'unauthorized|unauthenticated|authentication_?error|invalid_api_key',
+    'E(CONN(REFUSED|RESET|ABORTED)|TIMEDOUT|NOTFOUND|AI_AGAIN|(HOST|NET)UNREACH|PIPE)|UND_ERR_.*',
+    '(API)?(Connection|Timeout)Error',
+  ].join('|')})$`,
+  'i',
+);
+/** HTTP and bus-only agents often pass on only the provider's message. */
+const REJECTED_KEY =
+  /\b401\b|(invalid|incorrect|revoked|expired) (x-)?api.key|api.key (\w+ ){0,2}(revoked|expired|invalid)/i;
+
+/** Whether an error or one of its causes concerns every task, even if the handler has declared it permanent. */
+export function showsOutage(error: ErrorRecord, { status, classes = [] }: Partial<RetryAdvice> = {}): boolean {
+  const { code, name = '', message, cause, errors = [] } = error;
+  if (CAPABILITY_FAULTS.has(code) || [code, name, String(status), ...classes].some((one) => OUTAGE_NAME.test(one)))
+    return true;
+  if (REJECTED_KEY.test(message) || overrulingMeaning(`${code} ${message}`) === 'no_credit') return true;
+  return [...(cause === undefined ? [] : [cause]), ...errors].some((inner) => showsOutage(inner));
 }
 
 /**

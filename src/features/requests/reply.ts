@@ -1,7 +1,7 @@
 // The result of a request to one agent, and how it counts for circuit breakers.
 
-import { errorRecord } from '../../base/errors/record.js';
-import type { CountedResult } from '../breakers/counted.js';
+import { type ErrorRecord, errorRecord, isNamedIn } from '../../base/errors/record.js';
+import { type CountedResult, showsOutage } from '../breakers/counted.js';
 import type { ResponseEvent } from './contract.js';
 import { RequestTimeout } from './errors.js';
 
@@ -52,5 +52,8 @@ export function countedResult(reply: Reply, { candidate, action, timeoutMs, isWh
   if (status === 'success') return ['succeeded'];
   const { code = 'ERROR', message = 'no message' } = error ?? {};
   if (code === BUSY || code === NOT_OFFERED || (status === 'timeout' && !isWhole)) return ['released'];
+  // A response has no `retryable`, so only the class of its error can declare a deliberate failure.
+  const record = (error ?? { code, message }) as ErrorRecord;
+  if (isNamedIn(['NonRetryableError', 'NOT_RETRYABLE'], record) && !showsOutage(record)) return ['succeeded'];
   return ['failed', { code, message }];
 }

@@ -4,6 +4,11 @@ import { breakerResult, isRepeat } from '../../../src/features/tasks/rules/attem
 
 const error = (code: string) => ({ code, message: 'No.' });
 const failed = (code: string) => ({ kind: 'failed', error: error(code), retryable: true }) as const;
+const raised = (...classes: string[]) => ({
+  ...failed('WET'),
+  retryable: false,
+  classes: [...classes, 'BaseException'],
+});
 
 it.each([
   ['a result', { kind: 'returned', output: '1' } as const, 'succeeded'],
@@ -12,6 +17,10 @@ it.each([
   ['bad input', failed('INVALID_INPUT'), 'released'],
   ["another breaker's refusal", failed('CIRCUIT_OPEN'), 'released'],
   ['what its capability ignores', failed('NOT_ON_FRIDAYS'), 'released'],
+  ["Python's NonRetryable", raised('NOT_RETRYABLE'), 'succeeded'],
+  ["Python's NonRetryable during an outage", raised('NOT_RETRYABLE', 'OUTAGE'), 'failed'],
+  ["a provider's rejection in Python", raised('NotFoundError'), 'failed'],
+  ['a Python step that has used up its retries', raised('ERROR'), 'failed'],
   ['a task given back', { kind: 'handed_back' } as const, 'released'],
   ['a task that is not its own any more', 'abandoned' as const, 'released'],
 ])('%s: %j is %s', (_, end, result) => {

@@ -7,7 +7,7 @@ from typing import Any
 from ._json import present
 from ._options import code_of
 from ._provider_faults import FailedResponse, failed_response
-from .errors import MusterError, RateLimited, RetryLater
+from .errors import MusterError, NonRetryable, RateLimited, RetryLater
 
 _MAX_RETRY_AFTER = 86_400
 _MAX_CLASSES = 32
@@ -30,13 +30,25 @@ def failure_of(error: Any) -> dict[str, Any]:
         after = response.retry_after
     is_retryable = asked is not None or response is None or response.retryable
     is_rate_limit = response is not None and response.meaning == "rate_limit"
+    classes = [_cut(code_of(kind), 128) for kind in type(error).__mro__[:-1]]
+    # The API does not see the cause, and would take the failure for a deliberate one.
+    if isinstance(error, NonRetryable) and any(map(_is_outage, chain[1:])):
+        classes.insert(1, "OUTAGE")
     return present(
         error=error_record(error),
-        classes=[_cut(code_of(kind), 128) for kind in type(error).__mro__[:-1][:_MAX_CLASSES]],
+        classes=classes[:_MAX_CLASSES],
         retryable=error.retryable if isinstance(error, MusterError) else is_retryable,
         retry_after_seconds=None if after is None else max(0, min(after, _MAX_RETRY_AFTER)),
         rate_limited=isinstance(asked, RateLimited) or is_rate_limit or None,
     )
+
+
+def _is_outage(error: BaseException) -> bool:
+    response = _response_in(error)
+    if response is None:
+        return isinstance(error, ConnectionError | TimeoutError)
+    is_refused = response.meaning in ("authentication", "no_credit") and not response.retryable
+    return is_refused or response.meaning == "unavailable" or _read(lambda: vars(error)["response"].status_code) == 401
 
 
 def _chain_of(error: BaseException) -> list[BaseException]:

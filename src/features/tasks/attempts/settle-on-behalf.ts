@@ -10,7 +10,7 @@ import type { CountedResult } from '../../breakers/counted.js';
 import type { Instance } from '../../instance.js';
 import type { Task, TaskMessage } from '../contract.js';
 import { breakerResult, isRepeat } from '../rules/attempt-result.js';
-import type { AttemptEnd } from '../rules/verdict.js';
+import { type AttemptEnd, policyOf } from '../rules/verdict.js';
 import type { TaskStore } from '../store.js';
 import type { Grant, RunningAttempt } from '../store-types.js';
 import { dispatchReleased, type EndedAttempt, type SettleDeps, settleAttempt } from './settle.js';
@@ -25,6 +25,7 @@ export type OnSettled = (
     readonly capability: string;
     readonly startedAt?: string | undefined;
     readonly tenant?: string | undefined;
+    readonly policy?: RetryPolicy;
   },
   holder: string,
   end: AttemptEnd,
@@ -83,7 +84,8 @@ export async function settleFor(
   const answer = await settleAttempt(deps, ended, end);
   if (answer.outcome !== 'settled') return 'stale';
   // SDK agents record their own attempts, including those ended here.
-  if (!keepsStoreConnection(holder)) deps.counted({ ...held, tenant: message.tenant }, holder, end);
+  if (!keepsStoreConnection(holder))
+    deps.counted({ ...held, tenant: message.tenant, policy: policyOf(ended) }, holder, end);
   await dispatchReleased(deps, answer);
   return 'settled';
 }
@@ -118,7 +120,7 @@ async function judge(instance: Instance, ...[attempt, holder, end]: Parameters<O
   const of = { capability, agent: agentOf(holder), tenant };
   const limits = limitsOf((await instance.agents()).offered(of.agent, capability));
   const ignore = limits === false ? [] : limits.ignore;
-  const judgement = breakerResult(end, ignore);
+  const judgement = breakerResult(end, ignore, attempt.policy);
   const [result, error] = judgement;
   const history = result === 'failed' ? await ports.tasks.history(id) : [];
   const beganAt = Date.parse(startedAt ?? history.at(-1)?.started_at ?? '');

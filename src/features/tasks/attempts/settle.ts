@@ -6,7 +6,7 @@ import type { RetryPolicy } from '../../../base/async/retry.js';
 import { reportAndWait } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
-import { adviceOf, causesOf, type RetryAdvice } from '../../../base/errors/retry-advice.js';
+import { adviceWithSource, causesOf, type RetryAdvice } from '../../../base/errors/retry-advice.js';
 import { agentOf } from '../../../base/instances.js';
 import { splitTaskId } from '../../../base/names.js';
 import { redactError } from '../../../base/telemetry/redact.js';
@@ -280,7 +280,7 @@ export function deferringCause(thrown: unknown): unknown {
 /** The end of an attempt whose handler threw. A deferring cause is reported instead, so that the task is deferred. */
 export function failureOf(thrown: unknown, nowMs: number): Failed {
   const cause = deferringCause(thrown);
-  if (cause === undefined) return failedWith(thrown, adviceOf(thrown, nowMs));
+  if (cause === undefined) return failedWith(thrown, adviceWithSource(thrown, nowMs));
   const details = propertyOf(cause, 'details');
   // The handler requested a lock that it already holds. Every retry would do the same.
   const isOwnLock = propertyOf(propertyOf(details, 'circle'), 'length') === 1;

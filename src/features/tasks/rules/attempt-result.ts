@@ -1,18 +1,27 @@
 // Maps the end of an attempt to a result for its capability's circuit breaker.
 
+import type { RetryPolicy } from '../../../base/async/retry.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
-import { type CountedResult, isCounted } from '../../breakers/counted.js';
+import { type CountedResult, isCounted, showsOutage } from '../../breakers/counted.js';
 import type { PastAttempt } from '../contract.js';
-import type { AttemptEnd } from './verdict.js';
+import { type AttemptEnd, isDeclaredFinal } from './verdict.js';
 
-export function breakerResult(end: AttemptEnd | 'abandoned', ignore: readonly string[] = []): CountedResult {
+/** `policy`: the retry policy of the task. */
+export function breakerResult(
+  end: AttemptEnd | 'abandoned',
+  ignore: readonly string[] = [],
+  policy: RetryPolicy = {},
+): CountedResult {
   if (end === 'abandoned' || end.kind === 'handed_back') return ['released'];
   // Failures count immediately, so successes must not wait for the end of the task, which may be days away.
   if (end.kind === 'suspended') return [end.hasProgressed === true ? 'succeeded' : 'released'];
   if (end.kind === 'returned') return ['succeeded'];
   if (end.kind === 'failed' && end.rateLimited === true) return ['released'];
-  return isCounted(end.error, ignore) ? ['failed', end.error] : ['released'];
+  if (!isCounted(end.error, ignore)) return ['released'];
+  // A deliberate failure shows that the capability works. Left uncounted, it would let rare faults form the majority.
+  const isDeliberate = end.kind === 'failed' && isDeclaredFinal(end, policy) && !showsOutage(end.error, end);
+  return isDeliberate ? ['succeeded'] : ['failed', end.error];
 }
 
 /**

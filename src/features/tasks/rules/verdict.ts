@@ -124,6 +124,14 @@ export function shouldRetry({ error, status, classes = [], retryable }: Failure,
   return !isIn(policy.never_retry) && (retryable || isIn(policy.retry_on));
 }
 
+/** Whether the application itself has ruled out a retry, on the error or in the policy. */
+export function isDeclaredFinal(failure: Failure, policy: RetryPolicy): boolean {
+  const { retryable, isImposed = false, classes = [] } = failure;
+  // Python code declares it with NonRetryable. Any other exception is permanent by the decision of the Python client.
+  const isOfClient = classes.includes('BaseException') && !classes.includes('NOT_RETRYABLE');
+  return !shouldRetry({ ...failure, retryable: retryable || isImposed || isOfClient }, policy);
+}
+
 function permanentReason(error: ErrorRecord): TaskReason {
   return error.code === 'INVALID_INPUT' ? 'invalid_input' : 'not_retryable';
 }
