@@ -21,10 +21,12 @@ import {
   type RootFields,
   type SingleTaskSpec,
   singleTaskSpec,
+  type TaskMessage,
   taskMessage,
   type Uniqueness,
 } from './contract.js';
 import { IdempotencyConflict } from './errors.js';
+import { survivorsOf } from './merged.js';
 import { originOfParent } from './parent.js';
 
 /** A submitted task. `Out` is the type of its result. */
@@ -287,7 +289,7 @@ function isoOf(moment: Date | string | undefined): string | undefined {
  */
 export async function submitTask(
   { taskCommands, ports, config, offerWatch }: Instance,
-  spec: SingleTaskSpec,
+  given: SingleTaskSpec & Pick<TaskMessage, 'results_of'>,
   caller: Origin | undefined,
   how: {
     readonly after?: readonly string[];
@@ -297,7 +299,10 @@ export async function submitTask(
   },
 ): Promise<TaskHandle> {
   const origin = how.parent === undefined ? caller : await originOfParent(ports.tasks, how.parent, caller);
-  const run = how.after === undefined || how.after.length === 0 ? undefined : runOf(how.after);
+  const spec =
+    given.results_of === undefined ? given : await withSurvivingResults(ports.tasks, given, given.results_of);
+  const after = how.after?.length ? await survivorsOf(ports.tasks, how.after) : undefined;
+  const run = after === undefined ? undefined : runOf(after);
   if (run !== undefined && (spec.budget ?? spec.on_budget_spent) !== undefined)
     throw InvalidInput('The budget', `a task with 'after' joins the run '${run}', and shares its budget`);
   const about = {
@@ -316,7 +321,7 @@ export async function submitTask(
       offerWatch?.submitted(spec.capability, id);
       return new TaskHandle(id, deduplicated);
     }
-    const edges = how.after!.map((id) => splitTaskId(id).key);
+    const edges = after!.map((id) => splitTaskId(id).key);
     const { unique: _, labels, ...task } = spec;
     const { idempotencyKey } = how;
     // Within a run, the task key identifies a repeated submission. A key chosen by the caller may belong to another
@@ -336,6 +341,18 @@ export async function submitTask(
     offerWatch?.submitted(spec.capability, added.tasks[0]!);
     return new TaskHandle(added.tasks[0]!);
   });
+}
+
+async function withSurvivingResults(
+  tasks: Instance['ports']['tasks'],
+  spec: SingleTaskSpec,
+  named: NonNullable<TaskMessage['results_of']>,
+): Promise<SingleTaskSpec & Pick<TaskMessage, 'results_of'>> {
+  const ids = await survivorsOf(
+    tasks,
+    named.map(({ task }) => task),
+  );
+  return { ...spec, results_of: named.map((one, i) => ({ ...one, task: ids[i]! })) };
 }
 
 function runOf(after: readonly string[]): string {

@@ -30,3 +30,12 @@ export async function findOrSurvivor(
   const survivor = task === undefined ? await tasks.survivorOf(id) : undefined;
   return survivor === undefined ? task : tasks.find(survivor);
 }
+
+/** The ids, with that of each merged submission replaced by the id of its task. */
+export async function survivorsOf(
+  tasks: Pick<TaskStore, 'missing' | 'survivorOf'>,
+  ids: readonly string[],
+): Promise<string[]> {
+  const missing = new Set(ids.length === 0 ? [] : await tasks.missing(ids));
+  return Promise.all(ids.map(async (id) => (missing.has(id) ? ((await tasks.survivorOf(id)) ?? id) : id)));
+}

@@ -10,6 +10,7 @@ import type { Origin } from './commands.js';
 import type { TaskMessage } from './contract.js';
 import { TaskNotFound } from './errors.js';
 import { originBelow, placeOf } from './lineage.js';
+import { findOrSurvivor } from './merged.js';
 import { rootOfTask } from './records.js';
 import type { TaskStore } from './store.js';
 import { markOfResult } from './untrusted/contract.js';
@@ -20,10 +21,12 @@ import { markOfResult } from './untrusted/contract.js';
  */
 export async function originOfParent(tasks: TaskStore, parent: string, caller: Origin | undefined): Promise<Origin> {
   if (caller?.parent === parent) return caller;
-  if (caller?.parent !== undefined)
-    throw InvalidInput('The parent', `the handler of '${caller.parent}' cannot submit for another task; omit 'parent'`);
   validate(taskId, parent, 'The parent');
   const [task, body] = await Promise.all([tasks.find(parent), tasks.body(parent)]);
+  const survivor = task === undefined ? await tasks.survivorOf(parent) : undefined;
+  if (survivor !== undefined) return originOfParent(tasks, survivor, caller);
+  if (caller?.parent !== undefined)
+    throw InvalidInput('The parent', `the handler of '${caller.parent}' cannot submit for another task; omit 'parent'`);
   if (task === undefined || body === undefined) throw TaskNotFound(parent);
   const message = JSON.parse(body) as TaskMessage;
   const stored = task.traceparent ?? '';
@@ -39,7 +42,7 @@ export async function ownersOfParent(
   { tasks }: { readonly tasks: TaskStore },
   { parent }: { readonly parent?: string | undefined },
 ): Promise<Owners | undefined> {
-  const task = parent === undefined ? undefined : await tasks.find(parent);
+  const task = parent === undefined ? undefined : await findOrSurvivor(tasks, parent);
   if (task === undefined) return undefined;
   return { agents: task.agent === undefined ? [] : [agentOf(task.agent)], are: 'the agent that runs the parent task' };
 }

@@ -1,6 +1,7 @@
 // A submission that is merged into another task keeps its identity: its id and its idempotency key name that task.
 import { capability, workflow } from 'muster';
 import { connect } from '../../../src/client/connect.js';
+import { ownersOfParent } from '../../../src/features/tasks/parent.js';
 import { runIdOfKey } from '../../../src/features/tasks/prepare.js';
 import {
   DAY,
@@ -71,6 +72,30 @@ it('reads, approves and awaits the surviving task by a merged id', async () => {
   expect(await client.approve(merged)).toBe(true);
   expect([await result(merged), await result(reader)]).toEqual([1, 1]);
   expect(outline(await world.until(entriesOf(client, merged)))).toEqual(['END']);
+});
+
+it('accepts a merged id in after, dependencies and parent', async () => {
+  const { client } = world;
+  const { id } = await client.submit('fetch', 1, { unique });
+  await client.submit('fetch', 2, { unique, idempotencyKey: 'second' });
+  const merged = runIdOfKey('second');
+  const follower = await client.submit('reader', {}, { after: [merged, id] });
+  await offer(
+    capability('fetch').handle((input) => input),
+    capability('reader').handle(async (_, context) => Object.values(await context.dependencies())),
+  );
+  expect(await result(follower.id)).toEqual([1]);
+  expect(await result(await start('reader', {}, { dependencies: { page: merged } }))).toEqual([1]);
+  const child = await start('reader', {}, { parent: merged });
+  const run = await client.run({ parent: merged, tasks: [{ capability: 'reader' }] });
+  for (const task of [child, run.tasks[0]!]) expect(await client.task(task)).toMatchObject({ parent: id });
+});
+
+it('allows only the agent of the surviving task to name a merged id as parent', async () => {
+  const { client } = world;
+  await client.submit('fetch', 1, { unique });
+  await client.submit('fetch', 2, { unique, idempotencyKey: 'second' });
+  expect(await ownersOfParent(client.instance.ports, { parent: runIdOfKey('second') })).toMatchObject({ agents: [] });
 });
 
 it('accepts a merged id over HTTP', async () => {
