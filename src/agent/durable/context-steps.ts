@@ -217,8 +217,7 @@ export function submission(
 ): (key: string) => Promise<unknown> {
   // The code may change the input before the step is registered.
   const [given, how] = snapshotOf([input, options]) as [unknown, SubtaskOptions];
-  // The type omits `unique`, but JavaScript may pass it. The result of a debounced task may be that of another
-  // input.
+  // The type omits debouncing, but JavaScript may ask for it. The result might be that of another input.
   if (Object((how as SubmitOptions).unique).debounceMs !== undefined)
     return () => Promise.reject(InvalidInput('The task of a step', 'it cannot be debounced: use client.submit()'));
   return (idempotencyKey) => client.submit(named as never, given, { ...how, idempotencyKey });

@@ -13,7 +13,7 @@ import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { SubmitOptions } from '../../client/client.js';
 import type { CapabilityContract } from '../../client/contract.js';
-import { risk as riskSchema, type TaskOutcome } from '../../features/tasks/contract.js';
+import { risk as riskSchema, type TaskOutcome, type Uniqueness } from '../../features/tasks/contract.js';
 import { MAX_QUESTION } from '../../features/tasks/rules/approvals.js';
 import type { StepEntry } from '../../features/workflows/history.js';
 import { requireZod } from '../require-zod.js';
@@ -30,7 +30,10 @@ const SHORT_QUESTION = 1000;
 export type SubtaskOptions = Omit<
   SubmitOptions,
   'after' | 'budget' | 'idempotencyKey' | 'key' | 'onBudgetSpent' | 'onFailure' | 'parent' | 'unique'
->;
+> & {
+  /** If another task holds this key, the step waits for that task instead. A step cannot be debounced. */
+  readonly unique?: Uniqueness;
+};
 
 export interface ApprovalStepOptions {
   /** The approval expires after this time. Default: no limit. */

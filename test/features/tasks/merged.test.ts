@@ -23,8 +23,6 @@ import { entriesOf, outline } from '../output/reading.js';
 useManualWorld();
 
 const unique = { key: 'home' };
-/** The types of steps omit `unique`, but JavaScript may pass it. */
-const uniqueStep: object = { unique };
 
 it.each([1, 2, 3, 4])('never runs a redelivered input of a debounced task again (seed %i)', async (seed) => {
   const chance = new Chance(seed);
@@ -119,8 +117,8 @@ it('accepts a merged id over HTTP', async () => {
 });
 
 describe.each([
-  ['a subtask', capability('report').handle((_, context) => context.subtask('page', 'fetch', {}, uniqueStep))],
-  ['a workflow step', workflow('report', (_, flow) => flow.task('page', 'fetch', {}, uniqueStep))],
+  ['a subtask', capability('report').handle((_, context) => context.subtask('page', 'fetch', {}, { unique }))],
+  ['a workflow step', workflow('report', (_, flow) => flow.task('page', 'fetch', {}, { unique }))],
 ])('%s whose unique key is held', (_, report) => {
   const startThree = async (): Promise<string[]> => [
     await start('report'),
@@ -159,14 +157,14 @@ describe.each([
 });
 
 it('fails a subtask that would wait for its own parent', async () => {
-  await offer(capability('fetch').handle((_, context) => context.subtask('again', 'fetch', {}, uniqueStep)));
+  await offer(capability('fetch').handle((_, context) => context.subtask('again', 'fetch', {}, { unique })));
   expect((await outcome(await start('fetch', {}, { unique }))).error).toMatchObject({ code: 'WAIT_CIRCLE' });
 });
 
 it('fails a subtask whose unique key outlasts the task that held it', async () => {
   const held = { unique: { key: 'home', for: (3 * DAY) / 1000 } };
   await offer(
-    capability('report').handle((_, context) => context.subtask('page', 'fetch', {}, held as object)),
+    capability('report').handle((_, context) => context.subtask('page', 'fetch', {}, held)),
     capability('fetch').handle(() => 1),
   );
   await start('fetch', {}, held);
