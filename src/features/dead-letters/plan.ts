@@ -6,11 +6,12 @@ import type { IncomingMessage } from '../../base/bus/port.js';
 import type { AgentRecord } from '../registry/contract.js';
 import { type Task, type TaskMessage, taskMessage } from '../tasks/contract.js';
 import { GRAPH_TAG } from '../tasks/rules/of-workflow.js';
+import { digestOfKey } from '../tasks/unique.js';
 import { forgottenSteps } from '../workflows/forgotten-steps.js';
 import type { DeadLetter } from './contract.js';
 import { type LetterDeps, readBodies } from './find.js';
 import { loadUnlessLost, parametersOf } from './large-input.js';
-import { type PlanInput, type Planned, planLetter, revivedWith } from './rules/plan.js';
+import { type PlanInput, type Planned, planLetter, refuse, revivedWith } from './rules/plan.js';
 import { schemaChecks } from './schema.js';
 
 /** The capability or agent to which a replay redirects tasks. */
@@ -43,12 +44,12 @@ export interface PlanOptions {
   readonly to?: Destination;
   /** Also replay payloads that violate their schema, tasks without their run, and workflows that may repeat steps. */
   readonly force?: boolean;
-  /** Count the dependents that each replay revives. Requires reading the task's run. */
-  readonly countRevived?: boolean;
+  /** Also predict what the store decides in a replay: the dependents that it revives, and conflicts of unique keys. */
+  readonly isDryRun?: boolean;
 }
 
 /** What a task's message shows about its replay. */
-type Inspected = Pick<PlanInput, 'problems' | 'expiredResults' | 'isUnique'>;
+type Inspected = Pick<PlanInput, 'problems' | 'expiredResults'> & { readonly uniqueKey?: string | undefined };
 
 const MAX_RUN_TASKS = 5000;
 
@@ -78,7 +79,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     return {
       problems: await problemsOf(letter, message),
       expiredResults: named.length === 0 ? [] : await deps.tasks.missing(named.map(({ task }) => task)),
-      isUnique: message.unique !== undefined && message.unique?.debounce_ms === undefined,
+      uniqueKey: uniqueDigestOf(options.to?.capability ?? letter.capability, message.unique),
     };
   };
   const runs = new Map<string, Memoized<readonly Task[]>>();
@@ -87,6 +88,20 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     const tasks = runs.get(run) ?? new Memoized(() => deps.tasks.outlines({ run, limit: MAX_RUN_TASKS }));
     runs.set(run, tasks);
     return revivedWith(id, await tasks.get()).length;
+  };
+
+  /** By digest of a unique key: the task that takes it earlier in this plan. */
+  const takers = new Map<string, string>();
+  const withUniqueKey = async (planned: PlannedLetter, digest: string | undefined): Promise<PlannedLetter> => {
+    const id = planned.letter.task;
+    if (id === undefined || digest === undefined || planned.deed === 'refuse') return planned;
+    const holder = await deps.tasks.uniqueHolder(id, digest);
+    if (holder !== undefined) return { ...planned, ...refusalFor(`task '${holder}' holds its unique key`) };
+    const taker = takers.get(digest);
+    if (taker !== undefined)
+      return { ...planned, ...refusalFor(`task '${taker}' is replayed first, and takes its unique key`) };
+    takers.set(digest, id);
+    return planned;
   };
 
   return async (letters: readonly DeadLetter[]): Promise<PlannedLetter[]> => {
@@ -103,10 +118,10 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
         ...(await inspect(letter, body)),
       });
     });
-    return Promise.all(
+    const plans = await Promise.all(
       letters.map(async (letter, i): Promise<PlannedLetter> => {
         const task = tasks[i];
-        const { body, isEdited, message, problems, ...inspected } = opened.get(letter.id)!;
+        const { body, isEdited, message, problems, expiredResults } = opened.get(letter.id)!;
         const capability = options.to?.capability ?? letter.capability;
         const isUnchanged = !isEdited && capability === letter.capability;
         // Agents register only the schema of the newest version, and a workflow continues on the one that accepted its input.
@@ -114,20 +129,33 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
         const plan = planLetter({
           letter: { ...letter, capability },
           task,
-          ...inspected,
+          expiredResults,
           hasBody: body !== undefined,
           isEdited,
           problems: isAccepted ? [] : problems,
           forgotten: task === undefined && letter.task !== undefined ? await forgotten(letter.task, capability) : [],
           isForced: options.force === true,
           offering: offering(capability),
-          revives: options.countRevived === true && task !== undefined ? await revived(task) : undefined,
+          revives: options.isDryRun === true && task !== undefined ? await revived(task) : undefined,
           now: deps.clock.now(),
         });
         return { ...plan, letter, task, body, isEdited, message };
       }),
     );
+    if (options.isDryRun === true)
+      for (const [i, plan] of plans.entries())
+        plans[i] = await withUniqueKey(plan, opened.get(plan.letter.id)!.uniqueKey);
+    return plans;
   };
+}
+
+const refusalFor = (conflict: string): Planned =>
+  refuse('deduplicated', `${conflict}; retry when the key is free, or discard the dead letter`);
+
+/** A replayed task takes part in no debouncing. Any client can write a dead letter, so `unique` may be malformed. */
+function uniqueDigestOf(capability: string, given: unknown): string | undefined {
+  const unique = taskMessage.shape.unique.safeParse(given).data;
+  return unique === undefined || unique.debounce_ms !== undefined ? undefined : digestOfKey(capability, unique.key);
 }
 
 async function hasBegunWorkflow({ workflows }: LetterDeps, id: string): Promise<boolean> {

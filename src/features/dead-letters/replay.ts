@@ -94,7 +94,7 @@ export class Replay {
   /** What a replay would currently do with each dead letter. Changes nothing. */
   static async plan(deps: LetterDeps, options: ReplayOptions): Promise<PlannedLetter[]> {
     const chosen = await selectLetters(deps, options.filter, options.limit);
-    const plan = createPlanner(deps, await deps.agents.all(), { ...planning(options), countRevived: true });
+    const plan = createPlanner(deps, await deps.agents.all(), { ...planning(options), isDryRun: true });
     const planned: PlannedLetter[] = [];
     for (let from = 0; from < chosen.length; from += PLAN_BATCH_SIZE)
       // Drop the bodies, which together may not fit in memory.

@@ -51,6 +51,7 @@ const BY_ID = [
   'runTasks',
   'survivorOf',
   'token',
+  'uniqueHolder',
   'waitOf',
   'wake',
   'watch',

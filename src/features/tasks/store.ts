@@ -200,6 +200,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   find(id: string): Promise<Task | undefined>;
   /** The stored task into which the submission with this id was merged. See SubmitContext.mergeDigest. */
   survivorOf(id: string): Promise<string | undefined>;
+  /** The other task that holds the unique key with this digest, if the task `id` claimed it now. */
+  uniqueHolder(id: string, digest: string): Promise<string | undefined>;
   /** The message body as stored. */
   body(id: string): Promise<string | undefined>;
   /** What settling needs to know of a task, or undefined if it is not running. Concurrent calls share a round trip. */

@@ -14,6 +14,9 @@ const PARAMETERS = '"parameters":';
 /** Unique keys may be long, so only a digest is stored. */
 const digestOf = (text: string): string => hash('sha256', text, 'base64url').slice(0, 22);
 
+/** The digest of a key that is not debounced. */
+export const digestOfKey = (capability: string, key: string): string => digestOf(`${capability}\0${key}`);
+
 /** `message` has `unique`, and `body` is its JSON. Throws INVALID_INPUT if its options exclude each other. */
 export function claimOf(message: TaskMessage, body: string): UniqueClaim {
   const { key, for: span = 'until_finished', debounce_ms: ms, max_wait_ms: maxWaitMs } = message.unique!;
@@ -21,7 +24,7 @@ export function claimOf(message: TaskMessage, body: string): UniqueClaim {
   if (problem !== undefined) throw InvalidInput('The task', problem);
   if (ms === undefined) {
     const until = typeof span === 'number' ? Math.ceil(span * 1000) : span === 'until_started' ? 'started' : 'finished';
-    return { digest: digestOf(`${message.capability}\0${key}`), until };
+    return { digest: digestOfKey(message.capability, key), until };
   }
   const end = body.indexOf(PARAMETERS) + PARAMETERS.length + JSON.stringify(message.parameters).length;
   const debounce = { ms, maxWaitMs, tail: Buffer.byteLength(body.slice(end)) };

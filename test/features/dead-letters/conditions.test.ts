@@ -32,6 +32,7 @@ async function die(...submission: Parameters<typeof world.client.submit>): Promi
 }
 
 const replay = (options: object = {}) => world.until(desk.replay({ filter: {}, ...options }));
+const plan = (options: object = {}) => world.until(desk.plan({ filter: {}, ...options }));
 const outliveRetention = () => world.advance(3 * 86_400_000);
 
 it('stops after a canary that fails with a different error', async () => {
@@ -53,8 +54,12 @@ it.each([{ key: 'k' }, { key: 'k', for: 2 }])('replays one task at a time with t
     await world.advance(2000);
   }
   error = undefined;
+  const refusal = (says: string) => ({ deed: 'refuse', refusal: 'deduplicated', says: expect.stringContaining(says) });
+  expect(await plan()).toMatchObject([{ deed: 'redrive' }, refusal('is replayed first')]);
   expect(await replay()).toMatchObject({ redriven: 1, refused: [{ code: 'DEDUPLICATED' }] });
+  expect(await plan()).toMatchObject([refusal('holds its unique key')]);
   await world.advance(2000);
+  expect(await plan()).toMatchObject([{ deed: 'redrive' }]);
   expect(await replay()).toMatchObject({ redriven: 1, refused: [] });
 });
 
@@ -62,6 +67,8 @@ it('claims the unique key of the capability to which a task is moved', async () 
   await agent('ann', slow('sync')).start(world.client);
   await die('sync', {}, { unique: { key: 'k' } });
   const holder = await world.until(world.client.submit('other', {}, { unique: { key: 'k' } }));
+  expect(await plan()).toMatchObject([{ deed: 'redrive' }]);
+  expect(await plan({ to: { capability: 'other' } })).toMatchObject([{ says: expect.stringContaining(holder.id) }]);
   const { refused } = await replay({ to: { capability: 'other' } });
   expect(refused).toMatchObject([{ code: 'DEDUPLICATED', why: expect.stringContaining(holder.id) }]);
 });

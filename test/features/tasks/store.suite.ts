@@ -197,6 +197,16 @@ function testUnique(stage: () => Stage): void {
       expect(await world.stored()).toEqual([]);
     });
 
+    it('names the other task that holds a key, until its window ends', async () => {
+      const { store, world } = stage();
+      const claim = key(1000);
+      const holderFor = (id: string) => store.uniqueHolder(id, claim.unique.digest);
+      await stage().submit('a', claim);
+      expect([await holderFor('b'), await holderFor('a')]).toEqual(['a', undefined]);
+      world.pass(1000);
+      expect(await holderFor('b')).toBeUndefined();
+    });
+
     it('does not apply an alias to a later task with the id of the surviving task', async () => {
       const { store, world } = stage();
       await stage().submit('a', key(2 * RETENTION));

@@ -20,8 +20,6 @@ export interface PlanInput {
   readonly forgotten?: readonly string[];
   /** The completed tasks that it names as its dependencies, and whose results have expired. */
   readonly expiredResults?: readonly string[];
-  /** Whether it has a unique key that another task may hold. */
-  readonly isUnique?: boolean;
   /** Replay it despite `problems`, `forgotten`, `expiredResults` and the loss of its run. */
   readonly isForced: boolean;
   /** Online agents that offer its capability. */
@@ -44,24 +42,21 @@ export type PlannedAction =
 export interface Planned {
   readonly deed: PlannedAction;
   /** Why it is refused. A closed set. */
-  readonly refusal?: 'superseded' | 'fell' | 'no_body' | 'schema' | 'forgotten' | 'run_expired';
+  readonly refusal?: 'superseded' | 'fell' | 'no_body' | 'schema' | 'forgotten' | 'run_expired' | 'deduplicated';
   readonly says: string;
   readonly notes: readonly string[];
   readonly revives: number;
   readonly liftsDeadline: boolean;
 }
 
+export function refuse(refusal: NonNullable<Planned['refusal']>, says: string): Planned {
+  return { deed: 'refuse', refusal, says, notes: [], revives: 0, liftsDeadline: false };
+}
+
 export function planLetter(seen: PlanInput): Planned {
   const { letter, task, hasBody, isEdited, problems, forgotten = [], isForced, offering, revives = 0, now } = seen;
   const deadline = task?.deadline_at;
   const liftsDeadline = deadline !== undefined && Date.parse(deadline) <= now;
-  const nothing = { notes: [], revives: 0, liftsDeadline: false };
-  const refuse = (refusal: NonNullable<Planned['refusal']>, says: string): Planned => ({
-    deed: 'refuse',
-    refusal,
-    says,
-    ...nothing,
-  });
   if (task !== undefined && (task.status !== 'dead' || (task.deaths ?? 0) !== letter.death))
     return refuse('superseded', `its task is now ${task.status}, so there is nothing to replay`);
   if (!hasBody)
@@ -79,7 +74,6 @@ export function planLetter(seen: PlanInput): Planned {
     return refuse('run_expired', `${lost}. Submit the work again, or use --force to run this task alone`);
   const notes = [
     ...(lost === undefined ? [] : [lost]),
-    ...(seen.isUnique === true ? ['unless another task holds its unique key'] : []),
     ...(forgotten.length > 0 ? [repeats] : []),
     ...(task === undefined && letter.task !== undefined ? ['its once() records have expired'] : []),
     ...(isEdited ? ['with the edited payload'] : []),

@@ -24,7 +24,7 @@ export function redrive(model: TaskModel, request: Redrive): RedriveAnswer {
   if (isEndedByDependency(record) || record.failedDependencies > 0) return { outcome: 'fell' };
   if (runOf(model, record)?.halfDeleted === true) return { outcome: 'not_dead', state: 'expired' };
   const unique = request.unique ?? recordedUnique(record);
-  const holder = unique === undefined ? undefined : holderOf(model, unique);
+  const holder = unique === undefined ? undefined : holderOf(model, unique.digest, model.now);
   if (holder !== undefined && holder !== id) return { outcome: 'deduplicated', id: holder };
   const { orderKey } = record.task;
   if (orderKey !== undefined && !hasRoomInOrder(model, orderKey, 1)) return { outcome: 'order_full' };
@@ -67,8 +67,8 @@ function recordedUnique({ task: { unique } }: TaskRecord): UniqueClaim | undefin
   return typeof unique?.until === 'string' && unique.debounce === undefined ? unique : undefined;
 }
 
-function holderOf(model: TaskModel, { digest }: UniqueClaim): string | undefined {
-  return (model.windows.get(digest) ?? Number.POSITIVE_INFINITY) > model.now ? model.uniques.get(digest) : undefined;
+export function holderOf(model: TaskModel, digest: string, now: number): string | undefined {
+  return (model.windows.get(digest) ?? Number.POSITIVE_INFINITY) > now ? model.uniques.get(digest) : undefined;
 }
 
 /**

@@ -32,6 +32,7 @@ import { apply, type Command, type CommandName } from './machine.js';
 import { findMerge } from './merges.js';
 import { emptyModel, type TaskModel } from './model.js';
 import { placeInOrder } from './order.js';
+import { holderOf } from './redrive.js';
 import {
   countByState,
   countRuns,
@@ -394,6 +395,11 @@ class MemoryTaskStore implements TaskStore {
 
   async survivorOf(id: string): Promise<string | undefined> {
     return this.#model.tasks.has(id) ? undefined : findMerge(this.#model, id)?.survivor;
+  }
+
+  async uniqueHolder(id: string, digest: string): Promise<string | undefined> {
+    const holder = holderOf(this.#model, digest, this.#world.now());
+    return holder === id ? undefined : holder;
   }
 
   async question(id: string, approval: string): Promise<string | undefined> {

@@ -70,6 +70,7 @@ export const scripts = {
   expire: taskScript('expire', 'run-indexes', MERGES),
   watch: taskReader('watch'),
   waitOf: taskReader('read-wait', 'blockers'),
+  uniqueHolder: taskReader('read-unique-holder'),
   survivorOf: taskReader('read-survivor', MERGES),
   redrive: taskScript('redrive', ...CANCEL_GATE),
   retire: taskScript('retire'),

@@ -306,6 +306,10 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
     return ((await this.#run('survivorOf', [id])) as string) || undefined;
   }
 
+  async uniqueHolder(id: string, digest: string): Promise<string | undefined> {
+    return ((await this.#run('uniqueHolder', [id, digest])) as string) || undefined;
+  }
+
   async missing(ids: readonly string[]): Promise<readonly string[]> {
     const there = await withStoreErrors(() => this.redis.exists(ids.map((id) => this.keys.task(id))), 'missing');
     if (there === ids.length) return [];
