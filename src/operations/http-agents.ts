@@ -143,6 +143,9 @@ const spending = takes(
     key: z.string().min(1).max(100).optional().meta({
       description: 'Identifies this report within the attempt. If it is repeated within 15 minutes, it counts once.',
     }),
+    step: z.string().min(1).max(200).optional().meta({
+      description: 'The workflow step whose code reports. A budget that asks for more lets each running step finish.',
+    }),
   }),
 );
 const reservationKey = z.string().min(1).max(100).meta({
@@ -326,7 +329,9 @@ export const operations = [
     'reportSpending',
     'Report the budget usage of an attempt',
     spending,
-    async (agents, attempt, { used, model, key }) => ({ left: await agents.spend(attempt, { used, model }, key) }),
+    async (agents, attempt, { used, model, step, key }) => ({
+      left: await agents.spend(attempt, { used, model, step }, key),
+    }),
     { output: left, answer: 'The remaining budget.', errors: ['BUDGET_SPENT', 'SUSPENDED'] },
   ),
   report(

@@ -72,7 +72,7 @@ const recordEffect = operation({
   input: takes('Effect', fence.extend(onceFields)),
   output: gives('RecordedEffect', onceResponse),
   answer: 'The first result that was recorded under the key, if any.',
-  errors: [...ofAttempt.errors, 'NOT_SUPPORTED', ...VALUE_ERRORS],
+  errors: [...ofAttempt.errors, 'BUDGET_SPENT', 'NOT_SUPPORTED', ...VALUE_ERRORS],
   run: (caller, given) => effects().once(requestOf(caller, given), given),
 });
 

@@ -1,6 +1,5 @@
 // The contract for HTTP agents, tested with plain fetch, both in memory and on real servers.
 
-import { HttpBudgets } from '../../src/agent/http/budget.js';
 import { HttpClaims } from '../../src/agent/http/claims.js';
 import { taskQueue } from '../../src/base/bus/topology.js';
 import type { Client } from '../../src/client/client.js';
@@ -313,11 +312,11 @@ export function testHttpAgents(
 
   /** Through an API that has a stale record of the agent. */
   const claimAs = (known: AgentRecord, instance: string) =>
-    new HttpClaims(
-      w.client.instance,
-      opened.heartbeatMs * 3,
-      new HttpBudgets(w.client.instance, () => undefined),
-    ).claim(known, { instance, max: 1, waitMs: 60_000, holding: [] }, new AbortController().signal);
+    new HttpClaims(w.client.instance, opened.heartbeatMs * 3).claim(
+      known,
+      { instance, max: 1, waitMs: 60_000, holding: [] },
+      new AbortController().signal,
+    );
 
   it('that was just replaced receives nothing, and the tasks that it took are returned intact', async () => {
     const first = (await agent.register(['mill'])).body.instance;

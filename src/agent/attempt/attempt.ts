@@ -15,6 +15,7 @@ import { type Priority, toClass, toPriority } from '../../base/priority.js';
 import type { Cancel, Clock, Random } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
 import type { Client } from '../../client/client.js';
+import { admitAttempt, markOfClaimed, needsAdmission } from '../../features/admission/before-handler.js';
 import { type BreakerOptions, underBreaker } from '../../features/breakers/dependency-call.js';
 import type { Spender } from '../../features/costs/rules.js';
 import type { Emitter } from '../../features/emitter.js';
@@ -34,7 +35,7 @@ import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
 import { type Untrusted, untrustedFrom } from '../../features/tasks/untrusted/contract.js';
-import { admitUntrusted, type GuardedAttempt } from '../../features/tasks/untrusted/gate.js';
+import type { GuardedAttempt } from '../../features/tasks/untrusted/gate.js';
 import type { Values } from '../../features/values/values.js';
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
 import { type HandlerLog, mutedWhile } from '../../telemetry/handler-log.js';
@@ -117,6 +118,8 @@ export class Attempt implements Context, EndedAttempt, Host {
   readonly lockHolder: AttemptHolder;
   /** Set if this is the context of a workflow. */
   flow: Flow | undefined;
+  /** Set if the budget of the task asks for more. */
+  workGuard: WorkGuard | undefined;
   #effects: Effects | undefined;
   #budget: AttemptBudget | undefined;
   #chunks: AttemptChunks | undefined;
@@ -149,7 +152,7 @@ export class Attempt implements Context, EndedAttempt, Host {
     this.#task = task;
     this.#offer = offer;
     const { grant } = task;
-    this.#untrusted = grant.untrusted ?? task.message.untrusted;
+    this.#untrusted = markOfClaimed(task);
     this.id = grant.id;
     const { run, key } = splitTaskId(grant.id);
     this.run = run;
@@ -420,10 +423,6 @@ export class Attempt implements Context, EndedAttempt, Host {
     return guard.around(() => this.effects.once(key, guarded, this.files));
   };
 
-  get workGuard(): WorkGuard | undefined {
-    return this.#budget?.guard;
-  }
-
   #openBudget(): AttemptBudget {
     if (this.#budget !== undefined) return this.#budget;
     // Loaded on first use, since most tasks have no budget.
@@ -644,17 +643,15 @@ export class Attempt implements Context, EndedAttempt, Host {
       if (this.#offer === undefined) {
         throw InvalidInput('The task', `agent '${this.agent}' does not offer '${this.capability}'`);
       }
-      const mark = this.#untrusted;
-      if (mark !== undefined) {
+      if (needsAdmission(this.#task)) {
         const { instance } = this.client;
-        const held = await throughOutages(instance, this.signal, () => admitUntrusted(instance, this.#guarded, mark));
-        if (held === 'cancelled') throw this.#lost();
-        if (held !== undefined) return held;
-        this.signal.throwIfAborted();
-      }
-      if (this.#task.message.budgeted === true) {
-        const stopped = await this.#openBudget().admit();
-        if (stopped !== undefined) return stopped;
+        const admit = () => admitAttempt(instance, this.#task, this.#guarded.agent);
+        const admission = await throughOutages(instance, this.signal, admit);
+        if ('end' in admission) {
+          if (admission.end === 'cancelled') throw this.#lost();
+          return admission.end;
+        }
+        if (admission.budget?.onSpent === 'ask') this.workGuard = this.#openBudget().guard;
         this.signal.throwIfAborted();
       }
       if (this.#task.grant.emitted) {

@@ -1,6 +1,5 @@
-// The budget as one attempt sees it: the check before its handler, its reports and its reservations.
+// The reports and reservations of an SDK attempt. BudgetPolicy decides which of them stop the handler.
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { isDeepStrictEqual } from 'node:util';
 import { untilStored } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
 import { InvalidInput } from '../../base/errors/errors.js';
@@ -10,18 +9,15 @@ import { validate } from '../../base/validation/validate.js';
 import { type Amounts, amounts, type ReserveOptions } from '../../features/budgets/contract.js';
 import { BudgetReserved } from '../../features/budgets/errors.js';
 import type { Reservation } from '../../features/budgets/reservations.js';
-import { waitForRoom } from '../../features/budgets/reservations.js';
-import { asks, isExceeded, isSpent, leftOf, spentError, withinBudget } from '../../features/budgets/rules.js';
+import { isSpent, leftOf } from '../../features/budgets/rules.js';
 import { spend } from '../../features/budgets/spend.js';
-import { NO_BUDGET, type StoredBudget } from '../../features/budgets/store.js';
 import type { UsageOptions } from '../../features/costs/contract.js';
 import { addAmounts, type Spender } from '../../features/costs/rules.js';
 import type { Instance } from '../../features/instance.js';
-import { admit, isCompensating, recordStop } from '../../features/tasks/budget/gate.js';
-import { awaitAnswer, type BudgetedAttempt } from '../../features/tasks/budget/question.js';
+import { BudgetPolicy, type BudgetStop } from '../../features/tasks/budget/policy.js';
+import type { BudgetedAttempt } from '../../features/tasks/budget/question.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { Lineage } from '../../features/tasks/lineage.js';
-import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { Suspension, WorkGuard } from '../durable/host.js';
 import { throughOutages } from '../durable/outage.js';
 
@@ -52,58 +48,54 @@ interface Section {
   /** The number of calls within it that the budget has stopped. */
   stopped: number;
   /** A report from it has found the budget spent. */
-  isTold: boolean;
+  sawBudgetSpent: boolean;
 }
 
 const current = new AsyncLocalStorage<Section>();
 
 export class AttemptBudget {
-  /** Set if the budget asks for more. */
-  guard: WorkGuard | undefined;
+  /** For a budget that asks for more. */
+  readonly guard: WorkGuard = {
+    around: (work) => this.#inSection(work),
+    beforeWork: async () => {
+      this.#checkRunning();
+      const stop = await this.#policy.beforeWork();
+      if (stop !== undefined) throw this.#stopWith(stop);
+    },
+  };
+  readonly #policy: BudgetPolicy;
   readonly #deps: AttemptBudgetDeps;
   /** The reservations that may be stored. */
   readonly #stored = new Set<string>();
   /** By id: the reservations of fixed amounts, which the handler may hold while it makes other calls. */
   readonly #fixed = new Map<string, Amounts>();
-  readonly #handler: Section = { stopped: 0, isTold: false };
+  readonly #handler: Section = { stopped: 0, sawBudgetSpent: false };
   readonly #sections = new Set<Section>();
   #held = 0;
   #count = 0;
 
   constructor(deps: AttemptBudgetDeps) {
+    const { instance, attempt, lineage, signal } = deps;
     this.#deps = deps;
-  }
-
-  /** Resolves to the end of the attempt if its handler must not be called. */
-  async admit(): Promise<AttemptEnd | undefined> {
-    const { instance, attempt, lineage } = this.#deps;
-    const admission = await this.#call(() => admit(instance, attempt, lineage));
-    if ('end' in admission) return admission.end;
-    const { budget } = admission;
-    if (budget === undefined || !asks(budget)) return undefined;
-    this.guard = {
-      around: (work) => this.#inSection(work),
-      beforeWork: async () => {
-        if (await this.#isCompensating()) return;
-        const refused = await this.#suspendIfSpent();
-        if (refused !== undefined) throw spentError(attempt.root, refused);
-      },
-    };
-    return undefined;
+    this.#policy = new BudgetPolicy({
+      instance,
+      attempt,
+      lineage: () => lineage,
+      checkRunning: () => this.#checkRunning(),
+      retry: (call) => throughOutages(instance, signal, call),
+      drain: () => this.#drain(),
+    });
   }
 
   async spend(used: Amounts, options?: UsageOptions): Promise<Amounts> {
     const { instance, isOver } = this.#deps;
     const spender = this.#deps.spender();
     const section = this.#section;
-    const wasTold = section.isTold;
+    const { sawBudgetSpent } = section;
     const budget = await spend(instance, { ...spender, model: options?.model }, used, { isOver });
-    section.isTold = isSpent(budget);
-    // The work is paid for, so a budget that asks lets it finish. It stops only code that continues to spend.
-    const mustStop = asks(budget) ? wasTold && section.isTold : isExceeded(budget);
-    if (!mustStop || (await this.#isCompensating())) return leftOf(budget);
-    const refused = asks(budget) ? await this.#suspendIfSpent() : budget;
-    if (refused !== undefined) throw spentError(spender.root, refused);
+    section.sawBudgetSpent = isSpent(budget);
+    const stop = await this.#policy.afterReport(budget, () => sawBudgetSpent);
+    if (stop !== undefined) throw this.#stopWith(stop);
     return leftOf(budget);
   }
 
@@ -121,41 +113,27 @@ export class AttemptBudget {
    * that is left, and therefore runs alone.
    */
   async reserveUpTo(needed: Amounts, most: Amounts, { timeoutMs }: ReserveOptions): Promise<Reservation> {
-    let wanted = most;
     const { instance, attempt, signal } = this.#deps;
-    const { budgets, random } = instance.ports;
+    const { random } = instance.ports;
     const { id: task, token, root } = attempt;
     const id = `${task}:${token}:${++this.#count}`;
     // Of several attempts in a deadlock, one gives up first, and the others continue.
     const holderStallMs = HOLDER_STALL_MS * (1 + random() / 2);
     const stallMs = (): number => timeoutMs ?? (this.#held > 0 ? holderStallMs : STALL_MS);
-    for (let isForced = false; ; ) {
-      this.#checkRunning();
-      this.#stored.add(id);
-      const reservation = { id, task, token, holder: instance.id, amounts: wanted };
-      const fit = await this.#call(() => budgets.reserve(root, reservation, isForced));
-      if (fit === 'granted') {
-        if (most === needed) this.#fixed.set(id, wanted);
-        return this.#granted(id, wanted);
-      }
-      this.#stored.delete(id);
-      const fitting = most === needed ? wanted : await this.#withinBudget(needed, most);
-      if (!isDeepStrictEqual(fitting, wanted)) wanted = fitting;
-      else if (await this.#isCompensating()) isForced = true;
-      else if (fit === 'spent') {
-        const refused = await this.#suspendIfSpent(needed);
-        if (refused !== undefined) throw spentError(root, refused, needed);
-      } else if (!(await waitForRoom(instance, root, { amounts: wanted, signal, givesUp: (ms) => ms >= stallMs() }))) {
-        this.#checkRunning();
-        throw BudgetReserved(root, Math.round(stallMs() / 1000));
-      }
+    const held = (): Amounts => [...this.#fixed.values()].reduce(addAmounts, {});
+    const upTo = most === needed ? undefined : { most, held };
+    const givesUp = (ms: number): boolean => ms >= stallMs();
+    this.#checkRunning();
+    this.#stored.add(id);
+    const answer = await this.#policy.reserve({ id, holder: instance.id, needed, upTo, signal, givesUp });
+    if (answer !== 'blocked' && 'granted' in answer) {
+      if (upTo === undefined) this.#fixed.set(id, needed);
+      return this.#granted(id, answer.granted);
     }
-  }
-
-  async #withinBudget(needed: Amounts, most: Amounts): Promise<Amounts> {
-    const { instance, attempt } = this.#deps;
-    const budget = (await this.#call(() => instance.ports.budgets.find(attempt.root))) ?? NO_BUDGET;
-    return withinBudget(budget, [...this.#fixed.values()].reduce(addAmounts, {}), needed, most);
+    this.#stored.delete(id);
+    if (answer !== 'blocked') throw this.#stopWith(answer.stop);
+    this.#checkRunning();
+    throw BudgetReserved(root, Math.round(stallMs() / 1000));
   }
 
   async #granted(id: string, reserved: Amounts): Promise<Reservation> {
@@ -216,25 +194,11 @@ export class AttemptBudget {
     for (const id of ids) this.#stored.delete(id);
   }
 
-  /**
-   * Throws SUSPENDED if the budget is spent and asks for more. Resolves to the budget if it is spent and does not ask,
-   * and to undefined if it is no longer spent.
-   */
-  async #suspendIfSpent(wanted: Amounts = {}): Promise<StoredBudget | undefined> {
-    const { instance, attempt, suspend } = this.#deps;
-    for (let isDrained = false; ; isDrained = true) {
-      this.#checkRunning();
-      const budget = await this.#call(() => instance.ports.budgets.find(attempt.root));
-      if (budget === undefined || !isSpent(budget, wanted)) return undefined;
-      if (!asks(budget)) return budget;
-      if (!isDrained) await this.#drain();
-      else {
-        const end = await this.#call(() => awaitAnswer(instance, attempt, budget, wanted));
-        if (end !== undefined) await this.#call(() => recordStop(instance, attempt));
-        this.#checkRunning();
-        if (end !== undefined) throw suspend(end);
-      }
-    }
+  /** Returns the error for the handler. */
+  #stopWith(stop: BudgetStop): Error {
+    if (stop instanceof Error) return stop;
+    this.#checkRunning();
+    return this.#deps.suspend(stop);
   }
 
   /** Waits until the other sections have stored their results or are stopped too, so that they are not repeated. */
@@ -257,7 +221,7 @@ export class AttemptBudget {
   }
 
   async #inSection<T>(work: () => Promise<T>): Promise<T> {
-    const section = { outer: this.#section, stopped: 0, isTold: false };
+    const section = { outer: this.#section, stopped: 0, sawBudgetSpent: false };
     this.#sections.add(section);
     try {
       return await current.run(section, work);
@@ -266,18 +230,9 @@ export class AttemptBudget {
     }
   }
 
-  #isCompensating(): Promise<boolean> {
-    const { instance, attempt, lineage } = this.#deps;
-    return this.#call(() => isCompensating(instance, attempt.id, lineage));
-  }
-
   #checkRunning(): void {
     const { signal, isOver, attempt } = this.#deps;
     signal.throwIfAborted();
     if (isOver()) throw LeaseLost(attempt.id);
-  }
-
-  #call<T>(call: () => Promise<T>): Promise<T> {
-    return throughOutages(this.#deps.instance, this.#deps.signal, call);
   }
 }

@@ -26,13 +26,14 @@ import { failedWith } from '../../features/tasks/attempts/settle.js';
 import { settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { reportsOf } from '../../features/tasks/bus-only/reports.js';
 import type { Task } from '../../features/tasks/contract.js';
-import { LeaseLost, TaskNotFound } from '../../features/tasks/errors.js';
+import { LeaseLost, Suspended, TaskNotFound } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { RunningAttempt } from '../../features/tasks/store-types.js';
 import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
+import { acquireMark } from '../attempt/untrusted.js';
 import { bindReturns, declareAgentQueues } from '../intake/agent-queues.js';
-import { HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
+import { type HttpAttempt, HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
 import type { HttpTask } from './claimed-task.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
@@ -42,7 +43,6 @@ import { QueuePolls } from './queue-polls.js';
 import type { RelayedRequest } from './request-relay.js';
 import { HttpRequests, type RequestClaim } from './requests.js';
 import { HttpSubscriptions } from './subscriptions.js';
-import { markRunning } from './untrusted.js';
 
 /** The length of an agent's lease, in heartbeat intervals. */
 const LEASE_BEATS = 3;
@@ -74,8 +74,8 @@ export class HttpAgents {
     const polls = new QueuePolls(instance);
     this.subscriptions = new HttpSubscriptions(instance, polls);
     this.#requests = new HttpRequests(instance, polls);
-    this.#budgets = new HttpBudgets(instance, (holder, task) => this.#freeLocks(holder, task));
-    this.#claims = new HttpClaims(instance, this.#leaseMs, this.#budgets);
+    this.#budgets = new HttpBudgets(instance);
+    this.#claims = new HttpClaims(instance, this.#leaseMs);
     this.#locks = new HttpLocks(instance, this.#leaseMs);
   }
 
@@ -200,7 +200,15 @@ export class HttpAgents {
 
   /** Marks the task as untrusted. Rejects with LEASE_LOST, or with SUSPENDED if its capability is guarded. */
   async markUntrusted(attempt: AttemptRef, mark: Untrusted): Promise<void> {
-    await markRunning(this.#instance, { ...(await this.running(attempt)), token: attempt.token }, mark);
+    const { task, token, settle } = await this.running(attempt);
+    const suspend = async (end: AttemptEnd): Promise<Error> => {
+      await settle(end);
+      return Suspended(task.id, 'a decision about untrusted work');
+    };
+    const guarded = { id: task.id, token, message: task, agent: attempt.agent };
+    // The agent repeats its request after an outage, and learns from the error that it has lost the task.
+    const deps = { instance: this.#instance, attempt: guarded, abandon: () => undefined, suspend };
+    await acquireMark({ ...deps, retry: (call) => call() }, mark);
   }
 
   /** Stores an artifact; see writeArtifact. The agent retries after an outage. Rejects with LEASE_LOST. */
@@ -229,12 +237,12 @@ export class HttpAgents {
    */
   async spend(attempt: AttemptRef, usage: HttpUsage, key?: string): Promise<Amounts> {
     const report = await this.#budgets.record(await this.#ran(attempt), attempt.token, usage, key);
-    return this.#budgets.enforce(await this.#held(attempt), report);
+    return this.#budgets.enforce(await this.running(attempt), report);
   }
 
   /** See HttpBudgets.reserve. Rejects with LEASE_LOST too. */
-  async reserve(attempt: AttemptRef, wish: HttpReservation, signal?: AbortSignal): Promise<boolean> {
-    return this.#budgets.reserve(await this.#held(attempt), wish, signal);
+  async reserve(attempt: AttemptRef, request: HttpReservation, signal?: AbortSignal): Promise<boolean> {
+    return this.#budgets.reserve(await this.running(attempt), request, signal);
   }
 
   /** Also accepted after the attempt has ended. Rejects with LEASE_LOST. */
@@ -307,9 +315,9 @@ export class HttpAgents {
     return asked;
   }
 
-  /** For durable steps: the task of an attempt, and a function that ends the attempt. Both reject with LEASE_LOST. */
-  async running(attempt: AttemptRef): Promise<{ readonly task: Task; settle(end: AttemptEnd): Promise<void> }> {
-    return { task: (await this.#held(attempt)).task, settle: (end) => this.#settle(attempt, end) };
+  /** An attempt that the agent holds, and a function that ends it. Both reject with LEASE_LOST. */
+  async running(attempt: AttemptRef): Promise<HttpAttempt> {
+    return { ...(await this.#held(attempt)), settle: (end) => this.#settle(attempt, end) };
   }
 
   async #settle(attempt: AttemptRef, end: AttemptEnd): Promise<void> {

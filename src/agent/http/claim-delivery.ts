@@ -11,11 +11,9 @@ import {
   claimTask,
   readTask,
 } from '../../features/tasks/attempts/claim.js';
-import type { HttpBudgets } from './budget.js';
-import { deliverable, type HttpTask, resumeStream } from './claimed-task.js';
+import { deliverable, type HttpTask } from './claimed-task.js';
 import type { InputCheck } from './input-check.js';
 import type { HttpOpenCapabilities, InstanceCapability, ProbePermit } from './open-capabilities.js';
-import { admitsUntrusted } from './untrusted.js';
 
 export interface DeliveryClaimerDeps {
   readonly agentId: string;
@@ -24,7 +22,6 @@ export interface DeliveryClaimerDeps {
   /** The ids of the tasks that the agent reports as running. */
   readonly holding: readonly string[];
   readonly openCapabilities: HttpOpenCapabilities;
-  readonly budgets: HttpBudgets;
   readonly checkInput: InputCheck | undefined;
   readonly isPaused: (capability: string) => boolean;
   /** Whether the poll has ended, in which case a claimed task would not reach the agent. */
@@ -144,13 +141,9 @@ export class DeliveryClaimer {
 
   /** If Redis is unavailable, the agent keeps the task without receiving it, and its next claim checks again. */
   async #admit(task: ClaimedTask): Promise<HttpTask | undefined> {
-    const { budgets, holder, checkInput } = this.#deps;
+    const { holder, checkInput } = this.#deps;
     try {
-      if (!(await admitsUntrusted(this.#instance, holder, task))) return undefined;
-      const passages = await resumeStream(this.#instance, task);
-      return (await budgets.admits(holder, task))
-        ? await deliverable(this.#instance, holder, task, checkInput, passages)
-        : undefined;
+      return await deliverable(this.#instance, holder, task, checkInput);
     } catch (error) {
       reportFailure(this.#instance.emitter, 'admit a claimed task', error);
       return undefined;

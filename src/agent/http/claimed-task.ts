@@ -1,7 +1,9 @@
-// A claimed task, as returned to an HTTP agent in the claim response.
+// Prepares a claimed task for the claim response of an HTTP agent.
 
+import { agentOf } from '../../base/instances.js';
 import { splitTaskId } from '../../base/names.js';
 import { type Priority, toPriority } from '../../base/priority.js';
+import { admitAttempt, markOfClaimed } from '../../features/admission/before-handler.js';
 import type { Instance } from '../../features/instance.js';
 import { discardUnfinished } from '../../features/output/discard.js';
 import { byOrder } from '../../features/output/segments.js';
@@ -9,6 +11,7 @@ import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import { failureOf } from '../../features/tasks/attempts/settle.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { withInputLoaded } from '../../features/tasks/large-input.js';
+import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
 import type { InputCheck } from './input-check.js';
 
@@ -42,10 +45,10 @@ export interface HttpTask {
   readonly passages?: Passage[] | undefined;
 }
 
-type Claimed = Omit<ClaimedTask, 'root' | 'hops'>;
+type Claimed = Omit<ClaimedTask, 'hops'>;
 
 /** Discards the chunks of earlier attempts that do not count, and resolves to the passages of this capability. */
-export async function resumeStream({ ports }: Instance, { grant, message }: Claimed): Promise<Passage[] | undefined> {
+async function resumeStream({ ports }: Instance, { grant, message }: Claimed): Promise<Passage[] | undefined> {
   if (grant.emitted !== true) return undefined;
   const kept = await discardUnfinished(ports.output, grant);
   const own = kept.filter(({ note }) => note?.capability === message.capability).sort(byOrder);
@@ -55,33 +58,37 @@ export async function resumeStream({ ports }: Instance, { grant, message }: Clai
 }
 
 /**
- * The task with its input. If the input cannot be loaded or is invalid, ends the attempt as an SDK agent would, and
- * resolves to undefined.
+ * Takes a claimed task through the stages that precede an SDK handler. Resolves to undefined if one of them has ended
+ * the attempt. Safe to repeat. Rejects with LEASE_LOST or STORE_UNAVAILABLE.
  */
 export async function deliverable(
   instance: Instance,
   holder: string,
   claimed: Claimed,
   check?: InputCheck,
-  passages?: Passage[],
 ): Promise<HttpTask | undefined> {
   const { grant, message } = claimed;
   const { ports, values } = instance;
+  const settle = async (end: AttemptEnd): Promise<undefined> => {
+    const task = await ports.tasks.find(grant.id);
+    if (task === undefined) return;
+    await settleFor(await settleForDeps(instance), await heldAttempt(ports.tasks, task, holder, grant), end);
+  };
+  const admission = await admitAttempt(instance, claimed, agentOf(holder));
+  if ('end' in admission) return admission.end === 'cancelled' ? undefined : settle(admission.end);
+  const passages = await resumeStream(instance, claimed);
   try {
     const loaded = message.parameters_blob === undefined ? message : await withInputLoaded(values, grant.id, message);
     const task = toHttpTask({ ...claimed, message: loaded });
     check?.(task.capability, task.parameters);
     return passages === undefined ? task : { ...task, passages };
   } catch (error) {
-    const task = await ports.tasks.find(grant.id);
-    if (task === undefined) return undefined;
-    const held = await heldAttempt(ports.tasks, task, holder, grant);
-    await settleFor(await settleForDeps(instance), held, failureOf(error, ports.clock.now()));
-    return undefined;
+    return settle(failureOf(error, ports.clock.now()));
   }
 }
 
-function toHttpTask({ grant, message, traceparent }: Claimed): HttpTask {
+function toHttpTask(claimed: Claimed): HttpTask {
+  const { grant, message, traceparent } = claimed;
   const { id, attempt, maxAttempts: max_attempts, token, deadlineAt } = grant;
   const { capability, priority, parameters, constraints, root, parent, step, labels } = message;
   return {
@@ -100,6 +107,6 @@ function toHttpTask({ grant, message, traceparent }: Claimed): HttpTask {
     parent,
     step,
     labels,
-    untrusted: grant.untrusted ?? message.untrusted,
+    untrusted: markOfClaimed(claimed),
   };
 }

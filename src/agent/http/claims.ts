@@ -15,13 +15,11 @@ import { handBack } from '../../features/tasks/attempts/settle.js';
 import { ClaimReplaced } from '../../features/tasks/errors.js';
 import { restoreAgentQueues } from '../intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../intake/round-robin.js';
-import type { HttpBudgets } from './budget.js';
-import { deliverable, type HttpTask, resumeStream } from './claimed-task.js';
+import { deliverable, type HttpTask } from './claimed-task.js';
 import { type InputCheck, InputChecks } from './input-check.js';
 import { HttpOpenCapabilities } from './open-capabilities.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
 import { SharedConsumers } from './shared-consumers.js';
-import { admitsUntrusted } from './untrusted.js';
 
 export interface ClaimRequest {
   /** The instance id from the agent's registration. Not checked if absent. */
@@ -67,11 +65,9 @@ export class HttpClaims {
   /** The newest claim of each agent. An agent that opens many claims counts only once towards the limit. */
   readonly #open = new Map<string, OpenClaim>();
   readonly #openCapabilities: HttpOpenCapabilities;
-  readonly #budgets: HttpBudgets;
   readonly #inputChecks = new InputChecks();
 
-  constructor(instance: Instance, leaseMs: number, budgets: HttpBudgets) {
-    this.#budgets = budgets;
+  constructor(instance: Instance, leaseMs: number) {
     this.#instance = instance;
     this.#leaseMs = leaseMs;
     this.#consumers = new SharedConsumers({
@@ -121,7 +117,6 @@ export class HttpClaims {
         replaced: replaced.signal,
         consumers: this.#consumers,
         openCapabilities: this.#openCapabilities,
-        budgets: this.#budgets,
         checkInput,
         turns: this.#turnsOf(`${holder} ${offered}`, () => new RoundRobin(sources)),
         holding: request.holding,
@@ -215,16 +210,7 @@ export class HttpClaims {
     const known = new Set(holding);
     const unknown = (await tasks.held(holder)).filter((id) => !known.has(id)).slice(0, max);
     const found = await Promise.all(unknown.map((id) => heldTask(tasks, id, holder)));
-    const kept = await Promise.all(found.map((task) => task && resumeStream(this.#instance, task)));
-    const admitted = await Promise.all(
-      found.map(
-        async (task) =>
-          task && (await admitsUntrusted(this.#instance, holder, task)) && this.#budgets.admits(holder, task),
-      ),
-    );
-    const delivered = found.map((task, i) =>
-      admitted[i] ? deliverable(this.#instance, holder, task!, check, kept[i]) : undefined,
-    );
+    const delivered = found.map((task) => task && deliverable(this.#instance, holder, task, check));
     return (await Promise.all(delivered)).filter((task) => task !== undefined);
   }
 

@@ -8,7 +8,6 @@ import type { Instance } from '../../features/instance.js';
 import type { RegistryChange } from '../../features/registry/store.js';
 import type { RoundRobin, Source } from '../intake/round-robin.js';
 import { BatchFetcher } from './batch-fetcher.js';
-import type { HttpBudgets } from './budget.js';
 import { DeliveryClaimer } from './claim-delivery.js';
 import type { HttpTask } from './claimed-task.js';
 import type { InputCheck } from './input-check.js';
@@ -23,7 +22,6 @@ export interface HttpPollDeps {
   readonly turns: RoundRobin;
   readonly consumers: SharedConsumers;
   readonly openCapabilities: HttpOpenCapabilities;
-  readonly budgets: HttpBudgets;
   readonly checkInput: InputCheck | undefined;
   /** All capabilities that the agent offers. */
   readonly offered: readonly string[];
@@ -63,7 +61,7 @@ export class HttpPoll implements QueueWaiter {
   constructor(instance: Instance, deps: HttpPollDeps) {
     this.#instance = instance;
     this.#deps = deps;
-    const { agentId, holder, holding, openCapabilities, budgets, checkInput } = deps;
+    const { agentId, holder, holding, openCapabilities, checkInput } = deps;
     const isOver = (): boolean => this.#state !== 'running';
     const isPaused = (capability: string): boolean => this.#paused.has(capability);
     this.#claimer = new DeliveryClaimer(instance, {
@@ -71,7 +69,6 @@ export class HttpPoll implements QueueWaiter {
       holder,
       holding,
       openCapabilities,
-      budgets,
       checkInput,
       isPaused,
       isOver,

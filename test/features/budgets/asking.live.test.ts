@@ -163,22 +163,6 @@ describe.each(KINDS)('%s', (kind) => {
     expect(calls).toEqual(['first', 'second']);
   });
 
-  it.each(['handler', 'workflow'])('stops a %s that only reports usage before its next step', async (type) => {
-    const { client } = fleet;
-    const handler = capability('handler').handle(async (_, context) => {
-      for (const n of '12345') await context.once(n, () => context.spend({ usd: calls.push(n) && 1 }));
-    });
-    const flowing = workflow('workflow', async (_, flow) => {
-      for (const n of '12345') await flow.step(n, () => flow.context.spend({ usd: calls.push(n) && 1 }));
-    });
-    await fleet.join([handler, flowing]);
-    const task = await client.submit(type, {}, { budget: { usd: 2.5 }, onBudgetSpent: 'ask' });
-    await theApproval(client, /^3 USD spent/);
-    await client.approve(task);
-    await client.result(task);
-    expect(calls.join('')).toBe('12345');
-  });
-
   it.each([1, 2])('pays for no further step of %i workflows after a refusal, and repeats none', async (count) => {
     const { client } = fleet;
     const steps = workflow('pay', async (_, flow) => {
@@ -231,18 +215,6 @@ describe.each(KINDS)('%s', (kind) => {
     await client.cancel(task);
     await untilStates(run.id, { completed: 1 });
     expect(await client.budgets.get(run)).toMatchObject({ status: 'available', limits: { usd: 5 } });
-  });
-
-  it('stops a loop without steps at its second report', async () => {
-    const { client } = fleet;
-    const loop = capability('loop').handle(async (_, context) => {
-      for (;;) await context.spend({ usd: 1 });
-    });
-    await fleet.join(loop);
-    const task = await client.submit('loop', {}, { budget: { usd: 2 }, onBudgetSpent: 'ask' });
-    await theApproval(client, /^3 USD spent/);
-    await client.refuse(task, { reason: 'endless' });
-    expect(await client.outcome(task)).toMatchObject({ status: 'dead', error: { code: 'BUDGET_SPENT' } });
   });
 
   it('counts the subtasks of a waiting parent, which handles a refusal', async () => {

@@ -80,20 +80,6 @@ describe('a guard', () => {
     expect(await client.result(top)).toBe('deployed');
   });
 
-  it('cancels a task that a person refuses, and fails one that the capability refuses', async () => {
-    await start(
-      'ann',
-      deploy('ask'),
-      capability('pay', { untrusted: 'refuse' }).handle(() => ran.push('pay')),
-    );
-    const task = await outside.submit('deploy');
-    await client.refuse(await held(), { reason: 'no', by: 'eve' });
-    expect(await client.outcome(task)).toMatchObject({ status: 'cancelled', reason: 'refused' });
-    const paid = await client.outcome(await outside.submit('pay'));
-    expect(paid).toMatchObject({ status: 'dead', attempt: 1, error: { code: 'UNTRUSTED_REFUSED' } });
-    expect(ran).toEqual([]);
-  });
-
   it('accepts no approval from an agent, and none that was given for something else', async () => {
     const approver = capability('approver').handle(async (input, context) => {
       const { id, key } = input as { id: string; key?: string };
@@ -331,15 +317,6 @@ describe('an HTTP agent', () => {
     expect((await http.ask(`POST /api/v1/tasks/${id}/approve`, { headers, body: {} })).body.code).toBe('FORBIDDEN');
     await client.approve(id);
     await claimed;
-  });
-
-  it('is suspended when it marks its task', async () => {
-    await client.submit('deploy');
-    const marked = await bob.say('untrusted', await bob.one(), { source: 'web' });
-    expect(marked.body.code).toBe('SUSPENDED');
-    const claimed = bob.one();
-    await client.approve(await held());
-    expect((await bob.say('untrusted', await claimed, { source: 'web' })).status).toBe(204);
   });
 
   it('is suspended before a step gives it an untrusted result', async () => {

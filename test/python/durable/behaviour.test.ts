@@ -248,6 +248,16 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
     expect(await result(flow)).toEqual(['spend', 'a']);
   });
 
+  it('a budget that asks lets concurrent steps finish, and a refusal ends the workflow', async () => {
+    const spends = all({ op: 'spend', name: 'x' }, { op: 'spend', name: 'y' }, { op: 'spend', name: 'z' });
+    const flow = await start(seq(spends, step('a')), { budget: { usd: 1 }, onBudgetSpent: 'ask' });
+    await stage.reaches(flow, 'suspended');
+    expect((await client().workflows.steps(flow.id)).map(({ name }) => name).sort()).toEqual(['x', 'y', 'z']);
+    await eventually(() => client().refuse(flow, { reason: 'enough' }), Boolean);
+    expect(await outcome(flow)).toMatchObject({ status: 'dead', error: { code: 'BUDGET_SPENT' } });
+    expect(stage.reported(flow, 'run')).toEqual([]);
+  });
+
   it('generated workflows give the result of one run, and every replay sees the same order', async () => {
     const programs = generatePrograms(16);
     const flows = await Promise.all(programs.map((program) => start(program)));

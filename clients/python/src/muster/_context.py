@@ -14,10 +14,12 @@ from ._blocking import Blocking, blocking
 from ._client import AsyncClient, Client
 from ._durable import Durable, SyncDurable
 from ._json import present
+from ._step_code import running_step
 from ._steps import Steps
 from ._time import Duration, seconds
 from ._tracing import current_traceparent
 from ._transport import Content, segment
+from .errors import InvalidInput
 
 _task_log = logging.getLogger("muster.task")
 _task_log.setLevel(logging.INFO)
@@ -132,7 +134,17 @@ class Context(TaskInfo, Durable):
         """Reports usage, such as `usd=0.03, tokens=1200`, and returns the remaining budget. Raises BudgetSpent."""
         body = present(key=uuid.uuid4().hex, used=used, model=model)
         # The money is spent, so it is recorded even if the handler is cancelled.
-        return dict((await asyncio.shield(self._attempt.call("spend", body, even_if_ended=True)))["left"])
+        return dict((await asyncio.shield(self._report(body, running_step.get())))["left"])
+
+    async def _report(self, body: Mapping[str, Any], step: str | None) -> Any:
+        if step is not None:
+            try:
+                return await self._attempt.call("spend", {**body, "step": step}, even_if_ended=True)
+            except InvalidInput as error:
+                # An older API does not know the field.
+                if "step" not in str(error):
+                    raise
+        return await self._attempt.call("spend", body, even_if_ended=True)
 
     @asynccontextmanager
     async def reserve(self, **amounts: float) -> AsyncIterator[Reservation]:

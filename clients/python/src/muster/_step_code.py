@@ -16,6 +16,8 @@ from .errors import MusterError, TaskTimeout
 
 idempotency_key: ContextVar[str | None] = ContextVar("muster.idempotency_key", default=None)
 """Set while the code of a step or of once() runs."""
+running_step: ContextVar[str | None] = ContextVar("muster.running_step", default=None)
+"""The name of the workflow step whose code runs."""
 
 
 @dataclass(frozen=True)
@@ -31,6 +33,7 @@ class Code:
     async def run(self, attempt: Attempt, key: str, scope: str = "step") -> Any:
         """Returns the result as JSON. The chunks that the function emits count only if it returns."""
         token = idempotency_key.set(key)
+        step_token = running_step.set(self.name if scope == "step" else None)
         try:
             async with attempt.output.step(self.name, scope):
                 result = await self._call_in_time()
@@ -38,6 +41,7 @@ class Code:
                     return None
                 return schema_of(self.result_type()).record(result, f"The result of step '{self.name}'")
         finally:
+            running_step.reset(step_token)
             idempotency_key.reset(token)
 
     async def _call_in_time(self) -> Any:

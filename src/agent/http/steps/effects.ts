@@ -9,7 +9,10 @@ import { type HostRequest, RemoteHost } from './host.js';
 /** Ends a lookup at the point where an SDK agent would run the effect. */
 class NotRecorded extends Error {}
 
-/** Rejects with LEASE_LOST, or with NOT_SUPPORTED if the task has too many effects or the result is too large. */
+/**
+ * Rejects with LEASE_LOST, with BUDGET_SPENT, or with NOT_SUPPORTED if the task has too many effects or the result is
+ * too large.
+ */
 export async function once(from: HostRequest, { key, output, is_alone: isAlone }: OnceRequest): Promise<OnceResponse> {
   const host = await RemoteHost.open(from);
   const act = (idempotencyKey: string): Json => {
@@ -20,9 +23,11 @@ export async function once(from: HostRequest, { key, output, is_alone: isAlone }
     return { output: (await host.effects.once<unknown>(key, act)) as Json };
   } catch (error) {
     if (!(error instanceof NotRecorded)) throw error;
+    // Effects that are running would be repeated after a suspension.
+    const stop = await (isAlone ? host.budget?.beforeWork() : host.budget?.obstacleToWork());
+    if (stop instanceof Error) throw stop;
     return host.serve(async () => {
-      const end = isAlone && (await host.isOverBudget()) ? await host.askForBudget() : undefined;
-      if (end !== undefined) throw host.suspend(end);
+      if (stop !== undefined && stop !== 'ask') throw host.suspend(stop);
       return { idempotency_key: error.message };
     });
   }

@@ -4,9 +4,8 @@ import { inBackground } from '../../../base/async/service.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import type { Await } from '../../../base/waiting.js';
 import type { Client } from '../../../client/client.js';
-import { asks, isSpent } from '../../../features/budgets/rules.js';
 import { failureOf } from '../../../features/tasks/attempts/settle.js';
-import { awaitAnswer } from '../../../features/tasks/budget/question.js';
+import type { BudgetPolicy } from '../../../features/tasks/budget/policy.js';
 import type { Origin } from '../../../features/tasks/commands.js';
 import type { Task, TaskMessage } from '../../../features/tasks/contract.js';
 import { LeaseLost, Suspended } from '../../../features/tasks/errors.js';
@@ -18,9 +17,10 @@ import type { Log } from '../../attempt/context.js';
 import { Effects } from '../../attempt/effects.js';
 import { RecordedCalls } from '../../attempt/recorded-calls.js';
 import { type AcquiringDeps, acquireMark, withLiveMark } from '../../attempt/untrusted.js';
-import { awaitedBy, type EarlyEnd, type Host, type Stop, type Suspension, type WorkGuard } from '../../durable/host.js';
+import { awaitedBy, type EarlyEnd, type Host, type Stop, type WorkGuard } from '../../durable/host.js';
 import { isOutage, throughOutages } from '../../durable/outage.js';
 import { type AttemptRef, httpAgentsOf } from '../agents.js';
+import { budgetPolicyFor, type HttpAttempt } from '../budget.js';
 import type { Ended, Stopping } from './contract.js';
 
 /** The request that a host serves. */
@@ -31,8 +31,6 @@ export interface HostRequest {
   /** Aborts when the agent disconnects. */
   readonly signal?: AbortSignal | undefined;
 }
-
-type Settle = (end: AttemptEnd) => Promise<void>;
 
 export class RemoteHost implements Host {
   readonly id: string;
@@ -49,6 +47,8 @@ export class RemoteHost implements Host {
   readonly client: Client;
   readonly effects: Effects;
   readonly calls: RecordedCalls;
+  /** Set if the tree of the task has a budget. */
+  readonly budget: BudgetPolicy | undefined;
   readonly waitsWithClient = false;
   turn: number | undefined;
   stop: Stop | undefined;
@@ -56,7 +56,7 @@ export class RemoteHost implements Host {
   workGuard: WorkGuard | undefined;
   /** Receives the wish of the engine to suspend the task. */
   onSuspend: ((end: EarlyEnd) => void) | undefined;
-  readonly #settleAttempt: Settle;
+  readonly #settleAttempt: HttpAttempt['settle'];
   readonly #abort = new AbortController();
   readonly #stopping = new AbortController();
   #marking: Promise<void> | undefined;
@@ -65,15 +65,16 @@ export class RemoteHost implements Host {
   /** Rejects with LEASE_LOST. */
   static async open(request: HostRequest): Promise<RemoteHost> {
     const { instance } = request.client;
-    const [{ task, settle }, body] = await Promise.all([
+    const [running, body] = await Promise.all([
       httpAgentsOf(instance).running(request.attempt),
       instance.ports.tasks.body(request.attempt.task),
     ]);
-    if (body === undefined) throw LeaseLost(task.id);
-    return new RemoteHost(request, task, JSON.parse(body) as TaskMessage, settle);
+    if (body === undefined) throw LeaseLost(running.task.id);
+    return new RemoteHost(request, running, JSON.parse(body) as TaskMessage);
   }
 
-  private constructor({ client, attempt, origin }: HostRequest, task: Task, message: TaskMessage, settle: Settle) {
+  private constructor({ client, attempt, origin }: HostRequest, running: HttpAttempt, message: TaskMessage) {
+    const { task, settle } = running;
     const { id, traceparent = '', root = task.run } = task;
     const { token } = attempt;
     this.#settleAttempt = settle;
@@ -90,6 +91,7 @@ export class RemoteHost implements Host {
     const below = originBelow(id, { message, traceparent, root, hops: placeOf(id, message).hops });
     this.origin = withLiveMark({ ...origin, ...below }, this);
     this.client = client.onBehalfOf(this.origin);
+    this.budget = message.budgeted === true ? budgetPolicyFor(client.instance, running) : undefined;
     const { ports, emitter, values } = client.instance;
     const shared = { id, token, tasks: ports.tasks, clock: ports.clock, emitter, isOver: () => this.signal.aborted };
     this.calls = new RecordedCalls({ ...shared, suspension: () => undefined, storeOutput: () => undefined });
@@ -186,20 +188,6 @@ export class RemoteHost implements Host {
   resetFailureCount(): void {
     const { ports, emitter } = this.client.instance;
     inBackground(emitter, 'reset the count of failures', ports.tasks.resetFailureCount(this.id, this.token));
-  }
-
-  /** Whether new work must wait, because the budget of the tree is spent and asks for more. */
-  async isOverBudget(): Promise<boolean> {
-    if (this.message.budgeted !== true) return false;
-    const budget = await this.client.instance.ports.budgets.find(this.root);
-    return budget !== undefined && asks(budget) && isSpent(budget);
-  }
-
-  /** Asks for a larger budget. undefined: it was raised in the meantime. */
-  async askForBudget(): Promise<Suspension | undefined> {
-    const { instance } = this.client;
-    const budget = await instance.ports.budgets.find(this.root);
-    return budget && isSpent(budget) ? awaitAnswer(instance, this, budget) : undefined;
   }
 
   /**

@@ -11,6 +11,8 @@ export class RemoteCode implements WorkGuard {
   readonly toRun: NonNullable<TurnResponse['run']> = [];
   /** How many steps the agent is running, or is about to. */
   running = 0;
+  /** If set, steps fail with this error instead of starting. */
+  refusal: Error | undefined;
   readonly #execution: Pick<Execution, 'progress' | 'now'>;
   readonly #onChange: () => void;
   #calls = 0;
@@ -34,6 +36,7 @@ export class RemoteCode implements WorkGuard {
     const { name, ticket, outcome } = command;
     const act = (key: string): unknown => {
       if (!this.hasStarted(command)) {
+        if (this.refusal !== undefined) throw this.refusal;
         // The ticket holds the state of the run that this process cannot keep.
         this.toRun.push({ name, ticket: `${this.#execution.now()}:${this.#failuresOf(name)}`, idempotency_key: key });
       } else if (outcome !== undefined) {

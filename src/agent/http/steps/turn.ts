@@ -168,7 +168,10 @@ class Turn {
     const unstarted = steps.filter(
       (step) => step.kind === 'step' && !code.hasStarted(step) && !execution.progress.steps.has(step.name),
     );
-    const withheld = new Set(unstarted.length > 0 && (await this.#host.isOverBudget()) ? unstarted : []);
+    const { budget } = this.#host;
+    const obstacle = unstarted.length > 0 ? await budget?.obstacleToWork() : undefined;
+    if (obstacle instanceof Error) code.refusal = obstacle;
+    const withheld = new Set(obstacle === 'ask' ? unstarted : []);
     if (!steps.some((step) => step.kind === 'unlock' && step.failed)) this.#commands.releaseFailed();
     this.#begin(steps.filter((step) => !withheld.has(step)));
     await this.#catchUp();
@@ -184,7 +187,9 @@ class Turn {
       return { run: code.toRun, ...replayFrom(this.#opened, this.#request, this.#delivered) };
     if (hasNews()) return { run: code.toRun };
     if (mode !== 'suspend') return { idle: needsBudget || this.#suspension !== undefined };
-    this.#suspend(needsBudget ? await this.#host.askForBudget() : this.#suspension);
+    const stop = needsBudget ? await budget?.beforeWork() : this.#suspension;
+    // After a refusal in this moment, the next turn fails the steps.
+    this.#suspend(stop instanceof Error ? undefined : stop);
     return {};
   }
 

@@ -244,13 +244,14 @@ export async function heldTask(
   tasks: TaskStore,
   id: string,
   holder: string,
-): Promise<Pick<ClaimedTask, 'grant' | 'message' | 'traceparent'> | undefined> {
+): Promise<Omit<ClaimedTask, 'hops'> | undefined> {
   const [task, body, token] = await Promise.all([tasks.find(id), tasks.body(id), tasks.token(id, holder)]);
   if (task === undefined || token === undefined) return undefined;
   return {
     grant: grantOf(task, token),
     message: JSON.parse(body ?? '{}') as TaskMessage,
     traceparent: task.traceparent ?? '',
+    root: task.root ?? task.run,
   };
 }
 

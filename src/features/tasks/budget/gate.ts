@@ -1,5 +1,4 @@
-// Decides what becomes of an attempt under a spent budget. SDK agents and the API, for HTTP agents, call this right
-// before a handler would start, so the check also covers tasks that were claimed early or are in another partition.
+// Decides whether a handler may start or resume under a spent budget. policy.ts decides for handlers that are running.
 import { asks, isSpent, spentError } from '../../budgets/rules.js';
 import type { StoredBudget } from '../../budgets/store.js';
 import type { Instance } from '../../instance.js';
@@ -10,13 +9,14 @@ import { handoffKeyOf } from '../rules/reserved-keys.js';
 import type { AttemptEnd } from '../rules/verdict.js';
 import { awaitAnswer, type BudgetedAttempt } from './question.js';
 
-/** Either the attempt ends without its handler, or it starts under this budget. undefined: no budget applies. */
-export type Admission = { readonly end: AttemptEnd } | { readonly budget: StoredBudget | undefined };
-
-/** Safe to repeat. Rejects with LEASE_LOST or STORE_UNAVAILABLE. */
-export async function admit(instance: Instance, attempt: BudgetedAttempt, lineage: Lineage): Promise<Admission> {
-  const { budgets, workflows } = instance.ports;
-  const { id, root } = attempt;
+/** The budget's part of admitAttempt(). Safe to repeat. */
+export async function admitUnderBudget(
+  instance: Instance,
+  attempt: BudgetedAttempt,
+  lineage: Lineage,
+): Promise<{ readonly end: AttemptEnd } | { readonly budget: StoredBudget | undefined }> {
+  const { budgets, tasks, workflows } = instance.ports;
+  const { id, token, root } = attempt;
   for (;;) {
     const budget = await budgets.find(root);
     if (budget === undefined || !isSpent(budget)) return { budget };
@@ -25,11 +25,25 @@ export async function admit(instance: Instance, attempt: BudgetedAttempt, lineag
     // A handler with recorded steps is resuming, not starting. It has to collect results and handle failures.
     const hasBegun = history !== undefined && history.token > 0 && !(await handedOff(instance, attempt, history.token));
     const isRefused = hasBegun && budget.refused !== undefined && (await wasStopped(instance, attempt, history.token));
-    if (hasBegun && budget.asker !== id && !isRefused) return { budget };
+    if (hasBegun && budget.asker !== id && !isRefused) {
+      if (budget.refused !== undefined) await tasks.once(id, token, resumedKeyOf(budget), 'true');
+      return { budget };
+    }
     if (!asks(budget)) return { end: failedWith(spentError(root, budget), { retryable: false }) };
     const suspension = await awaitAnswer(instance, attempt, budget);
     if (suspension !== undefined) return { end: { ...suspension, keepsLocks: hasBegun && history.isHidden !== true } };
   }
+}
+
+const resumedKeyOf = ({ round }: StoredBudget): string => `#budget-resumed:${round}`;
+
+/** Whether the handler resumed after this refusal. It may then run steps, in order to handle the failure. */
+export async function resumedAfterRefusal(
+  { ports }: Instance,
+  { id, token }: BudgetedAttempt,
+  budget: StoredBudget,
+): Promise<boolean> {
+  return (await ports.tasks.once(id, token, resumedKeyOf(budget))).outcome === 'kept';
 }
 
 const stopKeyOf = (token: number): string => `#budget-stop:${token}`;

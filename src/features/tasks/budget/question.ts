@@ -28,7 +28,7 @@ export interface BudgetedAttempt {
   readonly root: string;
 }
 
-type Suspension = Extract<AttemptEnd, { kind: 'suspended' }>;
+export type Suspension = Extract<AttemptEnd, { kind: 'suspended' }>;
 
 /** A script cannot see a budget or asker in another partition, so such a task also checks for itself. */
 const OTHER_PARTITION_MS = 30_000;

@@ -1,5 +1,5 @@
-// Decides whether a handler may run an untrusted task. SDK agents, and the API for HTTP agents, call this after the
-// claim, so the decision does not depend on which agents were registered when the task was submitted.
+// Decides whether a handler may run an untrusted task. This happens after the claim, so the decision does not depend on
+// which agents were registered when the task was submitted.
 import type { Instance } from '../../instance.js';
 import { failedWith } from '../attempts/settle.js';
 import type { TaskMessage } from '../contract.js';
