@@ -1,6 +1,7 @@
 // Identifies the caller of an HTTP request for the journal, per-caller limits and idempotency keys.
 
 import { agentName } from '../base/names.js';
+import { priorityInput } from '../base/priority.js';
 import type { Config } from '../base/process/config.js';
 import { validate } from '../base/validation/validate.js';
 import type { Principal } from '../features/access/contract.js';
@@ -35,8 +36,12 @@ export function namedAgent({ 'muster-agent': agent }: Headers): string | undefin
 export function originOf(call: { principal: Principal; traceparent: string; headers?: Headers }): Origin {
   const { principal, traceparent, headers = {} } = call;
   const agent = namedAgent(headers);
-  const chain = headers['muster-chain'];
-  const place = { traceparent, ...(chain !== undefined && readChain(String(chain))) };
+  const { 'muster-chain': chain, 'muster-priority': priority } = headers;
+  const place = {
+    traceparent,
+    ...(chain !== undefined && readChain(String(chain))),
+    ...(priority !== undefined && { priority: validate(priorityInput, priority, 'The muster-priority header') }),
+  };
   if (principal.kind === 'local') return agent === undefined ? place : { ...place, author: agent, isAgent: true };
   const author = agent ?? authorOf(principal);
   return { ...place, caller: callerOf(principal), author, isAgent: isOnly(principal, 'agent') };

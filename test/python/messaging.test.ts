@@ -45,6 +45,12 @@ it('answers requests with its capabilities', async () => {
   expect(await client.request(ID, 'recurse')).toBe(3);
 });
 
+it('gives the tasks that it submits for a request the priority of the request, unless they state their own', async () => {
+  const { client } = fleet;
+  const ids = (await client.request(ID, 'delegate', {}, { priority: 'P0' })) as string[];
+  expect(await Promise.all(ids.map(async (id) => (await client.task(id))!.priority))).toEqual(['P0', 'P3']);
+});
+
 it('cancels a request at its timeout', async () => {
   const asked = fleet.client.request(ID, 'hold', { name: 'late' }, { timeoutMs: 1000 });
   await expect(asked).rejects.toThrow();

@@ -26,6 +26,11 @@ async def spend(context: Context) -> None:
 
 
 @agent.capability
+async def delegate(context: Context) -> list[str]:
+    return [await context.client.submit("nobody"), await context.client.submit("nobody", priority="P3")]
+
+
+@agent.capability
 def huge() -> str:
     return "x" * 2_000_000
 

@@ -42,6 +42,9 @@ class Messaging:
         attempt = self._attempt
         if attempt is None:
             return await self._transport.call(method, path, body, **options)
+        if attempt.requester is not None:
+            # A task passes on its priority as the `parent`.
+            options["headers"] = {**options.get("headers", {}), "muster-priority": attempt.task["priority"]}
         if mark := attempt.outgoing_mark:
             options["headers"] = {**options.get("headers", {}), **chain_header(mark)}
         try:
