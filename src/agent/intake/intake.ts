@@ -4,7 +4,7 @@
 import { inBackground } from '../../base/async/service.js';
 import { toClass } from '../../base/priority.js';
 import type { Instance } from '../../features/instance.js';
-import type { AttemptDeps } from '../attempt/attempt.js';
+import type { ExecutorDeps } from '../attempt/executor.js';
 import type { Offer } from '../capability.js';
 import { AssignedSource } from './assigned-source.js';
 import { ClaimVerifier } from './claim-verifier.js';
@@ -29,7 +29,7 @@ export interface IntakeOptions {
   readonly reserveP0: number;
   readonly drain: DrainMode;
   readonly ackAfterMs: number | undefined;
-  readonly attempt: Omit<AttemptDeps, 'onEnded' | 'waiting'>;
+  readonly attempt: Omit<ExecutorDeps, 'onEnded' | 'waiting'>;
   /** Called with the number of occupied slots whenever it changes. */
   readonly onBusy: (busy: number) => void;
 }
@@ -73,7 +73,7 @@ export class Intake {
     const update = (): void => this.#fillSlots();
     const gates = new OpenCapabilities({ instance, agentId, offers, queues, sources, scheduler });
     const verifier = new ClaimVerifier(instance);
-    const attempt: AttemptDeps = {
+    const attempt: ExecutorDeps = {
       ...options.attempt,
       onEnded: (ended, end) => {
         gates.ended(ended, end);

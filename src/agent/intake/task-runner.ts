@@ -17,7 +17,7 @@ import {
 } from '../../features/tasks/attempts/claim.js';
 import { dispatchReleased } from '../../features/tasks/attempts/settle.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
-import { Attempt, type AttemptDeps } from '../attempt/attempt.js';
+import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
 import type { ClaimVerifier } from './claim-verifier.js';
 import { decline } from './decline.js';
 import { type LocalTasks, Work } from './local-tasks.js';
@@ -36,7 +36,7 @@ export interface TaskRunnerDeps {
   readonly gates: OpenCapabilities;
   /** Shown in traces. */
   readonly agentName: string;
-  readonly attempt: AttemptDeps;
+  readonly attempt: ExecutorDeps;
   readonly ackAfterMs: number | undefined;
 }
 
@@ -216,19 +216,20 @@ export class TaskRunner {
     });
   }
 
-  async #perform(work: Work, slot: Slot): ReturnType<Attempt['perform']> {
+  async #perform(work: Work, slot: Slot): Promise<Executed> {
     const { tasks, scheduler, gates, agentName, attempt: attemptDeps } = this.#deps;
     const task = work.task!;
     const offer = await gates.offer(task.message, task.grant.id, work.delivery);
     // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the
     // queue.
-    const attempt = new Attempt(attemptDeps, task, offer, slot, () => work.acknowledge());
+    const executor = new Executor(attemptDeps, { task, offer, slot, onLent: () => work.acknowledge() });
+    const { attempt } = executor;
     // A pulled task shows that its queue is in use, so its dependents take their turn there.
     if (scheduler.mode === 'push' || work.delivery === undefined)
-      attempt.mayTakeNext = () => scheduler.dependentsWanted(work.priority);
+      executor.mayTakeNext = () => scheduler.dependentsWanted(work.priority);
     // The lookup would slow down every short task, so in push mode only a routed task makes it.
     if (task.message.route === 'least-connections' || scheduler.mode === 'pull')
-      attempt.waitingWanted = () => scheduler.waitingWanted(work.priority);
+      executor.waitingWanted = () => scheduler.waitingWanted(work.priority);
     work.attempt = attempt;
     tasks.set(work, 'running');
     const traced = {
@@ -241,16 +242,16 @@ export class TaskRunner {
     };
     try {
       const agent = { id: attemptDeps.agentId, name: agentName };
-      const ended = await processSpan(traced, work.place, agent, () => attempt.perform());
+      const ended = await processSpan(traced, work.place, agent, () => executor.call());
       const isUnknown = ended.answer !== 'abandoned' && ended.answer.outcome === 'unknown';
-      if (isUnknown || (attempt.isForgotten && work.delivery === undefined))
-        attempt.isForgotten = !(await this.#storeAgain(task, attempt.durationMs));
+      if (isUnknown || (executor.isForgotten && work.delivery === undefined))
+        executor.isForgotten = !(await this.#storeAgain(task, attempt.durationMs));
       return ended;
     } finally {
       tasks.set(work, 'finished');
       // Only after the result is stored. After a crash in between, the message is redelivered and the claim finds the
       // task finished.
-      if (attempt.isForgotten) work.delivery?.requeue();
+      if (executor.isForgotten) work.delivery?.requeue();
       else work.acknowledge();
     }
   }

@@ -53,9 +53,9 @@ export interface EndedAttempt {
   readonly maxAttempts: number;
   readonly durationMs: number;
   /** The capabilities for which the agent can start another task now. The store may grant it a released dependent. */
-  readonly takeNext?: readonly string[] | undefined;
+  readonly takeNext?: () => readonly string[] | undefined;
   /** Which least-connections task the agent could run next. */
-  readonly takeWaiting?: WaitingTaskFilter | undefined;
+  readonly takeWaiting?: () => WaitingTaskFilter | undefined;
   /** Whether newly ready dependents may be assigned to agents with free slots. */
   readonly assigns?: boolean;
   /** A manager is ending the attempt after its timeout. Losing the race to another manager does not emit task.stale. */
@@ -94,8 +94,8 @@ export async function settleAttempt(
     holder,
     verdict,
     assigns,
-    takeNext: isCompleted ? attempt.takeNext : undefined,
-    takeWaiting: isCompleted ? attempt.takeWaiting : undefined,
+    takeNext: isCompleted ? attempt.takeNext?.() : undefined,
+    takeWaiting: isCompleted ? attempt.takeWaiting?.() : undefined,
   };
   for (let tries = 1; ; tries++) {
     try {

@@ -1,0 +1,220 @@
+// Runs one attempt at a task, stage by stage, and settles it in Redis. If Redis is unavailable, settling is retried
+// until the result is stored or another agent holds the task. Only then does the task runner acknowledge the message.
+//
+// A stage that has nothing to do is not awaited, which keeps trivial tasks fast.
+
+import { reportFailure } from '../../base/async/service.js';
+import { InvalidInput } from '../../base/errors/errors.js';
+import { encodeResult } from '../../base/json/encode.js';
+import type { Cancel, Random } from '../../base/time/clock.js';
+import { admitAttempt, needsAdmission } from '../../features/admission/before-handler.js';
+import type { LimitStore } from '../../features/limits/store.js';
+import { announceStart } from '../../features/tasks/attempts/claim.js';
+import { type EndedAttempt, failureOf, settleAttempt } from '../../features/tasks/attempts/settle.js';
+import type { TaskMessage } from '../../features/tasks/contract.js';
+import { withInputLoaded } from '../../features/tasks/large-input.js';
+import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
+import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
+import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
+import type { Offer } from '../capability.js';
+import { throughOutages } from '../durable/outage.js';
+import { Attempt, type AttemptDeps, type OfferedTask } from './attempt.js';
+import { type Ending, Lifetime } from './lifetime.js';
+import { Resources } from './resources.js';
+
+export interface ExecutorDeps extends AttemptDeps {
+  readonly limitStore: LimitStore;
+  readonly random: Random;
+  readonly onEnded: (attempt: Attempt, end: Ending) => void;
+  /** Whether the store may assign the dependents of a settled task to agents with free slots. */
+  readonly assigns: () => boolean;
+}
+
+export interface Executed {
+  readonly answer: SettleAnswer | 'abandoned';
+  /** Resolves when the handler has returned and its workspace is removed. undefined: both have happened already. */
+  readonly slotFree: Promise<void> | undefined;
+}
+
+export class Executor {
+  readonly attempt: Attempt;
+  /** Redis has lost the claim. The message must be requeued, since Redis may have lost the task too. */
+  isForgotten = false;
+  /** The capabilities of dependents that this agent may run next, if the slot is still free. */
+  mayTakeNext: (() => readonly string[] | undefined) | undefined;
+  /** Selects a successor for the slot among the tasks that are waiting for the least loaded agent. */
+  waitingWanted: (() => WaitingTaskFilter | undefined) | undefined;
+  readonly #deps: ExecutorDeps;
+  readonly #offered: OfferedTask;
+  readonly #lifetime: Lifetime;
+  readonly #resources = new Resources();
+  #unwatchLocks: Cancel | undefined;
+
+  constructor(deps: ExecutorDeps, offered: OfferedTask) {
+    this.#deps = deps;
+    this.#offered = offered;
+    this.#lifetime = new Lifetime(deps.clock, offered.task);
+    this.attempt = new Attempt(deps, offered, this.#lifetime, this.#resources);
+  }
+
+  async call(): Promise<Executed> {
+    this.#announce();
+    this.#startTimeout();
+    this.#watchLocks();
+    const end = await this.#lifetime.run(() => this.#perform());
+    this.#close(end);
+    const slotFree = this.#cleanUp();
+    return { answer: await this.#settle(end), slotFree };
+  }
+
+  /** The stages that a timeout, cancellation or shutdown may cut short. Never rejects. */
+  async #perform(): Promise<AttemptEnd> {
+    const { task } = this.#offered;
+    try {
+      const offer = this.#resolveOffer();
+      const refusal = needsAdmission(task) ? await this.#admit(offer) : undefined;
+      if (refusal !== undefined) return refusal;
+      if (task.grant.emitted) await this.#resumeStream(offer);
+      const message = task.message.parameters_blob === undefined ? task.message : await this.#loadInput();
+      const returned = await offer.invoke(message.parameters ?? {}, this.attempt);
+      return await this.#returned(returned);
+    } catch (thrown) {
+      return this.#threw(thrown);
+    }
+  }
+
+  #announce(): void {
+    const { grant, message, root } = this.#offered.task;
+    announceStart(this.#deps.emitter, grant, message, this.#deps.agentId, root);
+  }
+
+  #startTimeout(): void {
+    const { timeoutMs } = this.attempt;
+    if (timeoutMs !== undefined) this.#lifetime.timeLimit.start(timeoutMs);
+  }
+
+  /** Ends the attempt if it loses a lock that the task acquired before it was dispatched. */
+  #watchLocks(): void {
+    const { within } = this.#lifetime.lockHolder;
+    if (within.length === 0) return;
+    const { client, message, token } = this.attempt;
+    this.#unwatchLocks = client.instance.locks.watch(within, message.locks ?? [], token, (why, isForgotten) => {
+      this.isForgotten = isForgotten;
+      this.#lifetime.stop(why, isForgotten ? 'abandoned' : failureOf(why, this.#deps.clock.now()));
+    });
+  }
+
+  #resolveOffer(): Offer {
+    const { offer } = this.#offered;
+    if (offer !== undefined) return offer;
+    throw InvalidInput('The task', `agent '${this.attempt.agent}' does not offer '${this.attempt.capability}'`);
+  }
+
+  /** Resolves to the end of the attempt if its handler must not start. */
+  async #admit({ record }: Offer): Promise<AttemptEnd | undefined> {
+    const { client, signal } = this.attempt;
+    const admit = () => admitAttempt(client.instance, this.#offered.task, { capabilities: [record] });
+    const admission = await throughOutages(client.instance, signal, admit);
+    if ('end' in admission) {
+      if (admission.end === 'cancelled') throw this.#lifetime.lose();
+      return admission.end;
+    }
+    if (admission.budget?.onSpent === 'ask') this.attempt.guardWork();
+    signal.throwIfAborted();
+    return undefined;
+  }
+
+  async #resumeStream({ record }: Offer): Promise<void> {
+    await this.attempt.openChunks().resume(record.tags.includes(WORKFLOW_TAG));
+    this.attempt.signal.throwIfAborted();
+  }
+
+  async #loadInput(): Promise<TaskMessage> {
+    const message = await withInputLoaded(this.#deps.values, this.attempt.id, this.attempt.message);
+    this.attempt.signal.throwIfAborted();
+    return message;
+  }
+
+  /** Checks the result, and waits until everything that belongs to it is stored. */
+  async #returned(returned: unknown): Promise<AttemptEnd> {
+    const { values } = this.#deps;
+    const resources = this.#resources;
+    const what = `The result of task '${this.attempt.id}'`;
+    resources.files?.check();
+    // The handler may not have awaited markUntrusted().
+    if (resources.marking !== undefined) await resources.marking;
+    const output = encodeResult(returned, what);
+    if (values.isLarge(output)) await values.throughOutages(() => values.checkSize(what, output), this.attempt.signal);
+    if (resources.chunks !== undefined && !this.#lifetime.isAborted) await resources.chunks.completed();
+    if (resources.steps !== undefined) await resources.steps.completed();
+    return { kind: 'returned', output };
+  }
+
+  async #threw(thrown: unknown): Promise<AttemptEnd> {
+    const resources = this.#resources;
+    const error = resources.files?.explain(thrown) ?? thrown;
+    if (resources.marking !== undefined) await Promise.allSettled([resources.marking]);
+    const failure = resources.steps === undefined ? error : await resources.steps.threw(error);
+    return failureOf(failure, this.#deps.clock.now());
+  }
+
+  #close(end: Ending): void {
+    this.#resources.waits?.stop();
+    this.#lifetime.close();
+    this.#unwatchLocks?.();
+    this.#deps.onEnded(this.attempt, end);
+  }
+
+  #cleanUp(): Executed['slotFree'] {
+    const resources = this.#resources;
+    const { emitter } = this.#deps;
+    if (!this.#lifetime.isAborted) return resources.removeWorkspace(emitter);
+    // A handler that was aborted may still settle its reservations, so they are released only after it has returned.
+    return this.#lifetime
+      .linger()
+      .then(() => resources.budget?.releaseAll())
+      .then(() => resources.log?.end())
+      .then(() => resources.removeWorkspace(emitter));
+  }
+
+  /** Stores the output that is still buffered, and then the end of the attempt. */
+  async #settle(end: Ending): Promise<Executed['answer']> {
+    const resources = this.#resources;
+    if (resources.budget !== undefined && !this.#lifetime.isAborted) await resources.budget.releaseAll();
+    if (resources.log !== undefined) await resources.log.end();
+    try {
+      if (end === 'abandoned') return end;
+      if (resources.chunks !== undefined)
+        await resources.chunks.close(end.kind === 'suspended' && !resources.keepsChunks);
+      return await settleAttempt(this.#deps, this.#ended(), end);
+    } catch (error) {
+      reportFailure(this.#deps.emitter, 'settle', error);
+      return 'abandoned';
+    } finally {
+      if (end === 'abandoned' || end.kind === 'failed' || end.kind === 'timed_out') resources.steps?.afterFailure();
+    }
+  }
+
+  #ended(): EndedAttempt {
+    const { attempt } = this;
+    const { slot } = this.#offered;
+    return {
+      id: attempt.id,
+      capability: attempt.capability,
+      attempt: attempt.attempt,
+      token: attempt.token,
+      holder: attempt.holder,
+      agent: attempt.agent,
+      message: attempt.message,
+      root: attempt.root,
+      offered: attempt.offered,
+      failedAttempts: attempt.failedAttempts,
+      maxAttempts: attempt.maxAttempts,
+      durationMs: attempt.durationMs,
+      assigns: this.#deps.assigns(),
+      takeNext: () => (slot.isSpare() ? this.mayTakeNext?.() : undefined),
+      takeWaiting: () => (this.waitingWanted !== undefined && slot.isSpare() ? this.waitingWanted() : undefined),
+      shouldRetry: () => !this.#lifetime.isAbandoned,
+    };
+  }
+}

@@ -1,0 +1,130 @@
+// When and how an attempt ends: its handler returns, or a timeout, a suspension, a shutdown or the loss of the task
+// aborts it. A handler cannot be killed, so its code may still be running after the end.
+
+import { TimedOut } from '../../base/errors/errors.js';
+import { errorRecord } from '../../base/errors/record.js';
+import { toClass, toPriority } from '../../base/priority.js';
+import type { Cancel, Clock } from '../../base/time/clock.js';
+import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
+import { LeaseLost, Suspended } from '../../features/tasks/errors.js';
+import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
+import { awaitedBy, type EarlyEnd } from '../durable/host.js';
+import { AttemptHolder } from './lock-holder.js';
+import { TimeLimit } from './time-limit.js';
+
+/** How long a handler that ignores its signal keeps its slot after the attempt was aborted. */
+const LINGER_MS = 5000;
+
+/** 'abandoned': nothing is settled, because the task was cancelled or another agent may hold it. */
+export type Ending = AttemptEnd | 'abandoned';
+
+export class Lifetime {
+  readonly lockHolder: AttemptHolder;
+  readonly timeLimit: TimeLimit;
+  /** The first reason for which the attempt was aborted. */
+  abortReason: Error | undefined;
+  /** Can also become true while the attempt is being settled. */
+  isAbandoned = false;
+  readonly #id: string;
+  readonly #clock: Clock;
+  #abort: AbortController | undefined;
+  #end: ((end: Ending) => void) | undefined;
+  #handler: Promise<void> | undefined;
+  #suspension: EarlyEnd | undefined;
+  #cancelLinger: Cancel | undefined;
+
+  constructor(clock: Clock, { grant: { id, token }, message }: ClaimedTask) {
+    this.#id = id;
+    this.#clock = clock;
+    this.lockHolder = new AttemptHolder(id, toClass(toPriority(message.priority)), token, message.locks);
+    this.timeLimit = new TimeLimit(clock, (limitMs) => {
+      const error = TimedOut(`Task '${id}'`, limitMs);
+      this.stop(error, { kind: 'timed_out', error: errorRecord(error) });
+    });
+  }
+
+  /** Created on first access, since many handlers never use it. */
+  get signal(): AbortSignal {
+    if (this.#abort === undefined) {
+      this.#abort = new AbortController();
+      if (this.isAborted) this.#abort.abort(this.abortReason);
+    }
+    return this.#abort.signal;
+  }
+
+  get isAborted(): boolean {
+    return this.abortReason !== undefined;
+  }
+
+  /** True from run() until close(). */
+  get isOpen(): boolean {
+    return this.#end !== undefined;
+  }
+
+  get isSuspended(): boolean {
+    return this.#suspension !== undefined;
+  }
+
+  /** Resolves when `handler` does, or when the attempt is stopped. `handler` must not reject. */
+  run(handler: () => Promise<AttemptEnd>): Promise<Ending> {
+    return new Promise((resolve) => {
+      this.#end = resolve;
+      // The handler may have caught SUSPENDED, and then returned or thrown a different error.
+      this.#handler = handler().then((returned) => resolve(this.#suspension ?? returned));
+    });
+  }
+
+  /** Call when run() has resolved. Stops the timers, and releases the locks. */
+  close(): void {
+    this.timeLimit.stop();
+    this.#cancelLinger?.();
+    this.lockHolder.end();
+    this.#end = undefined;
+  }
+
+  /** The attempt ends only when its handler has returned, so that the next attempt does not overlap with it. */
+  suspend(end: EarlyEnd): Error {
+    const why = Suspended(this.#id, awaitedBy(end));
+    this.#suspension = end;
+    this.#abortWith(why);
+    const endNow = this.#end;
+    // undefined: the handler has returned without awaiting a step.
+    if (endNow !== undefined) this.#cancelLinger = this.#clock.after(LINGER_MS, () => endNow(end));
+    return why;
+  }
+
+  /** Ends the attempt immediately. */
+  stop(why: Error, end: Ending): void {
+    this.#abortWith(why);
+    this.lockHolder.end(why);
+    this.#end?.(end);
+  }
+
+  abandon(why: Error): void {
+    this.isAbandoned = true;
+    this.stop(why, 'abandoned');
+  }
+
+  /** Abandons the attempt because the store has rejected its token. Returns LEASE_LOST. */
+  lose(): Error {
+    const why = LeaseLost(this.#id);
+    this.abandon(why);
+    return why;
+  }
+
+  /** A handler that outlives its attempt keeps its slot for up to LINGER_MS, so that the machine is not overloaded. */
+  linger(): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#clock.after(LINGER_MS, resolve);
+      void this.#handler!.then(() => {
+        cancel();
+        resolve();
+      });
+    });
+  }
+
+  #abortWith(why: Error): void {
+    this.abortReason ??= why;
+    this.#abort?.abort(why);
+  }
+}
