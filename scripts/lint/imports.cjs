@@ -81,7 +81,7 @@ const FEATURE_EXCEPTIONS = {
 /** A feature receives the process's services and stores as an argument, so it may import these types. */
 const COMPOSITION_TYPES = ['features/instance.ts', 'features/stores.ts'];
 const DECLARATION = /^features\/(.+\/(contract|errors|events|metrics|keys)|catalog|emitter|spans)\.ts$/;
-const MEMORY_IMPLEMENTATION = /^testing\/|^features\/tasks\/memory\/|\/memory-stores?\.ts$/;
+const MEMORY_IMPLEMENTATION = /^testing\/|^features\/(tasks|admission)\/memory\/|\/memory-stores?\.ts$/;
 
 /** Holds the source of a sample repository in strings. */
 const SAMPLE = 'reference/demo-files.ts';
@@ -132,7 +132,7 @@ module.exports = function lintImports(tree) {
       importsWhere(importsLaterFeature),
     ),
     'Only memory implementations and src/testing/ may import the memory task store': importsWhere(
-      ({ file, target }) => target.startsWith('features/tasks/memory/') && !MEMORY_IMPLEMENTATION.test(file),
+      ({ file, target }) => /^features\/(tasks|admission)\/memory\//.test(target) && !MEMORY_IMPLEMENTATION.test(file),
     ),
     'Only the CLI may import the local servers': importsWhere(
       ({ file, target }) => folderOf(target) === 'local' && !['local', 'cli'].includes(folderOf(file)),

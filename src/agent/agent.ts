@@ -93,6 +93,7 @@ export class RunningAgent {
         instance: instance.id,
         tasks: ports.tasks,
         limitStore: ports.limits,
+        taskCommands: instance.taskCommands,
         clock: ports.clock,
         random: ports.random,
         emitter,

@@ -137,7 +137,7 @@ export class MemoryWorld {
     useLocks(this.tasks.model, this.locks);
     useAgents(this.tasks.model, {
       isAgent: (instance) => this.agents.owners.has(instance),
-      offering: (capability) => this.agents.offering(capability),
+      offers: (capability) => this.agents.offers(capability),
       isEligible: (instance) => this.agents.isEligible(instance),
       unplaced: (capability) => this.agents.unplacedOf(capability),
     });

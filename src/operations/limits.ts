@@ -5,7 +5,7 @@ import { pageByKey, pageQuery } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Change } from '../features/journaled.js';
 import { toLimit } from '../features/limits/client.js';
-import { limit, limitSpec, MAX_PAUSE_MS } from '../features/limits/contract.js';
+import { BURST_PROBLEM, isBurstValid, limit, limitSpec, MAX_PAUSE_MS } from '../features/limits/contract.js';
 import { LimitNotFound } from '../features/limits/errors.js';
 import { operation, storeQuery } from './operation.js';
 
@@ -13,10 +13,15 @@ const stored = gives('Limit', limit);
 const settings = takes(
   'LimitTerms',
   z
-    .strictObject({ concurrency: limitSpec.shape.concurrency, rate: limitSpec.shape.rate })
+    .strictObject({
+      concurrency: limitSpec.shape.concurrency,
+      rate: limitSpec.shape.rate,
+      burst: limitSpec.shape.burst,
+    })
     .refine(({ concurrency, rate }) => concurrency !== undefined || rate !== undefined, {
       error: 'give a concurrency, a rate, or both',
-    }),
+    })
+    .refine(isBurstValid, BURST_PROBLEM),
 );
 const params = z.strictObject({ key: limitKeyOrPattern });
 
@@ -26,8 +31,8 @@ const changed = (action: string, key: string): Change => ({
   async state({ limits }) {
     const seen = await limits.find(key);
     if (seen?.definition === undefined || seen.pattern !== undefined) return undefined;
-    const { concurrency, rate } = toLimit(seen);
-    return { concurrency, rate };
+    const { concurrency, rate, burst } = toLimit(seen);
+    return { concurrency, rate, burst };
   },
 });
 

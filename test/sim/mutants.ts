@@ -3,10 +3,10 @@
 
 import type { Bus, Delivery } from '../../src/base/bus/port.js';
 import type { Clock } from '../../src/base/time/clock.js';
+import { hasWaiting } from '../../src/features/admission/memory/capacity.js';
 import type { BreakerStore } from '../../src/features/breakers/store.js';
 import type { Ports } from '../../src/features/instance.js';
 import { ASSIGNED } from '../../src/features/tasks/dispatch/assigned/message.js';
-import { hasWaiting } from '../../src/features/tasks/memory/limit-capacity.js';
 import type { Command } from '../../src/features/tasks/memory/machine.js';
 import type { TaskModel } from '../../src/features/tasks/memory/model.js';
 import type { TaskStore } from '../../src/features/tasks/store.js';

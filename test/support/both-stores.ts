@@ -27,14 +27,16 @@ import { Chance, HOLDERS, OWNERS, randomStep, resolve, type Step, WATCHERS } fro
 const STEPS = 250;
 const INSTANCES = [...new Set([...HOLDERS, ...OWNERS, ...WATCHERS])];
 
+let loading: Promise<unknown> | undefined;
+
 type Source = (model: TaskModel) => Step | undefined;
 
 /** Generates and records each next step while the sequence runs. */
-export function drawn(seed: number, steps: Step[]): Source {
+export function drawn(seed: number, steps: Step[], draw = randomStep): Source {
   const chance = new Chance(seed);
   return (model) => {
     if (steps.length >= STEPS) return undefined;
-    const step = randomStep(chance, model);
+    const step = draw(chance, model);
     steps.push(step);
     return step;
   };
@@ -51,6 +53,9 @@ export async function play(source: Source): Promise<{ about: string; at: number 
   try {
     const model = emptyModel(3_600_000);
     useLocks(model, new MemoryLockWorld(new MemoryRegistryWorld(live.clock)));
+    // A call whose script Redis does not have yet is repeated, and would change places with a concurrent one.
+    loading ??= Promise.all(Object.values(scripts).map(({ source }) => live.redis.script('LOAD', source)));
+    await loading;
     const told = await listen(live);
     for (const instance of INSTANCES) await live.register(instance);
     let at = 0;
@@ -172,6 +177,8 @@ async function carryOut(
       return limits.clear(command.key);
     case 'pauseLimit':
       return command.ms === 0 ? Number(await limits.resume(command.key)) : limits.pause(command.key, command.ms);
+    case 'changeLoan':
+      return limits.changeLoan(command.id, command.token, command.lends);
     case 'putSchedule':
       return schedules.put(command.spec, command, command.replace);
     case 'changeSchedule':
@@ -288,6 +295,11 @@ async function indexesOf({ redis, keys, storedKeys }: LiveTasks): Promise<unknow
     mergeChecks: await scores(keys.mergeChecks),
     refills: await scores(keys.refills),
     using: await collect('using', async (key) => (await redis.smembers(key)).sort()),
+    invitations: await collect('turns:invited', async (key) =>
+      Object.entries(await redis.hgetall(key))
+        .map((entry) => entry.join(' '))
+        .sort(),
+    ),
     lines: await linesOf(redis, keys),
     held: await collect('held', async (key) => (await redis.smembers(key)).sort()),
     watchers: await collect('watchers', async (key) => (await redis.smembers(key)).sort()),
@@ -331,6 +343,12 @@ function indexesOfModel(model: TaskModel): unknown {
     mergeChecks: scores(model.mergeChecks),
     refills: scores(model.refills),
     using: sets(model.using),
+    invitations: sorted(
+      [...model.invitations].map(([key, all]) => [
+        key,
+        [...all].map(([id, { weight, since, ends, route }]) => [id, weight, since, ends, route].join(' ')).sort(),
+      ]),
+    ),
     lines: linesOfModel(model),
     held: sets(model.held),
     watchers: sets(model.watchers),
@@ -363,35 +381,46 @@ async function waitersOf(redis: Redis, stored: readonly string[], keys: Keys): P
 const LIMITED = { states: ['limited'], limit: 1000 };
 const CLASSES = [0, 1, 2, 3] as const;
 
-/** For each limit: its definition and usage, and per class the clock, the round-robin order and the waiters. */
+/** For each limit: its definition and usage, and per class the clock and each line's round-robin order and waiters. */
 async function linesOf(redis: Redis, keys: Keys): Promise<unknown[]> {
+  const scores = async (key: string): Promise<[string, number][]> => {
+    const flat = await redis.zrange(key, 0, '-1', 'WITHSCORES');
+    return flat.flatMap((name, i): [string, number][] => (i % 2 === 0 ? [[name, Number(flat[i + 1])]] : []));
+  };
   const all = (await redis.smembers(keys.limits)).map(async (key) => {
     const h = await redis.hgetall(keys.limit(key));
-    const lines = CLASSES.map(async (priority) => {
-      const turns = await redis.zrange(keys.turns(priority, key), 0, '-1', 'WITHSCORES');
-      const tenants = turns.filter((_, i) => i % 2 === 0);
-      const waiting = tenants.map(async (tenant) => [
-        tenant,
-        await redis.zrange(keys.waiting(priority, key, tenant), 0, '-1', 'WITHSCORES'),
-      ]);
-      return [Number(h[`c${priority}`] ?? 0), turns, await Promise.all(waiting)];
+    const routes = await redis.smembers(keys.sideLines(key));
+    const classes = CLASSES.map(async (priority) => {
+      const names = ['', ...routes.filter((route) => route[0] === String(priority)).map((route) => route.slice(1))];
+      const lines = names.map(async (name) => {
+        const turns = (await scores(keys.turns(priority, key + name))).map(async ([tenant, turn]) => [
+          name,
+          tenant,
+          turn,
+          sorted(await scores(keys.waiting(priority, key + name, tenant))),
+        ]);
+        return Promise.all(turns);
+      });
+      return [Number(h[`c${priority}`] ?? 0), sorted((await Promise.all(lines)).flat())];
     });
-    return [key, h.co ?? null, h.rt ?? null, h.rm ?? null, Number(h.su ?? 0), await Promise.all(lines)];
+    return [key, h.co ?? null, h.rt ?? null, h.rm ?? null, Number(h.su ?? 0), await Promise.all(classes)];
   });
   return sorted(await Promise.all(all));
 }
 
 function linesOfModel(model: TaskModel): unknown[] {
-  const flat = (index: Index): string[] =>
-    [...index].sort(([a, x], [b, y]) => x - y || (a < b ? -1 : 1)).flatMap(([id, at]) => [id, String(at)]);
   return sorted(
-    [...model.limits].map(([key, { definition, spentUntil, lines }]) => {
+    [...model.limits].map(([key, { definition, spentUntil, classes }]) => {
       const { concurrency, rate } = definition ?? {};
       const defined = [concurrency, rate?.tokens, rate?.perMs].map((n) => (n === undefined ? null : String(n)));
-      const seen = lines.map(({ clock, turns, waiting }) => {
-        const tenants = flat(turns).filter((_, i) => i % 2 === 0);
-        return [clock, flat(turns), tenants.map((tenant) => [tenant, flat(waiting.get(tenant)!)])];
-      });
+      const seen = classes.map(({ clock, lines }) => [
+        clock,
+        sorted(
+          [...lines].flatMap(([name, { turns, waiting }]) =>
+            [...turns].map(([tenant, turn]) => [name, tenant, turn, sorted([...waiting.get(tenant)!])]),
+          ),
+        ),
+      ]);
       return [key, ...defined, spentUntil, seen];
     }),
   );
@@ -473,7 +502,7 @@ async function compareEnd(live: LiveTasks, model: TaskModel): Promise<string | u
   const expired = await both({ do: 'expire', limit: 100 });
   if (expired !== undefined) return expired;
   // The reservation of a task that was never submitted expires by a TTL, which the manual clock does not move.
-  const isReservation = (key: string) => model.kept.has(key.split(':kept:')[1] ?? '');
+  const isReservation = (key: string) => model.kept.has(key.split(':kept:')[1] ?? '') || key.includes(':turns:bus:');
   const left = (await live.storedKeys()).filter((key) => !isReservation(key));
   return difference('what is left', left, []) ?? difference('what is left', [], [...model.tasks.keys()]);
 }

@@ -331,15 +331,15 @@ export const PLANTED: readonly Planted[] = [
     what: 'a limited task in no line',
     subject: S.limited,
     mended: true,
-    model: (m) => m.limits.get('one')!.lines[2].waiting.clear(),
+    model: (m) => m.limits.get('one')!.classes[2].lines.get('')!.waiting.clear(),
     redis: (r, k) => r.del(k.waiting(2, 'one', 'acme')),
   },
   {
     rule: 'elsewhere',
-    what: 'a ready task in a line',
+    what: 'a running task in a line',
     subject: S.slotted,
     mended: true,
-    model: (m) => addTask(m.limits.get('one')!.lines[2], 'acme', S.slotted, far),
+    model: (m) => addTask(m.limits.get('one')!.classes[2], 'acme', S.slotted, far),
     redis: (r, k) => r.zadd(k.waiting(2, 'one', 'acme'), far, S.slotted),
   },
   {
@@ -347,7 +347,7 @@ export const PLANTED: readonly Planted[] = [
     what: 'a limited task in the line of another tenant too',
     subject: S.limited,
     mended: true,
-    model: (m) => addTask(m.limits.get('one')!.lines[1], 'bits', S.limited, far),
+    model: (m) => addTask(m.limits.get('one')!.classes[1], 'bits', S.limited, far),
     redis: async (r, k) => {
       await r.zadd(k.waiting(1, 'one', 'bits'), far, S.limited);
       await r.zadd(k.turns(1, 'one'), 1, 'bits');
@@ -358,12 +358,12 @@ export const PLANTED: readonly Planted[] = [
     what: 'a place in a line of nobody',
     subject: 'nobody-1',
     mended: true,
-    model: (m) => addTask(m.limits.get('one')!.lines[2], 'acme', 'nobody-1', far),
+    model: (m) => addTask(m.limits.get('one')!.classes[2], 'acme', 'nobody-1', far),
     redis: (r, k) => r.zadd(k.waiting(2, 'one', 'acme'), far, 'nobody-1'),
   },
   {
     rule: 'slot',
-    what: 'a ready task without its slot',
+    what: 'a running task without its slot',
     subject: S.slotted,
     mended: true,
     model: (m) => {
@@ -393,7 +393,7 @@ export const PLANTED: readonly Planted[] = [
     what: 'a tenant that waits without a turn',
     subject: S.limited,
     mended: true,
-    model: (m) => m.limits.get('one')!.lines[2].turns.delete('acme'),
+    model: (m) => m.limits.get('one')!.classes[2].lines.get('')!.turns.delete('acme'),
     redis: (r, k) => r.zrem(k.turns(2, 'one'), 'acme'),
   },
   {
@@ -458,5 +458,8 @@ export async function stagePlanted(stage: Stage, limits: LimitStore): Promise<vo
   for (const id of [S.wasHead, S.head, S.behind]) await stage.submit(id, { orderKey: 'k' });
   await stage.complete(S.wasHead);
   await limits.set('one', { concurrency: 1 });
-  for (const id of [S.slotted, S.limited]) await stage.submit(id, { limit: 'one', tenant: 'acme' });
+  for (const id of [S.slotted, S.limited]) {
+    await stage.submit(id, { limit: 'one', tenant: 'acme' });
+    if (id === S.slotted) await stage.claim(id);
+  }
 }

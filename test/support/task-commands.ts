@@ -92,7 +92,7 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.34) return commands(() => randomAppend(chance, model));
   if (draw < 0.52) return commands(() => randomClaim(chance, model), 4);
   if (draw < 0.72) return commands(() => randomSettle(chance, model));
-  if (draw < 0.74) return commands(() => randomLimit(chance));
+  if (draw < 0.74) return commands(() => randomLimit(chance, model));
   if (draw < 0.75) {
     const id = anyTask(chance, model, 'running');
     const token = chance.hit(0.9) ? (model.tasks.get(id)?.token ?? 1) : 1;
@@ -487,12 +487,20 @@ function randomUses(chance: Chance): string {
   return writeUses([...keys].map((key) => ({ key, weight: chance.one([1, 1, 2, 9]) })));
 }
 
-function randomLimit(chance: Chance): Command {
+function randomLimit(chance: Chance, model: TaskModel): Command {
+  if (chance.hit(0.2)) {
+    const id = anyTask(chance, model, 'running');
+    return { do: 'changeLoan', id, token: model.tasks.get(id)?.token ?? 1, lends: chance.hit(0.6) };
+  }
   if (chance.hit(0.2)) return { do: 'pauseLimit', key: chance.one(LIMITS), ms: chance.one([0, 30, 2000]) };
   const key = chance.one([...LIMITS, 'model:*']);
   if (chance.hit(0.15)) return { do: 'clearLimit', key };
   const concurrency = chance.one([1, 2, 3]);
-  const rate = { tokens: chance.one([1, 2, 3, 7]), perMs: chance.one([50, 1000]) };
+  const rate = {
+    tokens: chance.one([1, 2, 3, 7]),
+    perMs: chance.one([50, 1000]),
+    ...maybe(chance, 'burst', chance.one([1, 2])),
+  };
   const definition = chance.one([{ concurrency }, { rate }, { concurrency, rate }]);
   return { do: 'setLimit', key, definition };
 }

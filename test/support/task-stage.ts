@@ -108,6 +108,19 @@ export class Stage {
     return this.store.settle(takeNext === undefined ? settlement : { ...settlement, takeNext });
   }
 
+  /** Claims every ready task, as idle agents would. Returns their ids. */
+  async startReady(): Promise<string[]> {
+    const ids = (await this.store.list({ states: ['ready'], limit: 1000 })).map(({ id }) => id).sort();
+    for (const id of ids) await this.claim(id);
+    return ids;
+  }
+
+  /** Settles a task that may have been claimed here, and returns the ids that became ready. */
+  async finish(id: string, verdict: Verdict = COMPLETE): Promise<string[]> {
+    if ((await this.status(id)) !== 'running') await this.claim(id);
+    return (await this.settle(id, verdict)).ready.map((task) => task.id);
+  }
+
   /** Claims and settles, and returns the ids that became ready. */
   async run(id: string, verdict: Verdict = COMPLETE): Promise<string[]> {
     await this.claim(id);

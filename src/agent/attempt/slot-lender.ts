@@ -7,6 +7,7 @@ import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
 import { TooManyWaiting } from '../../features/tasks/errors.js';
 import type { Slot } from '../intake/slots.js';
+import type { LimitLoan } from './limit-loan.js';
 
 /** A wait shorter than this does not lend the slot. */
 const LEND_AFTER_MS = 5;
@@ -18,6 +19,8 @@ export interface SlotLenderDeps {
   readonly priority: Priority;
   readonly clock: Clock;
   readonly slot: Slot;
+  /** Only for a task with limits. */
+  readonly limits: LimitLoan | undefined;
   /** The attempt's signal. */
   readonly signal: AbortSignal;
   /**
@@ -69,23 +72,23 @@ export class SlotLender {
   }
 
   #begin(id: string): void {
-    const { agent, maxWaiting, waiting, clock, slot, onLent } = this.#deps;
+    const { agent, maxWaiting, waiting, clock, slot, limits, onLent } = this.#deps;
     if (this.#ids.length === 0) {
-      if (maxWaiting > 0) {
-        if (waiting() >= maxWaiting) throw TooManyWaiting(agent, maxWaiting);
-        this.#timer = clock.after(LEND_AFTER_MS, () => {
-          this.#recordLater();
-          slot.lend();
-          onLent();
-        });
-      } else this.#recordLater();
+      if (maxWaiting > 0 && waiting() >= maxWaiting) throw TooManyWaiting(agent, maxWaiting);
+      this.#timer = clock.after(LEND_AFTER_MS, () => {
+        this.#recordLater();
+        void limits?.set(true);
+        if (maxWaiting === 0) return;
+        slot.lend();
+        onLent();
+      });
     }
     this.#ids.push(id);
   }
 
   /** Resolves once the handler has a slot again. Returns undefined if there is nothing to wait for. */
   #end(id: string): Promise<void> | undefined {
-    const { slot, signal, priority } = this.#deps;
+    const { slot, limits, signal, priority } = this.#deps;
     this.#ids.splice(this.#ids.indexOf(id), 1);
     if (this.#ids.length > 0 || this.#isOver) return undefined;
     this.#timer?.();
@@ -94,9 +97,10 @@ export class SlotLender {
     // The attempt has ended. Its handler only has to clean up and return, which needs no slot.
     if (signal.aborted) return undefined;
     const back = slot.back(toClass(priority));
-    if (back === undefined) return undefined;
+    if (back === undefined) return limits?.set(false);
     const off = onAbort(signal, () => slot.lend());
-    return back.finally(off);
+    // The agent's slot first: a handler that waited for it with limit slots would keep others from starting.
+    return back.finally(off).then(() => (this.#ids.length === 0 ? limits?.set(false) : undefined));
   }
 
   #recordLater(): void {

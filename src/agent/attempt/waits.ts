@@ -11,10 +11,11 @@ import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { Slot } from '../intake/slots.js';
 import type { Lifetime } from './lifetime.js';
+import { LimitLoan, type LimitLoanDeps } from './limit-loan.js';
 import { refuseWaitBehind } from './order-guard.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
 
-export interface WaitDeps {
+export interface WaitDeps extends LimitLoanDeps {
   readonly agentId: string;
   readonly tasks: TaskStore;
   readonly clock: Clock;
@@ -104,6 +105,7 @@ export class AttemptWaits {
       priority: toPriority(task.message.priority),
       clock,
       slot,
+      limits: task.message.limits && new LimitLoan(this.#deps, task.grant, this.#lifetime.signal),
       signal: this.#lifetime.signal,
       maxWaiting,
       waiting,

@@ -135,8 +135,9 @@ export class TaskRunner {
     tasks.set(work, state);
     const task = await readTask(instance, delivery, claimer);
     if (task === undefined) return false;
-    // The claim would release the unique key, so it waits until the task has a slot.
-    if (state === 'prefetching' && task.message.unique?.for === 'until_started') return true;
+    // The claim would release the unique key, or take slots and tokens of limits, so it waits until the task has a slot.
+    const { unique, limits } = task.message;
+    if (state === 'prefetching' && (unique?.for === 'until_started' || limits !== undefined)) return true;
     tasks.identify(work, task.id);
     work.task = await claimTask(instance, task, delivery, claimer);
     if (work.task === undefined) return false;

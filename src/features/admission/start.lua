@@ -8,7 +8,7 @@ local function is_bus_only(instance) return string.sub(instance, 1, 4) == 'bus:'
 -- -> 'ended': a manager ends it soon | 'limit' | 'locks' | nil
 local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
-  if task.limit and not (instance and is_bus_only(instance)) and limits().is_paused(task) then return 'limit' end
+  if task.limit and not (instance and is_bus_only(instance)) and not limits().has_room(id, task) then return 'limit' end
   if task.locks and not task_locks().has_all(id, task.locks) then return 'locks' end
 end
 
@@ -48,7 +48,8 @@ local function try_start(id, task, instance, batch, unsaved)
   local obstacle = obstacle_of(id, task, instance)
   if obstacle then return nil, obstacle end
   if not instance then
-    instance = free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held)
+    -- A task with a limit is never buffered in an agent, where it would hold a slot without running.
+    instance = free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, not task.limit)
     if not instance then return nil, 'agents' end
   elseif batch then
     collect(batch.held, PREFIX .. ':held:' .. instance, id)
@@ -60,5 +61,6 @@ local function try_start(id, task, instance, batch, unsaved)
     local index = ready_key(task.priority)
     if batch then collect(batch.not_ready, index, id) else redis.call('ZREM', index, id) end
   end
+  if task.limit then limits().charge(id, task) end
   return begin_attempt(id, task, instance, unsaved), instance
 end

@@ -1,8 +1,9 @@
 // The in-memory AuditStore, which reads the in-memory task model. The simulator and the rule tests also use it.
 import { joinTaskId } from '../../base/names.js';
+import { needsCheck } from '../admission/memory/capacity.js';
+import { isInLane, needsLane, queueOf } from '../admission/memory/lanes.js';
+import { lentBy } from '../admission/memory/lending.js';
 import { waitQueueName } from '../limits/wait-queue-name.js';
-import { needsCheck } from '../tasks/memory/limit-capacity.js';
-import { isInLane, needsLane, queueOf } from '../tasks/memory/limit-lanes.js';
 import { locksOf } from '../tasks/memory/locks.js';
 import type { TaskModel, TaskRecord } from '../tasks/memory/model.js';
 import { isEndedByDependency, runOf } from '../tasks/memory/moves.js';
@@ -73,8 +74,10 @@ export function subjectsOf(model: TaskModel): AuditSubject[] {
   for (const index of indexes) for (const id of index.keys()) ids.add(id);
   for (const id of [...model.dependents.keys(), ...model.uniques.values()]) ids.add(id);
   for (const held of [...model.held.values(), ...model.using.values()]) for (const id of held) ids.add(id);
-  for (const { lines } of model.limits.values())
-    for (const { waiting } of lines) for (const tasks of waiting.values()) for (const id of tasks.keys()) ids.add(id);
+  const lines = [...model.limits.values()].flatMap(({ classes }) =>
+    classes.flatMap(({ lines }) => [...lines.values()]),
+  );
+  for (const { waiting } of lines) for (const tasks of waiting.values()) for (const id of tasks.keys()) ids.add(id);
   return [...[...ids].map((task) => ({ task })), ...[...model.runs.keys()].map((run) => ({ run }))];
 }
 
@@ -112,7 +115,10 @@ export function snapshotTask(
       .map(([digest]) => digest),
     heldBy: [...model.held].filter(([, ids]) => ids.has(id)).map(([holder]) => holder),
     reservedAt: reservedAt === undefined ? [] : [reservedAt],
-    slots: [...model.using].filter(([, tasks]) => tasks.has(id)).map(([limit]) => limit),
+    slots: [
+      ...[...model.using].filter(([, tasks]) => tasks.has(id)).map(([limit]) => limit),
+      ...(record === undefined ? [] : lentBy(record)),
+    ],
     lines: linesOf(model, id),
     locks: locksOf(model).placeOf(id, record?.task.locks ?? []),
     lane:
@@ -155,11 +161,13 @@ function snapshotRecord(
 }
 
 function linesOf(model: TaskModel, id: string): TaskSnapshot['lines'] {
-  return [...model.limits].flatMap(([limit, { lines }]) =>
-    lines.flatMap(({ turns, waiting }, priority) =>
-      [...waiting]
-        .filter(([, tasks]) => tasks.has(id))
-        .map(([tenant]) => ({ line: waitQueueName({ priority, limit, tenant }), turn: turns.has(tenant) })),
+  return [...model.limits].flatMap(([limit, { classes }]) =>
+    classes.flatMap(({ lines }, priority) =>
+      [...lines].flatMap(([line, { turns, waiting }]) =>
+        [...waiting]
+          .filter(([, tasks]) => tasks.has(id))
+          .map(([tenant]) => ({ line: waitQueueName({ priority, limit, line, tenant }), turn: turns.has(tenant) })),
+      ),
     ),
   );
 }

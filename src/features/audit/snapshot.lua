@@ -36,7 +36,7 @@ for i = 4, #ARGV, 6 do
   local task = HMGET(PREFIX .. ':task:' .. name, TASK.state, TASK.priority, TASK.holder, TASK.timeout, TASK.deadline_at,
     TASK.not_before, TASK.reserved_agent, TASK.in_run, TASK.reason, TASK.unique, TASK.limit, TASK.tenant, TASK.deaths,
     TASK.finished_at, TASK.started_at, TASK.token, TASK.locks, TASK.owns_tickets, TASK.order_key, TASK.root,
-    TASK.parent, TASK.labels, TASK.lane, TASK.waits_at)
+    TASK.parent, TASK.labels, TASK.lane, TASK.waits_at, TASK.capability, TASK.assigned_to, TASK.lends, TASK.lends_in)
   local record = 0
   if task.state then
     record = {
@@ -93,10 +93,11 @@ for i = 4, #ARGV, 6 do
   end
   for _, use in ipairs(task.limit and limits().uses_of(task.limit) or {}) do
     if use.key == limit_seen then limit_seen = '' end
-    if has(limits().using_key(use.key), id) then slots[#slots + 1] = use.key end
+    if has(limits().using_key(use.key), id) or limits().lent_by(task)[use.key] then slots[#slots + 1] = use.key end
   end
   if limit_seen ~= '' and has(limits().using_key(limit_seen), id) then slots[#slots + 1] = limit_seen end
-  local own_line = queue_limit and 'p' .. task.priority .. ':{' .. queue_limit .. '}:' .. (task.tenant or '') or ''
+  local own_line = queue_limit
+    and 'p' .. task.priority .. ':{' .. limits().line_of(id, queue_limit, task) .. '}:' .. (task.tenant or '') or ''
   for _, line in ipairs({ own_line, line_seen ~= own_line and line_seen or '' }) do
     local class, limit, tenant = string.match(line, '^p([0-3]):{(.-)}:(.*)$')
     if class and redis.call('ZSCORE', limits().waiting_key(limit, class, tenant), id) then

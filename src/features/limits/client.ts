@@ -14,6 +14,8 @@ export interface LimitOptions {
   readonly concurrency?: number;
   /** The maximum rate at which attempts start, such as '100/min' or '5/10s'. An attempt counts with its weight. */
   readonly rate?: string;
+  /** How many attempts may start at once after an idle period. Default and maximum: the number in `rate`. */
+  readonly burst?: number;
 }
 
 export class Limits {
@@ -30,11 +32,11 @@ export class Limits {
    * matching key that has no definition its own limit with these options. Rejects with INVALID_INPUT.
    */
   async set(key: string, options: LimitOptions): Promise<Limit> {
-    const { concurrency, rate } = validate(limitSpec, { ...options, key }, 'The limit');
+    const { concurrency, rate, burst } = validate(limitSpec, { ...options, key }, 'The limit');
     const read = rate === undefined ? undefined : readRate(rate);
     const definition = {
       concurrency,
-      rate: read,
+      rate: read && { ...read, ...(burst !== undefined && { burst }) },
     };
     await this.#instance.ports.limits.set(key, definition);
     this.#instance.emitter.emit('limit.set', {
@@ -98,6 +100,7 @@ export function toLimit({ key, definition, pattern, pausedMs, inUse, waiting, to
     ...(pausedMs === undefined ? {} : { paused_ms: pausedMs }),
     concurrency,
     ...(rate === undefined ? {} : { rate: writeRate(rate), next_token_ms: tokenInMs }),
+    ...(rate?.burst === undefined ? {} : { burst: rate.burst }),
     in_use: inUse,
     waiting: waiting.reduce((sum, { tasks }) => sum + tasks, 0),
     tenants: waiting.map(({ tenant, priority, tasks }) => ({ tenant, priority: PRIORITIES[priority], tasks })),

@@ -28,6 +28,14 @@ export function writeRate({ tokens, perMs }: { readonly tokens: number; readonly
 export const MAX_PAUSE_MS = 604_800_000;
 export const pauseMs = z.int().min(1).max(MAX_PAUSE_MS).meta({ description: 'The length of the pause, in ms.' });
 
+export function isBurstValid({ rate, burst }: { rate?: string | undefined; burst?: number | undefined }): boolean {
+  return burst === undefined || burst <= (readRate(rate ?? '')?.tokens ?? 0);
+}
+export const BURST_PROBLEM = {
+  path: ['burst'],
+  error: "a burst needs a rate, and cannot exceed its number: for 100 per minute in bursts of 500, use '500/5min'",
+};
+
 /** A limit as a client defines it. */
 export const limitSpec = z
   .strictObject({
@@ -36,16 +44,20 @@ export const limitSpec = z
         "The key that tasks refer to, such as a model. A pattern such as 'customer:*' is the default for each matching key.",
     }),
     concurrency: z.int().min(0).max(MAX_CONCURRENCY).optional().meta({
-      description: 'The maximum number of ready or running tasks with the key across the fleet. 0 blocks all.',
+      description: 'The maximum number of running tasks with the key across the fleet. 0 blocks all.',
     }),
     rate: rateText.optional().meta({
+      description: "The rate at which attempts start, such as '100/min'. An attempt counts with its weight.",
+    }),
+    burst: z.int().min(1).optional().meta({
       description:
-        "The admission rate of attempts, such as '100/min'. An attempt counts with its weight. After an idle period, that many may start in a burst.",
+        'How many attempts may start at once after an idle period. Default and maximum: the number in the rate.',
     }),
   })
   .refine(({ concurrency, rate }) => concurrency !== undefined || rate !== undefined, {
     error: 'a limit needs a concurrency, a rate, or both',
-  });
+  })
+  .refine(isBurstValid, BURST_PROBLEM);
 export type LimitSpec = z.infer<typeof limitSpec>;
 
 /** A limit as `muster limit show --json` prints it. */
@@ -55,7 +67,8 @@ export const limit = z.strictObject({
   paused_ms: z.int().optional().meta({ description: 'If the limit is paused, the ms until the pause ends.' }),
   concurrency: z.int().optional(),
   rate: z.string().optional(),
-  in_use: z.int().meta({ description: 'The number of ready or running tasks, each of which holds a slot.' }),
+  burst: z.int().optional(),
+  in_use: z.int().meta({ description: 'The number of slots that running tasks hold.' }),
   waiting: z.int(),
   next_token_ms: z
     .int()

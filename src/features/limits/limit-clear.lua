@@ -5,7 +5,7 @@
 local limit = ARGV[4]
 local key = limits().limit_key(limit)
 if redis.call('HDEL', key, LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms) == 0 then return 0 end
-redis.call('HDEL', key, LIMIT.spent_until)
+redis.call('HDEL', key, LIMIT.spent_until, LIMIT.burst)
 if string.sub(limit, -1) == '*' then redis.call('SREM', limits().LIMITS, limit) end
 limits().apply_change(limit)
 return 1

@@ -9,6 +9,8 @@
 --   number of waiting tenants in its class
 --   number of tasks in more urgent classes
 --   ms until the limit's next task fits | 0 if it does, or waits for a slot to be freed
+--   number of ready tasks that precede it: on its route if it waits for its own agents, otherwise on all
+--   1 if it waits for its own agents | 0
 local MAX_TENANTS = 1000
 local id = ARGV[4]
 local task = read_task(id)
@@ -18,18 +20,25 @@ if task.lane then
   if not behind then return {} end
   head = redis.call('ZRANGE', limits().lane_key(task.lane), 0, 0)[1]
 end
-local limit = limits().queue_of(read_task(head))
+local first = read_task(head)
+local limit = limits().queue_of(first)
 if not limit then return {} end
-local class = tonumber(task.priority)
-local waiting = limits().waiting_key(limit, class, task.tenant or '')
+local class, line = tonumber(task.priority), limits().line_of(head, limit, first)
+local waiting = limits().waiting_key(line, class, task.tenant or '')
 local since = redis.call('ZSCORE', waiting, head)
 if not since then return {} end
-local urgent = 0
+local urgent, invited = 0, 0
 for other = 0, class - 1 do
-  for _, name in ipairs(redis.call('ZRANGE', limits().turns_key(limit, other), 0, MAX_TENANTS - 1)) do
-    urgent = urgent + redis.call('ZCARD', limits().waiting_key(limit, other, name))
+  for _, each in ipairs(limits().lines_of(limit, other)) do
+    for _, name in ipairs(redis.call('ZRANGE', limits().turns_key(each, other), 0, MAX_TENANTS - 1)) do
+      urgent = urgent + redis.call('ZCARD', limits().waiting_key(each, other, name))
+    end
   end
 end
-local tenants = redis.call('ZCARD', limits().turns_key(limit, class))
+for _, invitation in pairs(limits().invitations_of(limit)) do
+  if line == limit or invitation.route == limits().route_of(first) then invited = invited + 1 end
+end
+local tenants = redis.call('ZCARD', limits().turns_key(line, class))
 local ahead = redis.call('ZRANK', waiting, head) + behind
-return { limit, tonumber(task.limited_at or since), ahead, tenants, urgent, limits().ms_until_next(limit) }
+return { limit, tonumber(task.limited_at or since), ahead, tenants, urgent, limits().ms_until_next(limit), invited,
+  line ~= limit and 1 or 0 }

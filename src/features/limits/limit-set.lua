@@ -5,8 +5,9 @@
 --   concurrency
 --   tokens: per period
 --   per_ms: length of the period
+--   burst
 -- Reply: "set" | "changed"
-local limit, concurrency, tokens, per_ms = unpack(ARGV, 4, 7)
+local limit, concurrency, tokens, per_ms, burst = unpack(ARGV, 4, 8)
 local key = limits().limit_key(limit)
 local is_known = redis.call('HEXISTS', key, LIMIT.concurrency) == 1 or redis.call('HEXISTS', key, LIMIT.tokens) == 1
 if concurrency == '' then
@@ -25,7 +26,8 @@ else
     redis.call('HSET', key, LIMIT.spent_until, limits().exactly(latest))
   end
 end
-redis.call('HDEL', key, LIMIT.spent_at)
+redis.call('HDEL', key, LIMIT.spent_at, LIMIT.burst)
+if burst ~= '' then redis.call('HSET', key, LIMIT.burst, burst) end
 redis.call('SADD', limits().LIMITS, limit)
 limits().apply_change(limit)
 return is_known and 'changed' or 'set'

@@ -1,12 +1,27 @@
 // The LimitStore in memory. Limits are part of the task model, since a task and its slot change atomically.
 
-import { msUntilRoom, pausedMs, spentUntilOf, termsOf } from '../tasks/memory/limit-capacity.js';
-import { headOf, queueOf, weightAt } from '../tasks/memory/limit-lanes.js';
+import type { PriorityClass } from '../../base/priority.js';
+import { msUntilSlot, msUntilTokens, pausedMs, termsOf, weightAt } from '../admission/memory/capacity.js';
+import { invitationsOf, routeOf } from '../admission/memory/invitations.js';
+import { headOf, queueOf } from '../admission/memory/lanes.js';
+import { ageOf, firstWaiting, isAt, placeOf } from '../admission/memory/wait-queues.js';
+import type { LimitRecord } from '../tasks/memory/model.js';
 import type { MemoryTaskWorld } from '../tasks/memory/store.js';
-import { emptyWaitQueue, exists, inOrder, isFull, nextInTurn, waitForToken, withLanes } from './rules.js';
-import type { LimitState, LimitStore } from './store.js';
+import { byTenant, exists, inOrder, isFull, MAIN_LINE, type TenantInLine, withLanes } from './rules.js';
+import type { LimitState, LimitStore, LoanAnswer } from './store.js';
 
-const CLASSES = [0, 1, 2, 3] as const;
+function tenantsOf(limit: LimitRecord | undefined): TenantInLine[] {
+  return (limit?.classes ?? []).flatMap(({ lines }, priority) =>
+    [...lines.values()].flatMap(({ turns, waiting }) =>
+      [...turns].map(([tenant, turn]) => ({
+        tenant,
+        turn,
+        priority: priority as PriorityClass,
+        tasks: waiting.get(tenant)?.size ?? 0,
+      })),
+    ),
+  );
+}
 
 export class MemoryLimitStore implements LimitStore {
   readonly #world: MemoryTaskWorld;
@@ -31,16 +46,14 @@ export class MemoryLimitStore implements LimitStore {
     return this.#world.carryOut({ do: 'pauseLimit', key, ms: 0 }) === 1;
   }
 
+  async changeLoan(id: string, token: number, lends: boolean): Promise<LoanAnswer> {
+    return this.#world.carryOut({ do: 'changeLoan', id, token, lends });
+  }
+
   async find(key: string): Promise<LimitState | undefined> {
     const model = { ...this.#world.model, now: this.#world.now() };
     const { pattern, ...terms } = termsOf(model, key);
     const inUse = model.using.get(key)?.size ?? 0;
-    const queues = CLASSES.flatMap((priority) => {
-      const { turns, waiting } = model.limits.get(key)?.lines[priority] ?? emptyWaitQueue();
-      return inOrder(turns)
-        .slice(0, 100)
-        .map((tenant) => ({ tenant, priority, tasks: waiting.get(tenant)!.size }));
-    });
     const lanes = [...(model.lanesAt.get(key) ?? [])].map((lane) => [lane, model.lanes.get(lane)?.size ?? 0] as const);
     const state: LimitState = {
       key,
@@ -48,8 +61,8 @@ export class MemoryLimitStore implements LimitStore {
       pattern,
       pausedMs: pausedMs(model, key) || undefined,
       inUse,
-      waiting: withLanes(queues, lanes),
-      tokenInMs: (terms.rate && waitForToken(terms.rate, spentUntilOf(model, key), model.now)) ?? 0,
+      waiting: withLanes(byTenant(tenantsOf(model.limits.get(key))), lanes),
+      tokenInMs: msUntilTokens(model, key, 1) ?? 0,
     };
     return exists(state) ? state : undefined;
   }
@@ -66,24 +79,24 @@ export class MemoryLimitStore implements LimitStore {
     const head = record?.lane === undefined ? record : headOf(model, record.lane.name);
     const limit = head && queueOf(head);
     if (limit === undefined) return undefined;
-    const { task, lane } = record!;
-    const lines = model.limits.get(limit)?.lines ?? [];
-    const own = lines[task.priority]?.waiting.get(task.tenant ?? '');
-    const since = own?.get(head!.task.id);
-    if (since === undefined) return undefined;
-    const urgent = lines
-      .slice(0, task.priority)
-      .flatMap(({ waiting }) => [...waiting.values()].map(({ size }) => size));
-    const behind = lane === undefined ? 0 : inOrder(model.lanes.get(lane.name)!).indexOf(id);
-    const next = model.tasks.get(lines.map(nextInTurn).find((turn) => turn !== undefined)?.task ?? '');
-    const weight = next && weightAt(next.task, limit, next.lane?.resumes ?? false);
+    const place = placeOf(model, limit, head!);
+    if (!isAt(model, limit, place)) return undefined;
+    const { turns, waiting } = model.limits.get(limit)!.classes[place.priority]!.lines.get(place.line)!;
+    const urgent = tenantsOf(model.limits.get(limit)).filter(({ priority }) => priority < place.priority);
+    const behind = record!.lane === undefined ? 0 : inOrder(model.lanes.get(record!.lane.name)!).indexOf(id);
+    const next = model.tasks.get(firstWaiting(model, limit, new Set())?.task ?? '');
+    const waitsForAgents = place.line !== MAIN_LINE;
+    const invitations = [...invitationsOf(model, limit).values()];
     return {
       limit,
-      since: lane?.since ?? since,
-      ahead: inOrder(own!).indexOf(head!.task.id) + behind,
-      tenants: lines[task.priority]!.turns.size,
-      urgent: urgent.reduce((sum, size) => sum + size, 0),
-      nextInMs: (next && msUntilRoom(model, limit, next.task.id, weight!)) || undefined,
+      since: Math.floor(ageOf(record!)),
+      ahead: inOrder(waiting.get(place.tenant)!).indexOf(place.task) + behind,
+      tenants: turns.size,
+      urgent: urgent.reduce((sum, { tasks }) => sum + tasks, 0),
+      nextInMs:
+        (next && (msUntilSlot(model, limit) ?? msUntilTokens(model, limit, weightAt(next, limit)))) || undefined,
+      waitsForAgents,
+      invited: invitations.filter(({ route }) => !waitsForAgents || route === routeOf(head!.task)).length,
     };
   }
 

@@ -6,10 +6,21 @@ import { type Argument, loadScript, type Reply, runScript } from '../../base/red
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
 import type { TaskStoreOptions } from '../tasks/redis/repairs.js';
+import { readyTasks } from '../tasks/redis/replies.js';
 import { LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
 import { LIMIT } from './keys.js';
-import { capSpent, exists, isFull, patternsOf, waitForToken, withLanes } from './rules.js';
-import type { LimitDefinition, LimitState, LimitStore } from './store.js';
+import {
+  byTenant,
+  capSpent,
+  exists,
+  isFull,
+  MAX_TENANTS_SHOWN,
+  patternsOf,
+  type TenantInLine,
+  waitForToken,
+  withLanes,
+} from './rules.js';
+import type { LimitDefinition, LimitState, LimitStore, LoanAnswer } from './store.js';
 
 const script = (name: string) =>
   loadScript('features/limits', name, ['../tasks/redis/lua/common', ...LIMITS_AND_LOCKS]);
@@ -18,10 +29,9 @@ const scripts = {
   clear: script('limit-clear'),
   pause: script('limit-pause'),
   place: script('limit-place'),
+  lend: script('limit-lend'),
 };
 const CLASSES = [0, 1, 2, 3] as const satisfies readonly PriorityClass[];
-/** Tenants that are returned per priority class. */
-const TENANTS = 100;
 
 type Fields = Values<typeof LIMIT>;
 type Stored = Readonly<Record<string, string>>;
@@ -42,7 +52,7 @@ export class RedisLimitStore implements LimitStore {
   }
 
   async set(key: string, { concurrency, rate }: LimitDefinition): Promise<'set' | 'changed'> {
-    const args = [key, concurrency ?? '', rate?.tokens ?? '', rate?.perMs ?? ''];
+    const args = [key, concurrency ?? '', rate?.tokens ?? '', rate?.perMs ?? '', rate?.burst ?? ''];
     return (await this.#run('set', args)) as 'set' | 'changed';
   }
 
@@ -58,6 +68,11 @@ export class RedisLimitStore implements LimitStore {
     return (await this.#run('pause', [key, 0])) === 1;
   }
 
+  async changeLoan(id: string, token: number, lends: boolean): Promise<LoanAnswer> {
+    const [isDone, ready] = (await this.#run('lend', [id, token, lends ? 'lend' : 'take_back'])) as Reply[];
+    return { isDone: isDone === 1, ready: readyTasks(ready!) };
+  }
+
   async find(key: string): Promise<LimitState | undefined> {
     const [seen] = await this.#load([key]);
     return exists(seen!) ? seen : undefined;
@@ -69,10 +84,21 @@ export class RedisLimitStore implements LimitStore {
   }
 
   async place(id: string): ReturnType<LimitStore['place']> {
-    const place = (await this.#run('place', [id])) as [] | [string, number, number, number, number, number];
+    const place = (await this.#run('place', [id])) as
+      | []
+      | [string, number, number, number, number, number, number, number];
     if (place.length === 0) return undefined;
-    const [limit, since, ahead, tenants, urgent, nextInMs] = place;
-    return { limit, since, ahead, tenants, urgent, nextInMs: nextInMs || undefined };
+    const [limit, since, ahead, tenants, urgent, nextInMs, invited, isAside] = place;
+    return {
+      limit,
+      since,
+      ahead,
+      tenants,
+      urgent,
+      nextInMs: nextInMs || undefined,
+      waitsForAgents: isAside === 1,
+      invited,
+    };
   }
 
   async holdersIfFull(key: string, max: number): Promise<readonly string[] | undefined> {
@@ -88,31 +114,46 @@ export class RedisLimitStore implements LimitStore {
     const names = [...new Set(keys.flatMap((key) => [key, ...patternsOf(key)]))];
     const asked = this.#redis.pipeline();
     for (const name of names) asked.hgetall(this.#keys.limit(name));
-    for (const key of keys) {
-      asked.scard(this.#keys.using(key)).smembers(this.#keys.lanes(key));
-      for (const priority of CLASSES) asked.zrange(this.#keys.turns(priority, key), 0, String(TENANTS - 1));
-    }
+    for (const key of keys)
+      asked.scard(this.#keys.using(key)).smembers(this.#keys.lanes(key)).smembers(this.#keys.sideLines(key));
     const replies = (await this.#exec(asked)).values();
     const hashes = new Map(names.map((name) => [name, readHash(LIMIT, replies.next().value as Stored)]));
     const found = keys.map((key) => ({
       key,
       inUse: replies.next().value as number,
       lanes: replies.next().value as string[],
-      queues: CLASSES.flatMap((priority) => (replies.next().value as string[]).map((tenant) => ({ tenant, priority }))),
+      routes: [...CLASSES.map(String), ...(replies.next().value as string[])],
     }));
+    const tenants = await this.#tenantsOf(found);
     const counted = this.#redis.pipeline();
-    for (const { key, queues, lanes } of found) {
-      for (const { priority, tenant } of queues) counted.zcard(this.#keys.waiting(priority, key, tenant));
-      for (const lane of lanes) counted.zcard(this.#keys.lane(lane));
-    }
+    for (const { lanes } of found) for (const lane of lanes) counted.zcard(this.#keys.lane(lane));
     const sizes = ((await this.#exec(counted)) as number[]).values();
-    return found.map(({ key, inUse, queues, lanes }) => {
+    return found.map(({ key, inUse, lanes }) => {
       const waiting = withLanes(
-        queues.map((queue) => ({ ...queue, tasks: sizes.next().value! })).filter(({ tasks }) => tasks > 0),
+        byTenant(tenants.get(key)!),
         lanes.map((lane) => [lane, sizes.next().value!]),
       );
       return { key, inUse, waiting, ...capacityOf(key, hashes, now) };
     });
+  }
+
+  /** By limit, the first tenants of each line. A route is a class, followed by the name of a side line. */
+  async #tenantsOf(limits: readonly { key: string; routes: string[] }[]): Promise<Map<string, TenantInLine[]>> {
+    const lines = limits.flatMap(({ key, routes }) =>
+      routes.map((route) => ({ key, priority: Number(route[0]) as PriorityClass, line: key + route.slice(1) })),
+    );
+    const asked = this.#redis.pipeline();
+    for (const { priority, line } of lines)
+      asked.zrange(this.#keys.turns(priority, line), 0, String(MAX_TENANTS_SHOWN - 1), 'WITHSCORES');
+    const entries = ((await this.#exec(asked)) as string[][]).flatMap((turns, n) =>
+      turns.flatMap((tenant, i) => (i % 2 === 0 ? [{ ...lines[n]!, tenant, turn: Number(turns[i + 1]) }] : [])),
+    );
+    const counted = this.#redis.pipeline();
+    for (const { priority, line, tenant } of entries) counted.zcard(this.#keys.waiting(priority, line, tenant));
+    const sizes = (await this.#exec(counted)) as number[];
+    const tenants = new Map(limits.map(({ key }) => [key, [] as TenantInLine[]]));
+    for (const [i, entry] of entries.entries()) tenants.get(entry.key)!.push({ ...entry, tasks: sizes[i]! });
+    return tenants;
   }
 
   async #time(): Promise<number> {
@@ -134,8 +175,8 @@ export class RedisLimitStore implements LimitStore {
   }
 }
 
-function definitionOf({ concurrency, tokens, per_ms }: Fields): LimitDefinition | undefined {
-  const rate = tokens === undefined ? undefined : { tokens, perMs: per_ms! };
+function definitionOf({ concurrency, tokens, per_ms, burst }: Fields): LimitDefinition | undefined {
+  const rate = tokens === undefined ? undefined : { tokens, perMs: per_ms!, ...(burst !== undefined && { burst }) };
   return (concurrency ?? rate) === undefined ? undefined : { concurrency, rate };
 }
 

@@ -23,19 +23,25 @@ export function patternsOf(key: string): string[] {
 
 /**
  * Returns the ms until `weight` tokens are available, or undefined if they are. This is the generic cell rate
- * algorithm. Its only state is `spentUntil`, the time up to which tokens are spent. That may be up to `perMs` ahead of
- * `now`, which allows a burst.
+ * algorithm. Its only state is `spentUntil`, the time up to which tokens are spent. That may be ahead of `now` by the
+ * time in which a burst accrues. A weight above the burst waits for a whole burst, and leaves a debt.
  *
  *   100 per minute: a burst of 100, then one every 600 ms; at most 200 in any minute, and 100 on average
  */
 export function waitForToken(rate: Rate, spentUntil: number, now: number, weight = 1): number | undefined {
-  const wait = Math.ceil(spend(rate, spentUntil, now, weight) - now - rate.perMs);
+  const burst = burstOf(rate);
+  const wait = Math.ceil(spend(rate, spentUntil, now, Math.min(weight, burst)) - now - costOf(rate, burst));
   return wait > 0 ? wait : undefined;
 }
 
-/** `spentUntil` after `weight` more tokens. A weight above the whole rate counts as the whole rate. */
-export function spend({ tokens, perMs }: Rate, spentUntil: number, now: number, weight = 1): number {
-  return Math.max(spentUntil, now) + (perMs * Math.min(weight, tokens)) / tokens;
+export const burstOf = ({ tokens, burst = tokens }: Rate): number => Math.min(burst, tokens);
+
+/** The time in which `weight` tokens accrue. A weight above the whole rate counts as the whole rate. */
+export const costOf = ({ tokens, perMs }: Rate, weight: number): number => (perMs * Math.min(weight, tokens)) / tokens;
+
+/** `spentUntil` after `weight` more tokens. */
+export function spend(rate: Rate, spentUntil: number, now: number, weight = 1): number {
+  return Math.max(spentUntil, now) + costOf(rate, weight);
 }
 
 /** `spentUntil` of a key under a pattern, whose period may have been shortened since tokens were spent at `spentAt`. */
@@ -43,50 +49,99 @@ export function capSpent(rate: Rate | undefined, spentUntil: number, spentAt: nu
   return rate === undefined || spentAt === undefined ? spentUntil : Math.min(spentUntil, spentAt + rate.perMs);
 }
 
-/** The tasks of one priority class that wait for a limit. Round-robin between tenants, FIFO within a tenant. */
-export interface WaitQueue {
-  /** The turn that was served last. */
-  clock: number;
+/** The name of the line in which tasks wait unless they wait only for their own agents. */
+export const MAIN_LINE = '';
+
+export interface Line {
   readonly turns: Map<string, number>;
-  /** By tenant, the tasks that wait and the time (ms) when each joined. */
+  /** By tenant, the tasks that wait and their age: the time (ms) when each first could have started. */
   readonly waiting: Map<string, Map<string, number>>;
 }
 
+/** The tasks of one priority class that wait for a limit. Round-robin between tenants, by age within a tenant. */
+export interface WaitQueue {
+  /** The turn that was served last. */
+  clock: number;
+  /** The lines that have tasks. They share the round-robin. */
+  readonly lines: Map<string, Line>;
+}
+
 export function emptyWaitQueue(): WaitQueue {
-  return { clock: 0, turns: new Map(), waiting: new Map() };
+  return { clock: 0, lines: new Map() };
 }
 
 /**
  * Adds a task that costs `turns`. A tenant without waiting tasks is placed after the last turn served, so it cannot
  * save up turns while idle.
  */
-export function addTask(queue: WaitQueue, tenant: string, task: string, at: number, turns = 1): void {
-  if (!queue.turns.has(tenant)) queue.turns.set(tenant, queue.clock + turns);
-  const waiting = queue.waiting.get(tenant) ?? new Map<string, number>();
-  queue.waiting.set(tenant, waiting);
+export function addTask(queue: WaitQueue, tenant: string, task: string, at: number, turns = 1, name = MAIN_LINE): void {
+  const line: Line = queue.lines.get(name) ?? { turns: new Map(), waiting: new Map() };
+  const known = [line, ...queue.lines.values()].find((each) => each.turns.has(tenant))?.turns.get(tenant);
+  queue.lines.set(name, line);
+  line.turns.set(tenant, known ?? queue.clock + turns);
+  const waiting = line.waiting.get(tenant) ?? new Map<string, number>();
+  line.waiting.set(tenant, waiting);
   if (!waiting.has(task)) waiting.set(task, at);
 }
 
-/** The tenant with the lowest turn, and its oldest task. Ties are broken by name. */
-export function nextInTurn(queue: WaitQueue): { tenant: string; task: string | undefined } | undefined {
-  const tenant = firstOf(queue.turns);
-  return tenant === undefined ? undefined : { tenant, task: firstOf(queue.waiting.get(tenant) ?? new Map()) };
+export interface Turn {
+  readonly line: string;
+  readonly tenant: string;
+  readonly turn: number;
+  /** '' if the line is damaged. */
+  readonly task: string;
+  readonly since: number;
 }
 
-/** Moves a tenant back by the `turns` that its task costs. */
-export function useTurn(queue: WaitQueue, tenant: string, turns = 1): void {
-  queue.clock = queue.turns.get(tenant)!;
-  queue.turns.set(tenant, queue.clock + turns);
+/** The tenant with the lowest turn, and its oldest task. Within a line, ties are broken by name. */
+export function nextInTurn(queue: WaitQueue, isPassed: (line: string) => boolean = () => false): Turn | undefined {
+  const heads = [...queue.lines].flatMap(([line, { turns, waiting }]): Turn[] => {
+    const tenant = firstOf(turns);
+    if (tenant === undefined || isPassed(line)) return [];
+    const tasks = waiting.get(tenant) ?? new Map<string, number>();
+    const task = firstOf(tasks) ?? '';
+    return [{ line, tenant, turn: turns.get(tenant)!, task, since: tasks.get(task) ?? 0 }];
+  });
+  return heads.sort((a, b) => a.turn - b.turn || a.since - b.since || (a.task < b.task ? -1 : 1))[0];
 }
 
-/** Also removes the turn of a tenant that has no more waiting tasks. */
-export function removeTask(queue: WaitQueue, tenant: string, task: string): void {
-  const waiting = queue.waiting.get(tenant);
+/** Moves a tenant back by the `turns` that its task costs. A line that was passed over has saved up no turns. */
+export function useTurn(queue: WaitQueue, { tenant, turn }: Turn, turns = 1): void {
+  queue.clock = Math.max(queue.clock, turn);
+  for (const line of queue.lines.values()) if (line.turns.has(tenant)) line.turns.set(tenant, queue.clock + turns);
+}
+
+/** Also removes the turn of a tenant, and the line, once they have no more waiting tasks. */
+export function removeTask(queue: WaitQueue, tenant: string, task: string, name = MAIN_LINE): void {
+  const line = queue.lines.get(name);
+  const waiting = line?.waiting.get(tenant);
   waiting?.delete(task);
-  if (waiting !== undefined && waiting.size > 0) return;
-  queue.waiting.delete(tenant);
-  queue.turns.delete(tenant);
-  if (queue.turns.size === 0) queue.clock = 0;
+  if (line === undefined || (waiting !== undefined && waiting.size > 0)) return;
+  line.waiting.delete(tenant);
+  line.turns.delete(tenant);
+  if (line.turns.size === 0) queue.lines.delete(name);
+  if (queue.lines.size === 0) queue.clock = 0;
+}
+
+/** The tasks of one tenant in one line, and the tenant's turn. */
+export type TenantInLine = TenantWaiting & { readonly turn: number };
+
+/** The maximum number of waiting tenants that are shown per class. */
+export const MAX_TENANTS_SHOWN = 100;
+
+/** Combines the lines of a limit into one list in admission order. */
+export function byTenant(entries: readonly TenantInLine[]): TenantWaiting[] {
+  const sorted = entries.toSorted(
+    (a, b) => a.priority - b.priority || a.turn - b.turn || (a.tenant < b.tenant ? -1 : 1),
+  );
+  const found = new Map<string, TenantWaiting>();
+  for (const { priority, tenant, tasks } of sorted) {
+    const name = `${priority}/${tenant}`;
+    if (tasks > 0) found.set(name, { tenant, priority, tasks: tasks + (found.get(name)?.tasks ?? 0) });
+  }
+  return [0, 1, 2, 3].flatMap((each) =>
+    [...found.values()].filter(({ priority }) => priority === each).slice(0, MAX_TENANTS_SHOWN),
+  );
 }
 
 /** Adds the tasks behind each lane's head to the tenant of that lane. `lanes`: by name, their sizes with the head. */

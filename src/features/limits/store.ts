@@ -1,5 +1,6 @@
 // The interface of the store of limits (docs/adr/0009).
 import type { PriorityClass } from '../../base/priority.js';
+import type { ReadyTask } from '../tasks/store-types.js';
 
 /** The id of the `wake` notice that every instance with claimed tasks receives when a pause begins. */
 export const PAUSE_NOTICE = '#limit-paused';
@@ -8,13 +9,15 @@ export const PAUSE_NOTICE = '#limit-paused';
 export interface Rate {
   readonly tokens: number;
   readonly perMs: number;
+  /** How many tokens can accrue. Default and maximum: `tokens`. */
+  readonly burst?: number | undefined;
 }
 
 /** At least one field is set. */
 export interface LimitDefinition {
-  /** The maximum number of ready or running tasks with the key, across the fleet. */
+  /** The maximum number of running tasks with the key, across the fleet. */
   readonly concurrency?: number;
-  /** The rate at which tasks may become ready. After an idle period, a full period's tokens can be used in a burst. */
+  /** The rate at which attempts may start. */
   readonly rate?: Rate;
 }
 
@@ -33,7 +36,7 @@ export interface LimitState {
   readonly pattern?: string;
   /** The ms until its pause ends, if it is paused. */
   readonly pausedMs?: number;
-  /** Number of its tasks that are ready or running. */
+  /** Number of its slots that tasks hold. */
   readonly inUse: number;
   /** Waiting tenants in admission order: by class, then by turn. At most 100 per class. */
   readonly waiting: readonly TenantWaiting[];
@@ -51,8 +54,19 @@ export interface LimitPlace {
   readonly tenants: number;
   /** The number of waiting tasks in more urgent classes. */
   readonly urgent: number;
-  /** The ms until the task whose turn it is fits, unless it fits already or waits for a slot to be freed. */
+  /** The ms until the task whose turn it is fits, by the rate or a pause. */
   readonly nextInMs?: number;
+  /** Whether it waits only until the agents of its capability have taken earlier tasks. */
+  readonly waitsForAgents: boolean;
+  /** The number of ready tasks that precede it: for the same agents if it waits for them, otherwise for any. */
+  readonly invited: number;
+}
+
+export interface LoanAnswer {
+  /** false: the limits are full, and the handler must ask for its slots again. */
+  readonly isDone: boolean;
+  /** The caller must dispatch these. */
+  readonly ready: readonly ReadyTask[];
 }
 
 /** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown. */
@@ -68,6 +82,11 @@ export interface LimitStore {
   pause(key: string, ms: number): Promise<number>;
   /** Ends a pause. Resolves to false if the limit was not paused. */
   resume(key: string): Promise<boolean>;
+  /**
+   * The handler of a running attempt begins (`lends`) or ends a wait for other tasks. Meanwhile its descendants may use
+   * the slots of the limits that they share with it.
+   */
+  changeLoan(id: string, token: number, lends: boolean): Promise<LoanAnswer>;
   /** Also finds a key without a definition that matches a pattern, is paused, or is in use. */
   find(key: string): Promise<LimitState | undefined>;
   /** Limits and patterns that are defined, and keys that are paused, waited for, or in use under a pattern. By key. */

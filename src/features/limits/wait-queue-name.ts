@@ -1,16 +1,18 @@
-// The name of a limit's wait queue, as in its Redis key: `p<class>:{<limit>}:<tenant>`. Used by the audit.
+// The name of a limit's wait queue, as in its Redis key: `p<class>:{<limit><line>}:<tenant>`. Used by the audit.
 
 export interface WaitQueueName {
   readonly priority: number;
   readonly limit: string;
+  /** MAIN_LINE, or a side line such as '#review'. */
+  readonly line: string;
   readonly tenant: string;
 }
 
-export function waitQueueName({ priority, limit, tenant }: WaitQueueName): string {
-  return `p${priority}:{${limit}}:${tenant}`;
+export function waitQueueName({ priority, limit, line, tenant }: WaitQueueName): string {
+  return `p${priority}:{${limit}${line}}:${tenant}`;
 }
 
 export function parseWaitQueueName(queue: string): WaitQueueName | undefined {
-  const [, priority, limit, tenant] = /^p([0-3]):\{(.+?)\}:(.*)$/.exec(queue) ?? [];
-  return limit === undefined ? undefined : { priority: Number(priority), limit, tenant: tenant! };
+  const [, priority, limit, line = '', tenant] = /^p([0-3]):\{([^#]+?)(#.+?)?\}:(.*)$/.exec(queue) ?? [];
+  return limit === undefined ? undefined : { priority: Number(priority), limit, line, tenant: tenant! };
 }

@@ -154,9 +154,16 @@ export class MemoryRegistryWorld {
   }
 
   /** The number of agents that offer a capability. */
+  offers(capability: string): { readonly instance: string; readonly capacity: number }[] {
+    return [...this.entries.values()]
+      .filter(
+        ({ instance, card }) => this.owners.has(instance) && card.capabilities.some(({ name }) => name === capability),
+      )
+      .map(({ instance, card }) => ({ instance, capacity: card.capacity }));
+  }
+
   offering(capability: string): number {
-    const offers = [...this.entries.values()].filter(({ instance }) => this.owners.has(instance));
-    return offers.filter(({ card }) => card.capabilities.some(({ name }) => name === capability)).length;
+    return this.offers(capability).length;
   }
 
   /** Records that these queues are needed at least until `at`. */

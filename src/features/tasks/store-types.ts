@@ -180,7 +180,9 @@ export interface Grant {
   /** The mark of the task. A redelivered message may predate it. */
   readonly untrusted?: Untrusted | undefined;
 }
-export type ClaimAnswer =
+/** `ready`: tasks for which the claim made room at their limits. The caller must dispatch them. */
+export type ClaimAnswer = ClaimOutcome & { readonly ready?: readonly ReadyTask[] };
+type ClaimOutcome =
   | ({ readonly outcome: 'granted' } & Grant)
   /**
    * Instance `by` is running an attempt. `second`: the claimer is that instance, a bus-only agent that started the

@@ -7,7 +7,7 @@ type Scheduled = EntryOf<'scheduled'>;
 
 export class RuleChecker {
   readonly #fail: Fail;
-  /** The maximum number of ready or running tasks, by limit. */
+  /** The maximum number of running tasks, by limit. */
   readonly #maxConcurrency = new Map<string, number>();
   readonly #limitOf = new Map<string, string>();
   readonly #holding = new Map<string, Set<string>>();
@@ -58,7 +58,7 @@ export class RuleChecker {
   #holdsSlot(limit: string, task: string, state: string): void {
     const holding = this.#holding.get(limit) ?? new Set();
     this.#holding.set(limit, holding);
-    if (state !== 'ready' && state !== 'running') holding.delete(task);
+    if (state !== 'running') holding.delete(task);
     else if (!holding.has(task)) {
       holding.add(task);
       this.#entered.add(limit);

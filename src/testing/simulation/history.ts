@@ -36,7 +36,7 @@ export type Entry =
       readonly limit?: string;
       readonly scheduled?: true;
     })
-  /** A limit was set or cleared. `most` is the maximum number of ready or running tasks. */
+  /** A limit was set or cleared. `most` is the maximum number of running tasks. */
   | (BaseEntry & { readonly what: 'limit'; readonly key: string; readonly most?: number })
   /** A schedule was stored, changed, or handled when it was due. `moment`: the time it was due. */
   | (BaseEntry & {

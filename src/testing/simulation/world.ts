@@ -2,11 +2,11 @@
 
 import { malformedQueue } from '../../base/bus/topology.js';
 import type { Random } from '../../base/time/clock.js';
+import { hasWaiting } from '../../features/admission/memory/capacity.js';
 import type { BreakerStore } from '../../features/breakers/store.js';
 import { MemoryWorld, memoryStores } from '../../features/memory-stores.js';
 import { MemoryScheduleStore } from '../../features/schedules/memory-store.js';
 import type { Stores } from '../../features/stores.js';
-import { hasWaiting } from '../../features/tasks/memory/limit-capacity.js';
 import type { TaskModel } from '../../features/tasks/memory/model.js';
 import { isFinalState } from '../../features/tasks/rules/states.js';
 import type { Entry, History } from './history.js';
@@ -131,6 +131,7 @@ export class SimulatedWorld {
       held: model.held.size,
       slots: [...model.using.values()].reduce((sum, tasks) => sum + tasks.size, 0),
       lines: [...model.limits.keys()].filter((key) => hasWaiting(model, key)).length,
+      invitations: model.invitations.size,
       refills: model.refills.size,
       // Only keys that are held for a given time may outlive their task.
       uniques: [...model.uniques.keys()].filter((digest) => !model.windows.has(digest)).length,

@@ -1,5 +1,5 @@
 // Plays seeded workloads with several limits, weights, locks, pauses and order keys, and checks the store against a simple model
-// that knows only capacities: no limit is exceeded, waiting tasks hold nothing, no task waits without a reason, every
+// that knows only capacities: no limit is exceeded, only running tasks hold slots and have spent tokens, no task waits without a reason, every
 // task eventually runs, and nothing is left behind.
 import type { LimitDefinition } from '../../../src/features/limits/store.js';
 import { type LimitUse, writeUses } from '../../../src/features/limits/uses.js';
@@ -33,6 +33,8 @@ class Workload {
   readonly #needs = new Map<string, Needs>();
   readonly #pausedUntil = new Map<string, number>();
   #ready: string[] = [];
+  /** By running task: its token. */
+  readonly #running = new Map<string, number>();
   #limited: string[] = [];
   /** A token bucket for 'api'. */
   #tokens = RATE.tokens;
@@ -48,7 +50,9 @@ class Workload {
     const chance = this.#chance;
     const draw = chance.below(100);
     if (draw < 45) await this.#submit();
-    else if (draw < 75 && this.#ready.length > 0) await this.#run(chance.one(this.#ready), chance.hit(0.2));
+    else if (draw < 62 && this.#ready.length > 0) await this.#claim(chance.one(this.#ready));
+    else if (draw < 75 && this.#running.size > 0)
+      await this.#end(chance.one([...this.#running.keys()]), chance.hit(0.2));
     else if (draw < 80 && this.#needs.size > 0) await this.#cancel(chance.one([...this.#needs.keys()]));
     else if (draw < 83) await this.#pause(chance.one(KEYS));
     else if (draw < 95) await this.#wait(chance.one([1, 100, 700]));
@@ -59,8 +63,8 @@ class Workload {
   async drain(): Promise<void> {
     while (this.#needs.size > 0) {
       await this.#checkNoneWaitsInVain();
-      expect(this.#ready).not.toEqual([]);
-      await this.#run(this.#ready[0]!, false);
+      expect(this.#running.size).toBeGreaterThan(0);
+      await this.#end([...this.#running.keys()][0]!, false);
       await this.#check();
     }
   }
@@ -78,24 +82,36 @@ class Workload {
         limit: writeUses(uses),
         locks: locks.length === 0 ? undefined : locks,
         orderKey,
+        capability: chance.one(['build', 'test']),
         tenant: chance.one(['A', 'B']),
         priority: chance.one([1, 2, 2] as const),
       });
     }
   }
 
-  async #run(id: string, fails: boolean): Promise<void> {
-    const isPaused = this.#needs.get(id)!.uses.some(({ key }) => this.#isPaused(key));
+  /** A claim is granted exactly if the task's limits have room at that moment. */
+  async #claim(id: string): Promise<void> {
+    const { uses } = this.#needs.get(id)!;
+    const weight = Math.min(uses.find(({ key }) => key === 'api')?.weight ?? 0, RATE.tokens);
+    const hasSlots = uses.every(({ key }) => !this.#isPaused(key) && this.#users(key).length < SLOTS[key]!);
     const claim = await this.#world.store.claim({ id, holder: 'ann-1', redelivered: false });
-    expect(claim.outcome).toBe(isPaused ? 'obsolete' : 'granted');
+    expect(claim.outcome).toBe(hasSlots && weight <= this.#tokens + 1e-6 ? 'granted' : 'obsolete');
     if (claim.outcome !== 'granted') return;
-    await this.#world.store.settle({ id, token: claim.token, holder: 'ann-1', verdict: fails ? retry(100) : COMPLETE });
+    this.#running.set(id, claim.token);
+    this.#tokens -= weight;
+  }
+
+  async #end(id: string, fails: boolean): Promise<void> {
+    const token = this.#running.get(id)!;
+    await this.#world.store.settle({ id, token, holder: 'ann-1', verdict: fails ? retry(100) : COMPLETE });
+    this.#running.delete(id);
     if (!fails) this.#needs.delete(id);
   }
 
   async #cancel(id: string): Promise<void> {
     await this.#world.store.cancel(id, CANCEL);
     this.#needs.delete(id);
+    this.#running.delete(id);
   }
 
   async #pause(key: string): Promise<void> {
@@ -114,11 +130,11 @@ class Workload {
   }
 
   #users(key: string): string[] {
-    return this.#ready.filter((id) => this.#needs.get(id)!.uses.some((use) => use.key === key));
+    return [...this.#running.keys()].filter((id) => this.#needs.get(id)!.uses.some((use) => use.key === key));
   }
 
   #lockers(lock: string): string[] {
-    return this.#ready.filter((id) => this.#needs.get(id)!.locks.includes(lock));
+    return [...this.#ready, ...this.#running.keys()].filter((id) => this.#needs.get(id)!.locks.includes(lock));
   }
 
   /** The tasks that follow an unfinished task with the same order key. */
@@ -129,18 +145,10 @@ class Workload {
 
   async #check(): Promise<void> {
     const { store, limits } = this.#world;
-    const before = this.#ready;
     const inState = async (state: 'ready' | 'limited' | 'blocked') =>
       (await store.list({ states: [state], limit: 1000 })).map(({ id }) => id);
     [this.#ready, this.#limited] = await Promise.all([inState('ready'), inState('limited')]);
     expect((await inState('blocked')).sort()).toEqual(this.#behind().sort());
-    for (const id of this.#ready.filter((id) => !before.includes(id))) {
-      for (const { key, weight } of this.#needs.get(id)!.uses) {
-        expect(this.#isPaused(key)).toBe(false);
-        if (key === 'api') this.#tokens -= Math.min(weight, RATE.tokens);
-      }
-    }
-    expect(this.#tokens).toBeGreaterThan(-1e-6);
     for (const [n, state] of (await Promise.all(KEYS.map((key) => limits.find(key)))).entries()) {
       expect(state?.inUse ?? 0).toBe(this.#users(KEYS[n]!).length);
       expect(state?.inUse ?? 0).toBeLessThanOrEqual(SLOTS[KEYS[n]!]!);
@@ -148,16 +156,16 @@ class Workload {
     for (const lock of LOCKS) expect(this.#lockers(lock).length).toBeLessThanOrEqual(1);
   }
 
-  /** Once pauses have ended and tokens have accrued, a task waits only for a full limit or a lock in use. */
+  /** Once pauses have ended, tokens have accrued and agents are idle, a task waits only for a full limit or a lock. */
   async #checkNoneWaitsInVain(): Promise<void> {
-    for (let rounds = 0; rounds < 20; rounds++) {
-      const before = this.#ready.length;
+    for (let rounds = 0; rounds < 40; rounds++) {
       await this.#wait(600_000);
       await this.#check();
-      if (this.#ready.length === before && this.#inVain().length === 0) break;
+      if (this.#ready.length === 0 && this.#inVain().length === 0) break;
+      for (; this.#ready.length > 0; await this.#check()) await this.#claim(this.#ready[0]!);
     }
     expect(this.#inVain()).toEqual([]);
-    expect(this.#ready.length + this.#limited.length + this.#behind().length).toBe(this.#needs.size);
+    expect(this.#running.size + this.#limited.length + this.#behind().length).toBe(this.#needs.size);
     for (const lock of LOCKS)
       expect((await this.#world.locks.holdersOf(lock)).map(({ task }) => task)).toEqual(this.#lockers(lock));
   }

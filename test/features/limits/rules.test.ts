@@ -14,8 +14,8 @@ import {
 function takeNext(queue: WaitQueue): string | undefined {
   const next = nextInTurn(queue);
   if (next === undefined) return undefined;
-  useTurn(queue, next.tenant);
-  removeTask(queue, next.tenant, next.task!);
+  useTurn(queue, next);
+  removeTask(queue, next.tenant, next.task);
   return next.task;
 }
 

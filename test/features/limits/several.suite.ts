@@ -1,6 +1,6 @@
 // Several limits per task, limits with locks, patterns and weights, on both stores.
 import { prepareTask } from '../../../src/features/tasks/prepare.js';
-import type { NewTask } from '../../../src/features/tasks/store-types.js';
+import type { NewTask, Verdict } from '../../../src/features/tasks/store-types.js';
 import { aContext, CANCEL, retry, Stage } from '../../support/task-stage.js';
 import { type LimitStoreWorld, limitState } from './store.suite.js';
 
@@ -17,12 +17,19 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
   const submit = async (ids: string, limit: string, over: Partial<NewTask> = {}): Promise<void> => {
     for (const id of ids.split(' ')) {
       await stage.submit(id, { limit, ...over });
+      await stage.startReady();
       world.pass(1);
     }
   };
   const many = (prefix: string, count: number): string =>
     Array.from({ length: count }, (_, n) => `${prefix}${n}`).join(' ');
-  const release = async () => (await world.store.release(250)).ready.map(({ id }) => id);
+  // The agents are idle, and start every task as soon as it is ready.
+  const started = async (ready: string[]): Promise<string[]> => {
+    await stage.startReady();
+    return ready;
+  };
+  const release = async () => started((await world.store.release(250)).ready.map(({ id }) => id));
+  const finish = async (id: string, verdict?: Verdict) => started(await stage.finish(id, verdict));
   const inUse = async (key: string) => (await world.limits.find(key))?.inUse ?? 0;
   const perSecond = (tokens: number) => ({ rate: { tokens, perMs: 1000 } });
 
@@ -36,8 +43,8 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
       await submit('a1 a2 a3', text.replace('X', 'Acme'), { tenant: 'Acme' });
       expect(await inUse('api')).toBe(1);
       await submit('b1', text.replace('X', 'Bits'), { tenant: 'Bits' });
-      expect(await states('a1', 'a2', 'a3', 'b1')).toEqual(['ready', 'limited', 'limited', 'ready']);
-      expect(await stage.run('a1')).toEqual(['a2']);
+      expect(await states('a1', 'a2', 'a3', 'b1')).toEqual(['running', 'limited', 'limited', 'running']);
+      expect(await finish('a1')).toEqual(['a2']);
     });
 
     describe.each(['customer:Acme,api', 'api,customer:Acme'])('a task that waits for its customer: %s', (text) => {
@@ -49,7 +56,7 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
         world.pass(520);
         expect(await release()).toEqual(['a1', 'b1']);
         world.pass(500);
-        expect(await stage.run('a1')).toEqual(['a2']);
+        expect(await finish('a1')).toEqual(['a2']);
       });
 
       it.each([
@@ -66,10 +73,10 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
           const others = many(`other${round}-`, shared);
           await submit(others, 'api');
           await submit(`own${round + 1}`, 'customer:Acme', { tenant, priority: 3 });
-          for (const id of [`own${round}`, ...others.split(' ')]) await stage.run(id);
+          for (const id of [`own${round}`, ...others.split(' ')]) await finish(id);
         }
         await submit(many('last', shared), 'api');
-        expect([await inUse('api'), ...(await states('both'))]).toEqual([shared, 'ready']);
+        expect([await inUse('api'), ...(await states('both'))]).toEqual([shared, 'running']);
       });
     });
 
@@ -85,7 +92,7 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
       await release();
       await submit('later', 'customer:Acme');
       expect(await debounce('latest', 2)).toEqual({ outcome: 'deduplicated', id: 'first' });
-      expect(await stage.run('holder')).toEqual(['first']);
+      expect(await finish('holder')).toEqual(['first']);
       expect(await world.store.find('first')).toMatchObject({ parameters: 'latest' });
     });
 
@@ -93,14 +100,14 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
       await world.limits.set('api', perSecond(2));
       await submit('a1 a2 a3', 'api,customer:Acme');
       await submit('b1', 'api,customer:Bits');
-      expect(await states('b1')).toEqual(['ready']);
+      expect(await states('b1')).toEqual(['running']);
     });
 
     it("does not let a customer's freed slot overtake the tenants that wait at the shared limit", async () => {
       await world.limits.set('api', { concurrency: 1 });
       for (const name of ['a', 'b', 'c']) await submit(many(name, 3), `customer:${name},api`, { tenant: name });
       const order = ['a0'];
-      for (const id of order) order.push(...(await stage.run(id)));
+      for (const id of order) order.push(...(await finish(id)));
       expect(order).toEqual(['a0', 'a1', 'b0', 'c0', 'a2', 'b1', 'c1', 'b2', 'c2']);
     });
 
@@ -124,7 +131,7 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
       expect(await world.limits.place('a4')).toMatchObject({ limit: 'customer:Acme', ahead: 2 });
       expect(await world.store.find('a4')).toMatchObject({ limits: ['api', 'customer:Acme'], weights: { api: 5 } });
       await world.store.cancel('a2', CANCEL);
-      expect(await stage.run('a1')).toEqual(['a3']);
+      expect(await finish('a1')).toEqual(['a3']);
     });
 
     it('does not starve a task whose limits never have a free slot at the same time', async () => {
@@ -138,20 +145,20 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
       while (!active.includes('both') && rounds++ < 50) {
         const id = active.shift()!;
         await submit(`${id[0]}-${rounds}`, id[0]!, { tenant: 'flood' });
-        active.push(...(await stage.run(id)), ...(await release()));
+        active.push(...(await finish(id)), ...(await release()));
       }
       expect(rounds).toBeLessThan(20);
     });
 
     it('stops a queued task if any of its limits is paused, and frees its other slots', async () => {
-      await submit('a1 a2', 'customer:Acme,api');
-      await submit('own', 'customer:Acme');
+      for (const id of ['a1', 'a2']) await stage.submit(id, { limit: 'customer:Acme,api' });
+      await stage.submit('own', { limit: 'customer:Acme' });
       await world.limits.pause('api', 1000);
       expect(await world.store.claim({ id: 'a1', holder: 'ann-1', redelivered: false })).toMatchObject({
         outcome: 'obsolete',
+        ready: [{ id: 'own' }],
       });
-      expect(await release()).toEqual(['own']);
-      await stage.run('own');
+      await finish('own');
       world.pass(1000);
       expect(await release()).toHaveLength(1);
     });
@@ -167,28 +174,28 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
       await submit('t1 t2', 'api', { locks });
       expect(await inUse('api')).toBe(0);
       await submit('user', 'api');
-      expect(await stage.run('locker')).toEqual([]);
+      expect(await finish('locker')).toEqual([]);
       expect(await isLocked()).toBe(false);
-      expect(await stage.run('user')).toEqual(['t1']);
+      expect(await finish('user')).toEqual(['t1']);
       expect([await inUse('api'), await isLocked()]).toEqual([1, true]);
-      expect(await stage.run('t1')).toEqual(['t2']);
+      expect(await finish('t1')).toEqual(['t2']);
     });
 
     it('gives up its slot if it is handed back and another task gets the lock', async () => {
       await submit('t1', 'api', { locks });
       await stage.submit('locker', { locks });
-      expect(await stage.run('t1', { do: 'hand_back' })).toEqual(['locker']);
+      expect(await finish('t1', { do: 'hand_back' })).toEqual(['locker']);
       expect(await inUse('api')).toBe(0);
-      expect(await stage.run('locker')).toEqual(['t1']);
+      expect(await finish('locker')).toEqual(['t1']);
     });
 
     it('does not queue a task that keeps its locks behind one that waits for them', async () => {
       await submit('keeper', 'api', { locks });
-      await stage.run('keeper', { do: 'suspend', for: [], afterMs: 10, keepsLocks: true });
+      await finish('keeper', { do: 'suspend', for: [], afterMs: 10, keepsLocks: true });
       await submit('rival', 'api', { locks });
       world.pass(10);
       expect(await release()).toEqual(['keeper']);
-      await stage.run('keeper', retry(100));
+      await finish('keeper', retry(100));
       world.pass(100);
       expect(await release()).toEqual(['keeper']);
     });
@@ -223,7 +230,7 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
       await world.limits.set('customer:*', perSecond(1));
       const before = await limitState(world);
       await submit('t1', 'customer:Acme');
-      await stage.run('t1');
+      await finish('t1');
       await submit('t2', 'customer:Acme');
       expect(await states('t2')).toEqual(['limited']);
       await world.store.cancel('t2', CANCEL);
@@ -249,7 +256,7 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
 
     it('counts as the whole rate if it is larger', async () => {
       await submit('t1 t2', 'api=999999999');
-      expect(await states('t1', 't2')).toEqual(['ready', 'limited']);
+      expect(await states('t1', 't2')).toEqual(['running', 'limited']);
       world.pass(998);
       expect(await release()).toEqual(['t2']);
     });

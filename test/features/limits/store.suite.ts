@@ -57,7 +57,7 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
 
     it('blocks nothing while undefined, and counts existing holders once defined', async () => {
       await submitAll(['t1', 't2']);
-      expect(await states('t1', 't2')).toEqual(['ready', 'ready']);
+      expect(await stage.startReady()).toEqual(['t1', 't2']);
       expect(await world.limits.find('gpu')).toEqual({ key: 'gpu', inUse: 2, waiting: [], tokenInMs: 0 });
       await world.limits.set('gpu', { concurrency: 2 });
       await submit('t3');
@@ -119,13 +119,13 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
         outcome: 'obsolete',
         state: 'limited',
       });
-      await stage.claim('t1');
+      await stage.startReady();
       const { ready } = await settle('t1');
       expect(ready.map(({ id }) => id)).toEqual(['t3']);
       expect(await states('t3', 't4')).toEqual(['ready', 'limited']);
       expect(await limited()).toEqual(['t4']);
       expect(await world.limits.find('gpu')).toMatchObject({
-        inUse: 2,
+        inUse: 1,
         waiting: [{ tenant: '', priority: 2, tasks: 1 }],
       });
     });
@@ -143,7 +143,7 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       expect(await state('t3')).toBe('ready');
     });
 
-    it('a task keeps its slot when it is handed back or rescued', async () => {
+    it('a task keeps its position when it is handed back or rescued', async () => {
       await submitAll(['t1', 't2', 't3']);
       await stage.claim('t1');
       await settle('t1', { do: 'hand_back' });
@@ -205,10 +205,11 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       await submitAll(['t1', 't2', 't3', 't4', 't5']);
       await world.limits.set('gpu', { concurrency: 4 });
       expect((await release()).ready.map(({ id }) => id)).toEqual(['t3', 't4']);
+      await stage.startReady();
       await world.limits.set('gpu', { concurrency: 1 });
-      await stage.complete('t1', 't2', 't3');
-      expect(await states('t4', 't5')).toEqual(['ready', 'limited']);
-      await stage.complete('t4');
+      for (const id of ['t1', 't2', 't3']) await stage.finish(id);
+      expect(await states('t4', 't5')).toEqual(['running', 'limited']);
+      await stage.finish('t4');
       expect(await state('t5')).toBe('ready');
     });
 
@@ -216,12 +217,13 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       await world.limits.set('gpu', { concurrency: 1 });
       await submitAll(['t1', 't2', 't3']);
       const claim = (id: string, holder: string) => world.store.claim({ id, holder, redelivered: false });
+      await stage.claim('t1');
       expect(await claim('t2', 'ben-1')).toEqual({ outcome: 'obsolete', state: 'limited' });
       expect(await claim('t2', 'bus:cat')).toMatchObject({ outcome: 'granted', attempt: 1, waitedMs: 0 });
       expect(await claim('t2', 'ben-1')).toEqual({ outcome: 'held', by: 'bus:cat' });
       expect(await world.limits.find('gpu')).toMatchObject({ inUse: 2, waiting: [{ tasks: 1 }] });
       // Both holders of the single slot must release it before the next task is admitted.
-      await stage.complete('t1');
+      await stage.finish('t1');
       expect(await state('t3')).toBe('limited');
       const token = await world.store.token('t2', 'bus:cat');
       await world.store.settle({ id: 't2', token: token!, holder: 'bus:cat', verdict: COMPLETE });
@@ -250,11 +252,13 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
     it('admits a full burst immediately, then one task per accrued token', async () => {
       await submitAll(['t1', 't2', 't3', 't4']);
       expect(await states('t1', 't2', 't3', 't4')).toEqual(['ready', 'ready', 'limited', 'limited']);
+      await stage.startReady();
       expect((await world.limits.find('gpu'))!.tokenInMs).toBe(500);
       world.pass(499);
       expect((await release()).ready).toEqual([]);
       world.pass(1);
       expect((await release()).ready.map(({ id }) => id)).toEqual(['t3']);
+      await stage.startReady();
       world.pass(500);
       expect((await release()).ready.map(({ id }) => id)).toEqual(['t4']);
     });
@@ -263,7 +267,8 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
 
     it('is not charged when a suspended task resumes, which overtakes tasks that wait for a token', async () => {
       await submitAll(['t1', 't2', 't3']);
-      await stage.run('t1', SLEEP);
+      await stage.startReady();
+      await stage.finish('t1', SLEEP);
       world.pass(100);
       expect((await release()).ready.map(({ id }) => id)).toEqual(['t1']);
       world.pass(400);
@@ -276,26 +281,27 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
     ])('is not charged to a resumed task that had to wait for a slot, %s', async (_, laterMs) => {
       await world.limits.set('gpu', { concurrency: 1, rate: { tokens: 2, perMs: 1000 } });
       await submitAll(['t1', 't2']);
-      expect(await stage.run('t1', SLEEP)).toEqual(['t2']);
+      expect(await stage.finish('t1', SLEEP)).toEqual(['t2']);
+      await stage.startReady();
       world.pass(laterMs);
       await release();
       expect(await state('t1')).toBe('limited');
       world.pass(1);
       await submitAll(['t3', 't4']);
-      expect(await stage.run('t2')).toEqual(['t1']);
-      expect(await stage.run('t1')).toEqual(laterMs === 100 ? [] : ['t3']);
-      if (laterMs > 100) expect(await stage.run('t3')).toEqual(['t4']);
+      expect(await stage.finish('t2')).toEqual(['t1']);
+      expect(await stage.finish('t1')).toEqual(laterMs === 100 ? [] : ['t3']);
+      if (laterMs > 100) expect(await stage.finish('t3')).toEqual(['t4']);
     });
 
     it('lets a resumed task have a freed slot before an earlier task that waits for a token', async () => {
       await world.limits.set('gpu', { concurrency: 1, rate: { tokens: 2, perMs: 1000 } });
       await submitAll(['t1', 't2', 't3']);
-      await stage.run('t1', SLEEP);
+      await stage.finish('t1', SLEEP);
       world.pass(100);
       await release();
-      expect(await stage.run('t2')).toEqual(['t1']);
+      expect(await stage.finish('t2')).toEqual(['t1']);
       // The retry of the resumed task needs a token again.
-      await stage.run('t1', retry(100));
+      await stage.finish('t1', retry(100));
       world.pass(100);
       await release();
       expect(await states('t1', 't3')).toEqual(['limited', 'limited']);
@@ -303,18 +309,19 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
 
     it('is not refunded when an attempt ends, and is charged for each attempt', async () => {
       await submitAll(['t1', 't2', 't3']);
-      await stage.claim('t1');
+      await stage.startReady();
       expect((await settle('t1', retry(100))).ready).toEqual([]);
       world.pass(500);
-      // It waits behind the task that arrived first.
-      expect((await release()).ready.map(({ id }) => id)).toEqual(['t3']);
-      expect(await state('t1')).toBe('limited');
+      // It keeps its age.
+      await release();
+      expect(await stage.startReady()).toEqual(['t1']);
       world.pass(500);
-      expect((await release()).ready.map(({ id }) => id)).toEqual(['t1']);
+      expect((await release()).ready.map(({ id }) => id)).toEqual(['t3']);
     });
 
     it('does not grant a new burst when changed', async () => {
       await submitAll(['t1', 't2']);
+      await stage.startReady();
       await world.limits.set('gpu', { rate: { tokens: 3, perMs: 1000 } });
       await submit('t3');
       expect(await state('t3')).toBe('limited');
@@ -323,7 +330,7 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
     it('does not delay tasks for the old interval after it is shortened', async () => {
       await world.limits.set('gpu', { rate: { tokens: 2, perMs: 86_400_000 } });
       await submitAll(['t1', 't2', 't3']);
-      expect(await states('t1', 't2', 't3')).toEqual(['ready', 'ready', 'limited']);
+      expect(await stage.startReady()).toEqual(['t1', 't2']);
       await world.limits.set('gpu', { rate: { tokens: 2, perMs: 1000 } });
       await release();
       expect(await state('t3')).toBe('limited');
@@ -333,6 +340,7 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
 
     it('does not let a new task overtake waiting tasks', async () => {
       await submitAll(['t1', 't2', 't3']);
+      await stage.startReady();
       world.pass(500);
       await submit('t4');
       expect(await states('t3', 't4')).toEqual(['limited', 'limited']);
@@ -381,6 +389,8 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
         ahead: 2,
         tenants: 2,
         urgent: 1,
+        invited: 1,
+        waitsForAgents: false,
       });
       expect(await world.limits.place('first')).toBeUndefined();
       expect((await world.limits.find('gpu'))!.waiting).toEqual([

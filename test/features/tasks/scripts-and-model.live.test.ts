@@ -4,23 +4,31 @@
 // reported.
 import type { NewRun, NewTask, Verdict } from '../../../src/features/tasks/store-types.js';
 import { drawn, play, repeated, report } from '../../support/both-stores.js';
+import { limitStep } from '../../support/limit-commands.js';
 import { seedOr } from '../../support/seeds.js';
-import type { Step } from '../../support/task-commands.js';
+import { randomStep, type Step } from '../../support/task-commands.js';
 
 const OPERATIONS = Number(process.env.MUSTER_MODEL_OPS ?? 8000);
 const SEED = process.env.MUSTER_MODEL_SEED;
 
-it('agree on any sequence of commands', async () => {
-  const first = Number(SEED ?? seedOr(1));
-  let operations = 0;
-  for (let seed = first; operations < OPERATIONS; seed++) {
-    const steps: Step[] = [];
-    const disagreement = await play(drawn(seed, steps));
-    operations += steps.reduce((sum, step) => sum + ('commands' in step ? step.commands.length : 0), 0);
-    if (disagreement !== undefined) throw new Error(await report(seed, steps, disagreement));
-    if (SEED !== undefined) return;
-  }
-}, 600_000);
+it.each([
+  ['any sequence of commands', randomStep],
+  ['crowded limits', limitStep],
+])(
+  'agree on %s',
+  async (_, draw) => {
+    const first = Number(SEED ?? seedOr(1));
+    let operations = 0;
+    for (let seed = first; operations < OPERATIONS; seed++) {
+      const steps: Step[] = [];
+      const disagreement = await play(drawn(seed, steps, draw));
+      operations += steps.reduce((sum, step) => sum + ('commands' in step ? step.commands.length : 0), 0);
+      if (disagreement !== undefined) throw new Error(await report(seed, steps, disagreement));
+      if (SEED !== undefined) return;
+    }
+  },
+  600_000,
+);
 
 describe('agree when one call cannot notify all dependents', () => {
   const claimAll = (ids: readonly string[]): Step => ({

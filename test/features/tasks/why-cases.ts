@@ -123,7 +123,7 @@ export const unfinished: readonly Case[] = [
       {
         limited: {
           seen: { key: 'gpu', definition: { concurrency: 3 }, inUse: 3, waiting: [], tokenInMs: 0 },
-          place: { since: NOW - 12_000, ahead: 4, tenants: 3, urgent: 1 },
+          place: { since: NOW - 12_000, ahead: 4, tenants: 3, urgent: 1, waitsForAgents: false, invited: 0 },
         },
       },
     ),
@@ -144,7 +144,7 @@ export const unfinished: readonly Case[] = [
             waiting: [],
             tokenInMs: 4000,
           },
-          place: { since: NOW - 1000, ahead: 0, tenants: 1, urgent: 0 },
+          place: { since: NOW - 1000, ahead: 0, tenants: 1, urgent: 0, waitsForAgents: false, invited: 0 },
         },
       },
     ),

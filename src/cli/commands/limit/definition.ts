@@ -11,8 +11,12 @@ export function registerLimits(program: Command): void {
     limit
       .command('set')
       .argument('<key>', keyOrPattern)
-      .option('-c, --concurrency <count>', 'maximum number of tasks that are ready or running; 0 blocks all')
-      .option('-r, --rate <rate>', "maximum rate at which attempts start, such as '100/min', '20/s' or '5/10s'"),
+      .option('-c, --concurrency <count>', 'maximum number of running tasks; 0 blocks all')
+      .option('-r, --rate <rate>', "maximum rate at which attempts start, such as '100/min', '20/s' or '5/10s'")
+      .option(
+        '--burst <count>',
+        'how many attempts may start at once after an idle period; default: the number in the rate',
+      ),
     async () => (await module()).limitSet,
   );
   withAction(limit.command('list'), async () => (await module()).limitList);

@@ -15,10 +15,11 @@ import { withClient, withStores } from '../../runtime/connections.js';
 type Args = readonly (string | undefined)[];
 
 export async function limitSet(output: Output, words: Args, options: Options): Promise<number> {
-  const [max, rate] = [text(options, 'concurrency'), text(options, 'rate')];
-  const concurrency = max !== undefined && /^\d+$/.test(max) ? Number(max) : max;
+  const [concurrency, burst] = [text(options, 'concurrency'), text(options, 'burst')].map((given) =>
+    given !== undefined && /^\d+$/.test(given) ? Number(given) : given,
+  );
   // Validate before connecting, so that invalid options fail immediately.
-  const given = checked(setLimit, { key: words[0], concurrency, rate }, 'The limit');
+  const given = checked(setLimit, { key: words[0], concurrency, rate: text(options, 'rate'), burst }, 'The limit');
   const { key } = given;
   return withClient(async (client) => {
     const limit = await perform(setLimit, cliCaller(client), given);
@@ -113,10 +114,12 @@ export async function limitResume(output: Output, [key]: Args): Promise<number> 
   });
 }
 
-function terms({ concurrency, rate }: Limit): string {
-  const parts = [concurrency === undefined ? '' : `concurrency ${concurrency}`, rate ?? ''].filter(
-    (part) => part !== '',
-  );
+function terms({ concurrency, rate, burst }: Limit): string {
+  const parts = [
+    concurrency === undefined ? '' : `concurrency ${concurrency}`,
+    rate ?? '',
+    burst === undefined ? '' : `burst ${burst}`,
+  ].filter((part) => part !== '');
   return parts.length === 0 ? 'not defined' : parts.join(', ');
 }
 

@@ -138,7 +138,7 @@ export const RULES = {
     repair: 'added to or removed from the queue; then the first task is released',
   },
   slot: {
-    invariant: 'The slots of a limit are held by exactly its ready and running tasks',
+    invariant: 'Every running task holds the slots of its limits, and no task that is neither ready nor running does',
     harm: 'loss',
     repair: 'acquired or released; then the next task is admitted',
   },

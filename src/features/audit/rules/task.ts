@@ -1,6 +1,7 @@
 // Checks one task against the rules in invariants.ts. Every state that the model can reach passes.
 
 import { BUS_ONLY } from '../../../base/instances.js';
+import { MAIN_LINE } from '../../limits/rules.js';
 import { LOCKS_PLACE, readUses } from '../../limits/uses.js';
 import { waitQueueName } from '../../limits/wait-queue-name.js';
 import { ORDER_FAULTS } from '../../tasks/rules/order.js';
@@ -216,7 +217,10 @@ function queueLimit({ lane }: TaskSnapshot, record: RecordSnapshot): string | un
 /** The only wait queue that the task may be in. */
 function ownWaitQueue(seen: TaskSnapshot, record: RecordSnapshot): string | undefined {
   const limit = queueLimit(seen, record);
-  return limit && waitQueueName({ priority: record.priority, limit, tenant: record.tenant ?? '' });
+  if (limit === undefined) return undefined;
+  const main = waitQueueName({ priority: record.priority, limit, line: MAIN_LINE, tenant: record.tenant ?? '' });
+  const isSideLine = (name: string): boolean => name !== main && name.replace(/#[^}]*/, MAIN_LINE) === main;
+  return seen.lines.find(({ line }) => isSideLine(line))?.line ?? main;
 }
 
 /** Whether the task waits at a limit, for its locks, or behind the head of its lane. */
@@ -231,7 +235,8 @@ function checkLimit(seen: TaskSnapshot, record: RecordSnapshot): Finding[] {
   const { state } = record;
   const findings: Finding[] = [];
   const holds = state === 'ready' || state === 'running' ? readUses(record.limit).map(({ key }) => key) : [];
-  for (const key of holds) {
+  // A ready task holds its slots only if a bus-only agent may take it, or an earlier version admitted it.
+  for (const key of state === 'running' ? holds : []) {
     if (!seen.slots.includes(key))
       findings.push(found(seen, 'slot', `it is ${state}, but holds no slot of its limit '${key}'`));
   }

@@ -138,6 +138,7 @@ export async function claimTask(
       // The connection was lost, so RabbitMQ redelivers the message, possibly to another agent.
       if (delivery.lost) return undefined;
       const answer = await tasks.claim({ id, holder, redelivered, deaths, attempt, copy });
+      if (answer.ready !== undefined) deps.taskCommands.release(answer.ready);
       switch (answer.outcome) {
         case 'granted':
           return { grant: answer, message, traceparent, root, hops };
@@ -151,8 +152,9 @@ export async function claimTask(
           break;
         }
         case 'obsolete':
-          // The task has finished or is not ready, so the message is stale.
-          deps.emitter.emit('task.duplicate', { task: id, capability: message.capability, state: answer.state });
+          // The message is stale. A task that must wait for its limits gets a new one.
+          if (answer.state !== 'limited')
+            deps.emitter.emit('task.duplicate', { task: id, capability: message.capability, state: answer.state });
           delivery.ack();
           claimer.onObsolete?.();
           return undefined;
@@ -213,7 +215,12 @@ async function waitToRetry(
  * report.
  */
 export async function claimReported(
-  { tasks, clock, emitter }: Pick<ClaimDeps['ports'], 'tasks' | 'clock'> & Pick<ClaimDeps, 'emitter'>,
+  {
+    tasks,
+    clock,
+    emitter,
+    taskCommands,
+  }: Pick<ClaimDeps['ports'], 'tasks' | 'clock'> & Pick<ClaimDeps, 'emitter' | 'taskCommands'>,
   task: Task,
   by: Omit<ClaimRequest, 'id'>,
 ): Promise<Pick<Grant, 'attempt' | 'token' | 'emitted'> | undefined> {
@@ -225,13 +232,14 @@ export async function claimReported(
   }
   const held = async (): Promise<Grant | undefined> => (await heldTask(tasks, task.id, holder))?.grant;
   const claim = (): Promise<ClaimAnswer> => tasks.claim({ id: task.id, ...by });
-  const answer = await claim().catch(async () => {
+  const answer = await claim().catch(async (): Promise<ClaimAnswer> => {
     await sleep(clock, RETRY_DELAY_MS);
     // If the claim was granted but its response lost, use that grant: with `redelivered`, a second claim would end the
     // attempt that the first one started.
     const grant = await held();
     return grant !== undefined && grant.attempt > task.attempt ? { outcome: 'granted' as const, ...grant } : claim();
   });
+  if (answer.ready !== undefined) taskCommands.release(answer.ready);
   // Another manager claimed this attempt for the same agent since `task` was read.
   if (answer.outcome === 'held' && answer.by === holder && answer.second !== true) return held();
   if (answer.outcome !== 'granted') return undefined;

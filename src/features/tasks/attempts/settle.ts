@@ -199,7 +199,7 @@ export async function handBack(
 ): Promise<void> {
   const answer = await ports.tasks.settle({ id, token, holder, verdict: { do: 'hand_back' } });
   if (answer.outcome !== 'settled') return;
-  const capability = answer.ready[0]?.capability ?? '';
+  const capability = (answer.ready.find((task) => task.id === id) ?? (await ports.tasks.find(id)))?.capability ?? '';
   emitter.emit('task.rescued', { task: id, capability, agent: agentOf(holder), cause: 'handed_back' });
   await dispatchReleased({ taskCommands, emitter }, answer);
 }

@@ -8,15 +8,15 @@ import { tryStart } from './start.js';
 /** The part of the registry that assignment needs. */
 export interface AgentView {
   isAgent(instance: string): boolean;
-  /** How many agents offer a capability. */
-  offering(capability: string): number;
+  /** The agents that offer a capability. */
+  offers(capability: string): readonly { readonly instance: string; readonly capacity: number }[];
   /** Whether the agent is eligible for least-connections tasks. */
   isEligible(instance: string): boolean;
   /** The tasks that found no agent with capacity, in service order. */
   unplaced(capability: string): readonly string[];
 }
 
-const NONE: AgentView = { isAgent: () => true, offering: () => 0, isEligible: () => true, unplaced: () => [] };
+const NONE: AgentView = { isAgent: () => true, offers: () => [], isEligible: () => true, unplaced: () => [] };
 const views = new WeakMap<TaskModel, AgentView>();
 
 export function useAgents(model: TaskModel, view: AgentView): void {
@@ -69,11 +69,11 @@ function loadOf(running: number, slots: number, prefetch: number): number | unde
 }
 
 /** The least loaded agent that accepts another task. */
-export function findFree(model: TaskModel, { capability, priority }: NewTask): Opening | undefined {
+export function findFree(model: TaskModel, { capability, priority, limit }: NewTask): Opening | undefined {
   const openings = [...(model.openings.get(capability)?.values() ?? [])];
   const view = agentsOf(model);
   // Agents that only consume queues would otherwise get no tasks.
-  if (openings.length === 0 || view.offering(capability) > openings.length) return undefined;
+  if (openings.length === 0 || view.offers(capability).length > openings.length) return undefined;
   const queuedUntil = model.queued.get(capability) ?? 0;
   if (queuedUntil >= model.now + CROWDED_MS / 2) return undefined;
   // Rotate the starting point, so that idle agents are chosen round-robin.
@@ -86,7 +86,7 @@ export function findFree(model: TaskModel, { capability, priority }: NewTask): O
     const agent = openings[(turn + i) % openings.length]!;
     const slots = priority === 0 ? agent.urgent : agent.slots;
     const running = model.held.get(agent.instance)?.size ?? 0;
-    const load = loadOf(running, slots, isAnyClosed ? 0 : agent.prefetch);
+    const load = loadOf(running, slots, isAnyClosed || limit !== undefined ? 0 : agent.prefetch);
     if (load === undefined || (best !== undefined && load >= smallest)) continue;
     best = agent;
     smallest = load;

@@ -2,6 +2,8 @@
 
 import { LADDER_TOP_MS, ladderMs } from '../../../base/bus/delay-ladder.js';
 import { BUS_ONLY } from '../../../base/instances.js';
+import { admitFreed, admitLater } from '../../admission/memory/limits.js';
+import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
 import type { TaskStore } from '../store.js';
 import type {
   ClaimAnswer,
@@ -16,8 +18,6 @@ import type {
 import { agentsOf, assignReady, useQueues } from './assign.js';
 import { isStopped } from './cancel-marks.js';
 import { releaseDependents } from './dependents.js';
-import { admitFreed } from './limit-admission.js';
-import { freeSlots, stepBack, takeSlotsAnyway } from './limit-slots.js';
 import { leaveAttemptLocks, takeLocksOrWait } from './locks.js';
 import {
   BACKSTOP_MS,
@@ -45,8 +45,17 @@ import { resumeWaiters, suspend } from './suspended.js';
 
 /** After a bus-only agent starts a task, all tasks of that capability go through queues for this long. */
 const QUEUED_MS = 60_000;
+/** For this long, limits assume that such an agent may take any task of the capability. */
+const BUS_ONLY_MS = 3_600_000;
 
 export function claim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
+  const answer = answerClaim(model, request);
+  const changes = newChanges();
+  admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
+  return changes.ready.length === 0 ? answer : { ...answer, ready: changes.ready };
+}
+
+function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
   const { id, holder, deaths, attempt, copy } = request;
   const record = model.tasks.get(id);
   if (record === undefined) return { outcome: 'unknown' };
@@ -63,6 +72,7 @@ export function claim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
   if (holder.startsWith(BUS_ONLY)) {
     record.beganWith = { attempt, copy };
     model.queued.set(record.task.capability, model.now + QUEUED_MS);
+    if (record.task.limit !== undefined) model.busOnly.set(record.task.capability, model.now + BUS_ONLY_MS);
   }
   return { outcome: 'granted', ...grant };
 }
@@ -79,7 +89,7 @@ function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimReque
     record.readyAt = Math.min(model.now, record.dueAt!);
   } else if (record.state === 'limited' && record.task.locks === undefined && request.holder.startsWith(BUS_ONLY)) {
     // The agent has started it. Rejecting the claim would run the task twice.
-    takeSlotsAnyway(model, record);
+    stopWaiting(model, record);
     record.readyAt = model.now;
   } else return false;
   moveTo(record, 'ready');
@@ -159,6 +169,7 @@ export function settle(model: TaskModel, settlements: readonly Settlement[]): Se
   // Assign last, after every settlement has freed its slot.
   if (settlements.some(({ assigns }) => assigns === true))
     for (const { ready } of answers) assignReady(model, ready as ReadyTask[], declined);
+  admitLater(model);
   return answers;
 }
 
@@ -200,8 +211,11 @@ function carryOut(
       record.suspendedAt = model.now;
       endAttempt(model, record);
       leaveAttemptLocks(model, record, verdict.keepsLocks);
-      if (!suspend(model, record, verdict)) makeReady(model, record, changes);
-      else freeSlots(model, record);
+      if (suspend(model, record, verdict)) freeSlots(model, record);
+      else {
+        record.resumes = true;
+        makeReady(model, record, changes);
+      }
       break;
     case 'hand_back':
     case 'decline':
@@ -209,6 +223,7 @@ function carryOut(
       leaveAttemptLocks(model, record);
       if (verdict.do === 'decline') {
         record.attempt -= 1;
+        giveBack(model, record);
         useQueues(model, record.task.capability);
       }
       makeReady(model, record, changes);

@@ -2,11 +2,11 @@
 // release_dependents in finish-task.lua, and of release.lua.
 
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
+import { admitDue, admitLater, admitUnlocked } from '../../admission/memory/limits.js';
 import type { FailureRule, FinalState, TaskReason } from '../contract.js';
 import { confirmedPart } from '../rules/outbox.js';
 import type { ReleaseAnswer } from '../store-types.js';
-import { assignReady } from './assign.js';
-import { admitDue, admitUnlocked } from './limit-admission.js';
+import { assign } from './assign.js';
 import { locksOf } from './locks.js';
 import {
   appendTo,
@@ -92,6 +92,7 @@ export function endDependent(
  */
 export function release(model: TaskModel, limit: number, assigns = false): ReleaseAnswer {
   const changes = newChanges();
+  if (assigns) changes.assign = (record) => assign(model, record);
   const due = earliest(model.timers, model.now, limit);
   for (const id of due) {
     model.timers.delete(id);
@@ -118,6 +119,7 @@ export function release(model: TaskModel, limit: number, assigns = false): Relea
   for (let [i, room] = [0, left]; i < dueForCheck.length && room > 0; i++) {
     room -= 1 + checkSuspended(model, dueForCheck[i]!, changes);
   }
+  admitLater(model);
   const isDue = (index: Index): boolean => earliest(index, model.now, 1).length > 0;
   const more =
     due.length >= limit ||
@@ -125,7 +127,6 @@ export function release(model: TaskModel, limit: number, assigns = false): Relea
     isDue(model.refills) ||
     isDue(model.suspended) ||
     locksOf(model).left > 0;
-  if (assigns) assignReady(model, changes.ready);
   let nextAt = Number.POSITIVE_INFINITY;
   for (const index of [model.timers, model.suspended, model.refills])
     for (const at of index.values()) nextAt = Math.min(nextAt, at);

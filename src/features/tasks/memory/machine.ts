@@ -4,6 +4,7 @@
 // compares the results.
 
 import { joinTaskId } from '../../../base/names.js';
+import { admitFreed, changeLoan, clearLimit, pauseLimit, setLimit } from '../../admission/memory/limits.js';
 import type { RecountRequest, RepairRequest } from '../recovery/repair-store.js';
 import { checksOf, confirmedPart, DISPATCH_MS, isConfirmed } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
@@ -30,7 +31,6 @@ import { claim, overdue, rescue, settle } from './attempts.js';
 import { copyMarks, covered, dueSweeps, finishSweep, markCancelled, postponeSweep } from './cancel-marks.js';
 import { release, releaseDependents } from './dependents.js';
 import { answerHandoff, handOff } from './handoffs.js';
-import { admitFreed, clearLimit, pauseLimit, setLimit } from './limit-admission.js';
 import { locksOf } from './locks.js';
 import { expireMerges } from './merges.js';
 import { addTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel } from './model.js';
@@ -107,6 +107,7 @@ const commands = {
   setLimit,
   clearLimit,
   pauseLimit,
+  changeLoan,
   putSchedule,
   changeSchedule,
   trackScheduled,

@@ -7,6 +7,7 @@ import type { LimitDefinition } from '../../limits/store.js';
 import type { StoredSchedule } from '../../schedules/store.js';
 import type { CancelMark } from '../cancellation/store.js';
 import type { FailureRule, PastAttempt, TaskReason } from '../contract.js';
+import type { ClassOrder } from '../rules/class-order.js';
 import type { StoredState } from '../rules/states.js';
 import type { ClaimRequest, EndedRun, NewTask, StoreNotice, SubmitContext } from '../store-types.js';
 
@@ -32,6 +33,15 @@ export const HISTORY = 20;
 
 export interface TaskRecord {
   lane?: LanePlace;
+  /** Its age in wait queues: when it first could have started. */
+  limitedAt?: number;
+  /** It continues after a suspension, and needs no tokens. */
+  resumes?: boolean;
+  /** The number of claims that its limits refused since it last started. */
+  refusals?: number;
+  /** Its limits that its descendants need too, and the token of the attempt that has lent their slots. */
+  lends?: readonly string[];
+  lendsIn?: number;
   /** As submitted; a redrive may change its body, capability and agent. */
   task: NewTask;
   readonly run: string;
@@ -124,18 +134,24 @@ export interface RunRecord {
   lettersChecked?: number;
 }
 
-/** Kept while the limit is defined or tasks wait at it. */
 /** The position of a task that waits for several limits, or a limit and locks. */
 export interface LanePlace {
   readonly name: string;
-  readonly since: number;
-  /** Whether it needs no tokens. */
-  readonly resumes: boolean;
   /** Only for the head of the lane: the limit at which it waits, or LOCKS_PLACE. */
   waitsAt?: string;
   moves: number;
 }
 
+/** A ready task of a limit. */
+export interface Invitation {
+  readonly weight: number;
+  readonly since: number;
+  /** Until when it counts against the tasks of other routes. */
+  readonly ends: number;
+  readonly route: string;
+}
+
+/** Kept while the limit is defined or tasks wait at it. */
 export interface LimitRecord {
   /** undefined: the key has no definition of its own, but is paused, waited for, or in use under a pattern. */
   definition?: LimitDefinition;
@@ -147,7 +163,8 @@ export interface LimitRecord {
   /** A slot and tokens kept for a task that others keep overtaking. */
   kept?: { readonly id: string; readonly weight: number; readonly since: number; readonly ends: number };
   /** The waiting tasks, by priority. */
-  readonly lines: readonly [WaitQueue, WaitQueue, WaitQueue, WaitQueue];
+  readonly classes: readonly [WaitQueue, WaitQueue, WaitQueue, WaitQueue];
+  classOrder: ClassOrder;
   /** The waiting tasks that resumed after a suspension and need no token, ordered by class and then by time. */
   readonly resumed: Index;
 }
@@ -267,16 +284,22 @@ export interface TaskModel {
   /** When a manager must check each schedule. */
   readonly scheduleTurns: Index;
   readonly limits: Map<string, LimitRecord>;
-  /** By limit key, defined or not: the ready or running tasks that hold a slot. */
+  /** By limit key, defined or not: the tasks that hold a slot. */
   readonly using: Map<string, Set<string>>;
+  /** By limit key and task. */
+  readonly invitations: Map<string, Map<string, Invitation>>;
+  /** By capability: until when its tasks take their slots as they become ready, because of a bus-only agent. */
+  readonly busOnly: Map<string, number>;
   /** By name: the tasks of a lane and when they joined it, or -1 for its head. */
   readonly lanes: Map<string, Index>;
   /** By limit key or LOCKS_PLACE: the lanes whose head waits there. */
   readonly lanesAt: Map<string, Set<string>>;
   /** When a manager must check each limit, to admit waiting tasks. */
   readonly refills: Index;
-  /** The limits at which the current command freed a slot. */
+  /** The limits at which the current command may have made room. */
   readonly freed: string[];
+  /** The limit whose waiting tasks are being admitted, and which therefore needs no check. */
+  admitting?: string | undefined;
   /** By instance: the tasks that it runs. */
   readonly held: Map<string, Set<string>>;
   /** By capability and agent: how many directly assigned tasks the agent accepts. */
@@ -328,6 +351,8 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     lanes: new Map(),
     lanesAt: new Map(),
     using: new Map(),
+    invitations: new Map(),
+    busOnly: new Map(),
     refills: new Map(),
     freed: [],
     held: new Map(),

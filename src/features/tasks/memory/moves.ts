@@ -2,13 +2,12 @@
 // state and updates the indexes. The model of common.lua and finish-task.lua.
 
 import type { ErrorRecord } from '../../../base/errors/record.js';
+import { freeSlots, inviteOrWait, leaveLimit } from '../../admission/memory/slots.js';
 import type { FinalState, TaskOutcome, TaskReason } from '../contract.js';
 import { DISPATCH_MS } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import { isAllowed, type StoredState } from '../rules/states.js';
-import type { ReadyTask, SettleAnswer, StoreNotice } from '../store-types.js';
-import { isPaused, leaveLimit, stepBack, takeSlotOrWait } from './limit-slots.js';
-import { takeLocksOrWait } from './locks.js';
+import type { Assignment, ReadyTask, SettleAnswer, StoreNotice } from '../store-types.js';
 import {
   HISTORY,
   MAX_ENDINGS,
@@ -30,6 +29,8 @@ export interface Changes {
   readonly ended: Ended[];
   /** Ended tasks whose dependents must be released. */
   readonly parents: string[];
+  /** If set, assigns each task to an agent with a free slot as soon as it is ready. */
+  assign?: ((task: TaskRecord) => Assignment | undefined) | undefined;
 }
 
 export function newChanges(): Changes {
@@ -42,23 +43,19 @@ export function moveTo(task: TaskRecord, state: StoredState): void {
   task.state = state;
 }
 
-/**
- * Makes a task ready, or limited if it must wait for its limit or locks. A task that was running keeps its slot but not
- * its locks.
- */
+/** Makes a task ready, or limited if it must wait for its limits or locks. */
 export function makeReady(model: TaskModel, task: TaskRecord, changes: Changes): void {
-  const mayRun =
-    task.state === 'running'
-      ? (!isPaused(model, task) && takeLocksOrWait(model, task)) || stepBack(model, task)
-      : takeSlotOrWait(model, task);
-  if (mayRun) placeReady(model, task, changes);
+  if (task.state === 'running') freeSlots(model, task);
+  if (inviteOrWait(model, task)) placeReady(model, task, changes);
   else moveTo(task, 'limited');
 }
 
 export function placeReady(model: TaskModel, task: TaskRecord, changes: Changes): void {
   moveTo(task, 'ready');
   enterOutbox(model, task);
-  changes.ready.push(describe(task));
+  const ready = describe(task);
+  const assigned = changes.assign?.(task);
+  changes.ready.push(assigned === undefined ? ready : { ...ready, assigned });
 }
 
 export function enterOutbox(model: TaskModel, task: TaskRecord): void {

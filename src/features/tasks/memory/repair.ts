@@ -1,16 +1,17 @@
 // Repairs audit findings. Each function rereads the task or run and changes only what still violates the invariants in
 // features/audit/rules/invariants.ts. The model of repair-task.lua and recount.lua.
 import { joinTaskId } from '../../../base/names.js';
-import { LOCKS_PLACE, readUses } from '../../limits/uses.js';
+import { checkLimitAt, freeSlot, holdsSlot, keysOf, needsCheck } from '../../admission/memory/capacity.js';
+import { isInLane, leaveLane, needsLane, queueOf, rejoinLane } from '../../admission/memory/lanes.js';
+import { lentBy } from '../../admission/memory/lending.js';
+import { admitLater } from '../../admission/memory/limits.js';
+import { isAt, joinLine, leaveLine, placeOf } from '../../admission/memory/wait-queues.js';
+import { LOCKS_PLACE } from '../../limits/uses.js';
 import { parseWaitQueueName, waitQueueName } from '../../limits/wait-queue-name.js';
 import type { RecountAnswer, RecountRequest, RepairAnswer, RepairRequest } from '../recovery/repair-store.js';
 import { DISPATCH_MS, isConfirmed } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import { isFinalState } from '../rules/states.js';
-import { admitLater } from './limit-admission.js';
-import { checkLimitAt, joinWaitQueue, leaveWaitQueue, needsCheck } from './limit-capacity.js';
-import { isInLane, leaveLane, needsLane, queueOf, rejoinLane } from './limit-lanes.js';
-import { freeSlot } from './limit-slots.js';
 import { leaveAttemptLocks, leaveLocks, locksOf, takeLocksOrWait } from './locks.js';
 import {
   addTo,
@@ -135,34 +136,32 @@ function repairLimit(
   { id, slot, line }: RepairRequest,
   done: Set<string>,
 ): void {
-  const { tenant = '', priority = 0 } = record?.task ?? {};
   const { state } = record ?? {};
-  const keys = readUses(record?.task.limit).map(({ key }) => key);
+  const keys = record === undefined ? [] : keysOf(record);
   for (const key of new Set(slot === undefined ? keys : [...keys, slot])) {
-    const needsSlot = (state === 'ready' || state === 'running') && keys.includes(key);
-    if (needsSlot === (model.using.get(key)?.has(id) === true)) continue;
-    if (needsSlot) addTo(model.using, key, id);
+    const mayHold = (state === 'ready' || state === 'running') && keys.includes(key);
+    const mustHold = mayHold && state === 'running' && !lentBy(record!).includes(key);
+    if (holdsSlot(model, key, id) ? mayHold : !mustHold) continue;
+    if (mustHold) addTo(model.using, key, id);
     else freeSlot(model, key, id);
     done.add('slot');
   }
   const limit = record && queueOf(record);
-  const own = limit === undefined ? undefined : waitQueueName({ priority, limit, tenant });
-  const waitsIn = state === 'limited' ? own : undefined;
-  for (const name of new Set([own, line])) {
-    const { limit: key, tenant: by, priority: of } = parseWaitQueueName(name ?? '') ?? {};
-    if (key === undefined) continue;
-    const at = model.limits.get(key)?.lines[of!];
-    const there = at?.waiting.get(by!)?.has(id) === true;
-    if (name === waitsIn && !(there && at.turns.has(by!))) {
-      joinWaitQueue(model, key, { id, priority: of!, tenant: by }, 1, model.now);
-      done.add('line');
-    } else if (name !== waitsIn && there) {
-      leaveWaitQueue(model, key, { id, priority: of!, tenant: by });
-      done.add('line');
-    }
+  const own = limit === undefined ? undefined : { limit, ...placeOf(model, limit, record!) };
+  const seen = parseWaitQueueName(line ?? '');
+  for (const place of [own, seen && { ...seen, task: id }]) {
+    if (place === undefined) continue;
+    const isThere = isAt(model, place.limit, place);
+    if (state === 'limited' && own !== undefined && waitQueueName(place) === waitQueueName(own)) {
+      const turns = model.limits.get(own.limit)?.classes[own.priority]?.lines.get(own.line)?.turns;
+      if (isThere && turns?.has(own.tenant) === true) continue;
+      joinLine(model, own.limit, own.line, record!);
+    } else if (isThere) leaveLine(model, place.limit, place);
+    else continue;
+    done.add('line');
   }
-  if (waitsIn !== undefined && needsCheck(model, limit!, model.now)) {
-    checkLimitAt(model, limit!, model.now);
+  if (state === 'limited' && limit !== undefined && needsCheck(model, limit, model.now)) {
+    checkLimitAt(model, limit, model.now);
     done.add('refill');
   }
 }

@@ -1,10 +1,10 @@
 // The only way into the state `running`. The model of start.lua.
 
 import { BUS_ONLY } from '../../../base/instances.js';
+import { charge, hasRoom } from '../../admission/memory/slots.js';
 import type { Assignment, Grant } from '../store-types.js';
 import { findFree } from './assign.js';
 import { isStopped } from './cancel-marks.js';
-import { isPaused } from './limit-slots.js';
 import { hasLocks, locksOf } from './locks.js';
 import { addTo, type TaskModel, type TaskRecord } from './model.js';
 import { isLate, moveTo, releaseUnique } from './moves.js';
@@ -20,10 +20,12 @@ export type Obstacle = 'ended' | 'limit' | 'locks' | 'agents';
 export function tryStart(model: TaskModel, record: TaskRecord, instance?: string): Assignment | Obstacle {
   if (isLate(model, record) || isStopped(model, record)) return 'ended';
   // A bus-only agent reports a task after starting it, so no limit can refuse it.
-  if (instance?.startsWith(BUS_ONLY) !== true && isPaused(model, record)) return 'limit';
+  if (instance?.startsWith(BUS_ONLY) !== true && !hasRoom(model, record)) return 'limit';
   if (!hasLocks(model, record)) return 'locks';
   const holder = instance ?? findFree(model, record.task)?.instance;
-  return holder === undefined ? 'agents' : { holder, grant: beginAttempt(model, record, holder) };
+  if (holder === undefined) return 'agents';
+  charge(model, record);
+  return { holder, grant: beginAttempt(model, record, holder) };
 }
 
 /** The token is time-based, so that it increases even if Redis lost recent writes. */

@@ -2,17 +2,17 @@
 // part is stored. A rejected call changes nothing. The model of submit-run.lua.
 
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
+import { admitLater } from '../../admission/memory/limits.js';
+import { leaveLimit } from '../../admission/memory/slots.js';
 import type { FinalState } from '../contract.js';
 import { hasOwnBudget } from '../lineage.js';
 import { countByOrderKey } from '../rules/order.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import { isFinalState } from '../rules/states.js';
 import type { NewRun, NewTask, ReadyTask, SubmitContext, SubmitRunAnswer } from '../store-types.js';
-import { assignReady } from './assign.js';
+import { assign, assignReady } from './assign.js';
 import { cancelledAbove } from './cancel-marks.js';
 import { endDependent, release, releaseDependents } from './dependents.js';
-import { admitLater } from './limit-admission.js';
-import { leaveLimit } from './limit-slots.js';
 import { findMerge } from './merges.js';
 import {
   appendTo,
@@ -247,9 +247,12 @@ function changesOf(model: TaskModel, added: readonly Added[]): Changes {
 /** Like the Redis store, releases all dependents in bounded batches before the submission returns. */
 function releaseAll(model: TaskModel, changes: Changes, assigns = false): readonly ReadyTask[] {
   const ready = changes.ready;
+  if (assigns) {
+    assignReady(model, ready);
+    changes.assign = (record) => assign(model, record);
+  }
   let { more } = releaseDependents(model, changes, DEPENDENT_BATCH_SIZE);
   resumeWaiters(model, changes);
-  if (assigns) assignReady(model, ready);
   admitLater(model);
   while (more) {
     const step = release(model, DEPENDENT_BATCH_SIZE, assigns);

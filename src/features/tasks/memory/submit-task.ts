@@ -1,12 +1,13 @@
 // Stores a standalone task. The model of accept.lua.
 
 import { splitTaskId } from '../../../base/names.js';
+import { admitLater } from '../../admission/memory/limits.js';
+import { inviteOrWait } from '../../admission/memory/slots.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
-import type { NewTask, SubmitAnswer, SubmitContext } from '../store-types.js';
+import type { NewTask, ReadyTask, SubmitAnswer, SubmitContext } from '../store-types.js';
 import { assign } from './assign.js';
 import { cancelledAbove } from './cancel-marks.js';
 import { mergeDebounced } from './debounce.js';
-import { takeSlotOrWait } from './limit-slots.js';
 import { findMerge, recordMerge } from './merges.js';
 import { NEW_RECORD, type TaskModel, type TaskRecord } from './model.js';
 import { askIfLast, describe, enterOutbox } from './moves.js';
@@ -65,11 +66,16 @@ export function submit(
     if (typeof unique.until === 'number') model.windows.set(unique.digest, model.now + unique.until);
     else model.windows.delete(unique.digest);
   }
-  if (record.state === 'ready' && !takeSlotOrWait(model, record)) record.state = 'limited';
+  if (record.state === 'ready' && !inviteOrWait(model, record, 'new')) record.state = 'limited';
   if (record.state === 'scheduled') model.timers.set(task.id, notBefore!);
-  if (record.state !== 'ready') return { outcome: 'accepted' };
+  const ready = record.state === 'ready' ? dispatch(model, record, assigns === true) : undefined;
+  admitLater(model);
+  return ready === undefined ? { outcome: 'accepted' } : { outcome: 'accepted', ready };
+}
+
+function dispatch(model: TaskModel, record: TaskRecord, assigns: boolean): ReadyTask {
   const ready = describe(record);
   enterOutbox(model, record);
-  const assigned = assigns === true ? assign(model, record) : undefined;
-  return { outcome: 'accepted', ready: assigned === undefined ? ready : { ...ready, assigned } };
+  const assigned = assigns ? assign(model, record) : undefined;
+  return assigned === undefined ? ready : { ...ready, assigned };
 }

@@ -309,8 +309,10 @@ function limitedTasks(model: TaskModel): string[] {
       .flatMap((lane) => inOrder(model.lanes.get(lane) ?? new Map()).slice(1));
   const atLimits = [...model.limits]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .flatMap(([key, { lines }]) => [
-      ...lines.flatMap((line) => inOrder(line.turns).flatMap((tenant) => inOrder(line.waiting.get(tenant)!))),
+    .flatMap(([key, { classes }]) => [
+      ...classes
+        .flatMap(({ lines }) => [...lines].sort(([a], [b]) => (a < b ? -1 : 1)))
+        .flatMap(([, line]) => inOrder(line.turns).flatMap((tenant) => inOrder(line.waiting.get(tenant)!))),
       ...behindHeads(key),
     ]);
   return [...atLimits, ...locksOf(model).waiting(), ...behindHeads(LOCKS_PLACE)];

@@ -382,10 +382,11 @@ export class TaskQueries {
 
   async *#limited(): AsyncGenerator<readonly string[]> {
     for (const limit of (await this.redis.smembers(this.keys.limits)).sort()) {
-      for (const priority of CLASSES) {
-        for (const tenant of await this.redis.zrange(this.keys.turns(priority, limit), 0, '-1')) {
-          yield* this.#pagesOf(this.keys.waiting(priority, limit, tenant));
-        }
+      // A class alone stands for its main line.
+      for (const route of ['0', '1', '2', '3', ...(await this.redis.smembers(this.keys.sideLines(limit)))].sort()) {
+        const [priority, line] = [Number(route[0]) as PriorityClass, limit + route.slice(1)];
+        for (const tenant of await this.redis.zrange(this.keys.turns(priority, line), 0, '-1'))
+          yield* this.#pagesOf(this.keys.waiting(priority, line, tenant));
       }
       yield* this.#behindHeads(limit);
     }

@@ -116,6 +116,8 @@ export function claimAnswer(id: string, reply: Reply): ClaimAnswer {
   if (typeof reply === 'string') return Object.assign(grant(id, reply), { outcome: 'granted' as const });
   const [outcome, ...rest] = reply as [string, ...Reply[]];
   switch (outcome) {
+    case 'released':
+      return { ...claimAnswer(id, rest[0]!), ready: readyTasks(rest[1]!) };
     case 'held': {
       const [by, second] = rest as [string, number];
       return { outcome, by, ...(second === 1 ? { second: true } : {}) };

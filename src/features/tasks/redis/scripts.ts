@@ -5,7 +5,9 @@ import { TASK_LOCKS } from '../../locks/task-locks.js';
 const FOLDER = 'features/tasks/redis/lua';
 const LIMITS: LuaModule = {
   loads: 'load_limits',
-  files: ['capacity', 'wait-queues', 'lanes', 'limits'].map((file) => `features/limits/${file}`),
+  files: ['capacity', 'invitations', 'class-order', 'wait-queues', 'lanes', 'lending', 'limits'].map(
+    (file) => `features/admission/${file}`,
+  ),
 };
 const SUSPENDED: LuaModule = { loads: 'load_suspended', files: [`${FOLDER}/suspended`] };
 const WAIT_CYCLES: LuaModule = { loads: 'load_wait_cycles', files: [`${FOLDER}/blockers`, `${FOLDER}/wait-cycles`] };

@@ -36,6 +36,7 @@ export function explainLimited(snapshot: StoredTaskSnapshot): Explained {
     ahead_of_its_tenant: place.ahead,
     tenants: place.tenants,
     ahead_more_urgent: place.urgent,
+    ahead_ready: place.invited,
     waited_ms: Math.max(0, nowMs - place.since),
     managers,
   };
@@ -49,7 +50,7 @@ export function explainLimited(snapshot: StoredTaskSnapshot): Explained {
   const managerHint = needsManager(seen) && managers === 0 ? noManager(snapshot) : '';
   return {
     reason: 'limited',
-    sentence: `Limited for ${waited}: ${obstacle(at)}; ${line.join(', ')}${alsoNeeds(task, key)}${managerHint}`,
+    sentence: `Limited for ${waited}: ${obstacle(at, task.capability)}; ${line.join(', ')}${alsoNeeds(task, key)}${managerHint}`,
     facts,
   };
 }
@@ -57,7 +58,7 @@ export function explainLimited(snapshot: StoredTaskSnapshot): Explained {
 /** A task that frees its slot admits the next one, but any other wait requires a manager. */
 export const needsManager = (seen: LimitState): boolean => !isFull(seen) || seen.pausedMs !== undefined;
 
-function obstacle({ seen, place }: NonNullable<StoredTaskSnapshot['limited']>): string {
+function obstacle({ seen, place }: NonNullable<StoredTaskSnapshot['limited']>, capability: string): string {
   const limit = `limit '${seen.key}'${seen.pattern === undefined ? '' : ` (by '${seen.pattern}')`}`;
   if (seen.pausedMs !== undefined) return `${limit} is paused for another ${formatDuration(seen.pausedMs)}`;
   if (isFull(seen)) return `${limit} has ${seen.inUse} of ${seen.definition!.concurrency} slots in use`;
@@ -65,7 +66,9 @@ function obstacle({ seen, place }: NonNullable<StoredTaskSnapshot['limited']>): 
   // The two times are read a moment apart, and differ much only for a weight or for capacity kept for another task.
   if (nextInMs > seen.tokenInMs + 100) return `${limit} has capacity for its next task in ${formatDuration(nextInMs)}`;
   if (seen.tokenInMs > 0) return `${limit} has its next token in ${formatDuration(seen.tokenInMs)}`;
-  return `${limit} has capacity again`;
+  if (place.invited === 0) return `${limit} has capacity again`;
+  const agents = place.waitsForAgents ? `an agent of '${capability}'` : 'an agent';
+  return `${limit} has admitted ${count(place.invited, 'earlier task')}, which ${agents} has yet to start`;
 }
 
 function alsoNeeds({ limits = [], locks = [] }: StoredTaskSnapshot['task'], key: string): string {

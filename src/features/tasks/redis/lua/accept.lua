@@ -101,8 +101,7 @@ local function accept(i)
   elseif not_before ~= '' and tonumber(not_before) > now then
     state = 'scheduled'
     redis.call('ZADD', TIMERS, not_before, id)
-  elseif limit ~= '' and not limits().take_or_wait(id,
-    { limit = limit, priority = class, tenant = tenant, locks = locks ~= '' and locks }, now) then
+  elseif limit ~= '' and not limits().invite_or_wait(id, to_task({ unpack(ARGV, first, following - 1) })) then
     state = 'limited'
   elseif limit == '' and locks ~= '' and not task_locks().take_or_wait(id, locks, class) then
     state = 'limited'

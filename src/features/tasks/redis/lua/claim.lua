@@ -12,6 +12,7 @@
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
 --   {"obsolete", state}: the message is stale
 --   {"unknown"}
+--   {"released", one of the above, {tasks that are now ready, because the claim made room at their limits}}
 
 -- Allowance for clock skew with the broker that delays messages: a retry may start this much early.
 local EARLY_MS = 50
@@ -19,6 +20,8 @@ local EARLY_MS = 50
 -- After a bus-only agent starts a task, all tasks of that capability go through queues for this long. The agent would
 -- otherwise receive none.
 local QUEUED_MS = 60000
+-- For this long, limits assume that such an agent may take any task of the capability (admission/invitations.lua).
+local BUS_ONLY_MS = 3600000
 
 -- Whether both values are known and different.
 local function differ(a, b) return a ~= '' and b ~= '' and a ~= b end
@@ -85,7 +88,7 @@ local function make_claimable(id, task, holder, redelivered, attempt, copy)
     task.ready_at = digits(math.min(now, tonumber(task.due_at)))
   elseif task.state == 'limited' and not task.locks and is_bus_only(holder) then
     -- The agent has started it. Rejecting the claim would run the task twice.
-    limits().take_slots_anyway(id, task)
+    limits().stop_waiting(id, task)
     task.ready_at = NOW
   else
     return false
@@ -113,6 +116,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy)
     -- No lease is needed: the agent's tasks return when the broker redelivers their messages.
     redis.call('HSET', key_of('task', id), TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
     redis.pcall('SET', PREFIX .. ':queued:' .. task.capability, now + QUEUED_MS, 'PX', QUEUED_MS)
+    if task.limit then redis.call('SET', PREFIX .. ':turns:bus:' .. task.capability, now + BUS_ONLY_MS, 'PX', BUS_ONLY_MS) end
   elseif not leased[holder] then
     leased[holder] = true
     redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)
@@ -122,9 +126,16 @@ end
 
 local answers = {}
 write_after(function()
-  for i = 4, #ARGV, 6 do answers[#answers + 1] = claim(unpack(ARGV, i, i + 5)) end
+  local budget, ready = BUDGET, {}
+  for i = 4, #ARGV, 6 do
+    local answer = claim(unpack(ARGV, i, i + 5))
+    budget = admit_freed(budget, ready)
+    if #ready > 0 then answer, ready = { 'released', answer, ready }, {} end
+    answers[#answers + 1] = answer
+  end
 end, function()
   write_index('SADD', batch.held)
   write_index('ZREM', batch.not_ready)
 end)
+flush_notices()
 return answers

@@ -61,17 +61,19 @@ end
 -- key_of('task', 'release.deploy') -> 'muster:task:{release}:deploy'
 local function key_of(kind, id) return PREFIX .. ':' .. kind .. ':' .. tag(id) end
 
--- Reads a whole task. Most fields are usually unset, so this is cheaper than requesting many by name.
+-- `stored`: field, value, field, value, ...
 local name_of
-local function read_task(id)
+local function to_task(stored)
   name_of = name_of or NAMES(TASK)
-  local stored = redis.call('HGETALL', key_of('task', id))
   -- Presized for the usual fields, because a table is copied each time it grows.
   local task = { state = nil, capability = nil, priority = nil, max_attempts = nil, owner = nil, traceparent = nil,
     submitted_at = nil, ready_at = nil, attempt = nil }
   for i = 1, #stored, 2 do task[name_of[stored[i]] or stored[i]] = stored[i + 1] end
   return task
 end
+
+-- Reads a whole task. Most fields are usually unset, so this is cheaper than requesting many by name.
+local function read_task(id) return to_task(redis.call('HGETALL', key_of('task', id))) end
 
 local function ready_key(class) return PREFIX .. ':ready:p' .. class end
 
@@ -175,6 +177,11 @@ local function admit_freed(budget, ready)
   return budget
 end
 
+-- Leaves that to a manager, at the end of a script.
+local function admit_later()
+  if loaded[load_limits] then limits().admit_later() end
+end
+
 -- `approvals` indexes the tasks awaiting approval, longest waiting first. `approval` is the field TASK.approval, which
 -- only tasks that need an approval have.
 local function approval_entry(id, since) return string.format('%013.0f %s', since, id) end
@@ -214,17 +221,16 @@ local function place_ready(id, task, ready)
   redis.call('ZADD', ready_key(task.priority), digits(now + DISPATCH_MS), id)
 end
 
--- Makes a task ready, or limited if it must wait for its limits or locks. A task that was running keeps its slots.
--- `task`: the result of read_task, if already read.
+-- Makes a task ready, or limited if it must wait for its limits or locks. `task`: the result of read_task, if already
+-- read.
 local function make_ready(id, ready, task)
   task = task or read_task(id)
   local may_run
-  if task.limit and task.state ~= 'running' then
-    may_run = limits().take_or_wait(id, task, now)
+  if task.limit then
+    if task.state == 'running' then limits().free_slots(id, task.limit) end
+    may_run = limits().invite_or_wait(id, task)
   else
-    may_run = not (task.limit and limits().is_paused(task))
-      and (not task.locks or task_locks().take_or_wait(id, task.locks, task.priority))
-    if not may_run and task.limit then may_run = limits().step_back(id, task) end
+    may_run = not task.locks or task_locks().take_or_wait(id, task.locks, task.priority)
   end
   if may_run then place_ready(id, task, ready) else redis.call('HSET', key_of('task', id), TASK.state, 'limited') end
 end

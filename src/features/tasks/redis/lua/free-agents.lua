@@ -76,7 +76,7 @@ local function load_of(agent, slots)
 end
 
 -- The least loaded agent that accepts another task of this class | nil
-local function find_free(capability, class)
+local function find_free(capability, class, may_buffer)
   if not may_assign(capability) then return nil end
   local list = openings_of[capability]
   local count = #list
@@ -87,7 +87,7 @@ local function find_free(capability, class)
     local agent = list[(turn + i) % count + 1]
     local slots = class == 0 and agent.urgent or agent.slots
     local load = load_of(agent, slots)
-    if load and (not best or load < smallest) then
+    if load and (load < 1 or may_buffer) and (not best or load < smallest) then
       best, smallest = agent, load
     end
   end
@@ -107,9 +107,10 @@ end
 
 -- Assigns a task to an agent with a free slot, and records it as held. -> the agent's instance | nil
 -- `collected`: if given, the caller must flush it with write_index('SADD', collected).
-local function assign(id, capability, class, collected)
+-- `may_buffer`: the task may also go to a full agent that buffers tasks.
+local function assign(id, capability, class, collected, may_buffer)
   while true do
-    local agent = find_free(capability, class)
+    local agent = find_free(capability, class, may_buffer)
     if not agent then return nil end
     if is_listed(agent.instance) then
       local held = PREFIX .. ':held:' .. agent.instance

@@ -35,7 +35,7 @@ if #parents > 0 then budget = select(2, release_dependents(parents, budget, read
 for _, limit in ipairs(redis.call('ZRANGEBYSCORE', REFILLS, '-inf', now, 'LIMIT', 0, LIMIT_BATCH_SIZE)) do
   if budget <= 0 then break end
   redis.call('ZREM', REFILLS, limit)
-  budget = limits().admit(limit, budget, ready)
+  budget = limits().check(limit, budget, ready)
 end
 if redis.call('EXISTS', UNLOCKED) == 1 then budget = task_locks().admit(budget, ready) end
 resume_waiters(ready)
@@ -43,6 +43,7 @@ for _, id in ipairs(redis.call('ZRANGEBYSCORE', SUSPENDED, '-inf', now, 'LIMIT',
   if budget <= 0 then break end
   budget = budget - 1 - suspended().check_suspended(id, ready)
 end
+admit_later()
 local more = #due >= max or redis.call('ZCOUNT', releasing, '-inf', now) > 0
   or redis.call('ZCOUNT', SUSPENDED, '-inf', now) > 0
   or redis.call('ZCOUNT', REFILLS, '-inf', now) > 0 or redis.call('EXISTS', UNLOCKED) == 1

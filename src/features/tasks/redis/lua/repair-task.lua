@@ -14,9 +14,7 @@
 -- Reply: {what was repaired}, {the task, if it is now ready}
 local id, holder_seen, agent_seen, dependency = unpack(ARGV, 4, 7)
 local redispatch, unique, limit_seen, line_seen, no_letter = unpack(ARGV, 8, 12)
-local task = HMGET(key_of('task', id), TASK.state, TASK.priority, TASK.holder, TASK.timeout, TASK.deadline_at,
-  TASK.not_before, TASK.submitted_at, TASK.started_at, TASK.in_run, TASK.reserved_agent, TASK.reason, TASK.unique,
-  TASK.limit, TASK.tenant, TASK.locks, TASK.owns_tickets, TASK.approval, TASK.order_key, TASK.lane, TASK.waits_at)
+local task = read_task(id)
 local state = task.state
 local run, own_key = split(id)
 local MAX_EDGES = 2000
@@ -90,31 +88,35 @@ if state and not over then
 end
 put('deadlines', deadlines, ends)
 
-local needs_slots = {}
+-- A ready task may hold its slots (admission/limits.lua).
+local may_hold, lent = {}, task.limit and limits().lent_by(task)
 for _, use in ipairs(task.limit and limits().uses_of(task.limit) or {}) do
-  needs_slots[use.key] = state == 'ready' or state == 'running'
-  if redis.call('SISMEMBER', limits().using_key(use.key), id) ~= (needs_slots[use.key] and 1 or 0) then
-    if needs_slots[use.key] then redis.call('SADD', limits().using_key(use.key), id) else limits().free_slot(id, use.key) end
+  may_hold[use.key] = state == 'ready' or state == 'running'
+  if state == 'running' and not lent[use.key] and redis.call('SADD', limits().using_key(use.key), id) == 1 then
     record_repair('slot')
   end
 end
-if limit_seen ~= '' and not needs_slots[limit_seen] and redis.call('SISMEMBER', limits().using_key(limit_seen), id) == 1 then
-  limits().free_slot(id, limit_seen)
-  record_repair('slot')
+if limit_seen ~= '' then may_hold[limit_seen] = may_hold[limit_seen] or false end
+for key, may in pairs(may_hold) do
+  if not may and redis.call('SISMEMBER', limits().using_key(key), id) == 1 then
+    limits().free_slot(id, key)
+    record_repair('slot')
+  end
 end
 local queue_limit = limits().queue_of(task)
-local own_line = queue_limit and 'p' .. task.priority .. ':{' .. queue_limit .. '}:' .. (task.tenant or '')
-for _, line in ipairs({ own_line or '', line_seen }) do
-  local class, limit, tenant = string.match(line, '^p([0-3]):{(.-)}:(.*)$')
+local own_line = queue_limit
+  and 'p' .. task.priority .. ':{' .. limits().line_of(id, queue_limit, task) .. '}:' .. (task.tenant or '')
+for _, name in ipairs({ own_line or '', line_seen }) do
+  local class, line, tenant = string.match(name, '^p([0-3]):{(.-)}:(.*)$')
   if class then
-    local is_present = redis.call('ZSCORE', limits().waiting_key(limit, class, tenant), id)
-    if state == 'limited' and line == own_line then
-      if not is_present or not redis.call('ZSCORE', limits().turns_key(limit, class), tenant) then
-        limits().join_wait_queue(id, limit, class, tenant, 1, now)
+    local limit, is_present = string.match(line, '^[^#]*'), redis.call('ZSCORE', limits().waiting_key(line, class, tenant), id)
+    if state == 'limited' and name == own_line then
+      if not is_present or not redis.call('ZSCORE', limits().turns_key(line, class), tenant) then
+        limits().join_line(id, limit, line, task)
         record_repair('line')
       end
     elseif is_present then
-      limits().leave_wait_queue(id, limit, class, tenant)
+      limits().leave_line(id, limit, line, class, tenant)
       record_repair('line')
     end
   end
@@ -236,6 +238,6 @@ elseif not is_run then
   put('retention', retention, is_alone_in_run and over and (score(retention) or now + RETENTION) or nil)
   put('runs', runs, is_alone_in_run and (score(runs) or tonumber(task.submitted_at) or now) or nil)
 end
-limits().admit_later()
+admit_later()
 flush_notices()
 return { repaired, ready }

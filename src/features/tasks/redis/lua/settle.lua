@@ -170,6 +170,7 @@ local function settle(i)
         redis.call('HINCRBY', key, TASK.suspensions, 1)
         redis.call('HSET', key, TASK.suspended_at, NOW)
         if not suspended().suspend(id, waits_for['for'], waits_for.any, after) then
+          if task.limit then redis.call('HSET', key, TASK.resumes, 1) end
           make_ready(id, ready)
         else
           suspended().keep_results(id, waits_for.reads or {})
@@ -178,6 +179,7 @@ local function settle(i)
       else
         if verdict == 'decline' then
           declined[id] = true
+          if task.limit then limits().give_back(id, task) end
           free_agents().use_queues(task.capability)
           redis.call('HINCRBY', key, TASK.attempt, -1)
         end
@@ -212,4 +214,5 @@ if ARGV[4] == '1' then
     end
   end
 end
+admit_later()
 return answers

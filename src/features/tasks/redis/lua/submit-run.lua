@@ -267,5 +267,5 @@ elseif loaded[load_order] then
   -- A discarded task held an order key. A manager dispatches its successor.
   order().advance({})
 end
-limits().admit_later()
+admit_later()
 return { 'accepted', ready, ended, more }

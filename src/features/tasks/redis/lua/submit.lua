@@ -20,6 +20,7 @@ write_after(function()
     else
       local answer
       answer, i = accept(i + 1)
+      admit_later()
       answers[#answers + 1] = answer
       if max and type(answer) == 'table' then count_descendants(PREFIX, root, -1, max) end
     end

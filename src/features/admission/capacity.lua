@@ -5,6 +5,7 @@ local REFILLS, LIMITS = PREFIX .. ':refills', PREFIX .. ':limits'
 local function limit_key(key) return PREFIX .. ':limit:' .. key end
 local function using_key(key) return PREFIX .. ':using:' .. key end
 local function turns_key(key, class) return PREFIX .. ':turns:p' .. class .. ':' .. key end
+local function side_queues_key(key) return PREFIX .. ':turns:side:' .. key end
 
 local function exactly(ms) return string.format('%.17g', ms) end
 
@@ -21,23 +22,32 @@ local function uses_of(text)
   return parsed[text]
 end
 
+-- The tokens that a task needs from a limit. `task`: the result of read_task, or the same fields.
+local function weight_at(task, key)
+  for _, use in ipairs(uses_of(task.limit)) do
+    if use.key == key then return task.resumes and 0 or use.weight end
+  end
+  return 1
+end
+
 -- Reads a limit once per call; functions that change its hash also change the returned table. A key without a definition
 -- takes that of its longest pattern: 'a:b:*', then 'a:*', for 'a:b:c'.
 local known = {}
 local function read_limit(key)
   if known[key] then return known[key] end
-  local own = HMGET(limit_key(key), LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms, LIMIT.spent_until, LIMIT.spent_at,
-    LIMIT.paused_until, LIMIT.kept)
+  local own = HMGET(limit_key(key), LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms, LIMIT.burst, LIMIT.spent_until,
+    LIMIT.spent_at, LIMIT.paused_until, LIMIT.kept, LIMIT.class_order)
   local limit = { is_defined = own.concurrency or own.tokens, spent_until = tonumber(own.spent_until) or 0,
-    paused_until = tonumber(own.paused_until) or 0 }
+    paused_until = tonumber(own.paused_until) or 0, class_order = own.class_order }
   local terms = own
   local stem = not limit.is_defined and string.match(key, '^(.*):')
   while stem and not limit.pattern do
-    local found = HMGET(limit_key(stem .. ':*'), LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms)
+    local found = HMGET(limit_key(stem .. ':*'), LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms, LIMIT.burst)
     if found.concurrency or found.tokens then terms, limit.pattern = found, stem .. ':*' end
     stem = string.match(stem, '^(.*):')
   end
   limit.concurrency, limit.tokens, limit.per_ms = tonumber(terms.concurrency), tonumber(terms.tokens), tonumber(terms.per_ms)
+  limit.burst = limit.tokens and math.min(tonumber(terms.burst) or limit.tokens, limit.tokens)
   -- The pattern's period may have been shortened since the tokens were spent.
   if own.spent_at and limit.tokens then limit.spent_until = math.min(limit.spent_until, own.spent_at + limit.per_ms) end
   if own.kept then
@@ -49,7 +59,8 @@ local function read_limit(key)
 end
 
 local function has_waiting(key)
-  return redis.call('EXISTS', turns_key(key, 0), turns_key(key, 1), turns_key(key, 2), turns_key(key, 3)) > 0
+  return redis.call('EXISTS', turns_key(key, 0), turns_key(key, 1), turns_key(key, 2), turns_key(key, 3),
+    side_queues_key(key)) > 0
 end
 
 -- Schedules a manager's check of the limit for no later than `at`.
@@ -71,43 +82,31 @@ local function delete_if_idle(key)
   end
 end
 
--- The capacity that the limit keeps for a task other than `id`, see lanes.lua.
-local function kept_for_another(limit, id)
-  return limit.kept and limit.kept.id ~= id and limit.kept.ends > now and limit.kept
+local function free_slots_of(key)
+  local concurrency = read_limit(key).concurrency
+  return concurrency and concurrency - redis.call('SCARD', using_key(key)) or math.huge
 end
 
--- How long a task has to wait, apart from tokens. -> nil: not at all | 0: until a slot is freed | ms
-local function ms_until_slot(key, id)
-  local limit = read_limit(key)
-  if limit.paused_until > now then return limit.paused_until - now end
-  if not limit.concurrency then return nil end
-  local free = limit.concurrency - redis.call('SCARD', using_key(key))
+-- -> nil: a slot is free | 0: all are in use | the ms until the pause ends. Then the number of free slots, if any.
+local function ms_until_slot(key)
+  local paused_until = read_limit(key).paused_until
+  if paused_until > now then return paused_until - now end
+  local free = free_slots_of(key)
   if free <= 0 then return 0 end
-  if free == 1 and kept_for_another(limit, id) then return limit.kept.ends - now end
+  return nil, free
 end
 
--- -> the value of spent_until after `weight` more tokens. A weight above the whole rate counts as the whole rate.
-local function spend(limit, weight)
-  return math.max(limit.spent_until, now) + limit.per_ms * math.min(weight, limit.tokens) / limit.tokens
-end
+-- The time in which `weight` tokens accrue. A weight above the whole rate counts as the whole rate.
+local function cost_of(limit, weight) return limit.per_ms * math.min(weight, limit.tokens) / limit.tokens end
 
-local function ms_to_accrue(limit, weight) return math.ceil(spend(limit, weight) - now - limit.per_ms) end
-
+-- The generic cell rate algorithm: see waitForToken in limits/rules.ts.
 -- -> nil: the tokens are available | ms until they are
-local function ms_until_tokens(key, id, weight)
-  local limit = read_limit(key)
+local function ms_until_tokens(limit, weight)
   if not limit.tokens or weight == 0 then return nil end
-  local wait = ms_to_accrue(limit, weight)
-  local kept = kept_for_another(limit, id)
-  if kept then
-    local both = weight + kept.weight
-    wait = math.max(wait, math.min(kept.ends - now, both > limit.tokens and math.huge or ms_to_accrue(limit, both)))
-  end
+  local spent_until = math.max(limit.spent_until, now) + cost_of(limit, math.min(weight, limit.burst))
+  local wait = math.ceil(spent_until - now - cost_of(limit, limit.burst))
   return wait > 0 and wait or nil
 end
-
--- -> nil: the task fits now | 0: it must wait until a slot is freed | ms that it must wait at least
-local function ms_until_room(key, id, weight) return ms_until_slot(key, id) or ms_until_tokens(key, id, weight) end
 
 -- Takes a slot and `weight` tokens, without checking the capacity.
 local function take_slot(key, id, weight)
@@ -115,12 +114,29 @@ local function take_slot(key, id, weight)
   redis.call('SADD', using_key(key), id)
   if limit.pattern then redis.call('SADD', LIMITS, key) end
   if not limit.tokens or weight == 0 then return end
-  limit.spent_until = spend(limit, weight)
+  limit.spent_until = math.max(limit.spent_until, now) + cost_of(limit, weight)
   if limit.pattern then
     redis.call('HSET', limit_key(key), LIMIT.spent_until, exactly(limit.spent_until), LIMIT.spent_at, NOW)
   else
     redis.call('HSET', limit_key(key), LIMIT.spent_until, exactly(limit.spent_until))
   end
+end
+
+-- Returns the tokens of a task whose handler did not start.
+local function refund(key, weight)
+  local limit = read_limit(key)
+  if not limit.tokens or weight == 0 or limit.spent_until <= now then return end
+  limit.spent_until = math.max(now, limit.spent_until - cost_of(limit, weight))
+  redis.call('HSET', limit_key(key), LIMIT.spent_until, exactly(limit.spent_until))
+end
+
+-- The limit whose waiting tasks are being admitted, and which therefore needs no check.
+local admitting
+-- The limits at which this call may have made room.
+local freed = {}
+
+local function free_slot(id, key)
+  if redis.call('SREM', using_key(key), id) == 1 then freed[#freed + 1] = key end
 end
 
 -- Called after a change that may let a waiting task in, where the caller cannot admit it. A manager does.

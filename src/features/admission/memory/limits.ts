@@ -2,30 +2,29 @@
 // scripts beside it (docs/adr/0009).
 
 import { BUS_ONLY } from '../../../base/instances.js';
-import { firstOf, isPattern, nextInTurn, useTurn } from '../../limits/rules.js';
-import { type LimitDefinition, PAUSE_NOTICE } from '../../limits/store.js';
+import { firstOf, isPattern, MAIN_LINE } from '../../limits/rules.js';
+import { type LimitDefinition, type LoanAnswer, PAUSE_NOTICE } from '../../limits/store.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
+import { locksOf } from '../../tasks/memory/locks.js';
 import {
-  checkLimitAt,
-  checkSoon,
-  deleteIfIdle,
-  hasWaiting,
-  leaveWaitQueue,
-  limitOf,
-  msUntilSlot,
-  msUntilTokens,
-  takeSlot,
-  turnsFor,
-} from './limit-capacity.js';
-import { advance, dropLocks, isBlockedBefore, queueOf, weightAt } from './limit-lanes.js';
-import { locksOf } from './locks.js';
-import { earliest, LIMIT_BATCH_SIZE, type TaskModel } from './model.js';
-import { type Changes, notify, placeReady } from './moves.js';
+  DEPENDENT_BATCH_SIZE,
+  earliest,
+  LIMIT_BATCH_SIZE,
+  type TaskModel,
+  type TaskRecord,
+} from '../../tasks/memory/model.js';
+import { type Changes, newChanges, notify, placeReady } from '../../tasks/memory/moves.js';
+import { checkLimitAt, checkSoon, deleteIfIdle, hasWaiting, limitOf, msUntilSlot } from './capacity.js';
+import { invite, msUntilRoom, msUntilSharedRoom, routeOf } from './invitations.js';
+import { advance, dropLocks, isBlockedBefore, queueOf } from './lanes.js';
+import { lend, takeBack } from './lending.js';
+import { firstWaiting, leaveLine, leaveWaitQueue, moveAside, takeTurn } from './wait-queues.js';
 
-/** Admits waiting tasks at the limits where slots were freed. Returns the remaining budget. */
+/** Admits waiting tasks into the room that the current command made. Returns the remaining budget. */
 export function admitFreed(model: TaskModel, changes: Changes, budget: number): number {
   let left = budget;
-  for (const key of model.freed.splice(0)) left = admit(model, key, changes, left);
+  while (model.freed.length > 0)
+    for (const key of new Set(model.freed.splice(0))) left = admit(model, key, changes, left);
   return locksOf(model).hasUnlocked ? admitUnlocked(model, changes, left) : left;
 }
 
@@ -61,52 +60,86 @@ export function admitDue(model: TaskModel, changes: Changes, budget: number): nu
 /** Gives up to `budget` tasks their turn while the limit has capacity. A later call continues. */
 function admit(model: TaskModel, key: string, changes: Changes, budget: number): number {
   let left = budget;
+  const passed = new Set<string>();
+  model.admitting = key;
   while (hasWaiting(model, key)) {
     if (left <= 0) {
       checkLimitAt(model, key, model.now);
       break;
     }
-    const wait = msUntilSlot(model, key) ?? admitNext(model, key, changes);
+    const wait = msUntilSlot(model, key) ?? admitNext(model, key, changes, passed);
     if (wait !== undefined) {
       if (wait > 0) checkLimitAt(model, key, model.now + wait);
       break;
     }
     left -= 1;
   }
+  model.admitting = undefined;
   deleteIfIdle(model, key);
   return left;
 }
 
-/** Gives the next task its turn at a limit with a free slot, or returns the ms until that task has its tokens. */
-function admitNext(model: TaskModel, key: string, changes: Changes): number | undefined {
-  const { lines, resumed } = model.limits.get(key)!;
-  const priority = lines.findIndex(({ turns }) => turns.size > 0);
-  const { tenant, task: id = '' } = nextInTurn(lines[priority]!)!;
-  let record = model.tasks.get(id);
-  if (record?.state !== 'limited' || queueOf(record) !== key) {
-    leaveWaitQueue(model, key, { id, priority, tenant });
-    return undefined;
+function waitingAt(model: TaskModel, key: string, id: string): TaskRecord | undefined {
+  const record = model.tasks.get(id);
+  return record?.state === 'limited' && queueOf(record) === key ? record : undefined;
+}
+
+/** Gives the next task its turn at a limit with a free slot. Otherwise returns the ms until the next check, or 0. */
+function admitNext(model: TaskModel, key: string, changes: Changes, passed: Set<string>): number | undefined {
+  const head = firstWaiting(model, key, passed);
+  if (head === undefined) return 0;
+  const record = waitingAt(model, key, head.task);
+  if (record === undefined) return void leaveLine(model, key, head);
+  const wait = msUntilSharedRoom(model, key, record);
+  if (wait !== undefined) {
+    // Others must not wait while tokens accrue for a task that could not use them.
+    if (isBlockedBefore(model, record, key)) return void giveTurn(model, key, record, changes);
+    return admitResumed(model, key, changes) ? undefined : wait;
   }
-  let weight = weightAt(record.task, key, resumed.has(id));
-  const wait = msUntilTokens(model, key, id, weight);
-  if (wait === undefined) useTurn(lines[priority]!, tenant, turnsFor(model, key, weight));
-  // Others must not wait while tokens accrue for a task that could not use them.
-  else if (!isBlockedBefore(model, record, key)) {
-    const first = firstOf(resumed);
-    if (first === undefined) return wait;
-    record = model.tasks.get(first);
-    weight = 0;
-    if (record?.state !== 'limited' || queueOf(record) !== key) {
-      resumed.delete(first);
-      return undefined;
-    }
+  const forAgents = msUntilRoom(model, key, record);
+  if (forAgents !== undefined) {
+    if (head.line === MAIN_LINE) moveAside(model, key, record);
+    else passed.add(routeOf(record.task));
+    return void checkLimitAt(model, key, model.now + forAgents);
   }
+  takeTurn(model, key, head, record);
+  return void giveTurn(model, key, record, changes);
+}
+
+/** While the task whose turn it is waits for tokens, one that needs none may pass. Returns whether one did. */
+function admitResumed(model: TaskModel, key: string, changes: Changes): boolean {
+  const { resumed } = limitOf(model, key);
+  const id = firstOf(resumed);
+  if (id === undefined) return false;
+  const record = waitingAt(model, key, id);
+  if (record === undefined) resumed.delete(id);
+  else if (msUntilRoom(model, key, record) === undefined) giveTurn(model, key, record, changes);
+  else return false;
+  return true;
+}
+
+/** Invites a task that has its turn at a limit, unless something else blocks it. */
+function giveTurn(model: TaskModel, key: string, record: TaskRecord, changes: Changes): void {
   if (record.lane === undefined) {
-    takeSlot(model, key, record.task.id, weight);
-    leaveWaitQueue(model, key, record.task);
-  } else if (!advance(model, record, key)) return undefined;
+    invite(model, record);
+    leaveWaitQueue(model, key, record);
+  } else if (!advance(model, record)) return;
   placeReady(model, record, changes);
-  return undefined;
+}
+
+/** The model of limit-lend.lua. */
+export function changeLoan(
+  model: TaskModel,
+  { id, token, lends }: { readonly id: string; readonly token: number; readonly lends: boolean },
+): LoanAnswer {
+  const record = model.tasks.get(id);
+  if (record?.state !== 'running' || record.token !== token || record.task.limit === undefined)
+    return { isDone: true, ready: [] };
+  if (lends) lend(model, record);
+  const isDone = lends || takeBack(model, record);
+  const changes = newChanges();
+  admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
+  return { isDone, ready: changes.ready };
 }
 
 /** Has managers apply a changed definition to the key, or to all keys in use that match the pattern. */

@@ -1,23 +1,13 @@
 // Tasks that need several limits, or a limit and locks, in the task model. The model of lanes.lua (docs/adr/0009).
-// `admitting` is the limit whose waiting tasks are being admitted, and which therefore needs no check.
 
 import { firstOf } from '../../limits/rules.js';
 import { LOCKS_PLACE, readUses } from '../../limits/uses.js';
-import type { NewTask } from '../store-types.js';
-import {
-  checkLimitAt,
-  checkSoon,
-  hasWaiting,
-  joinWaitQueue,
-  keptForAnother,
-  leaveWaitQueue,
-  limitOf,
-  msUntilRoom,
-  takeSlot,
-  termsOf,
-} from './limit-capacity.js';
-import { locksOf, takeLocksOrWait } from './locks.js';
-import { addTo, type LanePlace, removeFrom, type TaskModel, type TaskRecord } from './model.js';
+import { locksOf, takeLocksOrWait } from '../../tasks/memory/locks.js';
+import { addTo, type LanePlace, removeFrom, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
+import type { NewTask } from '../../tasks/store-types.js';
+import { checkSoon, keysOf, limitOf, termsOf, weightAt } from './capacity.js';
+import { invite, keptForAnother, msUntilRoom, queueName } from './invitations.js';
+import { ageIn, ageOf, hasQueueAhead, leaveWaitQueue, waitAtLimit } from './wait-queues.js';
 
 const HEAD = -1;
 /** How long a limit first keeps capacity for a task. Each further move adds as much. */
@@ -27,10 +17,6 @@ const placesOf = (task: NewTask): number => readUses(task.limit).length + (task.
 export const needsLane = (task: NewTask): boolean => placesOf(task) > 1;
 export const firstKey = (task: NewTask): string => readUses(task.limit)[0]!.key;
 
-export function weightAt(task: NewTask, key: string, resumes: boolean): number {
-  return resumes ? 0 : (readUses(task.limit).find((use) => use.key === key)?.weight ?? 1);
-}
-
 /** The limit in whose wait queue a task belongs while it is limited. */
 export function queueOf({ task, lane }: TaskRecord): string | undefined {
   if (task.limit === undefined) return undefined;
@@ -38,10 +24,11 @@ export function queueOf({ task, lane }: TaskRecord): string | undefined {
   return lane?.waitsAt === LOCKS_PLACE ? undefined : lane?.waitsAt;
 }
 
-function laneName(model: TaskModel, { id, priority, tenant, limit, locks }: NewTask, resumes: boolean): string {
+function laneName(model: TaskModel, record: TaskRecord): string {
+  const { id, priority, tenant, locks } = record.task;
   // A task that keeps its locks must not queue behind one that waits for them.
   const ofLocks = locks && (locksOf(model).placeOf(id, locks) === 'kept' ? id : locks.join('\n'));
-  return [priority, tenant, readUses(limit).map(({ key }) => key), ofLocks, resumes ? 'resumed' : ''].join('/');
+  return [priority, tenant, keysOf(record), ofLocks, record.resumes ? 'resumed' : '', queueName(record.task)].join('/');
 }
 
 /** Releases the locks or lock requests of a task, unless it keeps them across attempts. */
@@ -65,25 +52,18 @@ function narrowestFirst(model: TaskModel, { limit, tenant }: NewTask): string[] 
 }
 
 /** Whether a limit narrower than `key` has no room for a task. */
-export function isBlockedBefore(model: TaskModel, { task, lane }: TaskRecord, key: string): boolean {
-  if (lane === undefined) return false;
-  const keys = narrowestFirst(model, task);
-  return keys
-    .slice(0, keys.indexOf(key))
-    .some((other) => msUntilRoom(model, other, task.id, weightAt(task, other, lane.resumes)) !== undefined);
+export function isBlockedBefore(model: TaskModel, record: TaskRecord, key: string): boolean {
+  if (record.lane === undefined) return false;
+  const keys = narrowestFirst(model, record.task);
+  return keys.slice(0, keys.indexOf(key)).some((other) => msUntilRoom(model, other, record) !== undefined);
 }
 
 /** The position of the narrowest need that blocks a task. If there is none, the task has its locks. */
-function findObstacle(
-  model: TaskModel,
-  record: TaskRecord,
-  { resumes, moves, waitsAt }: LanePlace,
-): number | undefined {
-  const { task } = record;
-  const yields = !resumes && (waitsAt === undefined || moves < placesOf(task) - 1);
-  const keys = narrowestFirst(model, task);
+function findObstacle(model: TaskModel, record: TaskRecord, { moves, waitsAt }: LanePlace): number | undefined {
+  const yields = record.resumes !== true && (waitsAt === undefined || moves < placesOf(record.task) - 1);
+  const keys = narrowestFirst(model, record.task);
   const blocks = (key: string): boolean =>
-    msUntilRoom(model, key, task.id, weightAt(task, key, resumes)) !== undefined || (yields && hasWaiting(model, key));
+    msUntilRoom(model, key, record) !== undefined || (yields && hasQueueAhead(model, key, record));
   const at = keys.findIndex((key) => key !== waitsAt && blocks(key));
   if (at >= 0) return at;
   return waitsAt === LOCKS_PLACE || takeLocksOrWait(model, record) ? undefined : keys.length;
@@ -91,39 +71,22 @@ function findObstacle(
 
 const placeAt = (model: TaskModel, task: NewTask, at: number): string => narrowestFirst(model, task)[at] ?? LOCKS_PLACE;
 
-export function takeSlots(model: TaskModel, task: NewTask, resumes: boolean): void {
-  for (const { key, weight } of readUses(task.limit)) takeSlot(model, key, task.id, resumes ? 0 : weight);
-}
-
 /** The `count` narrowest limits of a task keep a slot and tokens for it, and the others no longer do. */
-function keepCapacity(model: TaskModel, task: NewTask, lane: LanePlace, count: number, admitting?: string): void {
+function keepCapacity(model: TaskModel, record: TaskRecord, { moves }: LanePlace, count: number): void {
+  const { task } = record;
   const { id } = task;
-  const { since, resumes, moves } = lane;
+  const since = Math.floor(ageOf(record));
   for (const [at, key] of narrowestFirst(model, task).entries()) {
     const { concurrency, rate } = termsOf(model, key);
     const other = keptForAnother(model, key, id);
     if (at < count && (concurrency ?? rate) !== undefined && (other === undefined || since < other.since)) {
       const ends = model.now + KEEP_MS * (moves - placesOf(task));
-      limitOf(model, key).kept = { id, weight: weightAt(task, key, resumes), since, ends };
+      limitOf(model, key).kept = { id, weight: weightAt(record, key), since, ends };
     } else if (model.limits.get(key)?.kept?.id === id) {
       delete limitOf(model, key).kept;
     } else continue;
-    if (key !== admitting) checkSoon(model, key);
+    if (key !== model.admitting) checkSoon(model, key);
   }
-}
-
-/** Adds a task to a limit's wait queue, and makes sure that the limit is checked when the task may fit. */
-export function waitAtLimit(
-  model: TaskModel,
-  task: NewTask,
-  key: string,
-  { since, resumes }: Pick<LanePlace, 'since' | 'resumes'>,
-  admitting?: string,
-): void {
-  const weight = weightAt(task, key, resumes);
-  const wait = msUntilRoom(model, key, task.id, weight);
-  joinWaitQueue(model, key, task, weight, since);
-  if (wait !== 0 && key !== admitting) checkLimitAt(model, key, model.now + (wait ?? 0));
 }
 
 function setPosition(model: TaskModel, lane: string, id: string, score: number): void {
@@ -135,20 +98,21 @@ function removeFromLane(model: TaskModel, lane: string, id: string): void {
   if (model.lanes.get(lane)?.size === 0) model.lanes.delete(lane);
 }
 
-function waitAsHead(model: TaskModel, { task, lane }: TaskRecord, place: string, admitting?: string): void {
-  lane!.waitsAt = place;
-  setPosition(model, lane!.name, task.id, HEAD);
-  addTo(model.lanesAt, place, lane!.name);
-  if (place !== LOCKS_PLACE) waitAtLimit(model, task, place, lane!, admitting);
+function waitAsHead(model: TaskModel, record: TaskRecord, place: string, isNew = false): void {
+  const lane = record.lane!;
+  lane.waitsAt = place;
+  setPosition(model, lane.name, record.task.id, HEAD);
+  addTo(model.lanesAt, place, lane.name);
+  if (place !== LOCKS_PLACE) waitAtLimit(model, place, record, isNew);
 }
 
 /** Makes the next task of a lane without a head wait at this limit. */
-function promote(model: TaskModel, lane: string, key: string, admitting?: string): void {
+function promote(model: TaskModel, lane: string, key: string): void {
   while (model.lanes.has(lane)) {
     const id = firstOf(model.lanes.get(lane)!)!;
     const next = model.tasks.get(id);
     if (next?.state === 'limited' && next.lane?.name === lane) {
-      waitAsHead(model, next, key, admitting);
+      waitAsHead(model, next, key);
       return;
     }
     removeFromLane(model, lane, id);
@@ -156,7 +120,7 @@ function promote(model: TaskModel, lane: string, key: string, admitting?: string
 }
 
 /** Does not release locks or lock requests. */
-export function leaveLane(model: TaskModel, record: TaskRecord, admitting?: string): void {
+export function leaveLane(model: TaskModel, record: TaskRecord): void {
   const { task } = record;
   const lane = record.lane!;
   const { name, waitsAt } = lane;
@@ -165,50 +129,50 @@ export function leaveLane(model: TaskModel, record: TaskRecord, admitting?: stri
   if (waitsAt === undefined) return;
   removeFrom(model.lanesAt, waitsAt, name);
   // Before the head leaves, so that its tenant keeps its position in the round-robin.
-  promote(model, name, waitsAt === LOCKS_PLACE ? firstKey(task) : waitsAt, admitting);
-  if (waitsAt !== LOCKS_PLACE) leaveWaitQueue(model, waitsAt, task);
-  keepCapacity(model, task, lane, 0, admitting);
+  promote(model, name, waitsAt === LOCKS_PLACE ? firstKey(task) : waitsAt);
+  if (waitsAt !== LOCKS_PLACE) leaveWaitQueue(model, waitsAt, record);
+  keepCapacity(model, record, lane, 0);
 }
 
-/** Takes everything that a task needs and returns true, or adds the task to its lane. */
-export function takeAllOrWait(model: TaskModel, record: TaskRecord, since: number, resumes: boolean): boolean {
-  const { task } = record;
-  const lane: LanePlace = { name: laneName(model, task, resumes), since, resumes, moves: 0 };
-  if (model.lanes.has(lane.name)) {
+/** Invites a task that nothing blocks and returns true, or adds the task to its lane. */
+export function inviteOrJoinLane(model: TaskModel, record: TaskRecord, isNew = false): boolean {
+  const lane: LanePlace = { name: laneName(model, record), moves: 0 };
+  const members = model.lanes.get(lane.name);
+  if (members !== undefined) {
     record.lane = lane;
-    setPosition(model, lane.name, task.id, since);
+    members.set(record.task.id, ageIn(model, members, record, isNew));
     return false;
   }
   const obstacle = findObstacle(model, record, lane);
   if (obstacle === undefined) {
-    takeSlots(model, task, resumes);
+    invite(model, record);
     return true;
   }
   record.lane = lane;
-  waitAsHead(model, record, placeAt(model, task, obstacle));
+  waitAsHead(model, record, placeAt(model, record.task, obstacle), isNew);
   return false;
 }
 
 /**
- * The head of a lane has its turn where it waits, and fits there or is blocked elsewhere. Returns true if it may run, or
+ * The head of a lane has its turn where it waits, and fits there or is blocked elsewhere. Returns true if it is invited, or
  * else moves it on.
  */
-export function advance(model: TaskModel, record: TaskRecord, admitting?: string): boolean {
+export function advance(model: TaskModel, record: TaskRecord): boolean {
   const { task } = record;
   const lane = record.lane!;
   const from = lane.waitsAt!;
   const obstacle = findObstacle(model, record, lane);
   if (obstacle === undefined) {
-    takeSlots(model, task, lane.resumes);
-    leaveLane(model, record, admitting);
+    invite(model, record);
+    leaveLane(model, record);
     return true;
   }
   removeFrom(model.lanesAt, from, lane.name);
   if (from === LOCKS_PLACE) dropLocks(model, record);
-  else leaveWaitQueue(model, from, task);
+  else leaveWaitQueue(model, from, record);
   lane.moves += 1;
-  if (lane.moves > placesOf(task)) keepCapacity(model, task, lane, obstacle, admitting);
-  waitAsHead(model, record, placeAt(model, task, obstacle), admitting);
+  if (lane.moves > placesOf(task)) keepCapacity(model, record, lane, obstacle);
+  waitAsHead(model, record, placeAt(model, task, obstacle));
   return false;
 }
 
@@ -229,7 +193,7 @@ export function isInLane(model: TaskModel, record: TaskRecord): boolean {
   return head === record && model.lanesAt.get(lane.waitsAt)?.has(lane.name) === true;
 }
 
-/** Queues a limited task again whose lane is damaged. Returns true if it may run. */
+/** Queues a limited task again whose lane is damaged. Returns true if it is invited. */
 export function rejoinLane(model: TaskModel, record: TaskRecord): boolean {
   const { lane } = record;
   if (lane !== undefined) {
@@ -237,5 +201,5 @@ export function rejoinLane(model: TaskModel, record: TaskRecord): boolean {
     if (headOf(model, lane.name) === undefined) promote(model, lane.name, firstKey(record.task));
   }
   dropLocks(model, record);
-  return takeAllOrWait(model, record, lane?.since ?? model.now, lane?.resumes ?? false);
+  return inviteOrJoinLane(model, record);
 }

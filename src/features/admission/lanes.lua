@@ -1,28 +1,19 @@
 -- Tasks that need several limits, or a limit and locks (docs/adr/0009). Part of the module limits().
 --
--- Waiting tasks with the same needs, class and tenant form a lane. Only its head waits at a place: in the wait queue of
--- one limit, or for the locks. When its turn comes, it takes everything that it needs, or moves to a place that blocks
--- it. A backlog therefore costs one move, not one per task.
+-- Waiting tasks with the same needs, route and tenant form a lane. Only its head waits at a place: in the wait queue of
+-- one limit, or for the locks. When its turn comes, it is invited if nothing blocks it, or moves to a place that
+-- does. A backlog therefore costs one move, not one per task.
 --
 -- `task`: the result of read_task, or the same fields.
 local LOCKS_PLACE, HEAD = '#locks', -1
 -- How long a limit first keeps capacity for a task. Each further move adds as much.
 local KEEP_MS = 5000
--- The limit whose waiting tasks are being admitted, and which therefore needs no check.
-local admitting
 
 local function lane_key(lane) return PREFIX .. ':turns:lane:' .. lane end
 local function lanes_key(place) return PREFIX .. ':turns:lanes:' .. place end
 
 local function needs_lane(task) return task.locks or #uses_of(task.limit) > 1 end
 local function places_of(task) return #uses_of(task.limit) + (task.locks and 1 or 0) end
-
-local function weight_at(task, key)
-  for _, use in ipairs(uses_of(task.limit)) do
-    if use.key == key then return task.resumes and 0 or use.weight end
-  end
-  return 1
-end
 
 -- The limit in whose wait queue a task belongs while it is limited. -> key | nil
 local function queue_of(task)
@@ -36,7 +27,7 @@ local function lane_of(id, task)
   local locks = ''
   -- A task that keeps its locks must not queue behind one that waits for them.
   if task.locks then locks = task_locks().place_of(id, task.locks) == 'kept' and id or task.locks end
-  return table.concat({ task.priority, task.tenant or '', keys, locks, task.resumes and 'resumed' or '' }, '/')
+  return table.concat({ task.priority, task.tenant or '', keys, locks, task.resumes and 'resumed' or '', queue_name(task) }, '/')
 end
 
 -- Releases the locks or lock requests of a task, unless it keeps them across attempts.
@@ -61,7 +52,7 @@ end
 local function is_blocked_before(id, task, key)
   for _, use in ipairs(narrowest_first(task)) do
     if use.key == key then return false end
-    if ms_until_room(use.key, id, weight_at(task, use.key)) then return true end
+    if ms_until_room(use.key, id, task) then return true end
   end
 end
 
@@ -73,7 +64,7 @@ local function find_obstacle(id, task, turn_at)
   local uses = narrowest_first(task)
   for n, use in ipairs(uses) do
     local key = use.key
-    if key ~= turn_at and (ms_until_room(key, id, weight_at(task, key)) or yields and has_waiting(key)) then
+    if key ~= turn_at and (ms_until_room(key, id, task) or yields and has_queue_ahead(key, task)) then
       return key, n
     end
   end
@@ -82,15 +73,11 @@ local function find_obstacle(id, task, turn_at)
   end
 end
 
-local function take_slots(id, task)
-  for _, use in ipairs(uses_of(task.limit)) do take_slot(use.key, id, task.resumes and 0 or use.weight) end
-end
-
 -- Prevents starvation when a task's limits never have capacity at the same time: the `count` narrowest keep one slot
 -- and its tokens for it, and the others no longer do. A limit does so for one task, the oldest. The expiry ends any
 -- cycle of tasks that wait for each other's kept capacity.
 local function keep_capacity(id, task, count)
-  local since = tonumber(task.limited_at)
+  local since = math.floor(task.limited_at or task.submitted_at)
   for n, use in ipairs(count > 0 and narrowest_first(task) or uses_of(task.limit)) do
     local key = use.key
     local limit = read_limit(key)
@@ -110,19 +97,12 @@ local function keep_capacity(id, task, count)
   end
 end
 
--- Adds a task to a limit's wait queue, and makes sure that the limit is checked when the task may fit.
-local function wait_at_limit(id, task, key, since, wait)
-  join_wait_queue(id, key, task.priority, task.tenant or '', weight_at(task, key), since)
-  if wait ~= 0 and key ~= admitting then check_limit_at(key, now + (wait or 0)) end
-end
-
 -- Makes a task the head of its lane. At LOCKS_PLACE, it must already have requested its locks.
-local function wait_as_head(id, task, place)
+local function wait_as_head(id, task, place, is_new)
   redis.call('HSET', key_of('task', id), TASK.waits_at, place, TASK.moves, task.moves or 0)
   redis.call('ZADD', lane_key(task.lane), HEAD, id)
   redis.call('SADD', lanes_key(place), task.lane)
-  if place == LOCKS_PLACE then return end
-  wait_at_limit(id, task, place, tonumber(task.limited_at), ms_until_room(place, id, weight_at(task, place)))
+  if place ~= LOCKS_PLACE then wait_at_limit(id, task, place, is_new) end
 end
 
 -- Makes the next task of a lane without a head wait at this limit.
@@ -140,29 +120,29 @@ end
 local function leave_lane(id, task)
   local place = task.waits_at
   redis.call('ZREM', lane_key(task.lane), id)
-  redis.call('HDEL', key_of('task', id), TASK.lane, TASK.limited_at, TASK.resumes, TASK.waits_at, TASK.moves)
+  redis.call('HDEL', key_of('task', id), TASK.lane, TASK.waits_at, TASK.moves)
   if not place then return end
   redis.call('SREM', lanes_key(place), task.lane)
   -- Before the head leaves, so that its tenant keeps its position in the round-robin.
   promote(task.lane, place == LOCKS_PLACE and uses_of(task.limit)[1].key or place)
-  if place ~= LOCKS_PLACE then leave_wait_queue(id, place, task.priority, task.tenant or '') end
+  if place ~= LOCKS_PLACE then leave_wait_queue(id, place, task) end
   keep_capacity(id, task, 0)
 end
 
--- Takes everything that a task needs, or adds it to its lane. -> true if it may run
-local function take_all_or_wait(id, task, since)
-  task.lane, task.limited_at, task.moves = lane_of(id, task), since, 0
-  local place
-  if redis.call('EXISTS', lane_key(task.lane)) == 0 then
+-- Invites a task that nothing blocks, or adds it to its lane. -> true if it is invited
+local function invite_or_join_lane(id, task, is_new)
+  task.lane, task.moves = lane_of(id, task), 0
+  local lane, place = lane_key(task.lane), nil
+  if redis.call('EXISTS', lane) == 0 then
     place = find_obstacle(id, task)
     if not place then
-      take_slots(id, task)
+      invite(id, task)
       return true
     end
   end
-  redis.call('HSET', key_of('task', id), TASK.lane, task.lane, TASK.limited_at, digits(since))
-  if task.resumes then redis.call('HSET', key_of('task', id), TASK.resumes, 1) end
-  if place then wait_as_head(id, task, place) else redis.call('ZADD', lane_key(task.lane), digits(since), id) end
+  -- Earlier versions need the age of every task in a lane.
+  redis.call('HSET', key_of('task', id), TASK.lane, task.lane, TASK.limited_at, task.limited_at or task.submitted_at)
+  if place then wait_as_head(id, task, place, is_new) else redis.call('ZADD', lane, age_in(lane, id, task, is_new), id) end
   return false
 end
 
@@ -171,12 +151,12 @@ local function advance(id, task, ready)
   local from = task.waits_at
   local place, n = find_obstacle(id, task, from)
   if not place then
-    take_slots(id, task)
+    invite(id, task)
     leave_lane(id, task)
     return place_ready(id, task, ready)
   end
   redis.call('SREM', lanes_key(from), task.lane)
-  if from == LOCKS_PLACE then drop_locks(id, task) else leave_wait_queue(id, from, task.priority, task.tenant or '') end
+  if from == LOCKS_PLACE then drop_locks(id, task) else leave_wait_queue(id, from, task) end
   task.moves = task.moves + 1
   if task.moves > places_of(task) then keep_capacity(id, task, n - 1) end
   wait_as_head(id, task, place)
@@ -197,12 +177,12 @@ local function is_in_lane(id, task)
   return head == id and redis.call('SISMEMBER', lanes_key(task.waits_at), task.lane) == 1
 end
 
--- Queues a limited task again whose lane is damaged. -> true if it may run
+-- Queues a limited task again whose lane is damaged. -> true if it is invited
 local function rejoin_lane(id, task)
   if task.lane then
     leave_lane(id, task)
     if not head_of(task.lane) then promote(task.lane, uses_of(task.limit)[1].key) end
   end
   drop_locks(id, task)
-  return take_all_or_wait(id, task, tonumber(task.limited_at) or now)
+  return invite_or_join_lane(id, task)
 end

@@ -1,0 +1,142 @@
+-- Decides how many tasks of a limit may be ready at once. Part of the module limits().
+--
+-- A ready task has an invitation: its message is published, but it holds no slot and has spent no token. An invitation
+-- counts against later tasks on the same route, which the same agents would take after it. It counts against other
+-- routes only briefly, so that busy or absent agents do not block a limit that they share.
+
+-- How long an invitation counts against other routes. Four times as long after each refused claim, so that a task
+-- eventually finds a free agent and room at the same time.
+local HOLD_MS, MAX_REFUSALS = 250, 4
+-- The invitations per route are twice the agents' slots, within these bounds. Later tasks stay in the wait queue, where
+-- another tenant's task can overtake them.
+local MIN_WINDOW, DEFAULT_WINDOW, MAX_WINDOW = 4, 16, 64
+-- The bounds of the interval at which a manager checks old invitations: see drop_void_invitations.
+local MIN_RECHECK_MS, MAX_RECHECK_MS = 1000, 60000
+
+local function invitations_key(key) return PREFIX .. ':turns:invited:' .. key end
+
+-- A route is a class and the queue that the task's message takes: '2#review', or '2#review@ann' for an agent's inbox.
+local function queue_name(task) return '#' .. task.capability .. (task.assigned_to and '@' .. task.assigned_to or '') end
+local function route_of(task) return task.priority .. queue_name(task) end
+
+-- -> id -> { weight, since, ends, route }. Read once per call.
+local invitations = {}
+local function invitations_of(key)
+  if not invitations[key] then
+    local stored, found = redis.call('HGETALL', invitations_key(key)), {}
+    for i = 1, #stored, 2 do
+      local weight, since, ends, route = string.match(stored[i + 1], '^(%S+) (%S+) (%S+) (%S+)$')
+      found[stored[i]] = { weight = tonumber(weight), since = tonumber(since), ends = tonumber(ends), route = route }
+    end
+    invitations[key] = found
+  end
+  return invitations[key]
+end
+
+local function add_invitation(key, id, weight, ends, route)
+  if invitations[key] then invitations[key][id] = { weight = weight, since = now, ends = ends, route = route } end
+  redis.call('HSET', invitations_key(key), id, table.concat({ weight, NOW, digits(ends), route }, ' '))
+end
+
+-- -> whether the task had an invitation
+local function withdraw_invitation(key, id)
+  if redis.call('HDEL', invitations_key(key), id) == 0 then return false end
+  if invitations[key] then invitations[key][id] = nil end
+  if key ~= admitting then freed[#freed + 1] = key end
+  return true
+end
+
+-- -> { window, has_bus_only: a bus-only agent is registered, or has recently started a task (claim.lua) }
+local agents = {}
+local function agents_of(capability)
+  if not agents[capability] then
+    local key = PREFIX .. ':offers:' .. capability
+    local count, slots = redis.call('HLEN', key), 0
+    local has_bus_only = (tonumber(redis.call('GET', PREFIX .. ':turns:bus:' .. capability) or '') or 0) > now
+    for _, offer in ipairs(count <= MAX_WINDOW and redis.call('HVALS', key) or {}) do
+      slots = slots + tonumber(string.match(offer, '^%d+'))
+      has_bus_only = has_bus_only or string.find(offer, ' bus:', 1, true) ~= nil
+    end
+    local window = math.max(MIN_WINDOW, math.min(2 * math.max(slots, count), MAX_WINDOW))
+    agents[capability] = { window = count == 0 and DEFAULT_WINDOW or window, has_bus_only = has_bus_only }
+  end
+  return agents[capability]
+end
+
+-- The capacity that the limit keeps for a task other than `id`, see lanes.lua.
+local function kept_for_another(limit, id)
+  return limit.kept and limit.kept.id ~= id and limit.kept.ends > now and limit.kept
+end
+
+-- What a limit has promised to other tasks than this one. Without `route`, only what counts against all routes.
+-- -> slots, tokens, how many of the slots are on the route, and the ms until that may have changed by itself
+local function promised(key, id, task, route)
+  local slots, tokens, own, newest, changes_at = 0, 0, 0, 0, math.huge
+  local is_urgent = tonumber(task.priority) == 0
+  for other, invitation in pairs(invitations_of(key)) do
+    local ends = invitation.ends
+    -- P0 does not wait for the agents of a lower class.
+    if is_urgent and string.match(invitation.route, '^[1-3]') then ends = math.min(ends, invitation.since + HOLD_MS) end
+    if other ~= id and (ends > now or invitation.route == route) then
+      slots, tokens = slots + 1, tokens + invitation.weight
+      if invitation.route == route then
+        own, newest = own + 1, math.max(newest, invitation.since)
+      else
+        changes_at = math.min(changes_at, ends)
+      end
+    end
+  end
+  if own > 0 then
+    changes_at = math.min(changes_at, now + math.max(MIN_RECHECK_MS, math.min(3 * (now - newest), MAX_RECHECK_MS)))
+  end
+  local kept = kept_for_another(read_limit(key), id)
+  if kept then slots, tokens, changes_at = slots + 1, tokens + kept.weight, math.min(changes_at, kept.ends) end
+  return slots, tokens, own, changes_at - now
+end
+
+local function ms_until_room_on(route, key, id, task)
+  local wait, free = ms_until_slot(key)
+  local limit = read_limit(key)
+  if wait or not (limit.concurrency or limit.tokens) then return wait end
+  local slots, tokens, own, changes_in = promised(key, id, task, route)
+  if slots >= free or own >= MIN_WINDOW and own >= agents_of(task.capability).window then return changes_in end
+  local weight = weight_at(task, key)
+  wait = ms_until_tokens(limit, weight)
+  if not limit.tokens or weight == 0 or tokens == 0 then return wait end
+  local for_all = tokens + weight > limit.burst and math.huge or ms_until_tokens(limit, tokens + weight)
+  return for_all and math.max(wait or 0, math.min(changes_in, for_all)) or nil
+end
+
+-- -> nil: the task may be invited now | 0: it must wait until a slot is freed | ms after which to check again
+local function ms_until_room(key, id, task) return ms_until_room_on(route_of(task), key, id, task) end
+
+-- The same, as if the task's agents had taken all older invitations.
+local function ms_until_shared_room(key, id, task) return ms_until_room_on(nil, key, id, task) end
+
+local function take_slots(id, task)
+  for _, use in ipairs(uses_of(task.limit)) do take_slot(use.key, id, weight_at(task, use.key)) end
+end
+
+-- Called for a task that has room at all its limits, and is about to become ready. A bus-only agent starts whatever is
+-- published, so for its capabilities that is the moment of the start.
+local function invite(id, task)
+  if agents_of(task.capability).has_bus_only then return take_slots(id, task) end
+  local ends = now + HOLD_MS * 4 ^ math.min(tonumber(task.refusals) or 0, MAX_REFUSALS)
+  for _, use in ipairs(uses_of(task.limit)) do
+    local limit = read_limit(use.key)
+    if limit.concurrency or limit.tokens then add_invitation(use.key, id, weight_at(task, use.key), ends, route_of(task)) end
+  end
+end
+
+-- Processes of earlier versions start and end tasks without withdrawing their invitations.
+local function drop_void_invitations(key)
+  for id, invitation in pairs(invitations_of(key)) do
+    local state = invitation.ends <= now and (redis.call('HGET', key_of('task', id), TASK.state) or '')
+    if state and state ~= 'ready' then
+      local has_started = invitation.route ~= '#back' and (state == 'running' or state == 'completed')
+      if has_started then take_slot(key, id, invitation.weight) end
+      if has_started and state ~= 'running' then free_slot(id, key) end
+      withdraw_invitation(key, id)
+    end
+  end
+end

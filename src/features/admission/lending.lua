@@ -1,0 +1,65 @@
+-- A handler that waits for other tasks lends the slots that its descendants need. Otherwise parents could fill a limit
+-- and wait forever. It keeps its other slots, which may stand for something that it still uses. Part of the module
+-- limits().
+
+-- How long a limit keeps its next free slot for a handler that has asked for it. The handler asks more often.
+local RETURN_MS = 1000
+
+-- The keys whose slots a task has lent now, as a set.
+local function lent_by(task)
+  local keys = {}
+  for _, use in ipairs(task.state == 'running' and task.lends_in == task.token and uses_of(task.lends or '') or {}) do
+    keys[use.key] = true
+  end
+  return keys
+end
+
+-- Tells the running ancestors of a new task which of their limits it needs.
+-- -> the age of the oldest such ancestor, so that the task precedes those that would compete with it | nil
+local function borrow(task)
+  local needs, age = {}, nil
+  for _, use in ipairs(uses_of(task.limit)) do needs[use.key] = true end
+  for id in string.gmatch((task.ancestors or '') .. ' ' .. task.parent, '%S+') do
+    local above = HMGET(key_of('task', id), TASK.state, TASK.token, TASK.limit, TASK.lends, TASK.lends_in,
+      TASK.limited_at, TASK.submitted_at)
+    local lends, is_shared = {}, false
+    for _, use in ipairs(above.state == 'running' and uses_of(above.limit or '') or {}) do
+      is_shared = is_shared or needs[use.key]
+      if needs[use.key] or string.find(',' .. (above.lends or '') .. ',', ',' .. use.key .. ',', 1, true) then
+        lends[#lends + 1] = use.key
+        if above.lends_in == above.token then free_slot(id, use.key) end
+      end
+    end
+    if is_shared then
+      redis.call('HSET', key_of('task', id), TASK.lends, table.concat(lends, ','))
+      age = math.min(age or math.huge, above.limited_at or above.submitted_at)
+    end
+  end
+  return age and exactly(age)
+end
+
+local function lend(id, task)
+  redis.call('HSET', key_of('task', id), TASK.lends_in, task.token)
+  for _, use in ipairs(uses_of(task.lends or '')) do
+    free_slot(id, use.key)
+    withdraw_invitation(use.key, id)
+  end
+end
+
+-- A pause or a concurrency of 0 does not keep a running task from its slot. -> whether it has all its slots again
+local function take_back(id, task)
+  local uses, is_full = task.lends_in == task.token and uses_of(task.lends or '') or {}, false
+  for _, use in ipairs(uses) do
+    is_full = is_full or free_slots_of(use.key) <= 0 and redis.call('EXISTS', using_key(use.key)) == 1
+  end
+  for _, use in ipairs(uses) do
+    if is_full then
+      add_invitation(use.key, id, 0, now + RETURN_MS, '#back')
+    else
+      take_slot(use.key, id, 0)
+      withdraw_invitation(use.key, id)
+    end
+  end
+  if not is_full then redis.call('HDEL', key_of('task', id), TASK.lends_in) end
+  return not is_full
+end

@@ -1,0 +1,178 @@
+-- The wait queues of a limit: by class with the starvation bound, then round-robin by tenant, then by age. Part of the
+-- module limits().
+--
+-- Tasks wait in the main line of their class, which is named like the limit. Those that wait only for their own agents
+-- move to the side line of their route, 'openai#review', so that others can pass. The lines of a class share one
+-- round-robin.
+--
+-- A suspended task that resumes needs a slot but no token. While it waits it is also listed in `resumed`, so that it can
+-- overtake tasks that wait for a token. That key is accessed with redis.pcall: see common.lua.
+
+-- Greater than any time, so that `resumed` is ordered by class first.
+local CLASS_MS = 1e13
+-- The smallest step that a score of this size can represent. It orders the tasks that arrive in one ms.
+local TIE = 1 / 4096
+
+local function resumed_key(key) return PREFIX .. ':resumed:' .. key end
+local function waiting_key(line, class, tenant)
+  return PREFIX .. ':waiting:p' .. class .. ':{' .. line .. '}:' .. tenant
+end
+
+-- -> the routes that have a side line, as a set. Read once per call.
+local side_routes = {}
+local function side_routes_of(key)
+  if not side_routes[key] then
+    side_routes[key] = {}
+    for _, route in ipairs(redis.call('SMEMBERS', side_queues_key(key))) do side_routes[key][route] = true end
+  end
+  return side_routes[key]
+end
+
+-- The names of the lines of a class.
+local function lines_of(key, class)
+  local lines = { key }
+  for route in pairs(side_routes_of(key)) do
+    if string.sub(route, 1, 1) == tostring(class) then lines[#lines + 1] = key .. string.sub(route, 2) end
+  end
+  return lines
+end
+
+-- The line in which a waiting task is.
+local function line_of(id, key, task)
+  local side = side_routes_of(key)[route_of(task)] and key .. queue_name(task)
+  return side and redis.call('ZSCORE', waiting_key(side, task.priority, task.tenant or ''), id) and side or key
+end
+
+-- Whether a new task must let waiting tasks go first. Those that wait for other agents do not count.
+local function has_queue_ahead(key, task)
+  if redis.call('EXISTS', turns_key(key, 0), turns_key(key, 1), turns_key(key, 2), turns_key(key, 3)) > 0 then return true end
+  local routes, is_backed_up = side_routes_of(key), {}
+  if routes[route_of(task)] then return true end
+  for _, invitation in pairs(next(routes) and invitations_of(key) or {}) do is_backed_up[invitation.route] = true end
+  for route in pairs(routes) do
+    if not is_backed_up[route] then return true end
+  end
+  return false
+end
+
+-- A task's score in a sorted set of waiting tasks: when it first could have started. It keeps that across attempts.
+-- `is_new`: it goes behind the tasks that arrived in the same ms.
+local function age_in(index, id, task, is_new)
+  if is_new then
+    local last = redis.call('ZREVRANGEBYSCORE', index, '(' .. digits(now + 1), NOW, 'WITHSCORES', 'LIMIT', 0, 1)[2]
+    task.limited_at = exactly(math.min((tonumber(last) or now) + TIE, now + 1 - TIE))
+    redis.call('HSET', key_of('task', id), TASK.limited_at, task.limited_at)
+  end
+  return task.limited_at or task.submitted_at
+end
+
+-- How far a task moves its tenant back in the round-robin. Tenants share a rate by tokens, not by tasks.
+local function turns_for(key, weight) return math.max(1, math.min(weight, read_limit(key).tokens or 1)) end
+
+local function last_turn_of(key, class) return tonumber(redis.call('HGET', limit_key(key), LIMIT.last_turn .. class)) or 0 end
+
+-- A tenant that had no waiting tasks is placed after the last turn served, so it cannot save up turns.
+local function turn_of(key, class, tenant, weight)
+  for _, line in ipairs(lines_of(key, class)) do
+    local turn = redis.call('ZSCORE', turns_key(line, class), tenant)
+    if turn then return turn end
+  end
+  return digits(last_turn_of(key, class) + turns_for(key, weight))
+end
+
+local function join_line(id, key, line, task, is_new)
+  local class, tenant, weight = task.priority, task.tenant or '', weight_at(task, key)
+  redis.call('ZADD', turns_key(line, class), 'NX', turn_of(key, class, tenant, weight), tenant)
+  local waiting = waiting_key(line, class, tenant)
+  local since = age_in(waiting, id, task, is_new)
+  redis.call('ZADD', waiting, 'NX', since, id)
+  if weight == 0 then redis.pcall('ZADD', resumed_key(key), digits(class * CLASS_MS + math.floor(since)), id) end
+  if line ~= key and not side_routes_of(key)[route_of(task)] then
+    side_routes_of(key)[route_of(task)] = true
+    redis.call('SADD', side_queues_key(key), route_of(task))
+  end
+  if not read_limit(key).is_defined then redis.call('SADD', LIMITS, key) end
+end
+
+-- Also removes the turn of a tenant, the line, and the last turn of a class, once they have no more waiting tasks.
+local function remove_from_line(id, key, line, class, tenant)
+  local waiting, turns = waiting_key(line, class, tenant), turns_key(line, class)
+  redis.call('ZREM', waiting, id)
+  if redis.call('EXISTS', waiting) == 1 then return end
+  redis.call('ZREM', turns, tenant)
+  if redis.call('EXISTS', turns) == 1 then return end
+  if line ~= key then
+    local route = class .. string.sub(line, #key + 1)
+    side_routes_of(key)[route] = nil
+    redis.call('SREM', side_queues_key(key), route)
+  end
+  if #lines_of(key, class) > 1 or redis.call('EXISTS', turns_key(key, class)) == 1 then return end
+  redis.call('HDEL', limit_key(key), LIMIT.last_turn .. class)
+  if has_waiting(key) then return end
+  if read_limit(key).class_order then redis.call('HDEL', limit_key(key), LIMIT.class_order) end
+  read_limit(key).class_order = false
+  delete_if_idle(key)
+end
+
+local function leave_line(id, key, line, class, tenant)
+  redis.pcall('ZREM', resumed_key(key), id)
+  remove_from_line(id, key, line, class, tenant)
+end
+
+local function leave_wait_queue(id, key, task) leave_line(id, key, line_of(id, key, task), task.priority, task.tenant or '') end
+
+-- Adds a task to a limit's wait queue, and makes sure that the limit is checked when the task may fit.
+local function wait_at_limit(id, task, key, is_new)
+  local wait = ms_until_room(key, id, task)
+  local is_aside = side_routes_of(key)[route_of(task)] or wait and wait > 0 and not ms_until_shared_room(key, id, task)
+  join_line(id, key, is_aside and key .. queue_name(task) or key, task, is_new)
+  if wait ~= 0 and key ~= admitting then check_limit_at(key, now + (wait or 0)) end
+end
+
+local function move_aside(id, key, task)
+  join_line(id, key, key .. queue_name(task), task)
+  remove_from_line(id, key, key, task.priority, task.tenant or '')
+end
+
+local function precedes(a, b)
+  if a.turn ~= b.turn then return a.turn < b.turn end
+  return a.since < b.since or a.since == b.since and a.id < b.id
+end
+
+-- The task whose turn it is. `passed`: the set of side lines to pass over, as '<class><line>'.
+-- -> { id ('' if its line is damaged), line, class, tenant, turn, class_order } | nil
+local function first_waiting(key, passed)
+  local heads = {}
+  for class = 0, 3 do
+    for _, line in ipairs(lines_of(key, class)) do
+      local tenant, turn = unpack(redis.call('ZRANGE', turns_key(line, class), 0, 0, 'WITHSCORES'))
+      if (tenant or line ~= key) and not passed[class .. line] then
+        local id, since = unpack(redis.call('ZRANGE', waiting_key(line, class, tenant or ''), 0, 0, 'WITHSCORES'))
+        local waiter = { id = id or '', line = line, class = class, tenant = tenant or '', turn = tonumber(turn) or 0,
+          since = tonumber(since) or 0 }
+        if not heads[class] or precedes(waiter, heads[class]) then heads[class] = waiter end
+      end
+    end
+  end
+  local class, class_order = next_class(read_limit(key).class_order, heads)
+  if class then heads[class].class_order = class_order end
+  return class and heads[class]
+end
+
+-- `waiter`: a result of first_waiting. A line that was passed over has saved up no turns.
+local function use_turn(key, waiter, weight)
+  local turn, limit = math.max(waiter.turn, last_turn_of(key, waiter.class)), read_limit(key)
+  redis.call('HSET', limit_key(key), LIMIT.last_turn .. waiter.class, digits(turn))
+  for _, line in ipairs(lines_of(key, waiter.class)) do
+    redis.call('ZADD', turns_key(line, waiter.class), 'XX', digits(turn + turns_for(key, weight)), waiter.tenant)
+  end
+  if waiter.class_order then
+    redis.call('HSET', limit_key(key), LIMIT.class_order, waiter.class_order)
+  elseif limit.class_order then
+    redis.call('HDEL', limit_key(key), LIMIT.class_order)
+  end
+  limit.class_order = waiter.class_order
+end
+
+local function is_resumed(key, id) return type(redis.pcall('ZSCORE', resumed_key(key), id)) == 'string' end
+local function first_resumed(key) return redis.pcall('ZRANGE', resumed_key(key), 0, 0)[1] end

@@ -1,0 +1,69 @@
+// Random commands that keep limits crowded, for the comparison of the scripts with the model. The general generator
+// rarely builds the backlogs in which windows, side lines, the order of classes and lent slots matter.
+import type { PriorityClass } from '../../src/base/priority.js';
+import type { Command } from '../../src/features/tasks/memory/machine.js';
+import type { TaskModel } from '../../src/features/tasks/memory/model.js';
+import type { NewTask, Verdict } from '../../src/features/tasks/store-types.js';
+import type { Chance, Step } from './task-commands.js';
+import { aContext, aTask, CANCEL, COMPLETE, retry } from './task-stage.js';
+
+const NEEDS = ['api', 'api', 'api=2', 'api,customer:a', 'customer:b,api', 'customer:a'];
+const VERDICTS: readonly Verdict[] = [
+  COMPLETE,
+  COMPLETE,
+  COMPLETE,
+  retry(100),
+  { do: 'decline' },
+  { do: 'hand_back' },
+  { do: 'suspend', for: [], afterMs: 200 },
+];
+
+function inState(chance: Chance, model: TaskModel, state: string): string | undefined {
+  const ids = [...model.tasks].filter(([, record]) => record.state === state).map(([id]) => id);
+  return ids.length === 0 ? undefined : chance.one(ids);
+}
+
+function submissions(chance: Chance, model: TaskModel): Command[] {
+  const parent = chance.hit(0.3) ? inState(chance, model, 'running') : undefined;
+  const over: Partial<NewTask> = {
+    limit: chance.one(NEEDS),
+    capability: chance.one(['build', 'test']),
+    priority: chance.one([0, 0, 1, 2, 2, 3]) as PriorityClass,
+    tenant: chance.one(['a', 'b']),
+    ...(parent !== undefined && { lineage: { parent } }),
+  };
+  return Array.from({ length: chance.one([1, 2, 20]) }, (_, n) => {
+    const id = `t${model.tasks.size + n}`;
+    return { do: 'submit', task: aTask(id, over), context: aContext({ root: id }), digest: 'd', assigns: true };
+  });
+}
+
+function definition(chance: Chance): Command {
+  if (chance.hit(0.3)) return { do: 'setLimit', key: 'customer:*', definition: { concurrency: chance.one([1, 3]) } };
+  const rate = { tokens: chance.one([4, 50]), perMs: 1000, ...(chance.hit(0.3) && { burst: 2 }) };
+  const concurrency = chance.one([1, 3, 40]);
+  return { do: 'setLimit', key: 'api', definition: chance.one([{ concurrency }, { rate }, { concurrency, rate }]) };
+}
+
+export function limitStep(chance: Chance, model: TaskModel): Step {
+  const draw = chance.below(100);
+  const [ready, running, limited] = ['ready', 'running', 'limited'].map((state) => inState(chance, model, state));
+  const token = model.tasks.get(running ?? '')?.token ?? 0;
+  const one = (command: Command): Step => ({ commands: [command] });
+  if (draw < 3 || !model.limits.has('api')) return one(definition(chance));
+  if (draw < 11) return { commands: submissions(chance, model) };
+  if (draw < 45 && ready !== undefined)
+    return one({ do: 'claim', id: ready, holder: chance.hit(0.003) ? 'bus:cat' : 'ann-1', redelivered: false });
+  if (draw < 72 && running !== undefined) {
+    const settlement = { id: running, token, holder: 'ann-1', verdict: chance.one(VERDICTS), assigns: chance.hit(0.5) };
+    return one({ do: 'settle', settlements: [settlement] });
+  }
+  if (draw < 79 && running !== undefined) return one({ do: 'changeLoan', id: running, token, lends: chance.hit(0.6) });
+  if (draw < 81 && limited !== undefined) return one({ do: 'cancel', id: limited, how: CANCEL });
+  if (draw < 82) {
+    const capabilities = [{ name: 'build', slots: chance.one([0, 3]), urgent: 3, prefetch: 5 }];
+    return one({ do: 'setOpenings', agent: 'ben', instance: 'ben-1', capabilities });
+  }
+  if (draw < 91) return { pass: chance.one([1, 100, 300, 1500]) };
+  return one({ do: 'release', limit: chance.one([3, 250]), assigns: chance.hit(0.5) });
+}
