@@ -30,6 +30,7 @@ import { Mailbox } from './requests/mailbox.js';
 import { Requests } from './requests/requests.js';
 import type { Stores } from './stores.js';
 import { TaskCommands } from './tasks/commands.js';
+import { ArrivalOrder } from './tasks/dispatch/arrival-order.js';
 import { AssignedSender } from './tasks/dispatch/assigned/sender.js';
 import { Dispatcher } from './tasks/dispatch/dispatcher.js';
 import { Unpacker } from './tasks/dispatch/packs/unpacker.js';
@@ -88,6 +89,7 @@ export class Instance {
   readonly config: Config;
   readonly emitter: Emitter;
   readonly dispatcher: Dispatcher;
+  readonly arrivalOrder: ArrivalOrder;
   readonly assigned: AssignedSender;
   /** Agents take their tasks from here. */
   readonly taskQueues: Unpacker;
@@ -138,6 +140,7 @@ export class Instance {
       dispatch: (ready) => this.dispatcher.dispatch(ready),
       resubmit: (task) => this.taskCommands.storeAgain(task),
     });
+    this.arrivalOrder = new ArrivalOrder(ports);
     this.dispatcher = new Dispatcher({
       bus,
       tasks,

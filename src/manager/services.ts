@@ -35,6 +35,7 @@ import { triggerWatcher } from '../features/triggers/watcher.js';
 import { voteCloser } from '../features/votes/closer.js';
 import { workflowKeeper } from '../features/workflows/keeper.js';
 import { gateway } from './gateway.js';
+import { ingest } from './ingest.js';
 import { unusedQueues } from './unused-queues.js';
 
 /** In the order in which they start. */
@@ -71,6 +72,8 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     successRecorder(instance),
     notificationWatcher(instance),
     new NotificationSender(instance, settling),
+    // Before the gateway, which forwards the published tasks that had no queue.
+    ingest(instance),
     gateway(instance, settling),
     ...leftInboxes(instance),
     registryJournal(instance),

@@ -11,7 +11,12 @@ import { sleep } from '../base/time/clock.js';
 import type { DeadLetterStore } from '../features/dead-letters/store.js';
 import type { Instance } from '../features/instance.js';
 import type { UnneededQueues } from '../features/registry/store.js';
-import { type AgentQueuesDeps, agentOfInbox, topologiesOf } from '../features/tasks/dispatch/agent-queues.js';
+import {
+  type AgentQueuesDeps,
+  agentOfInbox,
+  tapQueues,
+  topologiesOf,
+} from '../features/tasks/dispatch/agent-queues.js';
 import { withoutEnded } from '../features/tasks/dispatch/parked-tasks.js';
 import { copyOf } from '../features/tasks/recovery/left-inboxes.js';
 import type { TaskStore } from '../features/tasks/store.js';
@@ -98,9 +103,16 @@ export class UnusedQueues {
   }
 
   async #checkAll(signal: AbortSignal): Promise<void> {
-    const { agents, idleMs, known, kept } = this.#deps;
-    if (!this.#isKnownStored) await agents.needQueues([...(await known()), ...kept]);
-    this.#isKnownStored = true;
+    const { agents, bus, idleMs, isOffered, known, kept } = this.#deps;
+    if (!this.#isKnownStored) {
+      const capabilities = await known();
+      await agents.needQueues([...capabilities, ...kept]);
+      this.#isKnownStored = true;
+      // The queues of the others get their taps when an agent joins.
+      const exists = async (queue: string): Promise<boolean> => (await bus.inspect(queue)) !== undefined;
+      for (const name of capabilities)
+        if (!isOffered(name) && !signal.aborted) await tapQueues(this.#deps, name, exists);
+    }
     const unneeded = await agents.unneededQueues(idleMs, HOLD_MS, CHECK_BATCH_SIZE);
     await waitForAll(unneeded.map((one) => this.#check(one, signal)));
   }
@@ -169,12 +181,13 @@ export class UnusedQueues {
     const bindings = topologiesOf(prefix, capability).flatMap((topology) =>
       topology.bindings.filter(({ queue }) => queues.includes(queue)),
     );
+    const taps = topologiesOf(prefix, capability).flatMap((topology) => topology.taps ?? []);
     const late: Delivery[] = [];
     const consumers: Subscription[] = [];
     let isUnused = false;
     try {
       // From now on, new tasks of this capability are parked: see features/tasks/dispatch/parked-tasks.ts.
-      await bus.unbind(bindings);
+      await bus.unbind(bindings, taps);
       for (const queue of queues)
         consumers.push(await bus.consume(queue, { prefetch: PREFETCH }, (delivery) => void late.push(delivery)));
       await this.#pause(ARRIVAL_MS);

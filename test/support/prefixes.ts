@@ -1,6 +1,7 @@
 // Each test on the shared servers has a prefix of its own, and so its own keys and queues.
 import { randomBytes } from 'node:crypto';
 import type { Redis } from 'ioredis';
+import { ingestQueue } from '../../src/base/bus/names.js';
 import { baseTopology, delayQueues, feedQueue } from '../../src/base/bus/topology.js';
 import { keyPrefix, openRedis } from '../../src/base/redis/client.js';
 import { slotOf } from '../../src/base/redis/slot.js';
@@ -31,6 +32,7 @@ export function queuesOf(prefix: string, names: readonly string[]): string[] {
   return [
     ...topologies.flatMap(({ queues }) => queues.map(({ name }) => name)),
     feedQueue(prefix),
+    ingestQueue(prefix),
     // In the order in which messages pass through them.
     ...delayQueues(prefix).toReversed(),
     ...baseTopology(prefix).queues.map(({ name }) => name),

@@ -191,7 +191,7 @@ export async function openBus(options: BusOptions): Promise<Bus> {
     },
     declare: (topology, how) => declarer.declare(topology, how),
     forget: (topology) => declarer.forget(topology),
-    unbind: (bindings) => declarer.unbind(bindings),
+    unbind: (bindings, taps) => declarer.unbind(bindings, taps),
     publish: (message) => publisher.publish(message),
     send: (message, onSent) => sender.send(message, onSent),
     onReturn: (listener) => sender.onReturn(listener),

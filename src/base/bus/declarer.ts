@@ -5,7 +5,7 @@ import { TopologyMissing } from '../errors/errors.js';
 import { causeCode } from './amqp-errors.js';
 import type { Connection } from './connection.js';
 import type { Inspector } from './inspector.js';
-import type { QueueState, Topology } from './port.js';
+import type { QueueState, Tap, Topology } from './port.js';
 import { withNoWait } from './socket.js';
 
 type Exchange = Topology['exchanges'][number];
@@ -44,6 +44,8 @@ export class Declarer {
   readonly #queues = new Map<string, Queue>();
   readonly #bindings = new Map<string, Binding>();
   readonly #links = new Map<string, Link>();
+  /** By queue. */
+  readonly #taps = new Map<string, Tap>();
   /** Exchanges known to exist: publishing to a missing one would close the publishing channel. */
   readonly #seenExchanges = new Set<string>(['']);
   /** In-flight lookups, shared by concurrent publishes to the same exchange. */
@@ -86,6 +88,7 @@ export class Declarer {
     for (const queue of topology.queues) this.#queues.set(queue.name, queue);
     for (const binding of topology.bindings) this.#bindings.set(keyOf(binding), binding);
     for (const link of topology.links ?? []) this.#links.set(Object.values(link).join('\0'), link);
+    for (const tap of topology.taps ?? []) this.#taps.set(tap.queue, tap);
   }
 
   async #declareNow(topology: Topology): Promise<void> {
@@ -94,6 +97,7 @@ export class Declarer {
       ...topology.queues.map(queueStep),
       ...topology.bindings.map(bindingStep),
       ...(topology.links ?? []).map(linkStep),
+      ...(topology.taps ?? []).flatMap(tapSteps),
     ];
     for (let at = 0; at < steps.length; at += DECLARE_BATCH_SIZE) {
       const batch = steps.slice(at, at + DECLARE_BATCH_SIZE);
@@ -102,19 +106,25 @@ export class Declarer {
   }
 
   forget({ queues, bindings }: Pick<Topology, 'queues' | 'bindings'>): void {
-    for (const { name } of queues) this.#queues.delete(name);
+    for (const { name } of queues) {
+      this.#queues.delete(name);
+      this.#taps.delete(name);
+    }
     for (const binding of bindings) this.#bindings.delete(keyOf(binding));
   }
 
-  async unbind(bindings: Topology['bindings']): Promise<void> {
+  async unbind(bindings: Topology['bindings'], taps: readonly Tap[] = []): Promise<void> {
     this.forget({ queues: [], bindings });
+    for (const { queue } of taps) this.#taps.delete(queue);
     await this.#connection.attempt(async () => {
+      // Taps first: a message that only a tap routes would not reach the alternate exchange.
+      for (const { name } of taps) await this.#call('exchange.delete', (ch) => ch.deleteExchange(name));
       for (const { queue, exchange, routingKey } of bindings)
         await this.#call('queue.unbind', (ch) => ch.unbindQueue(queue, exchange, routingKey));
     });
   }
 
-  /** AMQP cannot look up bindings, so they are not checked. */
+  /** AMQP cannot look up bindings, so they and taps are not checked. */
   async #check({ exchanges, queues }: Topology): Promise<void> {
     const missing: string[] = [];
     for (const { name } of exchanges) {
@@ -147,6 +157,7 @@ export class Declarer {
       if (!this.isInstanceQueue(binding.queue)) await this.#tryToRestore(() => this.#binding(binding));
     }
     for (const link of this.#links.values()) await this.#tryToRestore(() => this.#link(link));
+    for (const tap of this.#taps.values()) await this.#tryToRestore(() => this.#callAll(tapSteps(tap)));
   }
 
   async restoreInstances(): Promise<void> {
@@ -207,6 +218,8 @@ export class Declarer {
     for (const binding of this.#bindings.values()) {
       if (binding.queue === name) await this.#binding(binding);
     }
+    const tap = this.#taps.get(name);
+    if (tap !== undefined) await this.#callAll(tapSteps(tap));
     return true;
   }
 
@@ -219,6 +232,7 @@ export class Declarer {
 
   async removeQueue(queue: string): Promise<void> {
     this.#queues.delete(queue);
+    this.#taps.delete(queue);
     this.#seenQueues.delete(queue);
     for (const [key, binding] of this.#bindings) {
       if (binding.queue === queue) this.#bindings.delete(key);
@@ -337,6 +351,20 @@ const bindingStep = ({ queue, exchange, routingKey }: Binding): Step => [
 const linkStep = ({ to, exchange, routingKey }: Link): Step => [
   'exchange.bind',
   (channel) => channel.bindExchange(to, exchange, routingKey),
+];
+
+/**
+ * A tap is a headers exchange. Its only binding routes marked messages to the queue, which receives each message once
+ * however many routes lead to it. The others go to its alternate exchange. Deleting the queue removes that binding, and
+ * RabbitMQ then deletes the exchange. The link comes last, so that it never exists without the binding.
+ */
+const tapSteps = ({ name, exchange, queue, routingKey, unless, to }: Tap): Step[] => [
+  [
+    'exchange.declare',
+    (channel) => channel.assertExchange(name, 'headers', { autoDelete: true, internal: true, alternateExchange: to }),
+  ],
+  ['queue.bind', (channel) => channel.bindQueue(queue, name, '', { 'x-match': 'all-with-x', [unless]: true })],
+  linkStep({ exchange, to: name, routingKey }),
 ];
 
 const keyOf = (binding: Binding): string => Object.values(binding).join('\0');

@@ -21,6 +21,7 @@ export const EXCHANGE_KINDS = [
   'rescue',
   'unrouted',
   'assigned',
+  'ingest',
 ] as const;
 export type ExchangeKind = (typeof EXCHANGE_KINDS)[number];
 
@@ -35,6 +36,12 @@ export const rescueQueue = (prefix: string): string => `${prefix}.rescue`;
 export const lettersQueue = (prefix: string): string => `${prefix}.letters`;
 /** Receives the events for the event feed. */
 export const feedQueue = (prefix: string): string => `${prefix}.feed`;
+/** Receives a copy of each task that another program publishes. `ttlMs` is part of the name unless it is the default. */
+export const ingestQueue = (prefix: string, ttlMs?: number): string =>
+  `${prefix}.ingest${ttlMs === undefined ? '' : `-${ttlMs}`}`;
+/** The exchange that copies the published tasks of one queue to the ingest queue. */
+export const tapName = (prefix: string, capability: string, priority: PriorityClass): string =>
+  `${prefix}.ingest.${capability}.p${priority}`;
 /** The dead-letter queue for messages that cannot be read, and so belong to no capability. */
 export const malformedQueue = (prefix: string): string => `${prefix}.dlq.unknown`;
 
@@ -114,3 +121,6 @@ export function priorityOfKey(routingKey: string): Priority | undefined {
  * distinguishes the copies. The original has no such header.
  */
 export const COPY_HEADER = 'x-muster-copy';
+
+/** `true` on Muster's own task messages, whose tasks are stored. The broker copies all others to the ingest queue. */
+export const STORED_HEADER = 'x-muster-stored';

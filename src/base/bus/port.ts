@@ -118,6 +118,23 @@ export interface Topology {
   readonly bindings: readonly { readonly exchange: string; readonly queue: string; readonly routingKey: string }[];
   /** Exchange-to-exchange bindings: a matching message is forwarded to the exchange `to` with the same key. */
   readonly links?: readonly { readonly exchange: string; readonly to: string; readonly routingKey: string }[];
+  readonly taps?: readonly Tap[];
+}
+
+/**
+ * Copies the messages that a binding routes to a queue, except for those with a certain header. A tap is deleted with
+ * its queue, so the messages for a deleted queue are still unroutable.
+ */
+export interface Tap {
+  /** The name of the exchange that implements the tap. */
+  readonly name: string;
+  readonly exchange: string;
+  readonly queue: string;
+  readonly routingKey: string;
+  /** Messages in which this header is `true` are not copied. */
+  readonly unless: string;
+  /** The exchange that receives the copies. While it does not exist, nothing is copied. */
+  readonly to: string;
 }
 
 export interface QueueState {
@@ -137,8 +154,8 @@ export interface Bus {
   declare(topology: Topology, how?: 'once'): Promise<void>;
   /** Stops declaring these queues and bindings after a reconnect. They stay on the broker. */
   forget(topology: Topology): void;
-  /** Removes these bindings from the broker. */
-  unbind(bindings: Topology['bindings']): Promise<void>;
+  /** Removes these bindings and taps from the broker. */
+  unbind(bindings: Topology['bindings'], taps?: readonly Tap[]): Promise<void>;
   /**
    * Publishes a persistent message, and resolves once the broker confirms that a queue has it. For throughput, publish
    * concurrently instead of awaiting each call.

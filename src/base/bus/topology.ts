@@ -13,6 +13,7 @@ import {
   exchangeName,
   feedQueue,
   inboxQueue,
+  ingestQueue,
   instanceKey,
   instanceQueue,
   LEVELS,
@@ -25,12 +26,14 @@ import {
   requestQueue,
   rescueQueue,
   resultQueue,
+  STORED_HEADER,
   submitQueue,
+  tapName,
   taskKey,
   taskQueue,
   unroutedQueue,
 } from './names.js';
-import type { Topology } from './port.js';
+import type { Tap, Topology } from './port.js';
 
 export {
   agentKey,
@@ -88,6 +91,9 @@ const REQUESTS_EXPIRE_MS = 5 * 60_000;
 export const UNCLAIMED_MS = 5000;
 const FEED_MAX_LENGTH = 100_000;
 const FEED_EXPIRES_MS = 24 * 3_600_000;
+const INGEST_TTL_MS = 3_600_000;
+const INGEST_MAX_LENGTH = 100_000;
+const INGEST_MAX_BYTES = 256 * 1024 * 1024;
 
 /** The exchanges and manager queues of every installation. */
 export function baseTopology(prefix: string): Topology {
@@ -158,6 +164,54 @@ export function feedTopology(prefix: string): Topology {
   };
 }
 
+/** How long a copy stays in the ingest queue. It must expire well before the record of its finished task does. */
+export const ingestTtlMs = (retentionMs: number): number => Math.min(INGEST_TTL_MS, Math.floor(retentionMs / 2));
+
+/**
+ * The queue from which managers store published tasks. It holds only copies, so it drops the oldest when no manager
+ * reads it. A single active consumer keeps their order. Separate from baseTopology(): tasks run without it.
+ */
+export function ingestTopology(prefix: string, retentionMs: number): Topology {
+  const exchange = exchangeName(prefix, 'ingest');
+  const ttlMs = ingestTtlMs(retentionMs);
+  // The arguments of a queue cannot change, so each shorter time has its own queue, which is deleted when unused.
+  const isDefault = ttlMs === INGEST_TTL_MS;
+  const queue = ingestQueue(prefix, isDefault ? undefined : ttlMs);
+  return {
+    exchanges: [{ name: exchange, type: 'fanout' }],
+    queues: [
+      {
+        name: queue,
+        kind: 'quorum',
+        arguments: {
+          ...keptQueueArguments(),
+          'x-single-active-consumer': true,
+          'x-message-ttl': ttlMs,
+          'x-max-length': INGEST_MAX_LENGTH,
+          'x-max-length-bytes': INGEST_MAX_BYTES,
+          'x-overflow': 'drop-head',
+          ...(isDefault ? {} : { 'x-expires': FEED_EXPIRES_MS }),
+        },
+      },
+    ],
+    bindings: [{ exchange, queue, routingKey: '' }],
+  };
+}
+
+/**
+ * Copies the tasks that other programs publish for a capability to the ingest queue. A plain binding would also copy
+ * Muster's own messages, and would outlive the queues and keep messages from the alternate exchange.
+ */
+export const capabilityTaps = (prefix: string, capability: string): Tap[] =>
+  CLASSES.map((priority) => ({
+    name: tapName(prefix, capability, priority),
+    exchange: exchangeName(prefix, 'task'),
+    queue: taskQueue(prefix, capability, priority),
+    routingKey: taskKey(capability, priority),
+    unless: STORED_HEADER,
+    to: exchangeName(prefix, 'ingest'),
+  }));
+
 /**
  * The queues of one capability: one for each priority class, without AMQP's own priorities, and one for its dead
  * letters.
@@ -183,6 +237,7 @@ export function capabilityTopology(prefix: string, capability: string): Topology
       })),
       ...deadLetters.bindings,
     ],
+    taps: capabilityTaps(prefix, capability),
   };
 }
 

@@ -19,7 +19,7 @@ import {
   partitionOf,
   spreadId,
 } from '../../base/partitions.js';
-import { PRIORITIES, type PriorityInput } from '../../base/priority.js';
+import { PRIORITIES, type PriorityInput, toClass } from '../../base/priority.js';
 import type { Names } from '../../base/time/clock.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import { TooManyDescendants } from '../budgets/errors.js';
@@ -33,7 +33,7 @@ import { checkApprovalData } from './approvals/data.js';
 import { applyAnswer } from './budget/answer.js';
 import { cancelledText } from './cancellation/rules.js';
 import { TreeCanceller } from './cancellation/sweep.js';
-import type { Labels, RunSpec, SingleTaskSpec, TaskMessage, TaskReason, TaskSpec } from './contract.js';
+import type { Labels, RunSpec, SingleTaskSpec, Task, TaskMessage, TaskReason, TaskSpec } from './contract.js';
 import type { Dispatcher } from './dispatch/dispatcher.js';
 import {
   DuplicateTask,
@@ -123,6 +123,14 @@ export interface Submitted {
   readonly id: string;
   readonly deduplicated: boolean;
 }
+
+export type Adoption =
+  /** `ready`: this call stored the task, and it may start. `earlier`: another call stored it. */
+  | { readonly outcome: 'stored'; readonly ready?: ReadyTask | undefined; readonly earlier?: Task }
+  /** Another task holds its unique key. */
+  | { readonly outcome: 'deduplicated' }
+  /** Another task or a run has its id. */
+  | { readonly outcome: 'conflict' };
 
 /** The data needed to restore a lost task. */
 export type LostTask = Pick<ReadyTask, 'id' | 'body' | 'traceparent' | 'root' | 'hops'>;
@@ -259,29 +267,33 @@ export class TaskCommands {
     return answer;
   }
 
-  /**
-   * Stores a task published by another program. 'stored': the task is now in the store, possibly through another
-   * process. 'conflict': another task or a run has its id.
-   */
-  async adopt(task: NewTask, origin: Origin, stated: Stated): Promise<'stored' | 'conflict' | 'deduplicated'> {
+  /** Stores a task published by another program. It does not dispatch the task, which already has a message. */
+  async adopt(task: NewTask, origin: Origin, stated: Stated): Promise<Adoption> {
     if (!isKnown(task.id, this.#deps.partitions)) throw PartitionUnknown(task.id);
     await this.#deps.backup?.prepare(task, true);
     const mergeDigest = digestOfPublished(task);
-    const { outcome } = await this.#store(task, origin, 'adopted', { adopted: true, mergeDigest });
+    const hasPriorityOfKey = stated.priority === undefined && task.priority !== toClass(undefined);
+    const answer = await this.#store({ ...task, hasPriorityOfKey }, origin, 'adopted', { adopted: true, mergeDigest });
+    const { outcome } = answer;
     await this.#save(task, origin, { digest: 'adopted' }, outcome);
     if (outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
-    if (outcome === 'accepted') return 'stored';
-    if (outcome === 'deduplicated') return outcome;
-    return (await this.isStored(task, stated)) ? 'stored' : 'conflict';
+    if (answer.outcome === 'accepted') return { outcome: 'stored', ready: answer.ready };
+    if (outcome === 'deduplicated') return { outcome };
+    const earlier = await this.#findSame(task, stated);
+    return earlier === undefined ? { outcome: 'conflict' } : { outcome: 'stored', earlier };
   }
 
   /** Whether the task stored under this id is the same task, not another one with the same id. */
   async isStored(task: NewTask, stated: Stated): Promise<boolean> {
+    return (await this.#findSame(task, stated)) !== undefined;
+  }
+
+  async #findSame(task: NewTask, stated: Stated): Promise<Task | undefined> {
     const { tasks } = this.#deps;
     const [known, body] = await Promise.all([tasks.find(task.id), tasks.body(task.id)]);
-    if (known === undefined || body === undefined) return false;
+    if (known === undefined || body === undefined) return undefined;
     // The body of a redriven or debounced task may differ from its original message.
-    return (known.deaths ?? 0) > 0 || known.merged !== undefined || isSameTask(body, task, stated);
+    return (known.deaths ?? 0) > 0 || known.merged !== undefined || isSameTask(body, task, stated) ? known : undefined;
   }
 
   /** Whether the stored task with this id matches `spec`. Dependencies are not compared. */

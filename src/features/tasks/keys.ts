@@ -189,7 +189,7 @@ export const TASK = defineHash('TASK', {
   tenant: text('tn', 'customer or team it belongs to; a limit serves tenants round-robin'),
   unique: text('uq', 's:<digest> or f:<digest>: the unique key it holds until it starts, or finishes'),
   body_tail: number('bt', 'for a debounced task: bytes of its body after the parameters'),
-  merged: number('mg', 'debounced submissions that replaced its input'),
+  merged: number('mg', 'debounced submissions that replaced its input; 0 if a routing key supplied its priority'),
   order_key: text('ok', 'its order key'),
   order_position: number('op', 'its position among the tasks of its order key'),
   in_run: flag('g', '1: it belongs to a run of several tasks'),

@@ -137,7 +137,10 @@ export function digestOfPublished({ body }: NewTask): string {
 }
 
 /** A submission as its sender wrote it, before a default priority was filled in. */
-export type Stated = Pick<TaskMessage, 'priority'>;
+export type Stated = Pick<TaskMessage, 'priority'> & {
+  /** A bus-only agent reported the task without the envelope of a CloudEvent, if it had one. */
+  readonly isUnwrapped?: boolean;
+};
 
 /**
  * Whether the stored body describes the same task as `again`, a result of prepareForeign(). Fields added by Muster are
@@ -153,6 +156,7 @@ export function isSameTask(stored: string, again: NewTask, stated: Stated): bool
     given.tenant = known.tenant;
   // A default priority depends on the parent, the routing key and the version that stored the task.
   if (stated.priority === undefined) given.priority = known.priority;
+  if (stated.isUnwrapped === true) given.event_source ??= known.event_source;
   const fields = Object.keys(taskMessage.shape).filter(
     (name) => !NOT_COMPARED.includes(name) && (name !== 'event_source' || known.event_source !== undefined),
   );

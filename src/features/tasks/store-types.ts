@@ -32,6 +32,11 @@ export interface NewTask {
   readonly locks?: readonly string[];
   /** Tenants waiting at a limit are served round-robin. */
   readonly tenant?: string;
+  /**
+   * The routing key of a published message supplied the priority. Earlier versions ignore the key, and would take that
+   * message for a different task with the same id.
+   */
+  readonly hasPriorityOfKey?: boolean;
   /** A copy of these fields of the message. The tasks of one call have the same labels. */
   readonly lineage?: Lineage;
 }

@@ -97,8 +97,8 @@ export class BusLink implements Bus {
     this.#bus.forget(topology);
   }
 
-  unbind(bindings: Topology['bindings']): Promise<void> {
-    return this.#retrying(() => this.#bus.unbind(bindings));
+  unbind(bindings: Topology['bindings'], taps?: Topology['taps']): Promise<void> {
+    return this.#retrying(() => this.#bus.unbind(bindings, taps));
   }
 
   publish(message: OutgoingMessage): Promise<void> {

@@ -808,6 +808,38 @@ export function testBus(name: string, make: () => Promise<BusWorld>, features: B
         await other.close();
       });
 
+      describe('a tap', () => {
+        async function tapped() {
+          const [copies, unrouted] = [await bound('fanout', ['']), await bound('fanout', [''])];
+          const { exchange, queues } = await bound('topic', ['key'], unrouted.exchange);
+          const binding = { exchange, queue: queues[0]!, routingKey: 'key' };
+          const taps = [{ ...binding, name: fresh('tap'), unless: 'x-mine', to: copies.exchange }];
+          await bus.declare({ exchanges: [], queues: [], bindings: [], taps }, 'once');
+          const contents = async () => [await drain(copies.queues[0]!), await drain(unrouted.queues[0]!)];
+          return { exchange, binding, taps, contents };
+        }
+
+        it('copies only the messages without its header, and the queue gets each once', async () => {
+          const { exchange, binding, contents } = await tapped();
+          await bus.publish(aMessage(exchange, 'key', 'bare'));
+          await bus.publish({ ...aMessage(exchange, 'key', 'mine'), headers: { 'x-mine': true } });
+          await bus.publish({ ...aMessage(exchange, 'key', 'other'), headers: { 'x-other': true } });
+          await bus.publish(aMessage(exchange, 'elsewhere', 'stray'));
+          expect(await drain(binding.queue)).toEqual(['bare', 'mine', 'other']);
+          expect(await contents()).toEqual([['bare', 'other'], ['stray']]);
+        });
+
+        it.each(['deleted', 'unbound'])(
+          'leaves messages to the alternate exchange once its queue is %s',
+          async (how) => {
+            const { exchange, binding, taps, contents } = await tapped();
+            await (how === 'deleted' ? bus.removeQueue(binding.queue) : bus.unbind([binding], taps));
+            await bus.publish(aMessage(exchange, 'key', 'late'));
+            expect(await contents()).toEqual([[], ['late']]);
+          },
+        );
+      });
+
       it('unbinds one key, and keeps other bindings', async () => {
         const { exchange, queues } = await bound('topic', ['one']);
         const queue = queues[0]!;

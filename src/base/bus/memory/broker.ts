@@ -5,7 +5,7 @@
 import { InvalidConfig, NotSupported } from '../../errors/errors.js';
 import { type Clock, randomName, systemClock } from '../../time/clock.js';
 import { isDelayQueue } from '../delay-ladder.js';
-import type { Bus, IncomingMessage, Topology } from '../port.js';
+import type { Bus, IncomingMessage, Tap, Topology } from '../port.js';
 import { MemoryBus } from './bus.js';
 import { MemoryExchange } from './exchange.js';
 import { type DeathReason, MemoryQueue, type Stored } from './queue.js';
@@ -17,6 +17,8 @@ export class MemoryBroker {
   readonly maxPayloadBytes: number;
   readonly #exchanges = new Map<string, MemoryExchange>();
   readonly #queues = new Map<string, MemoryQueue>();
+  /** By queue. */
+  readonly #taps = new Map<string, Tap>();
   readonly #handles = new Set<MemoryBus>();
   #isServing = false;
   #blocked: string | undefined;
@@ -122,6 +124,7 @@ export class MemoryBroker {
         throw InvalidConfig(`there is no topic or fanout exchange '${exchange}' to bind to the exchange '${to}'`);
       from.link(to, routingKey);
     }
+    for (const tap of topology.taps ?? []) this.#taps.set(this.findQueue(tap.queue, owner, 'tap').spec.name, tap);
     for (const queue of this.#queues.values()) this.#retryStranded(queue);
   }
 
@@ -156,12 +159,14 @@ export class MemoryBroker {
     const queue = this.#queues.get(name);
     if (queue === undefined) return;
     this.#queues.delete(name);
+    this.#taps.delete(name);
     queue.remove();
     for (const exchange of this.#exchanges.values()) exchange.unbind(name);
     for (const handle of this.#handles) handle.queueRemoved(queue);
   }
 
-  unbind(bindings: Topology['bindings']): void {
+  unbind(bindings: Topology['bindings'], taps: readonly Tap[]): void {
+    for (const { queue } of taps) this.#taps.delete(queue);
     for (const { exchange, queue, routingKey } of bindings) this.#exchanges.get(exchange)?.unbind(queue, routingKey);
   }
 
@@ -181,6 +186,7 @@ export class MemoryBroker {
     const second = secondKey === undefined ? [] : this.#targets(exchange, secondKey, new Set());
     const queues = [...new Set([...this.#targets(exchange, routingKey, new Set()), ...second])];
     if (queues.length === 0) return 'unroutable';
+    queues.push(...queues.flatMap((queue) => this.#tapped(queue, message)));
     let refused = false;
     for (const queue of queues) refused = !queue.accept(message) || refused;
     this.serveSoon();
@@ -230,6 +236,13 @@ export class MemoryBroker {
     const found = route.map((name) => this.#queues.get(name)!);
     for (const to of onward) found.push(...this.#targets(to, routingKey, seen));
     return [...new Set(found)];
+  }
+
+  /** The queues that get a copy of a message for `queue`. */
+  #tapped(queue: MemoryQueue, { exchange, routingKey, headers }: Stored['message']): MemoryQueue[] {
+    const tap = this.#taps.get(queue.spec.name);
+    if (tap?.exchange !== exchange || tap.routingKey !== routingKey || headers[tap.unless] === true) return [];
+    return this.#targets(tap.to, routingKey, new Set());
   }
 
   #deadLetter(queue: MemoryQueue, stored: Stored, reason: DeathReason): void {

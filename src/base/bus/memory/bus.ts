@@ -64,7 +64,7 @@ export class MemoryBus implements Bus {
     this.#declared.delete(JSON.stringify(topology));
   }
 
-  async unbind(bindings: Topology['bindings']): Promise<void> {
+  async unbind(bindings: Topology['bindings'], taps: Topology['taps'] = []): Promise<void> {
     while (!isConnected(this.state)) await this.#connected();
     const isGone = (one: Topology['bindings'][number]): boolean =>
       bindings.some(
@@ -75,7 +75,7 @@ export class MemoryBus implements Bus {
       () => true,
       (binding) => !isGone(binding),
     );
-    this.#broker.unbind(bindings);
+    this.#broker.unbind(bindings, taps);
   }
 
   #keepOnly(
@@ -86,6 +86,7 @@ export class MemoryBus implements Bus {
       ...topology,
       queues: topology.queues.filter(queues),
       bindings: topology.bindings.filter(bindings),
+      ...(topology.taps && { taps: topology.taps.filter(bindings) }),
     }));
     this.#declared = new Map(declared.map((topology) => [JSON.stringify(topology), topology]));
   }

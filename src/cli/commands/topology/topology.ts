@@ -8,6 +8,7 @@ import {
   feedTopology,
   inboxReturns,
   inboxTopology,
+  ingestTopology,
   ladderTopology,
 } from '../../../base/bus/topology.js';
 import { name } from '../../../base/names.js';
@@ -38,6 +39,7 @@ export async function topologyApply(output: Output, _words: readonly unknown[], 
     const topologies = [
       ladderTopology(prefix),
       feedTopology(prefix),
+      ingestTopology(prefix, instance.config.MUSTER_RETENTION_MS),
       ...capabilities.flatMap((one) => [capabilityTopology(prefix, one), capabilityReturns(prefix, one)]),
       ...agents.flatMap((id) => [inboxTopology(prefix, id), inboxReturns(prefix, id)]),
     ];

@@ -2,7 +2,7 @@
 
 import { RETRY_DELAY_MS, reportAndWait } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
-import { COPY_HEADER } from '../../../base/bus/names.js';
+import { COPY_HEADER, inboxQueue } from '../../../base/bus/names.js';
 import type { Bus, Delivery, IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
@@ -13,16 +13,19 @@ import type { Config } from '../../../base/process/config.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { type Clock, type Names, type Random, sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
+import type { AgentStore } from '../../registry/store.js';
 import type { Partitioning } from '../../stores.js';
 import type { TaskCommands } from '../commands.js';
 import type { Task, TaskMessage } from '../contract.js';
+import type { ArrivalOrder } from '../dispatch/arrival-order.js';
+import type { Dispatcher } from '../dispatch/dispatcher.js';
 import { type DecodedTask, decodeTask, parseBody } from '../dispatch/read-message.js';
 import { IdempotencyConflict } from '../errors.js';
 import { attemptFields } from '../events.js';
 import { placeOf } from '../lineage.js';
 import { prepareForeign, type Stated } from '../prepare.js';
 import type { TaskStore } from '../store.js';
-import type { ClaimAnswer, ClaimRequest, Grant, SettleAnswer } from '../store-types.js';
+import type { ClaimAnswer, ClaimRequest, Grant, ReadyTask, SettleAnswer } from '../store-types.js';
 import { withoutDebounce } from '../unique.js';
 import { deadLetterMalformed } from './dead-letter.js';
 
@@ -49,6 +52,7 @@ export interface ClaimDeps {
   readonly id: string;
   readonly ports: {
     readonly tasks: TaskStore;
+    readonly agents: AgentStore;
     readonly bus: Bus;
     readonly clock: Clock;
     readonly random: Random;
@@ -57,6 +61,8 @@ export interface ClaimDeps {
   };
   readonly config: Pick<Config, 'MUSTER_PREFIX' | 'MUSTER_MAX_PAYLOAD'>;
   readonly taskCommands: TaskCommands;
+  readonly dispatcher: Dispatcher;
+  readonly arrivalOrder: ArrivalOrder;
   readonly emitter: Emitter;
 }
 
@@ -104,7 +110,7 @@ export async function readTask(
   }
   while (!delivery.lost) {
     try {
-      return await store(deps, task, delivery);
+      return await deps.arrivalOrder.inOrder(task.id, task.message, () => store(deps, task, delivery));
     } catch (error) {
       if (!(await waitToRetry(deps, error, delivery, claimer))) break;
     }
@@ -311,7 +317,7 @@ export function announceStart(
 // ---------------------------------------------------------------- messages
 
 /** Throws INVALID_INPUT. */
-function toClaim(
+export function toClaim(
   { emitter, ports }: ClaimDeps,
   { headers, redelivered }: IncomingMessage,
   { id, otherId, task, stated, unknown }: DecodedTask,
@@ -361,36 +367,78 @@ function text(value: unknown): string | undefined {
 }
 
 /**
- * Stores a task that is not in Redis: another program published it, or its record was lost or deleted. Resolves to the
- * task with its stored id. If it cannot be stored, settles the delivery and resolves to undefined. Rejects only with
- * retryable errors.
+ * Stores a task that may not be in Redis: another program published it, or its record was lost or deleted. Resolves to
+ * the task as it is stored, or to undefined if another task holds its unique key. Rejects with IDEMPOTENCY_CONFLICT if
+ * another task has its id.
+ */
+export async function storeTask(
+  { config, taskCommands }: ClaimDeps,
+  task: TaskToClaim,
+  message: IncomingMessage,
+): Promise<{ readonly task: TaskToClaim; readonly ready: ReadyTask | undefined } | undefined> {
+  const { otherId, stated, traceparent, hops } = task;
+  const isOwn = message.appId === 'muster';
+  // Runs the checks that decodeTask() skips for messages with this app id.
+  if (isOwn) parseBody(message);
+  for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
+    const root = id === task.id ? task.root : id;
+    const record = prepareForeign(id, task.message, traceparent, { maxPayload: config.MUSTER_MAX_PAYLOAD });
+    const adopted = await taskCommands.adopt(
+      isOwn ? withoutDebounce(record) : record,
+      { traceparent, root, hops },
+      stated,
+    );
+    if (adopted.outcome === 'deduplicated') return undefined;
+    // For a message without a trace, each reader makes up its own.
+    if (adopted.outcome === 'stored')
+      return {
+        task: { ...task, id, root, traceparent: adopted.earlier?.traceparent ?? traceparent },
+        ready: adopted.ready,
+      };
+  }
+  throw IdempotencyConflict(task.id);
+}
+
+/**
+ * Stores the task of a delivery. If there is nothing to claim, settles the delivery and resolves to undefined. Rejects
+ * only with retryable errors.
  */
 async function store(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery): Promise<TaskToClaim | undefined> {
-  const { config, taskCommands } = deps;
-  const { otherId, stated, traceparent, hops } = task;
-  let problem: unknown = IdempotencyConflict(task.id);
   try {
-    // Runs the checks that decodeTask() skips for messages with this app id.
-    if (delivery.message.appId === 'muster') parseBody(delivery.message);
-    for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
-      const root = id === task.id ? task.root : id;
-      const record = prepareForeign(id, task.message, traceparent, { maxPayload: config.MUSTER_MAX_PAYLOAD });
-      const toStore = delivery.message.appId === 'muster' ? withoutDebounce(record) : record;
-      const adopted = await taskCommands.adopt(toStore, { traceparent, root, hops }, stated);
-      if (adopted === 'stored') return { ...task, id, root };
-      if (adopted === 'deduplicated') {
-        delivery.ack();
-        return undefined;
-      }
-    }
+    const stored = await storeTask(deps, task, delivery.message);
+    if (stored !== undefined && !(await isReplaced(deps, task.message, delivery.message))) return stored.task;
+    if (stored?.ready !== undefined) deps.dispatcher.dispatch([stored.ready]);
+    else if (stored !== undefined) await announceDropped(deps, stored.task.id);
+    delivery.ack();
   } catch (error) {
-    const { retryable, code } = error as { retryable?: boolean; code?: string };
-    // Retrying until a full order key has room would delay the tasks of other keys.
-    if (retryable === true && code !== 'ORDER_KEY_FULL') throw error;
-    problem = error;
+    if (isWorthRetrying(error)) throw error;
+    await deadLetter(deps, delivery, error);
   }
-  await deadLetter(deps, delivery, problem);
   return undefined;
+}
+
+async function announceDropped({ ports, emitter }: ClaimDeps, id: string): Promise<void> {
+  const task = await ports.tasks.find(id);
+  if (task !== undefined) emitter.emit('task.duplicate', { task: id, capability: task.capability, state: task.status });
+}
+
+/** Retrying until a full order key has room would delay the tasks of other keys. */
+export function isWorthRetrying(error: unknown): boolean {
+  const { retryable, code } = error as { retryable?: boolean; code?: string };
+  return retryable === true && code !== 'ORDER_KEY_FULL';
+}
+
+/**
+ * Whether the task must start from a message of Muster instead of the published one, which may have outdated parameters
+ * or may have reached the wrong agent.
+ */
+async function isReplaced({ config, ports }: ClaimDeps, task: TaskMessage, message: IncomingMessage): Promise<boolean> {
+  if (message.appId === 'muster') return false;
+  if (task.unique?.debounce_ms !== undefined) return true;
+  if (message.queue.startsWith(inboxQueue(config.MUSTER_PREFIX, ''))) return false;
+  if (task.assigned_to !== undefined) return true;
+  // Only a manager keeps looking for a free agent.
+  return task.route === 'least-connections' && (await ports.agents.managers()).length > 0;
 }
 
 /** Moves a malformed message to its dead-letter queue. Never rejects. */

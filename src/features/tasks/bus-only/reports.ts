@@ -2,6 +2,7 @@
 // managers claim and settle tasks on their behalf. The holder of such a task is 'bus:<agent id>'.
 
 import { Memoized } from '../../../base/async/memoized.js';
+import { Turns } from '../../../base/async/turns.js';
 import type { Bus, Delivery, IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
@@ -64,8 +65,8 @@ type OfTask = Extract<Report, { task_id: string }>;
 
 export class Reports {
   readonly #deps: ReportsDeps;
-  /** The last pending report per agent or task. The next report on the same subject waits for it. */
-  readonly #turns = new Map<string, Promise<unknown>>();
+  /** Serializes the reports on one agent or task, so that 'completed' cannot overtake 'started'. */
+  readonly #turns = new Turns();
 
   constructor(deps: ReportsDeps) {
     this.#deps = deps;
@@ -87,22 +88,7 @@ export class Reports {
 
   /** Handles a report whose sender is already authorized, such as one received over HTTP. */
   handle(report: Report): Promise<ReportResponse> {
-    return this.#inTurn(subjectOf(report), () => this.#apply(report));
-  }
-
-  /** Serializes the reports on one subject, so that 'completed' cannot overtake 'started'. */
-  async #inTurn<T>(subject: string, apply: () => Promise<T>): Promise<T> {
-    const before = this.#turns.get(subject);
-    const turn = (async () => {
-      await before?.catch(() => undefined);
-      return await apply();
-    })();
-    this.#turns.set(subject, turn);
-    try {
-      return await turn;
-    } finally {
-      if (this.#turns.get(subject) === turn) this.#turns.delete(subject);
-    }
+    return this.#turns.run([subjectOf(report)], () => this.#apply(report));
   }
 
   async #apply(report: Report): Promise<ReportResponse> {
@@ -183,7 +169,8 @@ export class Reports {
     if (task === undefined) {
       // Progress can be dropped, and a task may be missing because another one holds its unique key. Dropping a result
       // must be an error.
-      if (report.type !== 'task.progressed' && record === undefined) throw neverStarted(report);
+      const isResult = report.type !== 'task.progressed' && record === undefined;
+      if (isResult && (await tasks.survivorOf(report.task_id)) === undefined) throw neverStarted(report);
       emitter.emit('task.stale', { task: report.task_id, capability: '', agent: report.agent_id });
       return false;
     }
@@ -224,7 +211,7 @@ export class Reports {
     return (await settleFor(this.#deps, held, end)) === 'settled';
   }
 
-  /** The record for the task message in the report. A task published by another program is stored when it starts. */
+  /** The record for the task message in the report. A published task may not be stored yet. */
   #recordOf(report: OfTask): NewTask | undefined {
     if (report.type !== 'task.started' || report.task === undefined) return undefined;
     const { task_id: id, task } = report;
@@ -243,9 +230,9 @@ export class Reports {
     // Drop what would delay the task: the agent has already started, and the task would otherwise run again later.
     const { notBefore: _, orderKey: __, ...begun } = withoutDebounce(record);
     const origin = { traceparent: message.traceparent, ...placeOf(id, message) };
-    const adopted = await taskCommands.adopt(begun, origin, statedIn(report));
-    if (adopted === 'conflict') throw IdempotencyConflict(id);
-    return adopted === 'stored' ? tasks.find(id) : undefined;
+    const { outcome } = await taskCommands.adopt(begun, origin, statedIn(report));
+    if (outcome === 'conflict') throw IdempotencyConflict(id);
+    return outcome === 'stored' ? tasks.find(id) : undefined;
   }
 
   /** Waits for a task that another manager may be storing in response to 'task.started'. */
@@ -284,7 +271,10 @@ export function withoutStack(error: unknown): { code: string; message: string } 
   return { code, message };
 }
 
-const statedIn = (report: OfTask): Stated => (report.type === 'task.started' ? report.task : undefined) ?? {};
+const statedIn = (report: OfTask): Stated => ({
+  priority: report.type === 'task.started' ? report.task?.priority : undefined,
+  isUnwrapped: true,
+});
 
 function neverStarted({ type, task_id: id }: OfTask): Error {
   const why =

@@ -6,6 +6,7 @@ import { inBackground, listener, type Service } from '../../../base/async/servic
 import type { Bus, Topology } from '../../../base/bus/port.js';
 import {
   capabilityReturns,
+  capabilityTaps,
   capabilityTopology,
   inboxQueue,
   inboxReturns,
@@ -43,6 +44,8 @@ export function topologiesOf(prefix: string, name: string): Topology[] {
 
 /** The poll interval while a manager removes a capability's queues, which takes about a second. */
 const REMOVAL_POLL_MS = 100;
+/** How long a declared tap is assumed to exist. */
+const TAPPED_MS = 10_000;
 
 /**
  * Marks the queues of these capabilities as needed. Call it before declaring them. Resolves once no manager is removing
@@ -101,6 +104,17 @@ export async function openAgentQueues(
   await declareReturns(where, agentId, capabilities, 'once');
 }
 
+/** Adds taps to queues that an earlier version may have declared. */
+export async function tapQueues(
+  { bus, prefix }: Pick<QueuePorts, 'bus' | 'prefix'>,
+  capability: string,
+  exists: (queue: string) => Promise<boolean> | boolean,
+): Promise<void> {
+  const taps = [];
+  for (const tap of capabilityTaps(prefix, capability)) if (await exists(tap.queue)) taps.push(tap);
+  await bus.declare({ exchanges: [], queues: [], bindings: [], taps }, 'once');
+}
+
 /** The manager's service that declares missing queues of agents. */
 export function agentQueues({ ports, emitter, config }: Instance): Service {
   return listener(() => keepAgentQueues({ ...ports, emitter, prefix: config.MUSTER_PREFIX }));
@@ -111,10 +125,25 @@ export function agentQueues({ ports, emitter, config }: Instance): Service {
  * reconnect, because RabbitMQ may have lost them. Resolves once it has subscribed to the registry.
  */
 async function keepAgentQueues(deps: AgentQueuesDeps): Promise<Cancel> {
-  const { agents, bus, emitter } = deps;
+  const { agents, bus, clock, emitter } = deps;
+  /** Capabilities whose taps were declared since `tappedAt`. Many agents with the same ones may join together. */
+  const tapped = new Set<string>();
+  let tappedAt = clock.monotonic();
+  const open = async (agentId: string, names: readonly string[]): Promise<void> => {
+    await openWhereMissing(deps, agentId, names);
+    if (clock.monotonic() - tappedAt > TAPPED_MS) {
+      tapped.clear();
+      tappedAt = clock.monotonic();
+    }
+    for (const name of names) {
+      if (tapped.has(name)) continue;
+      tapped.add(name);
+      await tapQueues(deps, name, () => true);
+    }
+  };
   const keep = (agentId: string, capabilities: readonly { readonly name: string }[]): void => {
     const names = capabilities.map(({ name }) => name);
-    inBackground(emitter, 'places', openWhereMissing(deps, agentId, names));
+    inBackground(emitter, 'places', open(agentId, names));
   };
   const keepAll = async (): Promise<void> => {
     for (const agent of await agents.all()) if (agent.status !== 'offline') keep(agent.agent_id, agent.capabilities);

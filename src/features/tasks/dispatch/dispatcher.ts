@@ -4,7 +4,7 @@
 
 import { Memoized } from '../../../base/async/memoized.js';
 import { repeat, reportFailure, type Service } from '../../../base/async/service.js';
-import { COPY_HEADER } from '../../../base/bus/names.js';
+import { COPY_HEADER, STORED_HEADER } from '../../../base/bus/names.js';
 import type { Bus, HeaderValue, OutgoingMessage } from '../../../base/bus/port.js';
 import {
   agentKey,
@@ -94,6 +94,11 @@ export class Dispatcher {
       if (this.#active < MAX_ACTIVE) this.#start(task, tries);
       else this.#waiting.push({ task, tries });
     }
+  }
+
+  /** Records that the message that another program published for this task is in its queue. */
+  queued(task: ReadyTask): void {
+    this.#confirmations.add(messageOf(task));
   }
 
   /** Resolves once no task is waiting for a publish slot. Await it before dispatching more, to bound memory. */
@@ -307,7 +312,7 @@ function taskMessageOf(
   cloudEvents: boolean,
   copy?: number,
 ): OutgoingMessage {
-  const headers: Record<string, HeaderValue> = { traceparent: task.traceparent };
+  const headers: Record<string, HeaderValue> = { traceparent: task.traceparent, [STORED_HEADER]: true };
   if (task.attempt > 1) headers['x-muster-attempt'] = task.attempt;
   if (task.deaths !== undefined) headers['x-muster-deaths'] = task.deaths;
   if (copy !== undefined) headers[COPY_HEADER] = copy;

@@ -160,11 +160,12 @@ function placeOf(routingKey: string): Place | undefined {
   return { capability, priority: Number(priority) as PriorityClass };
 }
 
-function only({ exchanges, queues, bindings }: Topology, queue: string): Topology {
+function only({ exchanges, queues, bindings, taps = [] }: Topology, queue: string): Topology {
   return {
     exchanges,
     queues: queues.filter(({ name }) => name === queue),
     bindings: bindings.filter((binding) => binding.queue === queue),
+    taps: taps.filter((tap) => tap.queue === queue),
   };
 }
 
@@ -185,8 +186,8 @@ export async function withoutEnded(tasks: TaskStore, message: IncomingMessage): 
 }
 
 /**
- * The task's status if it has finished, otherwise undefined. A task published directly to the broker is not stored
- * until it is claimed, so an unknown task has not finished.
+ * The task's status if it has finished, otherwise undefined. A task published directly to the broker may not be
+ * stored yet, so an unknown task has not finished.
  */
 async function stateIfOver(tasks: TaskStore, id: string | undefined): Promise<string | undefined> {
   if (id === undefined || !TASK_ID_PATTERN.test(id)) return undefined;

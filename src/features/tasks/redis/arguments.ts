@@ -80,6 +80,8 @@ export function taskFields(task: NewTask): (string | number)[] {
     risk: task.risk,
     order_key: task.orderKey,
     body_tail: task.unique?.debounce?.tail,
+    // Earlier versions do not compare a message with a task that has this field.
+    merged: task.hasPriorityOfKey === true ? 0 : undefined,
   });
   const { lineage } = task;
   if (lineage === undefined) return fields;

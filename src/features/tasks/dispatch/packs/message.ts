@@ -1,6 +1,7 @@
 // A pack is one message that holds several task messages for the same queue. Its first line is JSON with the id,
 // headers and length of each task; the bodies follow.
 import { z } from 'zod';
+import { STORED_HEADER } from '../../../../base/bus/names.js';
 import type { IncomingMessage, OutgoingMessage } from '../../../../base/bus/port.js';
 import { readJson } from '../../../../base/json/parse.js';
 import { splitTaskId, TASK_ID_PATTERN } from '../../../../base/names.js';
@@ -26,7 +27,16 @@ export function pack(messages: readonly OutgoingMessage[]): OutgoingMessage {
   const { exchange, routingKey } = messages[0]!;
   const line = JSON.stringify(messages.map(({ messageId, headers = {}, body }) => [messageId, headers, body.length]));
   const body = Buffer.concat([Buffer.from(`${line}\n`), ...messages.map((message) => message.body)]);
-  return { exchange, routingKey, body, type: PACK, appId: 'muster', contentType: 'application/vnd.muster.pack' };
+  const headers = { [STORED_HEADER]: true };
+  return {
+    exchange,
+    routingKey,
+    body,
+    headers,
+    type: PACK,
+    appId: 'muster',
+    contentType: 'application/vnd.muster.pack',
+  };
 }
 
 /**

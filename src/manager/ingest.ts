@@ -1,0 +1,145 @@
+// Stores the tasks that other programs publish, on arrival. The broker delivers the message to the task's queue, and a
+// copy to the ingest queue. Storing is idempotent, so the agent that takes the message stores the task too, and alone
+// dead-letters an invalid one. A copy may therefore be dropped at any time: its task is only stored later.
+
+import { reportAndWait } from '../base/async/retry-call.js';
+import { type Loop, repeat, type Service } from '../base/async/service.js';
+import { Turns } from '../base/async/turns.js';
+import { priorityOfKey } from '../base/bus/names.js';
+import type { Delivery, IncomingMessage, Subscription } from '../base/bus/port.js';
+import { ingestTopology, ingestTtlMs, taskKey } from '../base/bus/topology.js';
+import { TopologyMissing } from '../base/errors/errors.js';
+import { BUS_ONLY } from '../base/instances.js';
+import { toClass } from '../base/priority.js';
+import type { Instance } from '../features/instance.js';
+import { isWorthRetrying, storeTask, type TaskToClaim, toClaim } from '../features/tasks/attempts/claim.js';
+import type { TaskMessage } from '../features/tasks/contract.js';
+import { orderedBy } from '../features/tasks/dispatch/arrival-order.js';
+import { decodeTask } from '../features/tasks/dispatch/read-message.js';
+
+const PREFETCH = 256;
+/** The interval for checking whether an operator has declared the queue, if this manager may not. */
+const MISSING_MS = 30_000;
+/** Well below RabbitMQ's consumer_timeout. */
+const MAX_HELD_MS = 300_000;
+
+export const ingest = (instance: Instance): Service => new Ingest(instance);
+
+class Ingest implements Service {
+  readonly #instance: Instance;
+  readonly #turns = new Turns();
+  readonly #opening: Loop;
+  #subscription: Subscription | undefined;
+  #stopped = false;
+
+  constructor(instance: Instance) {
+    this.#instance = instance;
+    const { ports, emitter } = instance;
+    const options = { clock: ports.clock, emitter, everyMs: MISSING_MS, reportsOnce: true };
+    this.#opening = repeat('ingest', () => this.#open(), options);
+  }
+
+  async start(): Promise<void> {
+    // A topology that an earlier version applied lacks the queue. The loop reports that, and the manager runs without it.
+    await this.#open().catch(() => this.#opening.start());
+  }
+
+  async #open(): Promise<void> {
+    const { ports, config } = this.#instance;
+    const topology = ingestTopology(config.MUSTER_PREFIX, config.MUSTER_RETENTION_MS);
+    const { name } = topology.queues[0]!;
+    await ports.bus.declare(topology);
+    if (config.MUSTER_TOPOLOGY === 'skip' && (await ports.bus.inspect(name)) === undefined)
+      throw TopologyMissing(`queue '${name}'`);
+    this.#subscription = await ports.bus.consume(name, { prefetch: PREFETCH }, (delivery) => this.#take(delivery));
+    await (this.#stopped ? this.#subscription.cancel() : this.#opening.stop());
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    await this.#opening.stop();
+    await this.#subscription?.cancel();
+  }
+
+  #take(delivery: Delivery): void {
+    const task = this.#read(delivery.message);
+    if (task === undefined) {
+      delivery.ack();
+      return;
+    }
+    const { ports, config } = this.#instance;
+    // With its time in the queue, a copy stays younger than the retention period. An older one could store a task again
+    // that has finished and been deleted.
+    const giveUpAt = ports.clock.now() + Math.min(MAX_HELD_MS, ingestTtlMs(config.MUSTER_RETENTION_MS) / 2);
+    void this.#turns.run([`id ${task.id}`, ...orderedBy(task.message)], () => this.#handle(task, delivery, giveUpAt));
+  }
+
+  /** Returns undefined for a message that is left to the agent that takes it. */
+  #read(message: IncomingMessage): TaskToClaim | undefined {
+    // Earlier versions do not mark their own messages for the broker.
+    if (message.appId === 'muster') return undefined;
+    try {
+      const decoded = decodeTask(message, { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD });
+      const { capability } = decoded.task;
+      if (message.routingKey !== taskKey(capability, classOfKey(message))) return undefined;
+      if (mayGetSecondMessage(decoded.task, message) && this.#hasBusOnlyAgent(capability)) return undefined;
+      return toClaim(this.#instance, message, decoded);
+    } catch {
+      // The agent finds the same error, and reports it in the dead letter.
+      return undefined;
+    }
+  }
+
+  /** Offline agents count only while no agent is online. */
+  #hasBusOnlyAgent(capability: string): boolean {
+    const { registry } = this.#instance;
+    const isOffered = registry.isOfferedNow(capability);
+    return registry
+      .byCapability(capability)
+      .some(({ instance, status }) => instance.startsWith(BUS_ONLY) && (status !== 'offline' || !isOffered));
+  }
+
+  /** Never rejects. */
+  async #handle(task: TaskToClaim, delivery: Delivery, giveUpAt: number): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    while (ports.clock.now() < giveUpAt) {
+      if (delivery.lost || this.#stopped) return;
+      try {
+        await this.#store(task, delivery.message);
+        break;
+      } catch (error) {
+        if (!isWorthRetrying(error)) break;
+        await reportAndWait(ports.clock, emitter, 'ingest', error);
+      }
+    }
+    delivery.ack();
+  }
+
+  async #store(task: TaskToClaim, message: IncomingMessage): Promise<void> {
+    const { dispatcher } = this.#instance;
+    const ready = (await storeTask(this.#instance, task, message))?.ready;
+    if (ready === undefined) return;
+    if (isInWrongQueue(task.message, message)) dispatcher.dispatch([ready]);
+    else dispatcher.queued(ready);
+  }
+}
+
+const classOfKey = ({ routingKey }: IncomingMessage) => toClass(priorityOfKey(routingKey));
+
+/** Whether the task belongs in an agent's inbox, or in a more urgent queue. */
+const isInWrongQueue = (task: TaskMessage, message: IncomingMessage): boolean =>
+  task.assigned_to !== undefined || task.route === 'least-connections' || toClass(task.priority) < classOfKey(message);
+
+/**
+ * Whether storing the task may make Muster publish a message of its own, under this id or another. A bus-only agent runs
+ * every message that it receives, so it would run such a task twice.
+ */
+function mayGetSecondMessage(task: TaskMessage, message: IncomingMessage): boolean {
+  const { not_before, order_key, unique, event_source, limits = [], locks = [], constraints } = task;
+  return (
+    (not_before ?? order_key ?? unique ?? event_source) !== undefined ||
+    limits.length + locks.length > 0 ||
+    constraints?.requires_approval === true ||
+    isInWrongQueue(task, message)
+  );
+}
