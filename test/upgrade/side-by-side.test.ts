@@ -79,6 +79,24 @@ describe.each(RELEASES)('[describe] alongside release %s', (release) => {
     process.stdout.write(`skipped: commit ${release} is not in this clone: no two versions side by side\n`);
   afterAll(() => earlier?.remove());
 
+  (earlier === undefined ? it.skip : it)(
+    'an earlier agent runs the published tasks that this manager stored',
+    async () => {
+      await w.manager();
+      const channel = await (await w.amqp()).createConfirmChannel();
+      const body = Buffer.from(JSON.stringify({ capability: 'work', parameters: work({}) }));
+      const publish = (messageId: string, key: string) =>
+        channel.publish(`${w.prefix}.task`, `task.work.${key}`, body, { messageId, persistent: true });
+      for (const key of ['p0', 'p2']) publish(key, key);
+      await w.until('task.submitted', { task: 'p0', priority: 'P0' });
+      await w.until('task.submitted', { task: 'p2', priority: 'P2' });
+      await w.spawnAgent('ann', { from: earlier?.directory });
+      for (const task of ['p0', 'p2']) await w.until('task.completed', { task });
+      expect(w.seen('message.malformed')).toEqual([]);
+      expect((await w.client.task('p0'))?.merged).toBeUndefined();
+    },
+  );
+
   (earlier === undefined ? it.skip : it).each([
     ['up', 'from the earlier version to this one', earlier?.directory, undefined],
     ['down', 'from this version to the earlier one', undefined, earlier?.directory],
