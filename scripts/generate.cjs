@@ -92,7 +92,12 @@ function asyncapi({ contracts, topology, events, version }) {
     },
     channels,
     operations: {
-      publishTask: operation('send', 'task', 'Publish a task; an unknown capability is parked, not dropped.', kept),
+      publishTask: operation(
+        'send',
+        'task',
+        'Publish a task; a manager stores it on arrival, and an unknown capability is parked, not dropped.',
+        kept,
+      ),
       takeTask: operation('receive', 'taskQueue', 'Take a task; acked once its report was confirmed.', { ack: true }),
       submitRun: operation('send', 'submit', 'Publish a run; answered if it names reply_to.', kept, 'reply'),
       report: operation(

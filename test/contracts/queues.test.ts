@@ -2,12 +2,18 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Topology } from '../../src/base/bus/port.js';
-import { baseTopology, capabilityTopology, inboxTopology, ladderTopology } from '../../src/base/bus/topology.js';
+import {
+  baseTopology,
+  capabilityTopology,
+  inboxTopology,
+  ingestTopology,
+  ladderTopology,
+} from '../../src/base/bus/topology.js';
 
 const page = readFileSync(join(__dirname, '../../docs/operations/deployment.md'), 'utf8');
 const quorum = (...topologies: Topology[]): number =>
   topologies.flatMap(({ queues }) => queues).filter(({ kind }) => kind === 'quorum').length;
-const fixed = quorum(baseTopology('muster'), ladderTopology('muster'));
+const fixed = quorum(baseTopology('muster'), ladderTopology('muster'), ingestTopology('muster', 86_400_000));
 
 it('the queues that every installation has are counted', () => {
   expect(page).toContain(`An installation has ${fixed} quorum queues of its own`);

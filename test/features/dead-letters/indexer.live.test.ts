@@ -129,7 +129,7 @@ describe('a message that exceeds the delivery limit of its queue', () => {
     await fleet.manager();
     await (await fleet.join('ann', failing('work'))).stop();
     const body = Buffer.from('{"capability":"work","parameters":{"n":1}}');
-    await publish('task', taskKey('work', 2), body, { messageId: 'stray-1' });
+    await publish('task', taskKey('work', 2), body, { messageId: 'stray-1', headers: { 'x-muster-stored': true } });
     await giveBack('work');
     const { letter } = await fleet.until('letter.kept');
     expect(await letters().find(letter)).toMatchObject({

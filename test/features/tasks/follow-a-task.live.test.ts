@@ -54,8 +54,8 @@ describe('a task', () => {
       type: 'task',
     });
     const stored = await w.client.task(task.id);
-    // Only the trace: default values are omitted.
-    expect(properties.headers).toEqual({ traceparent: stored?.traceparent });
+    // Default values are omitted.
+    expect(properties.headers).toEqual({ traceparent: stored?.traceparent, 'x-muster-stored': true });
     expect(JSON.parse(content.toString())).toMatchObject({ id: task.id, capability: 'double', parameters: { n: 21 } });
 
     expect(stored).toMatchObject({

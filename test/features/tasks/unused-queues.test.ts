@@ -102,7 +102,12 @@ it('checks missing queues only once while a sibling queue has messages, and stil
   const { bus } = ports;
   const topology = capabilityTopology(PREFIX, 'build');
   await bus.declare(baseTopology(PREFIX));
-  await bus.declare({ ...topology, queues: topology.queues.filter(({ name }) => name === QUEUE), bindings: [] });
+  await bus.declare({
+    ...topology,
+    queues: topology.queues.filter(({ name }) => name === QUEUE),
+    bindings: [],
+    taps: [],
+  });
   await bus.publish({ exchange: '', routingKey: QUEUE, body: Buffer.from('{}') });
   const inspect = jest.spyOn(bus, 'inspect');
   const asked = (queue: string): number => inspect.mock.calls.filter(([name]) => name === queue).length;

@@ -43,7 +43,7 @@ export const report = z.discriminatedUnion('type', [
     }),
     task: taskMessage.optional().meta({
       description:
-        'The task message as delivered. Required for tasks published by another program, because this report stores them.',
+        'The task message as delivered. Required for tasks published by another program, which may not be stored yet.',
     }),
   }),
   z.looseObject({
