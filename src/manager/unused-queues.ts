@@ -103,15 +103,16 @@ export class UnusedQueues {
   }
 
   async #checkAll(signal: AbortSignal): Promise<void> {
-    const { agents, bus, idleMs, isOffered, known, kept } = this.#deps;
+    const { agents, idleMs, isOffered, known, kept } = this.#deps;
     if (!this.#isKnownStored) {
       const capabilities = await known();
       await agents.needQueues([...capabilities, ...kept]);
       this.#isKnownStored = true;
       // The queues of the others get their taps when an agent joins.
-      const exists = async (queue: string): Promise<boolean> => (await bus.inspect(queue)) !== undefined;
-      for (const name of capabilities)
-        if (!isOffered(name) && !signal.aborted) await tapQueues(this.#deps, name, exists);
+      for (const name of capabilities) {
+        if (isOffered(name) || signal.aborted) continue;
+        await tapQueues(this.#deps, name, (await this.#inspect(name, 0)).existing);
+      }
     }
     const unneeded = await agents.unneededQueues(idleMs, HOLD_MS, CHECK_BATCH_SIZE);
     await waitForAll(unneeded.map((one) => this.#check(one, signal)));

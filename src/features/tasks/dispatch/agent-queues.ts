@@ -104,14 +104,13 @@ export async function openAgentQueues(
   await declareReturns(where, agentId, capabilities, 'once');
 }
 
-/** Adds taps to queues that an earlier version may have declared. */
+/** Adds taps to the queues of a capability, or to `only` these. An earlier version declares queues without them. */
 export async function tapQueues(
   { bus, prefix }: Pick<QueuePorts, 'bus' | 'prefix'>,
   capability: string,
-  exists: (queue: string) => Promise<boolean> | boolean,
+  only?: readonly string[],
 ): Promise<void> {
-  const taps = [];
-  for (const tap of capabilityTaps(prefix, capability)) if (await exists(tap.queue)) taps.push(tap);
+  const taps = capabilityTaps(prefix, capability).filter(({ queue }) => only?.includes(queue) ?? true);
   await bus.declare({ exchanges: [], queues: [], bindings: [], taps }, 'once');
 }
 
@@ -138,7 +137,7 @@ async function keepAgentQueues(deps: AgentQueuesDeps): Promise<Cancel> {
     for (const name of names) {
       if (tapped.has(name)) continue;
       tapped.add(name);
-      await tapQueues(deps, name, () => true);
+      await tapQueues(deps, name);
     }
   };
   const keep = (agentId: string, capabilities: readonly { readonly name: string }[]): void => {
