@@ -36,7 +36,7 @@ export const tasksLimited = gauge(
 );
 export const limitSlotsUsed = gauge(
   'muster_limit_slots_used',
-  'Slots of a limit that ready and running tasks hold.',
+  'Slots of a limit that running tasks hold.',
   { limit: many },
   read('limits', (limits) => sumByLimit(limits, ({ inUse }) => inUse), { sums: true }),
 );
