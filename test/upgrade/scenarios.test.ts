@@ -9,6 +9,7 @@ import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
 import { type World, world } from '../support/world.js';
+import { limitResidue } from './limit-residue.js';
 import type { ScenarioRecording } from './recording.js';
 import { readFixture, releasesWith } from './releases.js';
 import { restore } from './restore.js';
@@ -124,6 +125,7 @@ function testRecording(release: string, suite: Suite): void {
         ({ findings }) => findings?.length === 0,
         { everyMs: 500 },
       );
+      if (checked.size === names.length) expect(await limitResidue(w)).toEqual([]);
     });
   });
 }

@@ -10,8 +10,10 @@ local HOLD_MS, MAX_REFUSALS = 250, 4
 -- The invitations per route are twice the agents' slots, within these bounds. Later tasks stay in the wait queue, where
 -- another tenant's task can overtake them.
 local MIN_WINDOW, DEFAULT_WINDOW, MAX_WINDOW = 4, 16, 64
--- The bounds of the interval at which a manager checks old invitations: see drop_void_invitations.
+-- The bounds of the interval at which a manager checks old invitations: see earlier-versions.lua.
 local MIN_RECHECK_MS, MAX_RECHECK_MS = 1000, 60000
+-- How many agents are read of a capability that has more than MAX_WINDOW.
+local OFFER_SAMPLE = 8
 
 local function invitations_key(key) return PREFIX .. ':turns:invited:' .. key end
 
@@ -46,19 +48,23 @@ local function withdraw_invitation(key, id)
   return true
 end
 
--- -> { window, has_bus_only: a bus-only agent is registered, or has recently started a task (claim.lua) }
+-- -> { window, has_bus_only: a bus-only agent is registered, or has recently started a task (claim.lua),
+--   has_earlier: an agent of an earlier version is registered (registry/join.lua) }
 local agents = {}
 local function agents_of(capability)
   if not agents[capability] then
     local key = PREFIX .. ':offers:' .. capability
-    local count, slots = redis.call('HLEN', key), 0
+    local count, slots, has_earlier = redis.call('HLEN', key), 0, false
     local has_bus_only = (tonumber(redis.call('GET', PREFIX .. ':turns:bus:' .. capability) or '') or 0) > now
-    for _, offer in ipairs(count <= MAX_WINDOW and redis.call('HVALS', key) or {}) do
-      slots = slots + tonumber(string.match(offer, '^%d+'))
-      has_bus_only = has_bus_only or string.find(offer, ' bus:', 1, true) ~= nil
+    local offers = redis.call('HRANDFIELD', key, count <= MAX_WINDOW and MAX_WINDOW or OFFER_SAMPLE, 'WITHVALUES')
+    for i = 2, #offers, 2 do
+      local capacity, mark = string.match(offers[i], '^(%d+)(.)')
+      slots, has_earlier = slots + capacity, has_earlier or mark == ' '
+      has_bus_only = has_bus_only or string.find(offers[i], ' bus:', 1, true) ~= nil
     end
     local window = math.max(MIN_WINDOW, math.min(2 * math.max(slots, count), MAX_WINDOW))
-    agents[capability] = { window = count == 0 and DEFAULT_WINDOW or window, has_bus_only = has_bus_only }
+    agents[capability] = { window = count == 0 and DEFAULT_WINDOW or window, has_bus_only = has_bus_only,
+      has_earlier = has_earlier }
   end
   return agents[capability]
 end
@@ -113,30 +119,19 @@ local function ms_until_room(key, id, task) return ms_until_room_on(route_of(tas
 -- The same, as if the task's agents had taken all older invitations.
 local function ms_until_shared_room(key, id, task) return ms_until_room_on(nil, key, id, task) end
 
-local function take_slots(id, task)
-  for _, use in ipairs(uses_of(task.limit)) do take_slot(use.key, id, weight_at(task, use.key)) end
-end
-
--- Called for a task that has room at all its limits, and is about to become ready. A bus-only agent starts whatever is
--- published, so for its capabilities that is the moment of the start.
+-- Called for a task that has room at all its limits, and is about to become ready. A bus-only agent, or one of an earlier
+-- version, starts whatever is published, so for its capabilities that is the moment of the start.
 local function invite(id, task)
-  if agents_of(task.capability).has_bus_only then return take_slots(id, task) end
+  local takers = agents_of(task.capability)
   local ends = now + HOLD_MS * 4 ^ math.min(tonumber(task.refusals) or 0, MAX_REFUSALS)
   for _, use in ipairs(uses_of(task.limit)) do
     local limit = read_limit(use.key)
-    if limit.concurrency or limit.tokens then add_invitation(use.key, id, weight_at(task, use.key), ends, route_of(task)) end
-  end
-end
-
--- Processes of earlier versions start and end tasks without withdrawing their invitations.
-local function drop_void_invitations(key)
-  for id, invitation in pairs(invitations_of(key)) do
-    local state = invitation.ends <= now and (redis.call('HGET', key_of('task', id), TASK.state) or '')
-    if state and state ~= 'ready' then
-      local has_started = invitation.route ~= '#back' and (state == 'running' or state == 'completed')
-      if has_started then take_slot(key, id, invitation.weight) end
-      if has_started and state ~= 'running' then free_slot(id, key) end
-      withdraw_invitation(key, id)
+    if takers.has_bus_only or takers.has_earlier then
+      take_slot(use.key, id, weight_at(task, use.key))
+    elseif limit.concurrency or limit.tokens then
+      add_invitation(use.key, id, weight_at(task, use.key), ends, route_of(task))
     end
+    -- Starts the polling of poll_side_lines.
+    if takers.has_earlier and redis.call('EXISTS', side_queues_key(use.key)) == 1 then check_limit_at(use.key, now + 1) end
   end
 end

@@ -170,6 +170,7 @@ local function admit(key, budget, ready)
     wait = admit_next(key, ready, passed)
     if not wait then budget = budget - 1 elseif wait > 0 then check_limit_at(key, now + wait) end
   end
+  if wait and wait > 0 then show_next_to_managers(key, passed) end
   admitting = nil
   if not wait then delete_if_idle(key) end
   return budget
@@ -179,7 +180,9 @@ end
 local function check(key, budget, ready)
   admitting = key
   drop_void_invitations(key)
-  return admit(key, budget, ready)
+  budget = admit(key, budget, ready)
+  poll_side_lines(key)
+  return budget
 end
 
 -- A limited task has been granted its locks.

@@ -43,9 +43,13 @@ local function line_of(id, key, task)
   return side and redis.call('ZSCORE', waiting_key(side, task.priority, task.tenant or ''), id) and side or key
 end
 
+local function has_main_line(key)
+  return redis.call('EXISTS', turns_key(key, 0), turns_key(key, 1), turns_key(key, 2), turns_key(key, 3)) > 0
+end
+
 -- Whether a new task must let waiting tasks go first. Those that wait for other agents do not count.
 local function has_queue_ahead(key, task)
-  if redis.call('EXISTS', turns_key(key, 0), turns_key(key, 1), turns_key(key, 2), turns_key(key, 3)) > 0 then return true end
+  if has_main_line(key) then return true end
   local routes, is_backed_up = side_routes_of(key), {}
   if routes[route_of(task)] then return true end
   for _, invitation in pairs(next(routes) and invitations_of(key) or {}) do is_backed_up[invitation.route] = true end

@@ -28,7 +28,8 @@ local offered = {}
 for i = 9, #ARGV do
   local capability = ARGV[i]
   offered[capability] = true
-  redis.call('HSET', PREFIX .. ':offers:' .. capability, agent, ms(capacity) .. ' ' .. instance)
+  -- '.0' marks an agent that charges limits when it starts a task. Earlier versions read the same number.
+  redis.call('HSET', PREFIX .. ':offers:' .. capability, agent, ms(capacity) .. '.0 ' .. instance)
 end
 for _, capability in ipairs(old and old.capabilities or {}) do
   -- The agent advertises its openings again once it takes tasks.

@@ -38,7 +38,7 @@ export const registryKeys = {
   owners: key('owners', 'hash; instance -> agent id'),
   offers: key(
     (capability: string) => `offers:${capability}`,
-    'hash per capability; agent id -> "<capacity> <instance>" of each agent that offers it',
+    'hash per capability; agent id -> "<capacity> <instance>" of each agent that offers it; the capacity ends with .0 if the agent charges limits at the start',
   ),
   queues: key(
     'queues',

@@ -5,9 +5,16 @@ import { TASK_LOCKS } from '../../locks/task-locks.js';
 const FOLDER = 'features/tasks/redis/lua';
 const LIMITS: LuaModule = {
   loads: 'load_limits',
-  files: ['capacity', 'invitations', 'class-order', 'wait-queues', 'lanes', 'lending', 'limits'].map(
-    (file) => `features/admission/${file}`,
-  ),
+  files: [
+    'capacity',
+    'invitations',
+    'class-order',
+    'wait-queues',
+    'lanes',
+    'lending',
+    'earlier-versions',
+    'limits',
+  ].map((file) => `features/admission/${file}`),
 };
 const SUSPENDED: LuaModule = { loads: 'load_suspended', files: [`${FOLDER}/suspended`] };
 const WAIT_CYCLES: LuaModule = { loads: 'load_wait_cycles', files: [`${FOLDER}/blockers`, `${FOLDER}/wait-cycles`] };
