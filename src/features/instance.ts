@@ -12,6 +12,7 @@ import type { Postgres } from '../base/postgres/client.js';
 import { breakerRules, type Config } from '../base/process/config.js';
 import type { LogSink } from '../base/telemetry/log-sink.js';
 import type { Cancel, Clock, Names, Random } from '../base/time/clock.js';
+import { watchGates } from './admission/gate-watch.js';
 import type { WorkflowAudit } from './audit/audit.js';
 import type { Blobs } from './blobs/blobs.js';
 import { Breakers } from './breakers/breakers.js';
@@ -102,6 +103,7 @@ export class Instance {
   readonly requests: Requests;
   readonly registry: Registry;
   readonly breakers: Breakers;
+  readonly #stopGateWatch: Cancel;
   /** The agent that runs on this instance; undefined for clients and managers. */
   agentId: string | undefined;
   /** The reasons why RabbitMQ rejects that agent's queues. The process is not ready while there are any. */
@@ -209,6 +211,8 @@ export class Instance {
       instance: id,
       rules: breakerRules(config),
     });
+    const release = (): Promise<void> => this.taskCommands.releaseDue();
+    this.#stopGateWatch = watchGates({ known: this.breakers.known, clock, emitter, release });
     const guard = new RequestBreakers({
       breakers: this.breakers,
       clock,
@@ -338,6 +342,7 @@ export class Instance {
     await this.#locks?.stop(error);
     this.feed.stop();
     this.breakers.stop();
+    this.#stopGateWatch();
     this.#offRegistry?.();
     this.backup?.types.stop();
     // In the background: it ends with a read from Redis, which may be unavailable.

@@ -12,6 +12,7 @@ import { MemoryRiskStore } from './autonomy/risk/memory-store.js';
 import { MemoryRoutingStore } from './autonomy/routing/memory-store.js';
 import { MemoryBlobIndex, MemoryBlobStore } from './blobs/memory-store.js';
 import { MemoryBreakerStore, MemoryBreakerWorld } from './breakers/memory-store.js';
+import { isFleetWide } from './breakers/rules.js';
 import { MemoryBudgetStore } from './budgets/memory-store.js';
 import { MemorySyncStore } from './coordination/memory-store.js';
 import { MemoryDeadLetterStore, MemoryLetterWorld } from './dead-letters/memory-store.js';
@@ -132,6 +133,12 @@ export class MemoryWorld {
     this.breakers.onAgent((agent_id, capability, open) =>
       this.agents.announce({ kind: 'breaker', agent_id, capability, open }),
     );
+    const copyGates = (): void => {
+      const breakers = [...this.breakers.states].filter(([name]) => isFleetWide(name) && this.breakers.isOpen(name));
+      this.tasks.setGates({ paused: [...this.agents.paused.keys()], breakers });
+    };
+    this.breakers.onFleetWide(copyGates);
+    this.agents.onPaused = copyGates;
     this.routing = new MemoryRoutingStore(this.agents);
     this.locks = new MemoryLockWorld(this.agents);
     useLocks(this.tasks.model, this.locks);

@@ -1,5 +1,6 @@
 // The probe of an open capability breaker: whatever waits in the queues, a recovered capability resumes soon.
 import fc from 'fast-check';
+import { openBreaker } from '../../src/features/breakers/manage.js';
 import { PROBE_LEASE_MS } from '../../src/features/breakers/prober.js';
 import { BREAKER, Fleet, times } from './intake-fleet.js';
 
@@ -16,12 +17,10 @@ it('starts one live task as the probe, and the others after it, whatever stale m
     stale: fc.constantFrom(0, 1, 60),
     cause: fc.constantFrom('cancelled', 'limit paused'),
     priority: fc.nat(3),
-    refusesInspections: fc.boolean(),
     fetchMode: fc.constantFrom('pull', 'push'),
   });
-  const property = fc.asyncProperty(load, async ({ stale, cause, priority, refusesInspections, fetchMode }) => {
+  const property = fc.asyncProperty(load, async ({ stale, cause, priority, fetchMode }) => {
     const fleet = await new Fleet().open();
-    fleet.refusesInspections = refusesInspections;
     await fleet.join('ann', { concurrency: 4, fetchMode });
     await trip(fleet);
     const ids = await fleet.submit(times(stale, { ms: 10, priority, limit: 'k' }));
@@ -49,21 +48,8 @@ it('starts a P0 task as the probe in a reserved slot, although a P2 task has wai
   expect(startedIds(fleet)).toEqual([long, urgent, waiting]);
 });
 
-it('keeps its slot while it skips stale messages, although another capability has a backlog', async () => {
-  const fleet = await new Fleet(2).open();
-  await fleet.join('ann', { concurrency: 1, fetchMode: 'push' });
-  await trip(fleet);
-  const [first] = await fleet.submit(times(10, { ms: 4000, capability: 1 }));
-  const stale = await fleet.submit(times(5, { ms: 10 }));
-  await fleet.until(Promise.all(stale.map((id) => fleet.client.cancel(id))));
-  const [live] = await fleet.submit([{ ms: 10 }]);
-  await fleet.advance(5000);
-  expect(startedIds(fleet).slice(0, 2)).toEqual([first, live]);
-});
-
-it('is not reserved for empty queues that may not be inspected, so that an addressed task can be the probe', async () => {
+it('starts an addressed task as the probe if no other task waits', async () => {
   const fleet = await new Fleet().open();
-  fleet.refusesInspections = true;
   await fleet.join('ann', { concurrency: 4 });
   await trip(fleet);
   for (const id of ['bob', 'cy', 'dan']) await fleet.join(id, { concurrency: 4 });
@@ -98,14 +84,14 @@ describe('a probe that outlasts maxOpenMs', () => {
     expect(startedIds(fleet).slice(0, 2)).toEqual([hung, other]);
   });
 
-  it('closes the breaker if it succeeds after the next probe has found no task', async () => {
+  it('closes the breaker if it succeeds while no other task waits', async () => {
     const fleet = await new Fleet().open();
     const agent = await fleet.join('ann', { concurrency: 4 });
     await trip(fleet);
     const [, stale] = await fleet.submit([{ ms: 30_000 }, { ms: 10 }]);
     await fleet.until(fleet.client.cancel(stale!));
     await fleet.advance(29_000);
-    expect(agent.instance.breakers.known.state('capability:c0')?.state).toBe('open');
+    expect(agent.instance.breakers.known.isOpen('capability:c0')).toBe(true);
     await fleet.advance(5000);
     expect(agent.instance.breakers.known.isOpen('capability:c0')).toBe(false);
   });
@@ -120,4 +106,17 @@ describe('a probe that outlasts maxOpenMs', () => {
     await fleet.advance(4000);
     expect(fleet.started).toHaveLength(6);
   });
+});
+
+it("takes one task as the probe of the agent's own breaker, and leaves the order of the others", async () => {
+  const fleet = await new Fleet().open();
+  const { instance } = await fleet.join('ann', { concurrency: 8 });
+  await fleet.until(openBreaker(instance, 'c0@ann', { by: 'operator', reason: 'test', forMs: 2000 }));
+  await fleet.advance(100);
+  const ids = await fleet.submit(times(6, { ms: 1000 }));
+  await fleet.advance(2500);
+  expect(startedIds(fleet)).toEqual(ids.slice(0, 1));
+  await fleet.advance(2000);
+  expect(startedIds(fleet)).toEqual(ids);
+  for (const id of ids) expect(await fleet.until(fleet.client.task(id))).toMatchObject({ attempt: 1 });
 });

@@ -60,9 +60,9 @@ it('does not start a dependent or directly addressed task of a capability that w
   await w.until('task.started', { task: `${run.id}.build` });
   await running.instance.ports.agents.setPaused('ship', true);
   const addressed = await w.client.submit('ship', null, { assignedTo: 'builder' });
-  await w.until('task.put_off', { task: addressed.id });
   await end();
-  expect(await stateAfter(`${run.id}.ship`, `${run.id}.build`)).toMatch(/ready|dispatched/);
+  expect(await stateAfter(`${run.id}.ship`, `${run.id}.build`)).toBe('ready');
+  expect(await w.client.task(addressed.id)).toMatchObject({ status: 'ready', attempt: 0 });
   await running.instance.ports.agents.setPaused('ship', false);
   expect(await w.client.result(addressed)).toBe('done');
   expect(await w.client.runOutcome(run.id)).toMatchObject({ status: 'completed' });

@@ -349,12 +349,11 @@ describe.each(KINDS)('an agent %s', (kind) => {
     await fleet.until((await next()).complete('done'));
     expect(await outcome(other.id)).toMatchObject({ status: 'completed' });
     expect(fleet.seen('breaker.opened').map(({ breaker }) => breaker)).toEqual(['tenant:work:acme']);
-    // Nothing can stop a bus-only agent from taking the task.
-    if (kind === 'with RabbitMQ alone') await fleet.advance(7000);
-    await submit({ tenant: 'acme' });
+    const { id } = await submit({ tenant: 'acme' });
+    await fleet.advance(2000);
+    expect(await fleet.client.task(id)).toMatchObject({ status: 'ready', attempt: 0 });
     await fleet.until((await next()).complete('done'));
     await fleet.advance(100);
-    expect(fleet.seen('task.put_off')).toHaveLength(kind === 'with RabbitMQ alone' ? 0 : 1);
     expect(fleet.seen('breaker.closed')).toMatchObject([{ breaker: 'tenant:work:acme' }]);
   });
 
@@ -402,15 +401,17 @@ it('the completion report of a bus-only agent also claims the task if no start w
   await fleet.close();
 });
 
-it.each<Kind>(['with the SDK', 'over HTTP'])('a pause defers a task addressed to an agent %s', async (kind) => {
+it.each(KINDS)('a pause withholds a task from an agent %s', async (kind) => {
   const fleet = await Fleet.open();
   const ann = await fleet.start(kind);
   const { agents } = fleet.client.instance.ports;
   await agents.setPaused(CAPABILITY, true);
-  const { id } = await fleet.until(fleet.client.submit(CAPABILITY, {}, { assignedTo: 'ann' }));
+  const { id } = await fleet.until(
+    fleet.client.submit(CAPABILITY, {}, kind === 'with RabbitMQ alone' ? {} : { assignedTo: 'ann' }),
+  );
   const next = ann.next();
   await fleet.advance(2000);
-  expect(await fleet.client.task(id)).toMatchObject({ status: 'retrying', failed_attempts: 0 });
+  expect(await fleet.client.task(id)).toMatchObject({ status: 'ready', attempt: 0 });
   await agents.setPaused(CAPABILITY, false);
   await fleet.until((await fleet.until(next)).complete('done'));
   await fleet.until(ann.stop());

@@ -120,6 +120,7 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     threadsBy: ['ticket', 'OPS-42'],
     threadsUnread: 'reviewer',
     leftGuards: 'deploy',
+    withheld: ['2', 'paused:deploy'],
     guestTasks: 'guest:key:a1b2',
     guestDay: ['guest:key:a1b2', '20814'],
     messageChannel: 'reviewer',

@@ -149,6 +149,8 @@ async function carryOut(
       return store.release(command.limit, command.assigns);
     case 'setOpenings':
       return store.setOpenings(command);
+    case 'setGates':
+      return store.setGates(command);
     case 'overdue':
       return store.overdue(command.graceMs, command.limit);
     case 'rescue':
@@ -292,6 +294,7 @@ async function indexesOf({ redis, keys, storedKeys }: LiveTasks): Promise<unknow
     scheduleTurns: await scores(keys.schedules),
     uniques: sorted(Object.entries(await redis.hgetall(keys.uniques))),
     merges: sorted(Object.entries(await redis.hgetall(keys.merges))),
+    probes: sorted(Object.entries(await redis.hgetall(keys.probes))),
     mergeChecks: await scores(keys.mergeChecks),
     refills: await scores(keys.refills),
     using: await collect('using', async (key) => (await redis.smembers(key)).sort()),
@@ -328,6 +331,8 @@ function indexesOfModel(model: TaskModel): unknown {
     suspended: scores(model.suspended),
     waiters: sorted([
       ...[...model.waiters].map(([target, index]) => [target, scores(index)]),
+      ...[...model.withheld].map(([name, index]) => [`#gate:${name}`, scores(index)]),
+      ...(model.gateChecks.size === 0 ? [] : [['#gates', scores(model.gateChecks)]]),
       ...[...model.order.queues].map(([key, queue]) => [
         `#order:${key}`,
         sorted(queue.map(({ id, position }) => [id, position])),
@@ -339,6 +344,7 @@ function indexesOfModel(model: TaskModel): unknown {
     windows: scores(model.windows),
     scheduleTurns: scores(model.scheduleTurns),
     uniques: sorted([...model.uniques]),
+    probes: sorted([...model.probes].map(([gate, { at, ends, id, party }]) => [gate, `${at} ${ends} ${id} ${party}`])),
     merges: sorted([...model.merges].map(([id, m]) => [id, `${m.survivor} ${m.submittedAt} ${m.digest}`])),
     mergeChecks: scores(model.mergeChecks),
     refills: scores(model.refills),
@@ -369,7 +375,7 @@ function indexesOfModel(model: TaskModel): unknown {
 async function waitersOf(redis: Redis, stored: readonly string[], keys: Keys): Promise<unknown> {
   const start = keys.waiters('');
   const found = stored
-    .filter((name) => name.startsWith(start) && name !== keys.merges && name !== keys.mergeChecks)
+    .filter((name) => name.startsWith(start) && ![keys.merges, keys.mergeChecks, keys.probes].includes(name))
     .map(async (name) => {
       const flat = await redis.zrange(name, 0, '-1', 'WITHSCORES');
       const since = flat.flatMap((id, i) => (i % 2 === 0 ? [[id, Number(flat[i + 1])]] : []));
@@ -491,6 +497,8 @@ async function compareEnd(live: LiveTasks, model: TaskModel): Promise<string | u
     const about = await both({ do: 'changeSchedule', name, change: 'remove' });
     if (about !== undefined) return about;
   }
+  const opened = await both({ do: 'setGates', paused: [], breakers: [] });
+  if (opened !== undefined) return opened;
   live.clock.advance(4_000_000);
   for (let deleted = 1; deleted > 0; ) {
     const about = (await both({ do: 'release', limit: 100 })) ?? (await both({ do: 'expire', limit: 100 }));

@@ -175,6 +175,7 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.9) return commands(() => ({ do: 'due', limit: chance.one([1, 3, 100]) }));
   if (draw < 0.92) return commands(() => ({ do: 'release', limit: chance.one([1, 2, 100]), assigns: chance.hit(0.5) }));
   if (draw < 0.93) return commands(() => randomOpenings(chance));
+  if (draw < 0.94) return commands(() => randomGates(chance, model), 1);
   if (draw < 0.95)
     return commands(() => ({ do: 'overdue', graceMs: chance.one([0, 1000]), limit: chance.one([1, 100]) }));
   if (draw < 0.965) {
@@ -327,6 +328,21 @@ function randomOpenings(chance: Chance): Command {
     .some(CAPABILITIES, 2)
     .map((name) => ({ name, slots: chance.below(4), urgent: chance.below(5), prefetch: chance.one([0, 0, 2]) }));
   return { do: 'setOpenings', agent, instance: `${agent}-1`, capabilities };
+}
+
+function randomGates(chance: Chance, { now }: TaskModel): Command {
+  const rules = { windowMs: 1000, volume: 1, percent: 50, openMs: 1000, maxOpenMs: chance.one([50, 10_000]) };
+  const breakers = chance.some(['capability:build', 'tenant:build:acme', 'tenant:test:bits'], 3).map((name) => {
+    const at = now + chance.one([0, 0, 0, 5, 1000]);
+    const phase = chance.one([
+      { state: 'open', tryAt: at },
+      { state: 'open', tryAt: at },
+      { state: 'half_open', probe: { holder: 'ann-1#1', until: at } },
+      { state: 'open' },
+    ] as const);
+    return [name, { ...phase, version: 1 + chance.below(2 ** 30), since: now, trips: 1, by: 'ann-1', rules }] as const;
+  });
+  return { do: 'setGates', paused: chance.hit(0.25) ? [chance.one(CAPABILITIES)] : [], breakers };
 }
 
 function randomClaim(chance: Chance, model: TaskModel): Command {

@@ -17,7 +17,6 @@ import { restoreAgentQueues } from '../intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../intake/round-robin.js';
 import { deliverable, type HttpTask } from './claimed-task.js';
 import { type InputCheck, InputChecks } from './input-check.js';
-import { HttpOpenCapabilities } from './open-capabilities.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
 import { SharedConsumers } from './shared-consumers.js';
 
@@ -64,7 +63,6 @@ export class HttpClaims {
   readonly #consumers: SharedConsumers;
   /** The newest claim of each agent. An agent that opens many claims counts only once towards the limit. */
   readonly #open = new Map<string, OpenClaim>();
-  readonly #openCapabilities: HttpOpenCapabilities;
   readonly #inputChecks = new InputChecks();
 
   constructor(instance: Instance, leaseMs: number) {
@@ -75,7 +73,6 @@ export class HttpClaims {
       clock: instance.ports.clock,
       emitter: instance.emitter,
     });
-    this.#openCapabilities = new HttpOpenCapabilities(instance);
   }
 
   /**
@@ -99,7 +96,7 @@ export class HttpClaims {
     const replaced = new AbortController();
     const leave = await this.#enter(agentId, () => replaced.abort());
     try {
-      await this.#openCapabilities.start();
+      await this.#instance.breakers.start();
       if (request.max === 0) {
         await this.giveBack(holder, await this.#unknownTasks(holder, request.holding));
         return [];
@@ -116,7 +113,6 @@ export class HttpClaims {
         leaseMs: this.#leaseMs,
         replaced: replaced.signal,
         consumers: this.#consumers,
-        openCapabilities: this.#openCapabilities,
         checkInput,
         turns: this.#turnsOf(`${holder} ${offered}`, () => new RoundRobin(sources)),
         holding: request.holding,

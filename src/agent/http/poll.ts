@@ -4,6 +4,7 @@
 import { reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
 import type { Cancel } from '../../base/time/clock.js';
+import { ownProbeIn } from '../../features/breakers/capability.js';
 import type { Instance } from '../../features/instance.js';
 import type { RegistryChange } from '../../features/registry/store.js';
 import type { RoundRobin, Source } from '../intake/round-robin.js';
@@ -11,7 +12,6 @@ import { BatchFetcher } from './batch-fetcher.js';
 import { DeliveryClaimer } from './claim-delivery.js';
 import type { HttpTask } from './claimed-task.js';
 import type { InputCheck } from './input-check.js';
-import { type HttpOpenCapabilities, PROBE_RETRY_MS, type ProbePermit } from './open-capabilities.js';
 import type { QueueWaiter, SharedConsumers } from './shared-consumers.js';
 
 export interface HttpPollDeps {
@@ -21,7 +21,6 @@ export interface HttpPollDeps {
   readonly sources: readonly Source[];
   readonly turns: RoundRobin;
   readonly consumers: SharedConsumers;
-  readonly openCapabilities: HttpOpenCapabilities;
   readonly checkInput: InputCheck | undefined;
   /** All capabilities that the agent offers. */
   readonly offered: readonly string[];
@@ -49,7 +48,6 @@ export class HttpPoll implements QueueWaiter {
   readonly #claimer: DeliveryClaimer;
   readonly #instance: Instance;
   readonly #deps: HttpPollDeps;
-  readonly #paused = new Set<string>();
   /** The queues that this poll is consuming, each with the function that stops consuming it. */
   readonly #joined = new Map<string, Cancel>();
   /** The claim in progress. */
@@ -61,16 +59,13 @@ export class HttpPoll implements QueueWaiter {
   constructor(instance: Instance, deps: HttpPollDeps) {
     this.#instance = instance;
     this.#deps = deps;
-    const { agentId, holder, holding, openCapabilities, checkInput } = deps;
+    const { agentId, holder, holding, checkInput } = deps;
     const isOver = (): boolean => this.#state !== 'running';
-    const isPaused = (capability: string): boolean => this.#paused.has(capability);
     this.#claimer = new DeliveryClaimer(instance, {
       agentId,
       holder,
       holding,
-      openCapabilities,
       checkInput,
-      isPaused,
       isOver,
     });
   }
@@ -82,13 +77,12 @@ export class HttpPoll implements QueueWaiter {
   /** Resolves once tasks are claimed or the poll times out. */
   async run(): Promise<PollOutcome> {
     const { signal, replaced, draining, waitMs } = this.#deps;
-    const { clock, agents } = this.#instance.ports;
+    const { clock } = this.#instance.ports;
     const end = (): void => this.#end();
     for (const one of [signal, replaced]) one.addEventListener('abort', end);
     if (this.#isAbandoned) end();
     const cleanUps: Cancel[] = [clock.after(waitMs, end), this.#renewLease()];
     try {
-      for (const name of await agents.paused()) this.#paused.add(name);
       if (!draining) await this.#claimAvailable();
       if (this.claimed.length === 0) {
         await this.#wait(cleanUps);
@@ -141,9 +135,10 @@ export class HttpPoll implements QueueWaiter {
     while (this.claimed.length < max && !this.#isAbandoned) {
       let deliveries: Delivery[];
       try {
-        deliveries = await fetcher.next(max - this.claimed.length, this.#unavailable());
-        // Only capabilities with an open breaker may have tasks left.
-        if (deliveries.length === 0) return await this.#claimProbe();
+        // One at a time while a probe is due, since the first task blocks its capability.
+        const count = [...this.#probeWaits().values()].includes(0) ? 1 : max - this.claimed.length;
+        deliveries = await fetcher.next(count, this.#unavailable());
+        if (deliveries.length === 0) return;
       } catch (error) {
         // Tasks that are already claimed must reach the agent, so throw only if there are none.
         if (this.claimed.length === 0) throw error;
@@ -158,7 +153,7 @@ export class HttpPoll implements QueueWaiter {
     const { agents } = this.#instance.ports;
     cleanUps.push(
       await agents.onChange((change) => this.#onRegistryChange(change)),
-      this.#deps.openCapabilities.onChange(() => this.#onBreakerChange()),
+      this.#instance.breakers.known.onChange(() => this.#onBreakerChange()),
       () => this.#cancelProbe(),
     );
     if (this.#state !== 'running') return;
@@ -170,51 +165,30 @@ export class HttpPoll implements QueueWaiter {
     await this.#claiming;
   }
 
-  #isWanted(capability: string): boolean {
-    return !this.#paused.has(capability) && !this.#deps.excluded.includes(capability);
-  }
-
-  /** The capabilities that are currently excluded, paused, or blocked by an open breaker. */
-  #unavailable(): ReadonlySet<string> {
-    const { offered, openCapabilities } = this.#deps;
-    return new Set(
-      offered.filter((name) => !this.#isWanted(name) || openCapabilities.isBlocked(this.#claimer.capability(name))),
-    );
-  }
-
-  /** Claims one task as the probe of an open breaker, if one is due. */
-  async #claimProbe(): Promise<void> {
-    const { offered, openCapabilities, turns } = this.#deps;
-    const claim = (delivery: Delivery, permit: ProbePermit) => this.#claimer.claimProbe(delivery, permit);
-    for (const name of offered) {
-      if (this.#isWanted(name) && (await openCapabilities.claimProbe(this.#claimer.capability(name), turns, claim)))
-        return;
+  /** By capability whose breaker for this agent is open: the ms until it allows a probe. */
+  #probeWaits(): Map<string, number> {
+    const { offered, agentId: agent } = this.#deps;
+    const waits = new Map<string, number>();
+    for (const capability of offered) {
+      const ms = ownProbeIn(this.#instance.breakers, { capability, agent });
+      if (ms !== undefined) waits.set(capability, ms);
     }
+    return waits;
+  }
+
+  /** The capabilities that are excluded, or blocked by the agent's breaker. The store enforces all other obstacles. */
+  #unavailable(): ReadonlySet<string> {
+    const blocked = [...this.#probeWaits()].filter(([, ms]) => ms > 0).map(([capability]) => capability);
+    return new Set([...this.#deps.excluded, ...blocked]);
   }
 
   #onBreakerChange(): void {
-    if (this.#state !== 'running') return;
-    this.#updateQueues();
-    this.#scheduleProbe(0);
-  }
-
-  /** Looks for a probe task when the first breaker is due, but no sooner than `minDelayMs`. */
-  #scheduleProbe(minDelayMs: number): void {
-    const { offered, openCapabilities, draining } = this.#deps;
     this.#cancelProbe();
-    const waits = offered
-      .filter((name) => this.#isWanted(name))
-      .map((name) => openCapabilities.probeIn(this.#claimer.capability(name)))
-      .filter((ms) => ms !== undefined);
-    if (waits.length === 0 || draining || this.#state !== 'running') return;
-    this.#cancelProbe = this.#instance.ports.clock.after(Math.max(minDelayMs, Math.min(...waits)), () => {
-      if (this.busy) return this.#scheduleProbe(PROBE_RETRY_MS);
-      const claiming = this.#claimProbe().catch((error) => this.#report('probe', error));
-      void this.#track(claiming).then(() => {
-        this.#deps.consumers.distributePending();
-        this.#scheduleProbe(PROBE_RETRY_MS);
-      });
-    });
+    if (this.#state !== 'running') return;
+    const nextMs = Math.min(...[...this.#probeWaits().values()].filter((ms) => ms > 0));
+    if (Number.isFinite(nextMs))
+      this.#cancelProbe = this.#instance.ports.clock.after(nextMs, () => this.#onBreakerChange());
+    this.#updateQueues();
   }
 
   /**
@@ -240,11 +214,7 @@ export class HttpPoll implements QueueWaiter {
   }
 
   handle(delivery: Delivery): Promise<void> {
-    return this.#track(this.#claimer.claim(delivery));
-  }
-
-  #track(claiming: Promise<void>): Promise<void> {
-    this.#claiming = claiming.then(() => {
+    this.#claiming = this.#claimer.claim(delivery).then(() => {
       this.#claiming = undefined;
       // End immediately, so that no further message is passed to this poll.
       if (this.claimed.length > 0) this.#end();
@@ -256,11 +226,6 @@ export class HttpPoll implements QueueWaiter {
     const { agentId, holder } = this.#deps;
     if (change.kind === 'draining' && change.agent_id === agentId) this.#end();
     if (change.kind === 'left' && change.instance === holder) this.#end('lost');
-    if (change.kind !== 'paused' && change.kind !== 'resumed') return;
-    const { capability } = change;
-    if (change.kind === 'paused') this.#paused.add(capability);
-    else this.#paused.delete(capability);
-    if (this.#joined.size > 0) this.#onBreakerChange();
   }
 
   #report(loop: string, error: unknown): void {

@@ -67,11 +67,13 @@ export class Intake {
       },
     });
     const onWork = (work: Work): void => {
-      if (scheduler.shouldPrefetch(work)) void this.runner.prefetch(work);
+      // A whole capability may be waiting for its probe.
+      if (gates.mayBeProbe(work)) scheduler.add(work, true);
+      else if (scheduler.shouldPrefetch(work)) void this.runner.prefetch(work);
       else scheduler.add(work);
     };
     const update = (): void => this.#fillSlots();
-    const gates = new OpenCapabilities({ instance, agentId, offers, queues, sources, scheduler });
+    const gates = new OpenCapabilities({ instance, agentId, offers, scheduler });
     const verifier = new ClaimVerifier(instance);
     const attempt: ExecutorDeps = {
       ...options.attempt,
@@ -141,11 +143,12 @@ export class Intake {
   }
 
   async #run(work: Work): Promise<void> {
-    const slot = work.slot ?? this.#scheduler.slots.take(work.priority);
+    const slot = this.#scheduler.slots.take(work.priority);
+    this.gates.enter(work);
     await this.runner.run(work, slot);
+    this.gates.leave(work);
     this.#scheduler.taskEnded(work.priority);
-    if (work.onEnd === undefined) slot.free();
-    else work.onEnd();
+    slot.free();
   }
 
   async #giveBack(work: Work): Promise<void> {

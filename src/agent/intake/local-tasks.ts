@@ -13,7 +13,6 @@ import type { PriorityClass } from '../../base/priority.js';
 import type { ProcessPlace } from '../../features/spans.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import type { Attempt } from '../attempt/attempt.js';
-import type { Slot } from './slots.js';
 
 export type WorkState =
   | 'waiting'
@@ -43,10 +42,6 @@ export class Work {
   duplicateSince: number | undefined;
   /** Its slow queue has lost a turn before. It waits here for the next slot instead of being returned. */
   isOverdue = false;
-  /** Set if its slot was acquired in advance. */
-  slot: Slot | undefined;
-  /** Called when it has ended. The callee then owns the slot, and must free it. */
-  onEnd: (() => void) | undefined;
   /** Written by LocalTasks only. The id is unknown until the message is read. */
   state: WorkState | undefined;
   id: string | undefined;

@@ -1,12 +1,10 @@
-// Chooses the queue of an agent's next message, for HTTP agents and for circuit breaker probes. The class is chosen by
-// features/tasks/rules/class-order.ts. Within a class, capabilities are served round-robin.
+// Chooses the queue of an HTTP agent's next message. The class is chosen by features/tasks/rules/class-order.ts.
+// Within a class, capabilities are served round-robin.
 
-import { ACCESS_REFUSED, causeCode } from '../../base/bus/amqp-errors.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { inboxQueue, taskQueue } from '../../base/bus/topology.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import type { PriorityClass } from '../../base/priority.js';
-import type { TaskQueues } from '../../features/tasks/dispatch/packs/unpacker.js';
 import { type ClassOrder, NEW_CLASS_ORDER, nextClass } from '../../features/tasks/rules/class-order.js';
 
 export interface Source {
@@ -28,31 +26,6 @@ export class RoundRobin {
 
   constructor(sources: readonly Source[]) {
     this.#sources = sources;
-  }
-
-  /** The most urgent class of which the capability has messages; undefined if its queues are empty. */
-  async firstWaiting(queues: TaskQueues, capability: string): Promise<PriorityClass | undefined> {
-    for (const { queue, priority } of this.#sourcesOf(capability))
-      if (await hasMessages(queues, queue)) return priority;
-    return undefined;
-  }
-
-  /**
-   * The most urgent message of a capability, down to the class `least`. Does not advance the round-robin. Skips a queue
-   * without a leader, like get().
-   */
-  async getMostUrgent(queues: TaskQueues, capability: string, least: PriorityClass = 3): Promise<Delivery | undefined> {
-    const skipped: MusterError[] = [];
-    for (const { queue, priority } of this.#sourcesOf(capability)) {
-      const delivery = priority <= least ? await getOrSkip(queues, queue, skipped) : undefined;
-      if (delivery !== undefined) return delivery;
-    }
-    if (skipped.length > 0) throw skipped.at(-1);
-    return undefined;
-  }
-
-  #sourcesOf(capability: string): readonly Source[] {
-    return this.#sources.filter((source) => source.capability === capability);
   }
 
   /**
@@ -80,18 +53,6 @@ export class RoundRobin {
       }
       waiting[choice.class] = false;
     }
-  }
-}
-
-/** Only RabbitMQ 4.3 refuses inspections, and there a returned message does not count towards the delivery limit. */
-async function hasMessages(queues: TaskQueues, queue: string): Promise<boolean> {
-  try {
-    return ((await queues.inspect(queue))?.messages ?? 0) > 0;
-  } catch (error) {
-    if (causeCode(error) !== ACCESS_REFUSED) throw error;
-    const delivery = await queues.get(queue);
-    delivery?.requeue();
-    return delivery !== undefined;
   }
 }
 

@@ -16,7 +16,7 @@ import type { WaitingTaskFilter } from '../../features/tasks/store-types.js';
 import type { LocalTasks, Work } from './local-tasks.js';
 import { type DrainMode, Pace } from './pace.js';
 import { LONG_WAIT_MS, Prefetch } from './prefetch.js';
-import { type Slot, Slots } from './slots.js';
+import { Slots } from './slots.js';
 
 const CLASSES = [0, 1, 2, 3] as const;
 const ALL_CLASSES = [true, true, true, true];
@@ -63,7 +63,6 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   readonly #pace: Pace;
   /** Work that waits for a slot, by class, oldest first. */
   readonly #buffers: Work[][] = [[], [], [], []];
-  readonly #probes: Work[] = [];
   readonly #surplus: Work[] = [];
   readonly #paused = new Set<string>();
   #refused: readonly string[] = [];
@@ -152,11 +151,13 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
   // ---------------------------------------------------------------- input
 
-  add(work: Work): void {
+  /** `isFirst`: it goes ahead of the other work of its class. */
+  add(work: Work, isFirst = false): void {
     this.#deps.tasks.set(work, work.task === undefined ? 'waiting' : 'prefetched');
     work.queuedAt = this.#deps.clock.monotonic();
-    if (this.accepts(work.capability) && !this.#wouldOvertake(work)) this.#buffers[work.priority]!.push(work);
-    else this.#surplus.push(work);
+    if (!this.accepts(work.capability) || this.#wouldOvertake(work)) this.#surplus.push(work);
+    else if (isFirst) this.#buffers[work.priority]!.unshift(work);
+    else this.#buffers[work.priority]!.push(work);
     this.emit('work');
   }
 
@@ -165,20 +166,6 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     if (isFromQueue(work) || this.prefetch.assigned > 0) return false;
     const isAhead = (other: Work): boolean => isFromQueue(other) && !precedes(work, other);
     return this.#buffers.some((buffer, priority) => priority <= work.priority && buffer.some(isAhead));
-  }
-
-  /**
-   * The probe of a circuit breaker starts in the slot acquired for it, although its capability is paused. Resolves when
-   * it has ended; the caller frees the slot.
-   */
-  addProbe(work: Work, slot: Slot): Promise<void> {
-    return new Promise((resolve) => {
-      work.slot = slot;
-      work.onEnd = resolve;
-      this.#deps.tasks.set(work, 'waiting');
-      this.#probes.push(work);
-      this.emit('work');
-    });
   }
 
   /** Returns whether it has changed. */
@@ -219,7 +206,6 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * that is not fetched yet.
    */
   next(): Work | undefined {
-    if (this.#probes.length > 0) return this.#probes.shift();
     if (this.slots.isFull || this.#buffered === 0) return undefined;
     const waiting = this.#buffers.map((buffer, priority) => buffer.length > 0 || this.#backlog[priority]!);
     if (this.#expected !== undefined && this.#expected.until <= this.#deps.clock.monotonic())

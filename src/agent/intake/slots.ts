@@ -35,7 +35,7 @@ const CLASSES = [0, 1, 2, 3] as const;
 
 export class Slots {
   readonly #deps: SlotsDeps;
-  /** The callers of back() and acquire() that wait for a slot, by class, oldest first. */
+  /** The callers of back() that wait for a slot, by class, oldest first. */
   readonly #waiters = CLASSES.map(() => new Set<() => void>());
   #busy = 0;
   #busyBelowP0 = 0;
@@ -82,19 +82,6 @@ export class Slots {
   /** Which of these classes have a free slot. */
   open(classes: readonly boolean[]): boolean[] {
     return CLASSES.map((priority) => classes[priority] === true && this.freeFor(priority) > 0);
-  }
-
-  /** Resolves to the next slot that is free for the class, ahead of new tasks. */
-  acquire(priority: PriorityClass): Promise<Slot> {
-    return new Promise((resolve) => {
-      const waiters = this.#waiters[priority]!;
-      const grant = (): void => {
-        waiters.delete(grant);
-        resolve(this.take(priority));
-      };
-      if (this.freeFor(priority) > 0) grant();
-      else waiters.add(grant);
-    });
   }
 
   /** The caller must have checked that a slot is free for the class. */

@@ -211,7 +211,7 @@ export class TaskRunner {
     clock.after(RETRY_DELAY_MS, () => {
       this.#duplicates -= 1;
       if (delivery.lost) return;
-      // Returned to its queue it would be first, and an open circuit breaker would pick it as the probe each time.
+      // Returned to its queue it would be first, and the agent's breaker would pick it as the probe each time.
       if (!scheduler.isStopped && !scheduler.accepts(capability)) this.handleDuplicate(duplicate, task, holder);
       else scheduler.add(duplicate);
     });
@@ -220,7 +220,8 @@ export class TaskRunner {
   async #perform(work: Work, slot: Slot): Promise<Executed> {
     const { tasks, scheduler, gates, agentName, attempt: attemptDeps } = this.#deps;
     const task = work.task!;
-    const offer = await gates.offer(task.message, task.grant.id, work.delivery);
+    const offer = await gates.offer(task.message, task.grant.id);
+    gates.leave(work);
     // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the
     // queue.
     const executor = new Executor(attemptDeps, { task, offer, slot, onLent: () => work.acknowledge() });

@@ -81,6 +81,14 @@ local function step_back(id, task)
   return invite_or_wait(id, task)
 end
 
+-- For a task that a gate withholds: gives up everything, but keeps its age.
+local function give_up(id, task)
+  prepare(id, task)
+  local before = #freed
+  give_back(id, task)
+  for i = before + 1, #freed do check_soon(freed[i]) end
+end
+
 local function stop_waiting(id, task)
   local key = task.waits_at or uses_of(task.limit)[1].key
   if task.lane then leave_lane(id, task) else leave_wait_queue(id, key, task) end
@@ -245,6 +253,7 @@ return {
   charge = charge,
   give_back = give_back,
   step_back = step_back,
+  give_up = give_up,
   stop_waiting = stop_waiting,
   lend = lend,
   take_back = take_back,

@@ -4,11 +4,14 @@
 
 local function is_bus_only(instance) return string.sub(instance, 1, 4) == 'bus:' end
 
--- What keeps a task from starting now. A bus-only agent reports a task after starting it, so no limit can refuse it.
--- -> 'ended': a manager ends it soon | 'limit' | 'locks' | nil
+-- What keeps a task from starting now. A bus-only agent reports a task after starting it, so no gate or limit can
+-- refuse it.
+-- -> 'ended': a manager ends it soon | 'gate' | 'limit' | 'locks' | nil
 local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
-  if task.limit and not (instance and is_bus_only(instance)) and not limits().has_room(id, task) then return 'limit' end
+  local may_refuse = not (instance and is_bus_only(instance))
+  if may_refuse and (task.withheld_by or has_gates() and gates().blocking_start(id, task)) then return 'gate' end
+  if task.limit and may_refuse and not limits().has_room(id, task) then return 'limit' end
   if task.locks and not task_locks().has_all(id, task.locks) then return 'locks' end
 end
 
@@ -62,5 +65,7 @@ local function try_start(id, task, instance, batch, unsaved)
     if batch then collect(batch.not_ready, index, id) else redis.call('ZREM', index, id) end
   end
   if task.limit then limits().charge(id, task) end
+  if task.withheld_by then gates().forget(id, task) end
+  if has_gates() then gates().started(id, task) end
   return begin_attempt(id, task, instance, unsaved), instance
 end

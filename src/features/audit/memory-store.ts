@@ -147,6 +147,7 @@ function snapshotRecord(
     deadlineAt: task.deadlineAt,
     notBefore: task.notBefore,
     reserved,
+    withheldBy: record.withheldBy,
     ...(task.unique === undefined || typeof task.unique.until === 'number'
       ? {}
       : { unique: { digest: task.unique.digest, until: task.unique.until } }),

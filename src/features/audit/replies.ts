@@ -101,6 +101,7 @@ function toRecordSnapshot(stored: readonly string[]): RecordSnapshot {
     finished,
     started,
     token,
+    gate,
   ] = stored;
   const fell = (state === 'dead' || state === 'cancelled') && reason?.startsWith('dependency_') === true;
   const optional = {
@@ -111,6 +112,7 @@ function toRecordSnapshot(stored: readonly string[]): RecordSnapshot {
     deadlineAt: number(deadline),
     notBefore: number(notBefore),
     reserved: reserved === '' ? undefined : reserved,
+    withheldBy: gate === '' ? undefined : gate,
     limit: limit === '' ? undefined : limit,
     tenant: tenant === '' ? undefined : tenant,
     unique: unique === undefined || unique === '' ? undefined : uniqueOf(unique),

@@ -36,7 +36,8 @@ for i = 4, #ARGV, 6 do
   local task = HMGET(PREFIX .. ':task:' .. name, TASK.state, TASK.priority, TASK.holder, TASK.timeout, TASK.deadline_at,
     TASK.not_before, TASK.reserved_agent, TASK.in_run, TASK.reason, TASK.unique, TASK.limit, TASK.tenant, TASK.deaths,
     TASK.finished_at, TASK.started_at, TASK.token, TASK.locks, TASK.owns_tickets, TASK.order_key, TASK.root,
-    TASK.parent, TASK.labels, TASK.lane, TASK.waits_at, TASK.capability, TASK.assigned_to, TASK.lends, TASK.lends_in)
+    TASK.parent, TASK.labels, TASK.lane, TASK.waits_at, TASK.capability, TASK.assigned_to, TASK.lends, TASK.lends_in,
+    TASK.withheld_by)
   local record = 0
   if task.state then
     record = {
@@ -56,6 +57,7 @@ for i = 4, #ARGV, 6 do
       task.finished_at or '',
       task.started_at or '',
       task.token or '',
+      task.withheld_by or '',
     }
   end
   local holder = task.holder or ''

@@ -16,6 +16,8 @@ export interface RecordSnapshot {
   readonly notBefore?: number;
   /** The agent that reserved a slot for it. */
   readonly reserved?: string;
+  /** The pause or breaker for which a ready task has no message. */
+  readonly withheldBy?: string;
   /** The unique key that it holds until it starts or finishes. */
   readonly unique?: { readonly digest: string; readonly until: 'started' | 'finished' };
   /** The limits that it names (limits/uses.ts), and its tenant there. */

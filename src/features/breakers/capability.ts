@@ -18,6 +18,8 @@ export interface AgentCapability {
 }
 
 const NONE: readonly string[] = [];
+/** A process only estimates the store's time, so the store decides on a probe that is due this soon. */
+const CLOCK_ERROR_MS = 250;
 
 /** The fleet's breaker comes first, since its probe is more contended. */
 export function namesOf(of: AgentCapability): readonly [fleet: string, own: string, ...ofTenant: string[]] {
@@ -30,34 +32,35 @@ function tenantNamesOf({ capability, agent, tenant }: AgentCapability): readonly
 
 /** The names of the breakers that are not closed. */
 export function openOf({ known }: Breakers, of: AgentCapability): readonly string[] {
-  if (known.isQuiet) return NONE;
-  return namesOf(of).filter((name) => known.isOpen(name));
+  return known.isQuiet ? NONE : namesOf(of).filter((name) => known.isOpen(name));
 }
 
-/** The names of the tenant's breakers that are not closed. */
-export function openOfTenant({ known }: Breakers, of: AgentCapability): readonly string[] {
-  return known.isQuiet ? NONE : tenantNamesOf(of).filter((name) => known.isOpen(name));
+/** The ms until the agent's own breaker allows a probe, possibly Infinity. undefined: it is closed. */
+export function ownProbeIn({ known }: Breakers, { capability, agent }: AgentCapability): number | undefined {
+  const own = agentBreaker(capability, agent);
+  return known.isOpen(own) ? (known.triedIn(own) ?? Number.POSITIVE_INFINITY) : undefined;
 }
 
-/** The ms until all open breakers allow a probe, or undefined if an operator opened one indefinitely. */
-export function triedIn({ known }: Breakers, open: readonly string[]): number | undefined {
-  const waits = open.map((name) => known.triedIn(name));
-  return waits.includes(undefined) ? undefined : Math.max(0, ...(waits as number[]));
-}
-
-/** Reserves the probes of all open breakers, or of none. */
-export async function probesOf(
+/**
+ * The check before a handler starts. Under open breakers the attempt is their probe, so this reserves the probes of all
+ * of them, or of none. Resolves to the probes, or to the CIRCUIT_OPEN error that defers the task.
+ */
+export async function reserveProbes(
   breakers: Breakers,
-  open: readonly string[],
+  of: AgentCapability,
   how?: ProbeOptions,
-): Promise<readonly Probe[] | undefined> {
+): Promise<readonly Probe[] | Error> {
+  const { known } = breakers;
+  const open = openOf(breakers, of);
+  const early = open.find((name) => (known.triedIn(name) ?? Number.POSITIVE_INFINITY) > CLOCK_ERROR_MS);
+  if (early !== undefined) return known.refusal(early);
   const probes: Probe[] = [];
   for (const name of open) {
     const probe = await breakers.probe(name, how);
     if (probe !== undefined) probes.push(probe);
-    else if (breakers.known.isOpen(name)) {
+    else if (known.isOpen(name)) {
       for (const taken of probes) await taken.end('released');
-      return undefined;
+      return known.refusal(name);
     }
   }
   return probes;

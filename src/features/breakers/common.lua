@@ -56,6 +56,8 @@ local function write(name, before, state)
   local json = cjson.encode(state)
   redis.call('HSET', BREAKERS, name, json)
   redis.call(is_open(state) and 'SADD' or 'SREM', OPEN, name)
+  -- Tasks may be withheld for this breaker (features/admission/gates.lua).
+  redis.pcall('ZADD', PREFIX .. ':waiters:#gates', 'XX', ms(now), name)
   redis.call('DEL', PREFIX .. ':breaker-window:' .. name, PREFIX .. ':breaker-reporters:' .. name)
   redis.call('PUBLISH', PREFIX .. ':breaker',
     '{"name":' .. cjson.encode(name) .. ',"now":' .. ms(now) .. ',"state":' .. json .. '}')

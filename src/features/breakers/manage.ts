@@ -3,7 +3,7 @@
 import type { Instance } from '../instance.js';
 import type { Breaker } from './contract.js';
 import { tenantOf } from './contract.js';
-import { capabilityOf, triedIn } from './rules.js';
+import { capabilityOf, isFleetWide, triedIn } from './rules.js';
 import type { BreakerAnswer } from './store.js';
 
 /** Converts a state to its public form, with ISO 8601 times. */
@@ -50,11 +50,12 @@ export async function openBreaker(
 
 /** Closes the breaker and resets its trip count. The result lacks `changed` if it was already closed. */
 export async function closeBreaker(
-  { breakers, ports }: Instance,
+  { breakers, ports, taskCommands }: Instance,
   name: string,
   order: { readonly by: string; readonly reason: string },
 ): Promise<BreakerAnswer> {
   const answer = await ports.breakers.close(name, order);
   breakers.accept(answer);
+  if (answer.changed !== undefined && isFleetWide(name)) await taskCommands.releaseDue();
   return answer;
 }

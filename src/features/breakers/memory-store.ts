@@ -12,6 +12,7 @@ import {
   fails,
   fleetBreaker,
   heldOpen,
+  isFleetWide,
   majorityFails,
   opened,
   probed,
@@ -39,6 +40,7 @@ export class MemoryBreakerWorld {
   /** If set, every call rejects with STORE_UNAVAILABLE and this message. */
   outage: string | undefined;
   #onAgent: (agent: string, capability: string, open: boolean) => void = () => undefined;
+  #onFleetWide: () => void = () => undefined;
   #offering: (capability: string) => number = () => 0;
 
   constructor(clock: Clock) {
@@ -48,6 +50,11 @@ export class MemoryBreakerWorld {
   /** Listens to changes of agents' breakers, which are part of the agents' records. */
   onAgent(listener: (agent: string, capability: string, open: boolean) => void): void {
     this.#onAgent = listener;
+  }
+
+  /** Listens to changes of the breakers that the task store enforces. */
+  onFleetWide(listener: () => void): void {
+    this.#onFleetWide = listener;
   }
 
   /** Sets the function that counts the agents which offer a capability. */
@@ -87,6 +94,7 @@ export class MemoryBreakerWorld {
     const wasOpen = this.isOpen(name);
     this.states.set(name, state);
     this.windows.delete(name);
+    if (isFleetWide(name)) this.#onFleetWide();
     const change = { name, now: this.clock.now(), state };
     for (const listener of this.listeners) this.#notify(() => listener(structuredClone(change)));
     const of = capabilityOf(name);

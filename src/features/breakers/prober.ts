@@ -52,6 +52,10 @@ export class Prober {
       ended = true;
       cancel();
       await this.end(name, holder, result, error);
+      // The reservation had expired, and a later probe had no result. A late success stands in for the next one.
+      if (result === 'succeeded' && this.#deps.known.admission(name) === 'probe') {
+        if ((await this.#ask(name, holder)).outcome === 'granted') await this.end(name, holder, result);
+      }
     };
     const cancel = this.#renew(name, holder, answer.state?.rules.maxOpenMs ?? PROBE_LEASE_MS, async () => {
       if (isRunning === undefined || (await isRunning())) return true;

@@ -89,17 +89,22 @@ export function opened(
   };
 }
 
+/** When a breaker that is not closed allows a probe; undefined if an operator opened it indefinitely. */
+export function probeAt(state: BreakerState): number | undefined {
+  return state.state === 'open' ? state.tryAt : state.probe?.until;
+}
+
 /** What a call may do now. 'probe': ask the store to reserve the single probe. */
 export function admission(state: BreakerState | undefined, now: number): 'admit' | 'probe' | 'refuse' {
   if (state === undefined || state.state === 'closed') return 'admit';
-  const freeAt = state.state === 'open' ? state.tryAt : state.probe?.until;
+  const freeAt = probeAt(state);
   return freeAt !== undefined && now >= freeAt ? 'probe' : 'refuse';
 }
 
 /** The ms until a probe is allowed, or undefined if an operator opened the breaker indefinitely. */
 export function triedIn(state: BreakerState, now: number): number | undefined {
   if (state.state === 'closed') return 0;
-  const freeAt = state.state === 'open' ? state.tryAt : state.probe?.until;
+  const freeAt = probeAt(state);
   return freeAt === undefined ? undefined : Math.max(0, freeAt - now);
 }
 
@@ -230,3 +235,6 @@ export const agentBreaker = (capability: string, agent: string): string => `${ca
 /** The breaker for one tenant's tasks of a capability: fleet-wide, or on one agent. */
 export const tenantBreaker = (capability: string, tenant: string, agent?: string): string =>
   `tenant:${capability}${agent === undefined ? '' : `.${agent}`}:${tenant}`;
+
+/** Whether the breaker concerns the tasks of a capability, or of one of its tenants, on all agents. */
+export const isFleetWide = (name: string): boolean => /^(capability|tenant:[^.:]+):/.test(name);

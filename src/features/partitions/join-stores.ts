@@ -9,6 +9,7 @@ import type { OutputStore } from '../output/store.js';
 import type { OverviewStore, TaskCounts } from '../overview/store.js';
 import type { Stores } from '../stores.js';
 import { joinAgentStores } from './agents.js';
+import { copyingGates } from './gates.js';
 import { PartitionRouter, type Report } from './router.js';
 import { joinTaskStores } from './tasks.js';
 
@@ -16,7 +17,7 @@ import { joinTaskStores } from './tasks.js';
 export function joinStores(partitions: readonly Stores[], report?: Report): Stores {
   const first = partitions[0]!;
   const each = <Name extends keyof Stores>(name: Name): Stores[Name][] => partitions.map((stores) => stores[name]);
-  return {
+  const joined = {
     ...first,
     tasks: joinTaskStores(each('tasks'), report),
     agents: joinAgentStores(each('agents'), each('tasks')),
@@ -27,6 +28,7 @@ export function joinStores(partitions: readonly Stores[], report?: Report): Stor
     costs: joinCostStores(each('costs')),
     output: joinOutputStores(each('output')),
   };
+  return copyingGates(joined, partitions, report);
 }
 
 function joinLetterStores(stores: readonly DeadLetterStore[]): DeadLetterStore {

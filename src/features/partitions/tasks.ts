@@ -140,6 +140,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       );
       return known.every(Boolean);
     },
+    setGates: async (gates) => void (await router.all((store) => store.setGates(gates))),
     missing: (ids) => router.filter(ids, (store, some) => store.missing(some)),
     overdue: (graceMs, limit) => router.upTo(limit, (store, some) => store.overdue(graceMs, some)),
     async rescue(...args) {

@@ -2,6 +2,9 @@
 import type { PriorityClass } from '../../base/priority.js';
 import { key } from '../../base/redis/keys.js';
 
+/** The name under which the task store withholds the tasks of a paused capability. */
+export const pauseGate = (capability: string): string => `paused:${capability}`;
+
 export const registryKeys = {
   held: key((instance: string) => `held:${instance}`, 'set per instance; ids of its running tasks'),
   lent: key(
@@ -52,6 +55,11 @@ export const registryKeys = {
   draining: key('draining', 'set; agent ids that take no new work'),
   health: key('health', 'hash; agent id -> health status'),
   paused: key('paused', 'set; capabilities whose queues are paused'),
+  // Named like `waiters`, so that existing Redis users may access it.
+  gates: key(
+    'waiters:#gates',
+    'zset; paused:<capability>, or the name of a fleet-wide breaker -> ms when to check whether its withheld tasks may be released',
+  ),
   pauses: key('pauses', 'hash; capability -> JSON of the reason, actor and start of its pause; until it is resumed'),
   instanceChannel: key(
     (instance: string) => `instance:${instance}`,

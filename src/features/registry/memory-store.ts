@@ -155,6 +155,7 @@ export class MemoryAgentStore implements AgentStore {
     const { paused: known, clock } = this.#world;
     if (!paused) known.delete(capability);
     else if (!known.has(capability) || why.reason !== undefined) known.set(capability, { ...why, since: clock.now() });
+    this.#world.onPaused();
     this.#world.announce({ kind: paused ? 'paused' : 'resumed', capability });
   }
 

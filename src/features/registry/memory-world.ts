@@ -83,6 +83,8 @@ export class MemoryRegistryWorld {
   readonly draining = new Set<string>();
   readonly health = new Map<string, AgentRecord['health_status']>();
   readonly paused = new Map<string, Pause>();
+  /** Called after a change of `paused`, which the task store enforces. */
+  onPaused: () => void = () => undefined;
   readonly reserved = new Map<string, Set<string>>();
   /** By capability: the learned agent costs, and the choices made since; see reserve.lua. */
   readonly learned = new Map<string, Learned>();

@@ -10,6 +10,7 @@ import type { Keys } from '../catalog.js';
 import { beat } from './beat.js';
 import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
+import { pauseGate } from './keys.js';
 import { type CachedRecord, openBreakers, type StoredRecord, upToDate } from './live-fields.js';
 import { ProcessWatch } from './process-watch.js';
 import {
@@ -279,7 +280,11 @@ export class RedisAgentStore implements AgentStore {
       const isKnown = paused && (await this.#redis.sismember(keys.paused, capability)) === 1;
       const all = this.#redis.multi();
       if (paused) all.sadd(keys.paused, capability);
-      else all.srem(keys.paused, capability).hdel(keys.pauses, capability);
+      else
+        all
+          .srem(keys.paused, capability)
+          .hdel(keys.pauses, capability)
+          .zadd(keys.gates, 'XX', since, pauseGate(capability));
       if (paused && (!isKnown || why.reason !== undefined))
         all.hset(keys.pauses, capability, JSON.stringify({ ...why, since }));
       return all.publish(keys.registryChannel, JSON.stringify(change)).exec();

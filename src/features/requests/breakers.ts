@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/time/clock.js';
 import type { Breakers } from '../breakers/breakers.js';
-import { type AgentCapability, count, openOf, probesOf, rulesOf, triedIn } from '../breakers/capability.js';
+import { type AgentCapability, count, openOf, reserveProbes, rulesOf } from '../breakers/capability.js';
 import type { BreakerLimits } from '../breakers/contract.js';
 import { type CountedResult, isCounted } from '../breakers/counted.js';
 import { Repeats } from '../breakers/repeats.js';
@@ -35,10 +35,9 @@ export class RequestBreakers {
     judge: (reply: R) => CountedResult,
   ): Promise<R | 'blocked'> {
     const { breakers } = this.#deps;
-    const open = openOf(breakers, of);
-    const probes = open.length > 0 && triedIn(breakers, open) === 0 ? await probesOf(breakers, open) : undefined;
-    if (probes !== undefined && probes.length > 0) return this.#probe(of, probes, ask, judge);
-    if (open.length > 0 && openOf(breakers, of).length > 0) return 'blocked';
+    const probes = openOf(breakers, of).length === 0 ? [] : await reserveProbes(breakers, of);
+    if (probes instanceof Error) return 'blocked';
+    if (probes.length > 0) return this.#probe(of, probes, ask, judge);
     const reply = await ask();
     this.#count(of, parameters, judge(reply));
     return reply;

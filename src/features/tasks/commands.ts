@@ -699,6 +699,11 @@ export class TaskCommands {
     }
   }
 
+  /** Releases the tasks that are due now, such as those of a gate that has opened, without waiting for a manager. */
+  releaseDue(): Promise<void> {
+    return this.dispatchReleased({ outcome: 'settled', ready: [], ended: [], more: true });
+  }
+
   /** Whether the store may assign newly ready tasks to agents with free slots. */
   get assigns(): boolean {
     return this.#deps.dispatcher.assigns;

@@ -42,7 +42,7 @@ export const taskKeys = {
     (target: string) => `waiters:${target}`,
     'zset per task or run; id of a suspended task waiting for it -> ms when the wait started; until it finishes',
   ),
-  // These four are named like `waiters`, so that existing Redis users may access them.
+  // These six are named like `waiters`, so that existing Redis users may access them.
   orderQueue: key(
     (orderKey: string) => `waiters:#order:${orderKey}`,
     'zset per order key; id of an unfinished task -> its position, or 0 for a head that keeps its turn against a replayed task; until its last task ends',
@@ -55,6 +55,14 @@ export const taskKeys = {
   mergeChecks: key(
     'waiters:#merged-checks',
     'zset; id of a merged submission -> ms when to check whether its task is still stored',
+  ),
+  withheld: key(
+    (priority: PriorityClass, gate: string) => `waiters:#gate:p${priority}:${gate}`,
+    'zset per priority and gate; "<task id> <agent>/<tenant>" -> µs when it became ready; tasks withheld for a pause or a breaker, until the gate opens',
+  ),
+  probes: key(
+    'waiters:#probes',
+    'hash; breaker -> "<ms> <ms when it expires> <task id> <agent>/<tenant>" of the latest task let through as its probe; until the breaker closes',
   ),
   kept: key(
     (run: string) => `kept:${run}`,
@@ -184,6 +192,7 @@ export const TASK = defineHash('TASK', {
   lends_in: number('lli', 'token of the attempt whose handler waits for other tasks, and has lent those slots'),
   waits_at: text('llw', "as the head of its lane: the limit at which it waits, or '#locks'"),
   moves: number('llm', 'as the head of its lane: how often it has moved to another limit or to its locks'),
+  withheld_by: text('wh', 'for a ready task without a message: the pause or breaker that it waits for'),
   locks: text('lo', 'names of the locks it needs, one per line'),
   owns_tickets: flag('lt', '1: it has requested locks that it owns across attempts'),
   tenant: text('tn', 'customer or team it belongs to; a limit serves tenants round-robin'),

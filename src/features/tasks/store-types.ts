@@ -2,6 +2,7 @@
 
 import type { ErrorRecord } from '../../base/errors/record.js';
 import type { PriorityClass } from '../../base/priority.js';
+import type { BreakerState } from '../breakers/store.js';
 import type { FailureRule, Run, Task, TaskOutcome, TaskReason, TaskState } from './contract.js';
 import type { Lineage } from './lineage.js';
 import type { Untrusted } from './untrusted/contract.js';
@@ -727,4 +728,10 @@ export interface TaskPage {
 export interface InCancelledTree {
   readonly outcome: 'tree_cancelled';
   readonly top: string;
+}
+
+/** The paused capabilities, and the fleet-wide breakers that are not closed. */
+export interface ClosedGates {
+  readonly paused: readonly string[];
+  readonly breakers: readonly (readonly [name: string, state: BreakerState])[];
 }

@@ -12,6 +12,7 @@ import type {
   CancelOptions,
   ClaimAnswer,
   ClaimRequest,
+  ClosedGates,
   ConfirmedMessage,
   EndedRun,
   HandoffAnswer,
@@ -146,6 +147,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   release(limit: number, assigns?: boolean): Promise<ReleaseAnswer>;
   /** Records how many directly assigned tasks an agent accepts. Returns false if the instance is no longer an agent. */
   setOpenings(openings: Openings): Promise<boolean>;
+  /** Replaces the pauses and breakers that this store enforces. For partitions that do not store them themselves. */
+  setGates(gates: ClosedGates): Promise<void>;
   /** Which of these tasks are not stored. */
   missing(ids: readonly string[]): Promise<readonly string[]>;
   /**

@@ -79,6 +79,7 @@ export class FastForward {
       if (at !== undefined && at > now && at < next) next = at;
     };
     for (const index of [timers, deadlines, scheduleTurns, refills, burying, locks.ends]) index.forEach(consider);
+    for (const { probeAt } of tasks.model.closedGates.values()) consider(probeAt);
     // The index itself holds the time of the next routine check, which is at most a minute away.
     for (const id of suspended.keys()) consider(tasks.model.tasks.get(id)?.waits?.until);
     for (const at of votes.deadlines()) consider(at);

@@ -145,7 +145,6 @@ it('an addressed task also waits for the breaker, and can be the probe', async (
   broken = false;
   const outcomes = await Promise.all(tasks.map((task) => w.client.outcome(task)));
   expect(outcomes.map(({ output }) => output)).toEqual(tasks.map(() => 'done'));
-  expect(w.seen('task.put_off').length).toBeGreaterThan(0);
   expect(w.seen('breaker.closed', { breaker: FLEET })).toHaveLength(1);
 });
 
@@ -182,13 +181,12 @@ it("tasks wait while an operator holds their capability's breaker open", async (
   await ports.breakers.open(FLEET, { by: 'operator', reason: 'we migrate', rules: breakers.rules });
   const task = await w.client.submit('work');
   const direct = await w.client.submit('work', {}, { route: 'least-connections' });
-  await w.until('task.dispatched', { task: task.id });
   const other = await w.join(
     'bob',
     capability('other').handle(() => 'done'),
   );
   expect(await w.client.result(await w.client.submit('other'))).toBe('done');
-  expect(w.seen('task.started', { capability: 'work' })).toEqual([]);
+  expect(w.seen('task.dispatched', { capability: 'work' })).toEqual([]);
   await ports.breakers.close(FLEET, { by: 'operator', reason: 'done' });
   expect(await Promise.all([w.client.result(task), w.client.result(direct)])).toEqual(['done', 'done']);
   await other.stop();

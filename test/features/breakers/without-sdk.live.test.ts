@@ -118,7 +118,6 @@ it('an addressed task waits for the breaker, and can be the probe', async () => 
   agent.work(() => 'flour', { max: 4 });
   const outcomes = await Promise.all(tasks.map((task) => w.client.outcome(task)));
   expect(outcomes.map(({ output }) => output)).toEqual(tasks.map(() => 'flour'));
-  expect(w.seen('task.put_off').length).toBeGreaterThan(0);
   expect(w.seen('breaker.closed', { breaker: FLEET })).toHaveLength(1);
   await agent.stop();
 });
@@ -144,7 +143,7 @@ it('passes over the messages of cancelled tasks within one probe', async () => {
   await Promise.all(stale.map(({ id }) => w.client.cancel(id)));
   const [live] = await submitMany(1);
   expect((await agent.one({ wait_seconds: 20 })).id).toBe(live!.id);
-  // A probe for each message would be more than 30. A slow machine may need a few, since a search is limited to 5 s.
+  // A probe for each message would be more than 30. A slow machine may need a few.
   expect(w.seen('breaker.half_opened', { breaker: FLEET }).length).toBeLessThan(5);
 });
 
@@ -204,7 +203,7 @@ describe('with a bus-only agent', () => {
     });
   }
 
-  it('counts its reports, cannot stop it consuming, and treats its first task after the wait as the probe', async () => {
+  it('counts its reports, and treats its first task after the wait as the probe', async () => {
     let dry = false;
     await works(() => (dry ? { type: 'task.completed', output: 'flour' } : { type: 'task.failed', error: ERROR }));
     const tasks = await submitMany(8, { retry: { base_ms: 100, max_attempts: 50 } });

@@ -13,9 +13,11 @@ import { Blobs } from '../../../src/features/blobs/blobs.js';
 import { RedisBlobIndex } from '../../../src/features/blobs/redis-store.js';
 import { CHECK_INTERVAL_MS } from '../../../src/features/blobs/store.js';
 import { sweepBlobs } from '../../../src/features/blobs/sweeper.js';
+import { closeBreaker, openBreaker } from '../../../src/features/breakers/manage.js';
 import { keysFor } from '../../../src/features/catalog.js';
 import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
 import { EPOCH } from '../../../src/features/tasks/keys.js';
+import { setPaused } from '../../../src/features/tasks/views/queues.js';
 import { environmentOf, json, muster } from '../../cli/terminal.js';
 import { eventually } from '../../support/eventually.js';
 import { RedisCluster } from '../../support/redis-cluster.js';
@@ -63,6 +65,28 @@ it('lists the tasks of all partitions in one order, page by page', async () => {
   const one = ids.find((id) => partitionOf(id) === 2)!;
   expect((await json(['task', 'show', one], environmentOf(w))).document).toMatchObject({ id: one });
   expect((await muster(['status'], environmentOf(w))).out).toMatch(new RegExp(`${ids.length} tasks`));
+});
+
+it('withholds tasks in every partition during a pause and behind a breaker, also if an earlier version ends them', async () => {
+  const { instance } = w.client;
+  await w.join(
+    'ann',
+    ['paused', 'broken'].map((name) => capability(name).handle(() => name)),
+  );
+  await setPaused(instance, 'paused', true);
+  await openBreaker(instance, 'capability:broken', { by: 'ann', reason: 'maintenance' });
+  const [paused, broken] = [await everywhere('paused', {}), await everywhere('broken', {})];
+  await instance.dispatcher.flushed();
+  expect([...w.seen('task.dispatched'), ...w.seen('task.started')]).toEqual([]);
+  await closeBreaker(instance, 'capability:broken', { by: 'ann', reason: 'done' });
+  for (const id of broken) expect(await w.client.result(id)).toBe('broken');
+  // An earlier version changes only partition 0.
+  await w.redis.srem(keysFor(w.keyPrefix).paused, 'paused');
+  await w.join(
+    'ben',
+    capability('paused').handle(() => 'paused'),
+  );
+  for (const id of paused) expect(await w.client.result(id)).toBe('paused');
 });
 
 it('keeps ordered and debounced tasks in partition 0, and refuses them below a spread task', async () => {

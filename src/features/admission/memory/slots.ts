@@ -53,6 +53,15 @@ export function inviteOrWait(model: TaskModel, record: TaskRecord, from: StoredS
   return false;
 }
 
+/** For a task that a gate withholds: gives up everything, but keeps its age. `from`: the state that it leaves. */
+export function giveUp(model: TaskModel, record: TaskRecord, from: StoredState | 'new'): void {
+  if (record.task.limit === undefined) return;
+  prepare(model, record, from);
+  const before = model.freed.length;
+  giveBack(model, record);
+  for (const key of model.freed.slice(before)) checkSoon(model, key);
+}
+
 /** Whether a ready task may start now, by the limits as they are now. */
 export function hasRoom(model: TaskModel, record: TaskRecord): boolean {
   return keysOf(record).every((key) =>

@@ -69,7 +69,8 @@ export const RULES = {
   elsewhere: { invariant: 'A task is in no index of another state', harm: 'loss', repair: 'removed from the index' },
   orphan: { invariant: 'No index references a missing task', harm: 'stray', repair: 'removed from the index' },
   outbox: {
-    invariant: 'A ready task that the broker did not confirm is due for dispatch',
+    invariant:
+      'A ready task that the broker did not confirm is due for dispatch, unless a pause or breaker withholds it',
     harm: 'loss',
     repair: 'made due immediately',
   },

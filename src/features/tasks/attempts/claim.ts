@@ -86,8 +86,6 @@ export interface Claimer {
    * eventually settle the delivery.
    */
   onHeld(task: TaskToClaim, by: string, delivery: Delivery): void;
-  /** Called if the message was dropped because its task has finished or is not ready. */
-  onObsolete?(): void;
 }
 
 /**
@@ -162,7 +160,6 @@ export async function claimTask(
           if (answer.state !== 'limited')
             deps.emitter.emit('task.duplicate', { task: id, capability: message.capability, state: answer.state });
           delivery.ack();
-          claimer.onObsolete?.();
           return undefined;
         case 'unknown': {
           if (!isKnown(id, deps.ports.partitions)) {

@@ -10,6 +10,7 @@ import type { CountedResult } from '../../breakers/counted.js';
 import type { Instance } from '../../instance.js';
 import type { Task, TaskMessage } from '../contract.js';
 import { breakerResult, isRepeat } from '../rules/attempt-result.js';
+import { isCompensation } from '../rules/of-workflow.js';
 import { type AttemptEnd, policyOf } from '../rules/verdict.js';
 import type { TaskStore } from '../store.js';
 import type { Grant, RunningAttempt } from '../store-types.js';
@@ -26,6 +27,8 @@ export type OnSettled = (
     readonly startedAt?: string | undefined;
     readonly tenant?: string | undefined;
     readonly policy?: RetryPolicy;
+    readonly token: number;
+    readonly isCompensation: boolean;
   },
   holder: string,
   end: AttemptEnd,
@@ -84,8 +87,10 @@ export async function settleFor(
   const answer = await settleAttempt(deps, ended, end);
   if (answer.outcome !== 'settled') return 'stale';
   // SDK agents record their own attempts, including those ended here.
-  if (!keepsStoreConnection(holder))
-    deps.counted({ ...held, tenant: message.tenant, policy: policyOf(ended) }, holder, end);
+  if (!keepsStoreConnection(holder)) {
+    const facts = { tenant: message.tenant, isCompensation: isCompensation(held.id, message.parameters) };
+    deps.counted({ ...held, ...facts, policy: policyOf(ended) }, holder, end);
+  }
   await dispatchReleased(deps, answer);
   return 'settled';
 }
@@ -116,7 +121,7 @@ export async function settleForDeps(instance: Instance): Promise<SettleForDeps> 
 
 async function judge(instance: Instance, ...[attempt, holder, end]: Parameters<OnSettled>): Promise<void> {
   const { breakers, ports } = instance;
-  const { id, capability, startedAt, tenant } = attempt;
+  const { id, capability, startedAt, tenant, token } = attempt;
   const of = { capability, agent: agentOf(holder), tenant };
   const limits = limitsOf((await instance.agents()).offered(of.agent, capability));
   const ignore = limits === false ? [] : limits.ignore;
@@ -124,31 +129,38 @@ async function judge(instance: Instance, ...[attempt, holder, end]: Parameters<O
   const [result, error] = judgement;
   const history = result === 'failed' ? await ports.tasks.history(id) : [];
   const beganAt = Date.parse(startedAt ?? history.at(-1)?.started_at ?? '');
-  if (await wasProbe(instance, { ...of, holder, beganAt }, judgement)) return;
+  // A compensation is no probe, and its success does not show that the workflow itself works.
+  if (
+    attempt.isCompensation
+      ? result !== 'failed'
+      : await wasProbe(instance, { ...of, holder, token, beganAt }, judgement)
+  )
+    return;
   if (result === 'released' || limits === false) return;
   if (error !== undefined && isRepeat(history, rulesOf(breakers.rules, limits).windowMs, ignore)) return;
   count(breakers, of, limits, error, id);
 }
 
+/** The name under which an attempt of an HTTP agent reserves probes, so that any process can report their result. */
+export const proberOf = (holder: string, token: number): string => `${holder}#${token}`;
+
 /**
- * Counts the attempt as a probe if it started when an open breaker was due for one. An open breaker cannot stop
- * bus-only agents from taking tasks, so their attempts serve as probes.
+ * Counts the attempt as a probe if it has reserved one. A bus-only agent reserves none: its attempt is the probe if it
+ * started when one was due.
  */
 async function wasProbe(
   { breakers }: Instance,
-  of: AgentCapability & { readonly holder: string; readonly beganAt: number },
+  of: AgentCapability & { readonly holder: string; readonly token: number; readonly beganAt: number },
   [result, error]: CountedResult,
 ): Promise<boolean> {
   const { known } = breakers;
   let was = false;
   for (const name of namesOf(of)) {
     const { state, since, tryAt, probe } = known.state(name) ?? {};
-    // The start of an attempt is stored in whole ms, whereas a manual clock has fractions.
-    if (
-      state === 'half_open' &&
-      probe?.holder.startsWith(`${of.holder}#`) === true &&
-      of.beganAt >= Math.floor(since!)
-    ) {
+    // An earlier version reserves the probe before the claim, and so without the token. The start of an attempt is
+    // stored in whole ms, whereas a manual clock has fractions.
+    const prefix = of.beganAt >= Math.floor(since ?? 0) ? `${of.holder}#` : `${proberOf(of.holder, of.token)}#`;
+    if (state === 'half_open' && probe?.holder.startsWith(prefix) === true) {
       was = true;
       await breakers.probed(name, probe.holder, result, error);
     } else if (known.admission(name) === 'probe' && of.beganAt >= tryAt! && result !== 'released') {

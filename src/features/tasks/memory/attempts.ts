@@ -2,6 +2,7 @@
 
 import { LADDER_TOP_MS, ladderMs } from '../../../base/bus/delay-ladder.js';
 import { BUS_ONLY } from '../../../base/instances.js';
+import { blockingStart, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
 import type { TaskStore } from '../store.js';
@@ -99,10 +100,12 @@ function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimReque
 /** Starts a ready task, or makes it wait for what it lacks. */
 function start(model: TaskModel, record: TaskRecord, holder: string): Grant | undefined {
   let started = tryStart(model, record, holder);
+  if (started === 'gate') withhold(model, record, blockingStart(model, record) ?? record.withheldBy!);
   if (started === 'limit' || started === 'locks') {
     if ((started === 'locks' && takeLocksOrWait(model, record)) || stepBack(model, record)) {
       started = tryStart(model, record, holder);
     } else {
+      record.withheldBy = undefined;
       moveTo(record, 'limited');
       model.ready[record.task.priority].delete(record.task.id);
       model.slotsFreed.push(record.task.id);
@@ -241,7 +244,9 @@ function delay(model: TaskModel, record: TaskRecord, afterMs: number): SettleAns
   moveTo(record, 'retrying');
   const dueAt = model.now + afterMs;
   const { leastConnections, limit, locks } = record.task;
-  if (afterMs > LADDER_TOP_MS || leastConnections === true || limit !== undefined || locks !== undefined) {
+  const needsCheck = leastConnections === true || limit !== undefined || locks !== undefined;
+  // A bus-only agent would take a returning message even behind a closed gate.
+  if (afterMs > LADDER_TOP_MS || needsCheck || record.holder!.startsWith(BUS_ONLY)) {
     delete record.dueAt;
     model.timers.set(record.task.id, dueAt);
     return undefined;

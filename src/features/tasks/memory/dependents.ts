@@ -2,6 +2,7 @@
 // release_dependents in finish-task.lua, and of release.lua.
 
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
+import { releaseGates } from '../../admission/memory/gates.js';
 import { admitDue, admitLater, admitUnlocked } from '../../admission/memory/limits.js';
 import type { FailureRule, FinalState, TaskReason } from '../contract.js';
 import { confirmedPart } from '../rules/outbox.js';
@@ -113,7 +114,7 @@ export function release(model: TaskModel, limit: number, assigns = false): Relea
   }
   changes.parents.push(...earliest(model.releasing, model.now, RELEASING_BATCH_SIZE));
   const { budget } = releaseDependents(model, changes, limit - due.length);
-  const left = admitUnlocked(model, changes, admitDue(model, changes, budget));
+  const left = admitUnlocked(model, changes, admitDue(model, changes, releaseGates(model, changes, budget)));
   resumeWaiters(model, changes);
   const dueForCheck = earliest(model.suspended, model.now, left);
   for (let [i, room] = [0, left]; i < dueForCheck.length && room > 0; i++) {
@@ -125,10 +126,11 @@ export function release(model: TaskModel, limit: number, assigns = false): Relea
     due.length >= limit ||
     isDue(model.releasing) ||
     isDue(model.refills) ||
+    isDue(model.gateChecks) ||
     isDue(model.suspended) ||
     locksOf(model).left > 0;
   let nextAt = Number.POSITIVE_INFINITY;
-  for (const index of [model.timers, model.suspended, model.refills])
+  for (const index of [model.timers, model.suspended, model.refills, model.gateChecks])
     for (const at of index.values()) nextAt = Math.min(nextAt, at);
   const next = nextAt === Number.POSITIVE_INFINITY ? {} : { nextInMs: Math.max(0, Math.ceil(nextAt - model.now)) };
   return { outcome: 'settled', ready: changes.ready, ended: changes.ended, more, ...next };

@@ -4,6 +4,7 @@
 // compares the results.
 
 import { joinTaskId } from '../../../base/names.js';
+import { mayPublish, setGates, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, changeLoan, clearLimit, pauseLimit, setLimit } from '../../admission/memory/limits.js';
 import type { RecountRequest, RepairRequest } from '../recovery/repair-store.js';
 import { checksOf, confirmedPart, DISPATCH_MS, isConfirmed } from '../rules/outbox.js';
@@ -84,6 +85,7 @@ const commands = {
   due: (model: TaskModel, c: { limit: number }) => due(model, c.limit),
   release: (model: TaskModel, c: { limit: number; assigns?: boolean }) => release(model, c.limit, c.assigns),
   setOpenings,
+  setGates,
   overdue: (model: TaskModel, c: { graceMs: number; limit: number }) => overdue(model, c.graceMs, c.limit),
   rescue: (model: TaskModel, c: { holder: string; maxLost: number; limit: number }) =>
     rescue(model, c.holder, c.maxLost, c.limit),
@@ -130,6 +132,7 @@ export function apply<Name extends CommandName>(
   now: number,
 ): ReturnType<Commands[Name]> {
   model.now = now;
+  model.freed.length = 0;
   locksOf(model).begin();
   const carryOut = commands[command.do] as (model: TaskModel, command: unknown) => ReturnType<Commands[Name]>;
   return carryOut(model, command);
@@ -185,6 +188,8 @@ function due(model: TaskModel, limit: number): Answer<'due'> {
     for (const id of earliest(index, model.now, limit - found.length)) {
       const entry = index.get(id)!;
       const record = model.tasks.get(id)!;
+      if (record.withheldBy !== undefined) withhold(model, record, record.withheldBy);
+      if (record.withheldBy !== undefined || !mayPublish(model, record)) continue;
       // Keep the fraction, which encodes the confirm and the check count (rules/outbox.ts).
       index.set(id, model.now + DISPATCH_MS + (entry % 1));
       found.push({ task: describe(record), confirmed: isConfirmed(entry), checks: checksOf(entry) });

@@ -66,6 +66,8 @@ export interface TaskRecord {
   holder?: string;
   reason?: TaskReason;
   readyAt?: number;
+  /** For a ready task without a message: the gate that it waits for. */
+  withheldBy?: string | undefined;
   startedAt?: number;
   finishedAt?: number;
   /** Effect key -> JSON result, for effects that run once. */
@@ -226,6 +228,20 @@ export interface Merge {
   readonly digest: string;
 }
 
+export interface ClosedGate {
+  /** From when one task may pass, and how long that task excludes others. */
+  readonly probeAt: number;
+  readonly maxMs: number;
+  readonly version: number;
+}
+
+export interface ProbeTicket {
+  readonly at: number;
+  readonly ends: number;
+  readonly id: string;
+  readonly party: string;
+}
+
 export interface TaskModel {
   /** The time of the current command. */
   now: number;
@@ -300,6 +316,14 @@ export interface TaskModel {
   readonly freed: string[];
   /** The limit whose waiting tasks are being admitted, and which therefore needs no check. */
   admitting?: string | undefined;
+  /** By gate: the pauses, and the fleet-wide breakers that are not closed. */
+  readonly closedGates: Map<string, ClosedGate>;
+  /** When to check each gate that has withheld tasks or a ticket. */
+  readonly gateChecks: Index;
+  /** By class and gate: the withheld tasks, oldest first. */
+  readonly withheld: Map<string, Index>;
+  /** By gate. */
+  readonly probes: Map<string, ProbeTicket>;
   /** By instance: the tasks that it runs. */
   readonly held: Map<string, Set<string>>;
   /** By capability and agent: how many directly assigned tasks the agent accepts. */
@@ -355,6 +379,10 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     busOnly: new Map(),
     refills: new Map(),
     freed: [],
+    closedGates: new Map(),
+    gateChecks: new Map(),
+    withheld: new Map(),
+    probes: new Map(),
     held: new Map(),
     openings: new Map(),
     queued: new Map(),

@@ -2,6 +2,7 @@
 // state and updates the indexes. The model of common.lua and finish-task.lua.
 
 import type { ErrorRecord } from '../../../base/errors/record.js';
+import { mayPublish, withholds } from '../../admission/memory/gates.js';
 import { freeSlots, inviteOrWait, leaveLimit } from '../../admission/memory/slots.js';
 import type { FinalState, TaskOutcome, TaskReason } from '../contract.js';
 import { DISPATCH_MS } from '../rules/outbox.js';
@@ -45,13 +46,18 @@ export function moveTo(task: TaskRecord, state: StoredState): void {
 
 /** Makes a task ready, or limited if it must wait for its limits or locks. */
 export function makeReady(model: TaskModel, task: TaskRecord, changes: Changes): void {
+  task.withheldBy = undefined;
   if (task.state === 'running') freeSlots(model, task);
+  // A task that was withheld keeps its age.
+  if (withholds(model, task, task.state === 'ready' ? task.readyAt : model.now)) return;
   if (inviteOrWait(model, task)) placeReady(model, task, changes);
   else moveTo(task, 'limited');
 }
 
 export function placeReady(model: TaskModel, task: TaskRecord, changes: Changes): void {
-  moveTo(task, 'ready');
+  if (task.state !== 'ready') task.readyAt = model.now;
+  if (!mayPublish(model, task)) return;
+  if (task.state !== 'ready') moveTo(task, 'ready');
   enterOutbox(model, task);
   const ready = describe(task);
   const assigned = changes.assign?.(task);
@@ -59,7 +65,7 @@ export function placeReady(model: TaskModel, task: TaskRecord, changes: Changes)
 }
 
 export function enterOutbox(model: TaskModel, task: TaskRecord): void {
-  task.readyAt = model.now;
+  task.readyAt ??= model.now;
   model.ready[task.task.priority].set(task.task.id, model.now + DISPATCH_MS);
 }
 
@@ -180,7 +186,8 @@ export function endTask(model: TaskModel, record: TaskRecord, end: End, changes:
   if (record.state === 'running') removeFrom(model.held, record.holder!, id);
   if (record.state === 'suspended') forgetWaiting(model, record);
   if (model.waiters.has(id)) model.awaitedEnds.push(id);
-  if (record.state === 'ready') model.leftovers.set(capability, (model.leftovers.get(capability) ?? 0) + 1);
+  if (record.state === 'ready' && record.withheldBy === undefined)
+    model.leftovers.set(capability, (model.leftovers.get(capability) ?? 0) + 1);
   leaveLimit(model, record);
   moveTo(record, end.state);
   record.finishedAt = model.now;

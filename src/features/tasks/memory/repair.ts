@@ -101,7 +101,8 @@ function repairReady(
   for (const [priority, index] of model.ready.entries()) {
     const at = index.get(id);
     const home = record?.state === 'ready' && record.task.priority === priority;
-    const due = at !== undefined && (isConfirmed(at) || at <= model.now + DISPATCH_MS);
+    const due =
+      at !== undefined && (isConfirmed(at) || at <= model.now + DISPATCH_MS || record?.withheldBy !== undefined);
     put('ready', index, !home ? undefined : due && redispatch !== true ? at : model.now);
   }
 }

@@ -1,6 +1,7 @@
 // The only way into the state `running`. The model of start.lua.
 
 import { BUS_ONLY } from '../../../base/instances.js';
+import { blockingStart, gatesStarted } from '../../admission/memory/gates.js';
 import { charge, hasRoom } from '../../admission/memory/slots.js';
 import type { Assignment, Grant } from '../store-types.js';
 import { findFree } from './assign.js';
@@ -11,7 +12,7 @@ import { isLate, moveTo, releaseUnique } from './moves.js';
 import { markOf } from './untrusted.js';
 
 /** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': none has a free slot. */
-export type Obstacle = 'ended' | 'limit' | 'locks' | 'agents';
+export type Obstacle = 'ended' | 'gate' | 'limit' | 'locks' | 'agents';
 
 /**
  * Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then. Without `instance`,
@@ -19,8 +20,10 @@ export type Obstacle = 'ended' | 'limit' | 'locks' | 'agents';
  */
 export function tryStart(model: TaskModel, record: TaskRecord, instance?: string): Assignment | Obstacle {
   if (isLate(model, record) || isStopped(model, record)) return 'ended';
-  // A bus-only agent reports a task after starting it, so no limit can refuse it.
-  if (instance?.startsWith(BUS_ONLY) !== true && !hasRoom(model, record)) return 'limit';
+  // A bus-only agent reports a task after starting it, so no gate or limit can refuse it.
+  const mayRefuse = instance?.startsWith(BUS_ONLY) !== true;
+  if (mayRefuse && (record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
+  if (mayRefuse && !hasRoom(model, record)) return 'limit';
   if (!hasLocks(model, record)) return 'locks';
   const holder = instance ?? findFree(model, record.task)?.instance;
   if (holder === undefined) return 'agents';
@@ -31,6 +34,8 @@ export function tryStart(model: TaskModel, record: TaskRecord, instance?: string
 /** The token is time-based, so that it increases even if Redis lost recent writes. */
 function beginAttempt(model: TaskModel, record: TaskRecord, holder: string): Grant {
   const { task } = record;
+  record.withheldBy = undefined;
+  gatesStarted(model, record);
   moveTo(record, 'running');
   record.attempt += 1;
   record.token = Math.max(record.token + 1, model.now * 1000);

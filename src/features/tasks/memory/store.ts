@@ -14,6 +14,7 @@ import type {
   ApprovalAnswer,
   ClaimAnswer,
   ClaimRequest,
+  ClosedGates,
   HandoffAnswer,
   HandoffRequest,
   NewRun,
@@ -91,6 +92,11 @@ export class MemoryTaskWorld {
     return this.model.leftovers;
   }
 
+  /** Follows the pauses and breakers of the same world, also during an outage of this store alone. */
+  setGates(gates: ClosedGates): void {
+    apply(this.model, { do: 'setGates', ...gates }, this.#clock.now());
+  }
+
   stateOf(task: string): string | undefined {
     return this.model.tasks.get(task)?.state;
   }
@@ -101,9 +107,9 @@ export class MemoryTaskWorld {
   }
 
   waiting(task: string): Waiting | undefined {
-    const { state, readyAt, task: stored } = this.model.tasks.get(task) ?? {};
+    const { state, readyAt, withheldBy, task: stored } = this.model.tasks.get(task) ?? {};
     if (state !== 'ready' || readyAt === undefined || stored?.leastConnections !== true) return undefined;
-    if (stored.assignedTo !== undefined) return undefined;
+    if (stored.assignedTo !== undefined || withheldBy !== undefined) return undefined;
     return { capability: stored.capability, priority: stored.priority, readyAt };
   }
 
@@ -317,6 +323,8 @@ class MemoryTaskStore implements TaskStore {
   async setOpenings(openings: Openings): Promise<boolean> {
     return this.#world.carryOut({ do: 'setOpenings', ...structuredClone(openings) });
   }
+
+  setGates: TaskStore['setGates'] = async (gates) => this.#world.carryOut({ do: 'setGates', ...gates });
 
   async missing(ids: readonly string[]): Promise<readonly string[]> {
     return ids.filter((id) => !this.#model.tasks.has(id));

@@ -1,6 +1,7 @@
 // Stores a standalone task. The model of accept.lua.
 
 import { splitTaskId } from '../../../base/names.js';
+import { mayPublish, withholds } from '../../admission/memory/gates.js';
 import { admitLater } from '../../admission/memory/limits.js';
 import { inviteOrWait } from '../../admission/memory/slots.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
@@ -66,9 +67,11 @@ export function submit(
     if (typeof unique.until === 'number') model.windows.set(unique.digest, model.now + unique.until);
     else model.windows.delete(unique.digest);
   }
-  if (record.state === 'ready' && !inviteOrWait(model, record, 'new')) record.state = 'limited';
+  const isWithheld = record.state === 'ready' && withholds(model, record, model.now, 'new');
+  if (record.state === 'ready' && !isWithheld && !inviteOrWait(model, record, 'new')) record.state = 'limited';
   if (record.state === 'scheduled') model.timers.set(task.id, notBefore!);
-  const ready = record.state === 'ready' ? dispatch(model, record, assigns === true) : undefined;
+  const isPublished = record.state === 'ready' && !isWithheld && mayPublish(model, record);
+  const ready = isPublished ? dispatch(model, record, assigns === true) : undefined;
   admitLater(model);
   return ready === undefined ? { outcome: 'accepted' } : { outcome: 'accepted', ready };
 }

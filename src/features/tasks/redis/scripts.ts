@@ -20,13 +20,14 @@ const SUSPENDED: LuaModule = { loads: 'load_suspended', files: [`${FOLDER}/suspe
 const WAIT_CYCLES: LuaModule = { loads: 'load_wait_cycles', files: [`${FOLDER}/blockers`, `${FOLDER}/wait-cycles`] };
 const FREE_AGENTS: LuaModule = { loads: 'load_free_agents', files: [`${FOLDER}/free-agents`] };
 const ORDER: LuaModule = { loads: 'load_order', files: [`${FOLDER}/order`] };
+const GATES: LuaModule = { loads: 'load_gates', files: ['features/admission/gates'] };
 const UNTRUSTED: LuaModule = { loads: 'load_untrusted', files: [`${FOLDER}/untrusted`] };
 const MERGES: LuaModule = { loads: 'load_merges', files: [`${FOLDER}/merges`] };
 /** Loaded by scripts that include accept.lua. */
 export const DEBOUNCE: LuaModule = { loads: 'load_debounce', files: [`${FOLDER}/debounce`] };
 
 /** Loaded after common.lua by scripts that make tasks ready or end them. */
-export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER] as const;
+export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER, GATES] as const;
 /** Loaded by scripts that store or start tasks, which a cancelled tree prevents. */
 export const CANCEL_GATE = ['cancel-gate', { loads: 'load_cancel_marks', files: [`${FOLDER}/cancel-marks`] }] as const;
 /** Loaded by scripts that start tasks. */
@@ -72,6 +73,7 @@ export const scripts = {
   handOff: taskScript('hand-off', SUSPENDED, 'transfer'),
   answerHandoff: taskScript('answer-handoff', SUSPENDED, 'transfer'),
   release: taskScript('release', SUSPENDED, ...FINISHING, ...ASSIGNING),
+  setGates: taskScript('../../../admission/set-gates'),
   setOpenings: taskScript('set-openings'),
   dispatched: taskScript('dispatched'),
   due: taskScript('due'),

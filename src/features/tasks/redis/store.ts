@@ -4,7 +4,7 @@ import type { Redis } from 'ioredis';
 import { batched } from '../../../base/async/batch.js';
 import { ladderMs } from '../../../base/bus/delay-ladder.js';
 import { Channels } from '../../../base/redis/channels.js';
-import type { Argument, Reply } from '../../../base/redis/script.js';
+import { type Argument, jsonForLua, type Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { Keys } from '../../catalog.js';
@@ -300,6 +300,11 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
   async setOpenings({ agent, instance, capabilities }: Openings): Promise<boolean> {
     const openings = capabilities.flatMap(({ name, slots, urgent, prefetch = 0 }) => [name, slots, urgent, prefetch]);
     return (await this.#run('setOpenings', [agent, instance, ...openings])) === 1;
+  }
+
+  async setGates(...[{ paused, breakers }]: Parameters<TaskStore['setGates']>): Promise<void> {
+    const states = breakers.flatMap(([name, state]) => [name, jsonForLua(state)]);
+    await this.#run('setGates', [paused.length, ...paused, ...states]);
   }
 
   async survivorOf(id: string): Promise<string | undefined> {

@@ -12,6 +12,9 @@ export function undoneBy(input: unknown): string | undefined {
 /** Whether a task has the kind of id that compensation tasks have, such as 'order.undo-1'. */
 export const hasUndoKey = (id: string): boolean => /\.(?:.*-)?undo-\d+$/.test(id);
 
+/** Whether a task compensates for a workflow. Such a task is exempt from the breakers of its capability. */
+export const isCompensation = (id: string, input: unknown): boolean => hasUndoKey(id) && undoneBy(input) !== undefined;
+
 /** Why a retired task cannot be replayed. */
 export function retiredText(workflow: string): string {
   return `workflow '${workflow}' repeats this step with a new task, so a replay would do the work twice`;

@@ -3,7 +3,7 @@
 
 import { describeError } from '../../../base/errors/describe.js';
 import { PRIORITIES } from '../../../base/priority.js';
-import { fleetBreaker, triedIn } from '../../breakers/rules.js';
+import { fleetBreaker, tenantBreaker, triedIn } from '../../breakers/rules.js';
 import { NOTIFY_CAPABILITY } from '../../notifications/contract.js';
 import { type AgentRecord, busySlots } from '../../registry/contract.js';
 import type { WhyReason } from '../views/contract.js';
@@ -88,7 +88,7 @@ function assignedAgent(snapshot: StoredTaskSnapshot, id: string): Cause | undefi
       'assigned_agent_draining',
       `only agent '${id}' may run it, and it is draining${commandText(snapshot, `: resume it with 'muster agent drain ${id} --undo'`)}`,
     ];
-  if (snapshot.paused) return undefined;
+  if (snapshot.paused || snapshot.breaker !== undefined) return undefined;
   if (agent.in_flight >= agent.capacity) {
     return [
       'assigned_agent_busy',
@@ -126,7 +126,8 @@ function pauseText({ pause, nowMs }: StoredTaskSnapshot): string {
 function breakerOpen(snapshot: StoredTaskSnapshot): Cause | undefined {
   const { breaker, task, nowMs } = snapshot;
   if (breaker === undefined) return undefined;
-  const name = fleetBreaker(task.capability);
+  const { tenant } = breaker;
+  const name = tenant === undefined ? fleetBreaker(task.capability) : tenantBreaker(task.capability, tenant);
   const inMs = triedIn(breaker, nowMs);
   const why =
     breaker.reason !== undefined
@@ -142,7 +143,7 @@ function breakerOpen(snapshot: StoredTaskSnapshot): Cause | undefined {
         : `; the next probe starts ${inMs === 0 ? 'as soon as an agent takes a task' : `in ${formatDuration(inMs)}`}`;
   return [
     'breaker_open',
-    `the circuit breaker of '${task.capability}' has been open for ${formatDuration(Math.max(0, nowMs - breaker.since))} because ${why}${next}`,
+    `the circuit breaker of '${task.capability}'${tenant === undefined ? '' : ` for tenant '${tenant}'`} has been open for ${formatDuration(Math.max(0, nowMs - breaker.since))} because ${why}${next}`,
     {
       breaker: name,
       since: new Date(breaker.since).toISOString(),

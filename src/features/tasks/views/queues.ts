@@ -87,5 +87,6 @@ export async function setPaused(
   await agents.setPaused(capability, paused, why);
   if (paused) instance.emitter.emit('queue.paused', { capability, ...why });
   else instance.emitter.emit('queue.resumed', { capability });
+  if (!paused) await instance.taskCommands.releaseDue();
   return (await agents.all()).filter((agent) => agent.capabilities.some(({ name }) => name === capability)).length;
 }

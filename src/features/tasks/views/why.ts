@@ -1,6 +1,6 @@
 // Reads the snapshot from which rules/why.ts explains a task's state, for `muster task why`.
 
-import { fleetBreaker } from '../../breakers/rules.js';
+import { fleetBreaker, tenantBreaker } from '../../breakers/rules.js';
 import type { LockState } from '../../locks/store.js';
 import type { StoreReader } from '../../stores.js';
 import { markOver } from '../cancellation/members.js';
@@ -8,6 +8,7 @@ import { isFinal, type Task } from '../contract.js';
 import { findOrSurvivor } from '../merged.js';
 import { rootOfTask } from '../records.js';
 import { countAhead } from '../rules/ahead.js';
+import { isCompensation } from '../rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../rules/reserved-keys.js';
 import { why } from '../rules/why.js';
 import { budgetWaitOf } from '../rules/why-budget.js';
@@ -75,7 +76,7 @@ async function snapshotOf(stores: StoreReader, id: string, task: Task): Promise<
     await Promise.all([
       readFleet(stores),
       stores.agents.pauses(),
-      waiting ? breakerOf(stores, task.capability) : undefined,
+      waiting ? breakerOf(stores, task) : undefined,
       waiting ? aheadOf(stores, task) : NONE_AHEAD.ahead,
       waiting ? stores.broker() : ('ready' as const),
       dependenciesOf(stores, task),
@@ -133,10 +134,15 @@ async function questionOf({ tasks }: StoreReader, id: string, task: Task): Promi
   return tasks.question(id, approval.slice(APPROVAL.length + 1));
 }
 
-async function breakerOf({ breakers }: StoreReader, capability: string): Promise<WhySnapshot['breaker']> {
-  const name = fleetBreaker(capability);
-  const state = (await breakers.list()).find((breaker) => breaker.name === name)?.state;
-  return state?.state === 'closed' ? undefined : state;
+/** The open breaker of the task's capability, or else that of its tenant. */
+async function breakerOf({ breakers }: StoreReader, task: Task): Promise<WhySnapshot['breaker']> {
+  const { id, capability, tenant, parameters } = task;
+  if (isCompensation(id, parameters)) return undefined;
+  const all = await breakers.list();
+  const find = (name: string) =>
+    all.find((breaker) => breaker.name === name && breaker.state?.state !== 'closed')?.state;
+  const ofTenant = tenant === undefined ? undefined : find(tenantBreaker(capability, tenant));
+  return find(fleetBreaker(capability)) ?? (ofTenant && { ...ofTenant, tenant });
 }
 
 /** The limit at which the task waits and its position there, or undefined if it waits at none. */

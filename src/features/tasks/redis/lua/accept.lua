@@ -94,6 +94,7 @@ local function accept(i)
     redis.call('HSET', key, TASK.not_before, not_before)
   end
   local is_behind = order_key ~= '' and order().join(id, order_key)
+  local gated = has_gates() and to_task({ TASK.ready_at, NOW, unpack(ARGV, first, following - 1) })
   local state
   if approval ~= '' or is_behind then
     state = 'blocked'
@@ -101,13 +102,16 @@ local function accept(i)
   elseif not_before ~= '' and tonumber(not_before) > now then
     state = 'scheduled'
     redis.call('ZADD', TIMERS, not_before, id)
+  elseif gated and gates().withholds(id, gated) then
+    state = 'ready'
   elseif limit ~= '' and not limits().invite_or_wait(id, to_task({ unpack(ARGV, first, following - 1) })) then
     state = 'limited'
   elseif limit == '' and locks ~= '' and not task_locks().take_or_wait(id, locks, class) then
     state = 'limited'
   else
+    if gated then gates().publish(id, gated) end
     if direct ~= '' then
-      local task = { capability = direct, priority = class, limit = limit ~= '' and limit,
+      local task = { capability = direct, priority = class, limit = limit ~= '' and limit, tenant = tenant ~= '' and tenant,
         timeout = timeout ~= '' and timeout, deadline_at = deadline ~= '' and deadline }
       local unsaved = { TASK.submitted_at, NOW, unpack(ARGV, first, following - 1) }
       local grant, holder = try_start(id, task, nil, batch, unsaved)

@@ -61,11 +61,13 @@ local function start(id, task, holder)
   -- The first grant proved that the caller may write this holder's set.
   local grant, obstacle = try_start(id, task, holder, leased[holder] and batch)
   if grant or obstacle == 'ended' then return grant end
+  if obstacle == 'gate' then return gates().withhold(id, task, gates().blocking_start(id, task) or task.withheld_by) end
   if obstacle == 'locks' and task_locks().take_or_wait(id, task.locks, task.priority)
     or task.limit and limits().step_back(id, task) then
     grant = try_start(id, task, holder)
     return grant
   end
+  if task.withheld_by then gates().forget(id, task) end
   task.state = 'limited'
   redis.call('HSET', key_of('task', id), TASK.state, 'limited')
   redis.call('ZREM', ready_key(task.priority), id)

@@ -157,7 +157,7 @@ end
 -- Lazy modules (scripts.ts). Redis recreates all functions of a script on each call, which costs more than handling one
 -- task, so rarely needed functions are created on first use.
 local load_limits, load_task_locks, load_suspended, load_wait_cycles, load_free_agents
-local load_order, load_debounce, load_merges, load_untrusted
+local load_order, load_debounce, load_merges, load_untrusted, load_gates
 local loaded = {}
 local function module(load)
   loaded[load] = loaded[load] or load()
@@ -168,6 +168,14 @@ local function task_locks() return module(load_task_locks) end
 local function suspended() return module(load_suspended) end
 local function free_agents() return module(load_free_agents) end
 local function order() return module(load_order) end
+local function gates() return module(load_gates) end
+
+-- Whether any capability is paused or any breaker is open. Otherwise no gate can be closed.
+local gate_keys
+local function has_gates()
+  gate_keys = gate_keys or redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers')
+  return gate_keys > 0
+end
 
 -- Makes up to `budget` tasks ready that were waiting for the limit slots or locks released by this call.
 -- -> the remaining budget
@@ -210,14 +218,15 @@ end
 -- A script may set this to assign_task (assign-ready.lua). An assigned task is then never stored as ready.
 local assign_directly
 
--- Makes a task ready and adds it to `ready`, the list of tasks whose messages the caller must publish.
+-- Makes a task ready and, unless a gate withholds it, adds it to `ready`, whose messages the caller must publish.
 local function place_ready(id, task, ready)
+  task.ready_at = task.state == 'ready' and task.ready_at or NOW
+  if has_gates() and not gates().publish(id, task) then return end
   local described = describe(id, task)
   ready[#ready + 1] = described
-  task.ready_at = NOW
   if assign_directly and assign_directly(described) then return end
   task.state = 'ready'
-  redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.ready_at, NOW)
+  redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.ready_at, task.ready_at)
   redis.call('ZADD', ready_key(task.priority), digits(now + DISPATCH_MS), id)
 end
 
@@ -225,9 +234,13 @@ end
 -- read.
 local function make_ready(id, ready, task)
   task = task or read_task(id)
+  if task.withheld_by then gates().forget(id, task) end
+  if task.limit and task.state == 'running' then limits().free_slots(id, task.limit) end
+  -- A task that was withheld keeps its age.
+  task.ready_at = task.state == 'ready' and task.ready_at or NOW
+  if has_gates() and gates().withholds(id, task) then return end
   local may_run
   if task.limit then
-    if task.state == 'running' then limits().free_slots(id, task.limit) end
     may_run = limits().invite_or_wait(id, task)
   else
     may_run = not task.locks or task_locks().take_or_wait(id, task.locks, task.priority)

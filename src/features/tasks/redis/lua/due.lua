@@ -1,5 +1,5 @@
 -- Returns the ready tasks that were not published in time or are due for a recheck, most urgent class first. Each is
--- reserved for the caller for DISPATCH_MS.
+-- reserved for the caller for DISPATCH_MS. Tasks behind a closed gate are withheld instead.
 --
 -- ARGV[4]: the maximum number of tasks
 -- Reply, per task:
@@ -12,14 +12,16 @@ for class = 0, 3 do
   for i = 1, #entries, 2 do
     local id, score = entries[i], tonumber(entries[i + 1])
     local task = read_task(id)
-    if task.state == 'ready' then
+    if task.state ~= 'ready' then
+      redis.call('ZREM', index, id)
+    elseif task.withheld_by then
+      gates().withhold(id, task, task.withheld_by)
+    elseif not has_gates() or gates().publish(id, task) then
       -- Keep the fraction of the score, which encodes the confirm and the check count (rules/outbox.ts).
       local fraction = score % 1
       local is_confirmed = fraction > 0
       redis.call('ZADD', index, now + DISPATCH_MS + fraction, id)
       found[#found + 1] = { describe(id, task), is_confirmed and 1 or 0, is_confirmed and (fraction - 0.5) * 2048 or 0 }
-    else
-      redis.call('ZREM', index, id)
     end
   end
   if #found >= max then break end

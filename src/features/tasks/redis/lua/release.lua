@@ -1,6 +1,7 @@
 #!lua flags=allow-oom
 -- Polled by managers. Makes due scheduled and retrying tasks ready, resumes suspended tasks, releases dependents left
--- by an earlier call, and admits tasks whose limit has capacity or that have acquired their locks.
+-- by an earlier call, and admits tasks whose gate has opened, whose limit has capacity, or that have acquired their
+-- locks.
 --
 -- ARGV[4..]: the maximum number of tasks; 1 if ready tasks may be assigned to agents with free slots | 0
 -- Reply: {tasks that are now ready}, {dependents that ended}, 1 if work remains | 0, ms until the next timer | -1
@@ -32,6 +33,9 @@ local releasing, UNLOCKED = PREFIX .. ':releasing', PREFIX .. ':unlocked'
 local parents = redis.call('ZRANGEBYSCORE', releasing, '-inf', now, 'LIMIT', 0, 50)
 local budget = max - #due
 if #parents > 0 then budget = select(2, release_dependents(parents, budget, ready, ended)) end
+local GATES = PREFIX .. ':waiters:#gates'
+local has_gate_checks = redis.call('EXISTS', GATES) == 1
+if has_gate_checks then budget = gates().release_due(budget, ready) end
 for _, limit in ipairs(redis.call('ZRANGEBYSCORE', REFILLS, '-inf', now, 'LIMIT', 0, LIMIT_BATCH_SIZE)) do
   if budget <= 0 then break end
   redis.call('ZREM', REFILLS, limit)
@@ -47,9 +51,10 @@ admit_later()
 local more = #due >= max or redis.call('ZCOUNT', releasing, '-inf', now) > 0
   or redis.call('ZCOUNT', SUSPENDED, '-inf', now) > 0
   or redis.call('ZCOUNT', REFILLS, '-inf', now) > 0 or redis.call('EXISTS', UNLOCKED) == 1
+  or has_gate_checks and redis.call('ZCOUNT', GATES, '-inf', now) > 0
 flush_notices()
 local next_at
-for _, index in ipairs({ timers, SUSPENDED, REFILLS }) do
+for _, index in ipairs({ timers, SUSPENDED, REFILLS, has_gate_checks and GATES or nil }) do
   local at = tonumber(redis.call('ZRANGE', index, 0, 0, 'WITHSCORES')[2])
   if at and at < (next_at or math.huge) then next_at = at end
 end

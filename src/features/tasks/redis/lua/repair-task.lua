@@ -50,7 +50,7 @@ for class = 0, 3 do
   if state == 'ready' and tonumber(task.priority) == class then
     at = score(index)
     -- A fractional score means that its message was confirmed (rules/outbox.ts).
-    local is_scheduled = at and (at % 1 > 0 or at <= now + DISPATCH_MS)
+    local is_scheduled = at and (at % 1 > 0 or at <= now + DISPATCH_MS or task.withheld_by)
     if redispatch == '1' or not is_scheduled then at = now end
   end
   put('ready', index, at)

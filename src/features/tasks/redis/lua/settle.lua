@@ -34,13 +34,14 @@ local LADDER_TOP_MS = 26214300
 
 -- Schedules a task's next attempt. Its message waits in the broker and returns automatically. The task waits only in
 -- `timers` if the delay is too long for the broker, or if its agent, limit or locks must be checked when it is due.
+-- Likewise after a bus-only agent, which would take a returning message even behind a closed gate.
 -- -> its description, if its message must be delayed in the broker | nil
 local function delay(id, ms)
   local key = key_of('task', id)
   local due_at = now + ms
   redis.call('HSET', key, TASK.state, 'retrying')
   local task = read_task(id)
-  if ms > LADDER_TOP_MS or task.least_connections or task.limit or task.locks then
+  if ms > LADDER_TOP_MS or task.least_connections or task.limit or task.locks or is_bus_only(task.holder) then
     redis.call('HDEL', key, TASK.due_at)
     redis.call('ZADD', PREFIX .. ':timers', due_at, id)
     return nil

@@ -1,0 +1,30 @@
+// The breaker check for a task that an HTTP agent has claimed. The result of a probe may be reported to another API
+// process or to a manager, so the probe stays reserved for as long as the agent holds the task.
+
+import { agentOf } from '../../base/instances.js';
+import { reserveProbes } from '../../features/breakers/capability.js';
+import type { Instance } from '../../features/instance.js';
+import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
+import { failureOf } from '../../features/tasks/attempts/settle.js';
+import { proberOf, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
+import { isCompensation } from '../../features/tasks/rules/of-workflow.js';
+
+/** false: a breaker is open and the task is not its probe. The task is then deferred without using an attempt. */
+export async function passesBreakers(instance: Instance, holder: string, task: ClaimedTask): Promise<boolean> {
+  const { breakers, ports } = instance;
+  const { id, token } = task.grant;
+  const { capability, tenant, parameters } = task.message;
+  if (breakers.known.isQuiet || isCompensation(id, parameters)) return true;
+  // While the store is unavailable, the attempt cannot be settled, so it counts as running.
+  const isRunning = (): Promise<boolean> =>
+    ports.tasks.token(id, holder).then(
+      (current) => current === token,
+      () => true,
+    );
+  const of = { capability, tenant, agent: agentOf(holder) };
+  const probes = await reserveProbes(breakers, of, { by: proberOf(holder, token), isRunning });
+  if (!(probes instanceof Error)) return true;
+  const held = await ports.tasks.runningAttempt(id);
+  if (held?.token === token) await settleFor(await settleForDeps(instance), held, failureOf(probes, ports.clock.now()));
+  return false;
+}

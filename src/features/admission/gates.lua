@@ -1,0 +1,236 @@
+-- Gates: a paused capability ('paused:deploy'), the fleet-wide breaker of a capability ('capability:deploy'), and that
+-- of a tenant ('tenant:deploy:acme'). A lazy module; memory/gates.ts is its model.
+--
+-- A task behind a closed gate is withheld. It stays ready, but has no message and holds no lock or limit capacity.
+-- It is listed under the gate, and goes through make_ready again when the gate opens.
+--
+-- A breaker whose probe is due is a limit of one: its ticket names the one task that may be published, and then run.
+-- The ticket is void once the breaker has moved on, which it does when an agent reports the start or end of the probe.
+local GATES, TICKETS = PREFIX .. ':waiters:#gates', PREFIX .. ':waiters:#probes'
+local NEVER = math.huge
+-- Resuming a capability or changing a breaker makes the gate due, unless an earlier version does it.
+local GATE_CHECK_MS = 5000
+-- While a probe is due: the interval of checks for a ticket whose task has ended or is waiting again.
+local TICKET_CHECK_MS = 1000
+-- The agent that a probe is addressed to may be absent, so another task is published after this time.
+local ADDRESSED_MS = 5000
+-- The ready index is only a fallback for a withheld task.
+local RECHECK_MS = 600000
+-- How many tasks of each class are considered as the probe.
+local MAX_CANDIDATES = 2500
+local GATE_BATCH_SIZE = 50
+
+local function list_key(gate, class) return PREFIX .. ':waiters:#gate:p' .. class .. ':' .. gate end
+
+local function has_withheld(gate)
+  return redis.call('EXISTS', list_key(gate, 0), list_key(gate, 1), list_key(gate, 2), list_key(gate, 3)) > 0
+end
+
+local function read_gate(gate)
+  local paused = string.match(gate, '^paused:(.*)')
+  if paused then return redis.call('SISMEMBER', PREFIX .. ':paused', paused) == 1 and { probe_at = NEVER } end
+  local json = redis.call('SISMEMBER', PREFIX .. ':open-breakers', gate) == 1
+    and redis.call('HGET', PREFIX .. ':breakers', gate)
+  if not json then return false end
+  local state = cjson.decode(json)
+  local probe_at = state.state == 'open' and state.tryAt or state.probe and state.probe['until']
+  return { probe_at = probe_at or NEVER, max_ms = state.rules.maxOpenMs }
+end
+
+-- -> { probe_at: ms from which one task may pass, max_ms: how long that task excludes others } | false: it is open
+local known = {}
+local function closed(gate)
+  if known[gate] == nil then known[gate] = read_gate(gate) end
+  return known[gate]
+end
+
+local function is_compensation(id)
+  return string.find(id, '[.-]undo%-%d+$') ~= nil
+    and string.find(redis.call('GET', key_of('body', id)) or '', '"parameters":{"$undo":"', 1, true) ~= nil
+end
+
+-- The closed gates of a task. Compensation is exempt from breakers: it cleans up after the failures that opened them.
+local function gates_of(id, task)
+  local pause, fleet = 'paused:' .. task.capability, 'capability:' .. task.capability
+  if closed(pause) then return { pause } end
+  local found = closed(fleet) and { fleet } or {}
+  local of_tenant = task.tenant and 'tenant:' .. task.capability .. ':' .. task.tenant
+  if of_tenant and closed(of_tenant) then found[#found + 1] = of_tenant end
+  return #found > 0 and is_compensation(id) and {} or found
+end
+
+-- Tasks of one party tend to fail or be stuck together, so consecutive probes come from different parties.
+local function party_of(task) return (task.assigned_to or '') .. '/' .. (task.tenant or '') end
+
+-- -> the task that holds the ticket of a gate whose probe is due, as { id, state, priority } | nil;
+--   and the party of the latest probe | nil
+local function read_ticket(gate)
+  local at, ends, id, party = string.match(redis.call('HGET', TICKETS, gate) or '', '^(%d+) (%d+) (%S+) (.*)$')
+  if not at or tonumber(at) < closed(gate).probe_at or tonumber(ends) <= now then return nil, party end
+  local task = HMGET(key_of('task', id), TASK.state, TASK.priority, TASK.withheld_by)
+  if task.state ~= 'running' and (task.state ~= 'ready' or task.withheld_by) then return nil, party end
+  return { id = id, state = task.state, priority = task.priority }, party
+end
+
+local function give_ticket(gate, id, task, ms)
+  redis.call('HSET', TICKETS, gate, NOW .. ' ' .. digits(now + ms) .. ' ' .. id .. ' ' .. party_of(task))
+  redis.call('ZADD', GATES, 'NX', digits(now + GATE_CHECK_MS), gate)
+end
+
+-- A P0 task may find a reserved slot while a less urgent probe is still queued.
+local function yields_to(prober, class)
+  return not prober or prober.state == 'ready' and tonumber(class) == 0 and tonumber(prober.priority) > 0
+end
+
+-- The task that `release` is passing through make_ready. Other tasks must not overtake those that are withheld.
+local chosen
+
+local function lets_publish(gate, id, task)
+  local prober = read_ticket(gate)
+  if prober and prober.id == id then return true end
+  return yields_to(prober, task.priority) and (id == chosen or not has_withheld(gate))
+end
+
+-- The first claim wins, since messages from before the breaker opened may still be queued.
+local function lets_start(gate, id)
+  local prober = read_ticket(gate)
+  return not prober or prober.id == id or prober.state ~= 'running'
+end
+
+local function first_refusing(id, task, lets_probe)
+  for _, gate in ipairs(gates_of(id, task)) do
+    if now < closed(gate).probe_at or not lets_probe(gate, id, task) then return gate end
+  end
+end
+
+-- -> the gate that keeps the task from starting | nil
+local function blocking_start(id, task) return first_refusing(id, task, lets_start) end
+
+-- Call it for a task that starts. A bus-only agent also starts tasks that a gate would have refused.
+local function started(id, task)
+  for _, gate in ipairs(gates_of(id, task)) do
+    if now >= closed(gate).probe_at and lets_start(gate, id) then give_ticket(gate, id, task, closed(gate).max_ms) end
+  end
+end
+
+local function give_up_holdings(id, task)
+  if task.limit then limits().give_up(id, task) end
+  if task.locks then task_locks().end_attempt(id, task) end
+  if task.reserved_agent then
+    redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
+    redis.call('HDEL', key_of('task', id), TASK.reserved_agent)
+  end
+end
+
+-- Idempotent. `task.ready_at` must be set.
+local function withhold(id, task, gate)
+  give_up_holdings(id, task)
+  task.state, task.withheld_by = 'ready', gate
+  redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.withheld_by, gate, TASK.ready_at, task.ready_at)
+  redis.call('ZADD', ready_key(task.priority), digits(now + RECHECK_MS), id)
+  -- The last three digits keep the order of tasks that became ready in the same millisecond.
+  local list, first = list_key(gate, task.priority), task.ready_at * 1000
+  local position = first + redis.call('ZCOUNT', list, digits(first), digits(first + 998))
+  redis.call('ZADD', list, 'NX', digits(position), id .. ' ' .. party_of(task))
+  local at = math.max(now, math.min(closed(gate) and closed(gate).probe_at or now, now + GATE_CHECK_MS))
+  redis.call('ZADD', GATES, 'LT', digits(at), gate)
+end
+
+-- Withholds the task if it may not be published. -> whether it did
+local function withholds(id, task)
+  local gate = first_refusing(id, task, lets_publish)
+  if gate then withhold(id, task, gate) end
+  return gate ~= nil
+end
+
+-- Like withholds, but a task that may be published takes the tickets of its gates. -> whether it may be published
+local function publish(id, task)
+  if withholds(id, task) then return false end
+  for _, gate in ipairs(gates_of(id, task)) do
+    give_ticket(gate, id, task, task.assigned_to and ADDRESSED_MS or math.max(ADDRESSED_MS, closed(gate).max_ms))
+  end
+  return true
+end
+
+-- The task is no longer withheld. Its entry in the list of the gate becomes stale.
+local function forget(id, task)
+  task.withheld_by = nil
+  redis.call('HDEL', key_of('task', id), TASK.withheld_by)
+end
+
+-- Removes an entry from its list, and makes its task ready unless the entry is stale.
+local function release(gate, class, entry, ready)
+  redis.call('ZREM', list_key(gate, class), entry)
+  local id = string.match(entry, '^%S+')
+  local task = read_task(id)
+  if task.state ~= 'ready' or task.withheld_by ~= gate then return end
+  redis.call('ZREM', ready_key(task.priority), id)
+  chosen = id
+  make_ready(id, ready, task)
+  chosen = nil
+end
+
+-- -> the remaining budget
+local function release_all(gate, budget, ready)
+  for class = 0, 3 do
+    if budget <= 0 then break end
+    for _, entry in ipairs(redis.call('ZRANGE', list_key(gate, class), 0, budget - 1)) do
+      release(gate, class, entry, ready)
+      budget = budget - 1
+    end
+  end
+  return budget
+end
+
+-- Releases tasks until one holds the ticket: the most urgent and oldest, but those of the latest probe's party last.
+-- -> the remaining budget
+local function release_probe(gate, budget, ready)
+  local prober, suspect = read_ticket(gate)
+  for _, takes_suspects in ipairs({ false, true }) do
+    for class = 0, 3 do
+      if not yields_to(prober, class) then break end
+      for _, entry in ipairs(redis.call('ZRANGE', list_key(gate, class), 0, MAX_CANDIDATES - 1)) do
+        if takes_suspects or string.match(entry, ' (.*)') ~= suspect then
+          release(gate, class, entry, ready)
+          budget, prober = budget - 1, read_ticket(gate)
+          if budget <= 0 or not yields_to(prober, class) then return budget end
+        end
+      end
+    end
+  end
+  return budget
+end
+
+-- Releases up to `budget` tasks of the gates that are due. -> the remaining budget
+local function release_due(budget, ready)
+  for _, gate in ipairs(redis.call('ZRANGEBYSCORE', GATES, '-inf', now, 'LIMIT', 0, GATE_BATCH_SIZE)) do
+    if budget <= 0 then break end
+    local state, next_at = closed(gate), nil
+    if not state then
+      budget = release_all(gate, budget, ready)
+      next_at = has_withheld(gate) and now
+    elseif now < state.probe_at then
+      next_at = math.min(state.probe_at, now + GATE_CHECK_MS)
+    else
+      budget = release_probe(gate, budget, ready)
+      next_at = budget <= 0 and now or now + (has_withheld(gate) and TICKET_CHECK_MS or GATE_CHECK_MS)
+    end
+    if next_at then
+      redis.call('ZADD', GATES, digits(next_at), gate)
+    else
+      redis.call('ZREM', GATES, gate)
+      redis.call('HDEL', TICKETS, gate)
+    end
+  end
+  return budget
+end
+
+return {
+  withholds = withholds,
+  publish = publish,
+  blocking_start = blocking_start,
+  started = started,
+  withhold = withhold,
+  forget = forget,
+  release_due = release_due,
+}
