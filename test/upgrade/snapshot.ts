@@ -37,10 +37,11 @@ export async function topologyOf(w: World): Promise<Topology[]> {
   // Muster declares some queues only when it needs them.
   const declared = new Set<string>();
   for (const { name } of parts.flatMap(({ queues }) => queues)) if (await hasQueue(w, name)) declared.add(name);
-  return parts.map(({ queues, bindings, ...rest }) => ({
+  return parts.map(({ queues, bindings, taps, ...rest }) => ({
     ...rest,
     queues: queues.filter(({ name }) => declared.has(name)),
     bindings: bindings.filter(({ queue }) => declared.has(queue)),
+    ...(taps && { taps: taps.filter(({ queue }) => declared.has(queue)) }),
   }));
 }
 
