@@ -42,10 +42,11 @@ import { dependenciesOf } from './dependencies.js';
 import { Effects } from './effects.js';
 import type { Lifetime } from './lifetime.js';
 import type { AttemptHolder } from './lock-holder.js';
+import type { OfferedTask } from './offered-task.js';
 import { RecordedCalls } from './recorded-calls.js';
 import type { Resources } from './resources.js';
 import { type AcquiringDeps, acquireMark, withLiveMark } from './untrusted.js';
-import { AttemptWaits, type SlottedTask, type WaitDeps } from './waits.js';
+import { AttemptWaits, type WaitDeps } from './waits.js';
 
 /** The maximum timeout of a task. */
 const MAX_MS = 7 * 86_400_000;
@@ -59,11 +60,6 @@ export interface AttemptDeps extends WaitDeps {
   readonly stopping: AbortSignal;
   readonly stop: () => Stop | undefined;
   readonly clientFor: (origin: Origin, during: Await, holder: LockHolder, calls: Calls) => Client;
-}
-
-export interface OfferedTask extends SlottedTask {
-  /** undefined: the agent does not offer the task's capability. */
-  readonly offer: Offer | undefined;
 }
 
 /** The methods of `Context` are bound, so that handlers can destructure them: `({ progress }) => ...`. */

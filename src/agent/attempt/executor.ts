@@ -18,8 +18,10 @@ import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
 import type { Offer } from '../capability.js';
 import { throughOutages } from '../durable/outage.js';
-import { Attempt, type AttemptDeps, type OfferedTask } from './attempt.js';
+import type { Slot } from '../intake/slots.js';
+import { Attempt, type AttemptDeps } from './attempt.js';
 import { type Ending, Lifetime } from './lifetime.js';
+import type { OfferedTask } from './offered-task.js';
 import { Resources } from './resources.js';
 
 export interface ExecutorDeps extends AttemptDeps {
@@ -186,7 +188,8 @@ export class Executor {
       if (end === 'abandoned') return end;
       if (resources.chunks !== undefined)
         await resources.chunks.close(end.kind === 'suspended' && !resources.keepsChunks);
-      return await settleAttempt(this.#deps, this.#ended(), end);
+      const ended = new Ended(this, this.#offered.slot, this.#lifetime, this.#deps.assigns());
+      return await settleAttempt(this.#deps, ended, end);
     } catch (error) {
       reportFailure(this.#deps.emitter, 'settle', error);
       return 'abandoned';
@@ -194,27 +197,57 @@ export class Executor {
       if (end === 'abandoned' || end.kind === 'failed' || end.kind === 'timed_out') resources.steps?.afterFailure();
     }
   }
+}
 
-  #ended(): EndedAttempt {
-    const { attempt } = this;
-    const { slot } = this.#offered;
-    return {
-      id: attempt.id,
-      capability: attempt.capability,
-      attempt: attempt.attempt,
-      token: attempt.token,
-      holder: attempt.holder,
-      agent: attempt.agent,
-      message: attempt.message,
-      root: attempt.root,
-      offered: attempt.offered,
-      failedAttempts: attempt.failedAttempts,
-      maxAttempts: attempt.maxAttempts,
-      durationMs: attempt.durationMs,
-      assigns: this.#deps.assigns(),
-      takeNext: () => (slot.isSpare() ? this.mayTakeNext?.() : undefined),
-      takeWaiting: () => (this.waitingWanted !== undefined && slot.isSpare() ? this.waitingWanted() : undefined),
-      shouldRetry: () => !this.#lifetime.isAbandoned,
-    };
+/** The attempt as settleAttempt() sees it. A class for the same reason as OfferedTask. */
+class Ended implements EndedAttempt {
+  readonly id: string;
+  readonly capability: string;
+  readonly attempt: number;
+  readonly token: number;
+  readonly holder: string;
+  readonly agent: string;
+  readonly message: TaskMessage;
+  readonly root: string;
+  readonly offered: EndedAttempt['offered'];
+  readonly failedAttempts: number;
+  readonly maxAttempts: number;
+  readonly durationMs: number;
+  readonly assigns: boolean;
+  readonly #executor: Executor;
+  readonly #slot: Slot;
+  readonly #lifetime: Lifetime;
+
+  constructor(executor: Executor, slot: Slot, lifetime: Lifetime, assigns: boolean) {
+    const { attempt } = executor;
+    this.id = attempt.id;
+    this.capability = attempt.capability;
+    this.attempt = attempt.attempt;
+    this.token = attempt.token;
+    this.holder = attempt.holder;
+    this.agent = attempt.agent;
+    this.message = attempt.message;
+    this.root = attempt.root;
+    this.offered = attempt.offered;
+    this.failedAttempts = attempt.failedAttempts;
+    this.maxAttempts = attempt.maxAttempts;
+    this.durationMs = attempt.durationMs;
+    this.assigns = assigns;
+    this.#executor = executor;
+    this.#slot = slot;
+    this.#lifetime = lifetime;
+  }
+
+  takeNext(): readonly string[] | undefined {
+    return this.#slot.isSpare() ? this.#executor.mayTakeNext?.() : undefined;
+  }
+
+  takeWaiting(): WaitingTaskFilter | undefined {
+    const { waitingWanted } = this.#executor;
+    return waitingWanted !== undefined && this.#slot.isSpare() ? waitingWanted() : undefined;
+  }
+
+  shouldRetry(): boolean {
+    return !this.#lifetime.isAbandoned;
   }
 }

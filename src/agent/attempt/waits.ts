@@ -7,11 +7,10 @@ import { toPriority } from '../../base/priority.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
 import type { Emitter } from '../../features/emitter.js';
-import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import type { TaskStore } from '../../features/tasks/store.js';
-import type { Slot } from '../intake/slots.js';
 import type { Lifetime } from './lifetime.js';
 import { LimitLoan, type LimitLoanDeps } from './limit-loan.js';
+import type { OfferedTask } from './offered-task.js';
 import { refuseWaitBehind } from './order-guard.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
 
@@ -25,26 +24,18 @@ export interface WaitDeps extends LimitLoanDeps {
   readonly waiting: () => number;
 }
 
-/** A claimed task in its slot. */
-export interface SlottedTask {
-  readonly task: ClaimedTask;
-  readonly slot: Slot;
-  /** Called when the handler waits for other tasks, and `slot` is lent to them. */
-  readonly onLent: () => void;
-}
-
 export class AttemptWaits {
   /** The last report of the handler, which is restored after a wait. */
   progress: { readonly fraction: number; readonly note?: string | undefined } = { fraction: 0 };
   readonly #deps: WaitDeps;
-  readonly #slotted: SlottedTask;
+  readonly #offered: OfferedTask;
   readonly #lifetime: Lifetime;
   #lender: SlotLender | undefined;
   #clientWaits = 0;
 
-  constructor(deps: WaitDeps, slotted: SlottedTask, lifetime: Lifetime) {
+  constructor(deps: WaitDeps, offered: OfferedTask, lifetime: Lifetime) {
     this.#deps = deps;
-    this.#slotted = slotted;
+    this.#offered = offered;
     this.#lifetime = lifetime;
   }
 
@@ -86,7 +77,7 @@ export class AttemptWaits {
   }
 
   #unlessBehind<T>(target: string, wait: (signal: AbortSignal | undefined) => Promise<T>): typeof wait {
-    const { grant, message } = this.#slotted.task;
+    const { grant, message } = this.#offered.task;
     const orderKey = message.order_key;
     if (orderKey === undefined) return wait;
     const { tasks, clock, emitter } = this.#deps;
@@ -99,7 +90,7 @@ export class AttemptWaits {
 
   #createLender(): SlotLender {
     const { agentId, clock, maxWaiting, waiting } = this.#deps;
-    const { task, slot, onLent } = this.#slotted;
+    const { task, slot, onLent } = this.#offered;
     this.#lender = new SlotLender({
       agent: agentId,
       priority: toPriority(task.message.priority),
@@ -120,7 +111,7 @@ export class AttemptWaits {
   /** undefined restores the handler's last note. */
   #record(what: string | undefined): void {
     const { tasks, emitter } = this.#deps;
-    const { id, token } = this.#slotted.task.grant;
+    const { id, token } = this.#offered.task.grant;
     const { fraction, note } = this.progress;
     inBackground(emitter, 'note a wait', tasks.progress(id, token, fraction, what ?? note));
   }

@@ -18,6 +18,7 @@ import {
 import { dispatchReleased } from '../../features/tasks/attempts/settle.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
+import { OfferedTask } from '../attempt/offered-task.js';
 import type { ClaimVerifier } from './claim-verifier.js';
 import { decline } from './decline.js';
 import { type LocalTasks, Work } from './local-tasks.js';
@@ -224,7 +225,7 @@ export class TaskRunner {
     gates.leave(work);
     // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the
     // queue.
-    const executor = new Executor(attemptDeps, { task, offer, slot, onLent: () => work.acknowledge() });
+    const executor = new Executor(attemptDeps, new OfferedTask(task, offer, slot, () => work.acknowledge()));
     const { attempt } = executor;
     // A pulled task shows that its queue is in use, so its dependents take their turn there.
     if (scheduler.mode === 'push' || work.delivery === undefined)
