@@ -91,7 +91,7 @@ it('does not count prefetched tasks as load, which would exclude it from load-ba
   finish();
 });
 
-it('returns prefetched tasks whose limit is paused, without using an attempt', async () => {
+it('does not claim a task with a limit before it has a slot, so a pause in between stops it', async () => {
   const { work, finish } = gated();
   stopClock();
   await w.spawnManager();
@@ -99,8 +99,13 @@ it('returns prefetched tasks whose limit is paused, without using an attempt', a
   for (const task of await submitShort(10)) await w.client.result(task);
   await w.client.submit('work', { long: true });
   const { id } = await w.client.submit('work', {}, { limits: ['model'] });
-  const status = async () => (await w.client.task(id))?.status;
-  await eventually(status, (state) => state === 'running');
+  const status = async (of = id) => (await w.client.task(of))?.status;
+  const later = await w.client.submit('work', {});
+  await eventually(
+    () => status(later.id),
+    (state) => state === 'running',
+  );
+  expect(await status()).not.toBe('running');
   await w.client.limits.pause('model', 600_000);
   finish();
   await eventually(status, (state) => state === 'limited');

@@ -60,14 +60,14 @@ function plan(seed: number): SimulationPlan {
   };
 }
 
-/** The maximum number of ready or running tasks, measured after all commands of an instant. */
+/** The maximum number of running tasks, measured after all commands of an instant. */
 function mostAtOnce({ entries }: History): number {
   const holding = new Set<string>();
   let most = 0;
   entries.forEach((entry, i) => {
     if (entry.what === 'stored' || entry.what === 'moved') {
       const state = entry.what === 'stored' ? entry.state : entry.to;
-      if (state === 'ready' || state === 'running') holding.add(entry.task);
+      if (state === 'running') holding.add(entry.task);
       else holding.delete(entry.task);
     }
     if (entries[i + 1]?.at !== entry.at) most = Math.max(most, holding.size);
@@ -121,7 +121,7 @@ describe('[describe] the check detects', () => {
       operation: 'op',
       after: [],
       maxAttempts: 1,
-      state: 'ready',
+      state: 'running',
       adopted: true,
       limit: 'gpu',
     });

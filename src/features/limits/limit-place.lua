@@ -11,6 +11,7 @@
 --   ms until the limit's next task fits | 0 if it does, or waits for a slot to be freed
 --   number of ready tasks that precede it: on its route if it waits for its own agents, otherwise on all
 --   1 if it waits for its own agents | 0
+--   the oldest of those ready tasks | ''
 local MAX_TENANTS = 1000
 local id = ARGV[4]
 local task = read_task(id)
@@ -27,7 +28,7 @@ local class, line = tonumber(task.priority), limits().line_of(head, limit, first
 local waiting = limits().waiting_key(line, class, task.tenant or '')
 local since = redis.call('ZSCORE', waiting, head)
 if not since then return {} end
-local urgent, invited = 0, 0
+local urgent, invited, oldest, oldest_at = 0, 0, '', math.huge
 for other = 0, class - 1 do
   for _, each in ipairs(limits().lines_of(limit, other)) do
     for _, name in ipairs(redis.call('ZRANGE', limits().turns_key(each, other), 0, MAX_TENANTS - 1)) do
@@ -35,10 +36,19 @@ for other = 0, class - 1 do
     end
   end
 end
-for _, invitation in pairs(limits().invitations_of(limit)) do
-  if line == limit or invitation.route == limits().route_of(first) then invited = invited + 1 end
+for other, invitation in pairs(limits().invitations_of(limit)) do
+  if line == limit or invitation.route == limits().route_of(first) then
+    invited = invited + 1
+    local at = invitation.since
+    if at < oldest_at or at == oldest_at and other < oldest then oldest, oldest_at = other, at end
+  end
 end
-local tenants = redis.call('ZCARD', limits().turns_key(line, class))
-local ahead = redis.call('ZRANK', waiting, head) + behind
+local tenants, ahead = 0, redis.call('ZRANK', waiting, head) + behind
+for _, each in ipairs(limits().lines_of(limit, class)) do
+  tenants = math.max(tenants, redis.call('ZCARD', limits().turns_key(each, class)))
+  if each ~= line then
+    ahead = ahead + redis.call('ZCOUNT', limits().waiting_key(each, class, task.tenant or ''), '-inf', '(' .. since)
+  end
+end
 return { limit, tonumber(task.limited_at or since), ahead, tenants, urgent, limits().ms_until_next(limit), invited,
-  line ~= limit and 1 or 0 }
+  line ~= limit and 1 or 0, oldest }

@@ -7,7 +7,7 @@ import { headOf, queueOf } from '../admission/memory/lanes.js';
 import { ageOf, firstWaiting, isAt, placeOf } from '../admission/memory/wait-queues.js';
 import type { LimitRecord } from '../tasks/memory/model.js';
 import type { MemoryTaskWorld } from '../tasks/memory/store.js';
-import { byTenant, exists, inOrder, isFull, MAIN_LINE, type TenantInLine, withLanes } from './rules.js';
+import { byTenant, exists, firstOf, inOrder, isFull, MAIN_LINE, type TenantInLine, withLanes } from './rules.js';
 import type { LimitState, LimitStore, LoanAnswer } from './store.js';
 
 function tenantsOf(limit: LimitRecord | undefined): TenantInLine[] {
@@ -81,22 +81,29 @@ export class MemoryLimitStore implements LimitStore {
     if (limit === undefined) return undefined;
     const place = placeOf(model, limit, head!);
     if (!isAt(model, limit, place)) return undefined;
-    const { turns, waiting } = model.limits.get(limit)!.classes[place.priority]!.lines.get(place.line)!;
+    const { lines } = model.limits.get(limit)!.classes[place.priority]!;
+    const own = lines.get(place.line)!.waiting.get(place.tenant)!;
+    const older = [...lines]
+      .flatMap(([name, { waiting }]) => (name === place.line ? [] : [...(waiting.get(place.tenant)?.values() ?? [])]))
+      .filter((since) => since < own.get(place.task)!);
     const urgent = tenantsOf(model.limits.get(limit)).filter(({ priority }) => priority < place.priority);
     const behind = record!.lane === undefined ? 0 : inOrder(model.lanes.get(record!.lane.name)!).indexOf(id);
     const next = model.tasks.get(firstWaiting(model, limit, new Set())?.task ?? '');
     const waitsForAgents = place.line !== MAIN_LINE;
-    const invitations = [...invitationsOf(model, limit).values()];
+    const invitations = [...invitationsOf(model, limit)].filter(
+      ([, { route }]) => !waitsForAgents || route === routeOf(head!.task),
+    );
     return {
       limit,
       since: Math.floor(ageOf(record!)),
-      ahead: inOrder(waiting.get(place.tenant)!).indexOf(place.task) + behind,
-      tenants: turns.size,
+      ahead: inOrder(own).indexOf(place.task) + behind + older.length,
+      tenants: Math.max(...[...lines.values()].map(({ turns }) => turns.size)),
       urgent: urgent.reduce((sum, { tasks }) => sum + tasks, 0),
       nextInMs:
         (next && (msUntilSlot(model, limit) ?? msUntilTokens(model, limit, weightAt(next, limit)))) || undefined,
       waitsForAgents,
-      invited: invitations.filter(({ route }) => !waitsForAgents || route === routeOf(head!.task)).length,
+      invited: invitations.length,
+      oldestInvited: firstOf(new Map(invitations.map(([other, { since }]) => [other, since]))),
     };
   }
 

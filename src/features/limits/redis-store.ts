@@ -86,9 +86,9 @@ export class RedisLimitStore implements LimitStore {
   async place(id: string): ReturnType<LimitStore['place']> {
     const place = (await this.#run('place', [id])) as
       | []
-      | [string, number, number, number, number, number, number, number];
+      | [string, number, number, number, number, number, number, number, string];
     if (place.length === 0) return undefined;
-    const [limit, since, ahead, tenants, urgent, nextInMs, invited, isAside] = place;
+    const [limit, since, ahead, tenants, urgent, nextInMs, invited, isAside, oldest] = place;
     return {
       limit,
       since,
@@ -98,6 +98,7 @@ export class RedisLimitStore implements LimitStore {
       nextInMs: nextInMs || undefined,
       waitsForAgents: isAside === 1,
       invited,
+      oldestInvited: oldest || undefined,
     };
   }
 

@@ -60,6 +60,7 @@ export interface LimitPlace {
   readonly waitsForAgents: boolean;
   /** The number of ready tasks that precede it: for the same agents if it waits for them, otherwise for any. */
   readonly invited: number;
+  readonly oldestInvited?: string | undefined;
 }
 
 export interface LoanAnswer {

@@ -60,9 +60,9 @@ describe('drift in Redis', () => {
       blocked: 4,
       scheduled: 1,
       limited: 1,
-      ready: 5,
+      ready: 4,
       dispatched: 1,
-      running: 2,
+      running: 3,
       retrying: 1,
       completed: 5,
     });
@@ -103,8 +103,9 @@ describe('drift in Redis', () => {
     expect(findings).toMatchObject([
       { rule: 'lease', mended: true },
       { rule: 'lease', mended: true },
+      { rule: 'lease', mended: true },
     ]);
-    expect((await look()).states).toMatchObject({ running: 2 });
+    expect((await look()).states).toMatchObject({ running: 3 });
   });
 
   it('reports a task of a bus-only agent without a lease once redelivery is due, and spares tasks started later', async () => {

@@ -227,21 +227,24 @@ it('the CLI shows waiting tasks with reasons, and sets and clears limits', async
   const env = environmentOf(w);
   await w.manager();
   expect((await muster(['limit', 'list'], env)).out).toContain("No limits; 'muster limit set' defines one.");
-  const set = await muster(['limit', 'set', 'gpu', '--concurrency', '1', '--rate', '100/min'], env);
-  expect([set.code, set.out.trim()]).toEqual([0, 'gpu: concurrency 1, 100/min; 0 in use, 0 waiting']);
+  const set = await muster(['limit', 'set', 'gpu', '--concurrency', '1', '--rate', '100/min', '--burst', '5'], env);
+  expect([set.code, set.out.trim()]).toEqual([0, 'gpu: concurrency 1, 100/min, burst 5; 0 in use, 0 waiting']);
   const submit = ['submit', 'work', '--limit', 'gpu', '--tenant', 'acme'];
   const ids: string[] = [];
   for (let n = 0; n < 3; n++) ids.push((await json(submit, env)).document.id);
   const { document: why } = await json(['task', 'why', ids[2]!], env);
   expect(why.reason).toBe('limited');
   expect(why.sentence).toMatch(
-    /^Limited for .*: limit 'gpu' has 1 of 1 slots in use; 1 task of its tenant is ahead of it\.$/,
+    new RegExp(
+      `^Limited for .*: limit 'gpu' has admitted 1 earlier task, ${ids[0]}, .*; 1 task of its tenant is ahead of it\\.$`,
+    ),
   );
   expect((await json(['limit', 'show', 'gpu'], env)).document).toMatchObject({
     key: 'gpu',
     concurrency: 1,
     rate: '100/min',
-    in_use: 1,
+    burst: 5,
+    in_use: 0,
     waiting: 2,
     tenants: [{ tenant: 'acme', priority: 'P2', tasks: 2 }],
   });
@@ -277,7 +280,9 @@ it('applies a pattern, a weight, a lock and a pause from the command line, and e
   expect(await why()).toMatch(/limit 'openai' is paused for another .*; it also needs 'customer:Acme' and 'db:a'\.$/);
   expect((await muster(['limit', 'list'], env)).out).toMatch(/openai .* 2 .*paused for/);
   expect((await muster(['limit', 'resume', 'openai'], env)).code).toBe(0);
-  await eventually(why, (sentence) => sentence.includes("'customer:Acme' (by 'customer:*') has 1 of 1 slots in use"));
+  await eventually(why, (sentence) =>
+    sentence.includes("'customer:Acme' (by 'customer:*') has admitted 1 earlier task"),
+  );
   expect(await w.client.task(ids[1]!)).toMatchObject({
     limits: ['customer:Acme', 'openai'],
     weights: { openai: 1200 },
@@ -315,17 +320,26 @@ it('shows the weighted limit of a schedule as a string that can be submitted aga
 it('the audit finds a lost lane and a lost slot, and its repair lets every task run', async () => {
   const env = environmentOf(w);
   await w.client.limits.set('gpu', { concurrency: 1 });
+  let finish = (): void => undefined;
+  const finished = new Promise<void>((resolve) => {
+    finish = resolve;
+  });
+  await w.join(
+    'ann',
+    capability('work').handle(() => finished),
+  );
   const { id } = await w.client.run({ tasks: many(4, { capability: 'work', limits: ['api', 'gpu'] }) });
+  await eventually(
+    () => w.client.limits.get('api'),
+    (limit) => limit?.in_use === 1,
+  );
   await w.redis.del(...(await w.redis.keys(`${w.prefix}:turns:lane:*`)), `${w.prefix}:using:api`);
   const found = await muster(['audit'], env);
   expect(found.out).toContain("holds no slot of its limit 'api'");
   expect(found.out).toContain('is not in the wait queue');
   await muster(['audit', '--repair'], env);
   expect((await muster(['audit'], env)).code).toBe(0);
-  await w.join(
-    'ann',
-    capability('work').handle(async () => null),
-  );
+  finish();
   await w.spawnManager();
   expect((await w.client.runOutcome(id)).status).toBe('completed');
 }, 120_000);

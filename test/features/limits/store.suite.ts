@@ -390,6 +390,7 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
         tenants: 2,
         urgent: 1,
         invited: 1,
+        oldestInvited: 'first',
         waitsForAgents: false,
       });
       expect(await world.limits.place('first')).toBeUndefined();

@@ -68,7 +68,7 @@ function obstacle({ seen, place }: NonNullable<StoredTaskSnapshot['limited']>, c
   if (seen.tokenInMs > 0) return `${limit} has its next token in ${formatDuration(seen.tokenInMs)}`;
   if (place.invited === 0) return `${limit} has capacity again`;
   const agents = place.waitsForAgents ? `an agent of '${capability}'` : 'an agent';
-  return `${limit} has admitted ${count(place.invited, 'earlier task')}, which ${agents} has yet to start`;
+  return `${limit} has admitted ${count(place.invited, 'earlier task')}, ${place.invited === 1 ? '' : 'first '}${place.oldestInvited}, which ${agents} has yet to start`;
 }
 
 function alsoNeeds({ limits = [], locks = [] }: StoredTaskSnapshot['task'], key: string): string {
