@@ -5,7 +5,7 @@
 import { reportAndWait } from '../base/async/retry-call.js';
 import { type Loop, repeat, type Service } from '../base/async/service.js';
 import { Turns } from '../base/async/turns.js';
-import { priorityOfKey } from '../base/bus/names.js';
+import { priorityOfKey, taskQueue } from '../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../base/bus/port.js';
 import { ingestTopology, ingestTtlMs, taskKey } from '../base/bus/topology.js';
 import { TopologyMissing } from '../base/errors/errors.js';
@@ -99,6 +99,14 @@ class Ingest implements Service {
       .some(({ instance, status }) => instance.startsWith(BUS_ONLY) && (status !== 'offline' || !isOffered));
   }
 
+  /** A consumer of a capability that no registered agent offers can only be a bus-only agent. */
+  async #hasUnknownAgent({ capability }: TaskMessage, message: IncomingMessage): Promise<boolean> {
+    const { registry, ports, config } = this.#instance;
+    if (registry.isOfferedNow(capability)) return false;
+    const queue = await ports.bus.inspect(taskQueue(config.MUSTER_PREFIX, capability, classOfKey(message)));
+    return (queue?.consumers ?? 0) > 0;
+  }
+
   /** Never rejects. */
   async #handle(task: TaskToClaim, delivery: Delivery, giveUpAt: number): Promise<void> {
     const { ports, emitter } = this.#instance;
@@ -117,6 +125,7 @@ class Ingest implements Service {
 
   async #store(task: TaskToClaim, message: IncomingMessage): Promise<void> {
     const { dispatcher } = this.#instance;
+    if (mayGetSecondMessage(task.message, message) && (await this.#hasUnknownAgent(task.message, message))) return;
     const ready = (await storeTask(this.#instance, task, message))?.ready;
     if (ready === undefined) return;
     if (isInWrongQueue(task.message, message)) dispatcher.dispatch([ready]);

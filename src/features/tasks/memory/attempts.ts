@@ -92,6 +92,10 @@ function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimReque
     // The agent has started it. Rejecting the claim would run the task twice.
     stopWaiting(model, record);
     record.readyAt = model.now;
+  } else if (record.state === 'scheduled' && record.task.locks === undefined && request.holder.startsWith(BUS_ONLY)) {
+    // Likewise, from the message of another publisher.
+    model.timers.delete(request.id);
+    record.readyAt = model.now;
   } else return false;
   moveTo(record, 'ready');
   return true;

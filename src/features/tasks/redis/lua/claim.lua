@@ -92,6 +92,9 @@ local function make_claimable(id, task, holder, redelivered, attempt, copy)
     -- The agent has started it. Rejecting the claim would run the task twice.
     limits().stop_waiting(id, task)
     task.ready_at = NOW
+  elseif task.state == 'scheduled' and not task.locks and is_bus_only(holder) then
+    -- Likewise, from the message of another publisher.
+    task.ready_at = NOW
   else
     return false
   end
@@ -104,12 +107,12 @@ local function claim(id, holder, redelivered, deaths, attempt, copy)
   if not task.state then return { 'unknown' } end
   -- The task was redriven since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
-  local is_retry = task.state == 'retrying'
+  local has_timer = task.state == 'retrying' or task.state == 'scheduled'
   local is_ready = task.state == 'ready' or not is_late(task.deadline_at) and not is_stopped(id, task)
     and make_claimable(id, task, holder, redelivered, attempt, copy)
   local grant = is_ready and start(id, task, holder)
   -- Only now, so that a claim that the caller's Redis user may not make leaves the timer.
-  if is_ready and is_retry then redis.call('ZREM', PREFIX .. ':timers', id) end
+  if is_ready and has_timer then redis.call('ZREM', PREFIX .. ':timers', id) end
   if not grant then
     if task.state ~= 'running' then return { 'obsolete', task.state } end
     return { 'held', task.holder, is_second_copy(task, holder, attempt, copy) and 1 or 0 }
