@@ -262,6 +262,7 @@ return {
   leave_limit = leave_limit,
   ms_until_next = ms_until_next,
   check = check,
+  next_class = next_class,
   admit_with_locks = admit_with_locks,
   admit_freed = admit_freed,
   admit_later = admit_later,

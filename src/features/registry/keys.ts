@@ -16,6 +16,10 @@ export const registryKeys = {
     (priority: PriorityClass, capability: string) => `unplaced:p${priority}:${capability}`,
     'zset per priority and capability; task id -> ms when it became ready; least-connections tasks for which no agent has a free slot; TTL 1 min',
   ),
+  unplacedOrder: key(
+    (capabilities: string) => `unplaced:order:${capabilities}`,
+    "string per list of an agent's capabilities; which class of least-connections tasks is owed a turn, while several wait; TTL 1 h",
+  ),
   learned: key(
     (capability: string) => `learned:${capability}`,
     'string per capability; "off", or the percentage of least-connections tasks to route by cost, then pairs of agent and cost; TTL 1 min',

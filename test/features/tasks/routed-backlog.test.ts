@@ -1,6 +1,6 @@
 // Tasks that wait for an agent delay no other task. Runs on virtual time.
 import { capability } from 'muster';
-import { offer, result, useManualWorld, world } from '../../agent/manual-workflows.js';
+import { delay, offer, result, useManualWorld, world } from '../../agent/manual-workflows.js';
 
 useManualWorld();
 
@@ -29,3 +29,20 @@ it('dispatches a waiting task once its agent is there', async () => {
   await offer(capability('page').handle(() => world.clock.now()));
   expect(((await result(id)) as number) - since).toBeLessThan(1000);
 });
+
+it.each(['least-connections', 'queue'] as const)(
+  'does not starve a least-connections task behind more urgent tasks with the route %s',
+  async (route) => {
+    let started = 0;
+    await offer(
+      capability('page').handle(async () => {
+        const ahead = started++;
+        await delay(1000);
+        return ahead;
+      }),
+    );
+    await world.until(world.client.run({ tasks: Array.from({ length: 300 }, () => ({ capability: 'page', route })) }));
+    const { id } = await world.until(world.client.submit('page', {}, { route: 'least-connections', priority: 'P3' }));
+    expect(await result(id)).toBeLessThanOrEqual(90);
+  },
+);

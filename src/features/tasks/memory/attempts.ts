@@ -5,6 +5,7 @@ import { BUS_ONLY } from '../../../base/instances.js';
 import { blockingStart, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
+import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
 import type { TaskStore } from '../store.js';
 import type {
   ClaimAnswer,
@@ -283,6 +284,14 @@ function takeNext(
   return { task, grant: started.grant };
 }
 
+/** The class whose turn it is among all ready tasks, and the most urgent one. Each call counts as a turn. */
+function takeClassTurn(model: TaskModel, capabilities: string): number[] {
+  const waits = model.ready.map((index) => index.size > 0);
+  const choice = nextClass(model.unplacedOrder.get(capabilities) ?? NEW_CLASS_ORDER, waits);
+  model.unplacedOrder.set(capabilities, choice?.state ?? NEW_CLASS_ORDER);
+  return choice === undefined ? [] : [choice.class, waits.indexOf(true)];
+}
+
 /** The model of take_waiting in settle.lua, for the agent that has just finished a task. */
 function takeWaiting(
   model: TaskModel,
@@ -291,14 +300,12 @@ function takeWaiting(
 ): SettleAnswer['next'] {
   const agents = agentsOf(model);
   const line = agents.isEligible(holder) ? capabilities.flatMap((name) => agents.unplaced(name)) : [];
-  const records = line
-    .map((id) => model.tasks.get(id)!)
-    .sort((a, b) => a.task.priority - b.task.priority || a.readyAt! - b.readyAt!);
-  for (const record of records) {
-    const { priority } = record.task;
-    const isUrgent = model.ready.slice(0, priority).some((index) => index.size > 0);
-    const othersWait = model.ready[priority].size > line.filter((id) => model.ready[priority].has(id)).length;
-    if (priority > least || isUrgent || (yields && othersWait)) return undefined;
+  if (line.length === 0) return undefined;
+  const classes = takeClassTurn(model, capabilities.join()).filter((priority) => priority <= least);
+  const records = line.map((id) => model.tasks.get(id)!).sort((a, b) => a.readyAt! - b.readyAt!);
+  for (const record of classes.flatMap((priority) => records.filter(({ task }) => task.priority === priority))) {
+    const index = model.ready[record.task.priority];
+    if (yields && index.size > line.filter((id) => index.has(id)).length) return undefined;
     const task = describe(record);
     const started = tryStart(model, record, holder);
     if (typeof started === 'object') return { task, grant: started.grant };

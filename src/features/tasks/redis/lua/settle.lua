@@ -31,6 +31,8 @@
 local BACKSTOP_MS = 2000
 -- The longest delay that the broker supports (base/bus/delay-ladder.ts).
 local LADDER_TOP_MS = 26214300
+-- How long the order of classes is remembered between two turns.
+local CLASS_ORDER_MS = 3600000
 
 -- Schedules a task's next attempt. Its message waits in the broker and returns automatically. The task waits only in
 -- `timers` if the delay is too long for the broker, or if its agent, limit or locks must be checked when it is due.
@@ -87,8 +89,20 @@ local function first_waiting(names, class)
   return id, line, capability, count
 end
 
--- While all agents are full, the agent that is about to free a slot is the least loaded. It gets the most urgent
--- least-connections task, longest waiting first.
+-- The class whose turn it is among all ready tasks, and the most urgent one. Each call counts as a turn.
+local function take_class_turn(capabilities)
+  local key, waits, urgent = PREFIX .. ':unplaced:order:' .. capabilities, {}, nil
+  for class = 3, 0, -1 do
+    if redis.call('EXISTS', ready_key(class)) == 1 then waits[class], urgent = true, class end
+  end
+  local stored = redis.call('GET', key)
+  local class, class_order = limits().next_class(stored, waits)
+  if class_order then redis.call('SET', key, class_order, 'PX', CLASS_ORDER_MS) elseif stored then redis.call('DEL', key) end
+  return class, urgent
+end
+
+-- While all agents are full, the agent that is about to free a slot is the least loaded. It gets the longest
+-- waiting least-connections task of the class whose turn it is, or else of the most urgent one.
 -- `capabilities`: 'review,deploy'. `least`: the least urgent class to accept. `yields`: take no task while others of
 -- the same class are ready. -> {ready task, grant} | 0
 local function take_waiting(capabilities, least, yields, holder)
@@ -105,10 +119,9 @@ local function take_waiting(capabilities, least, yields, holder)
     or redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 1 then
     return 0
   end
-  for class = 0, least do
+  for _, class in ipairs({ take_class_turn(capabilities) }) do
     local id, line, capability, count = first_waiting(names, class)
-    while id do
-      if is_any_ready_before(class) then return 0 end
+    while id and class <= least do
       if yields and redis.call('ZCARD', ready_key(class)) > count then return 0 end
       redis.call('ZREM', line, id)
       local task = read_task(id)
