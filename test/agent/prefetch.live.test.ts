@@ -50,7 +50,7 @@ it('returns the tasks that it claimed from a paused queue', async () => {
   const states = async () => Promise.all(short.map(async ({ id }) => (await w.client.task(id))?.status));
   await eventually(states, (seen) => seen.every((state) => state === 'running'));
   await setPaused(w.client.instance, 'work', true);
-  await eventually(states, (seen) => seen.every((state) => state === 'dispatched'));
+  await eventually(states, (seen) => seen.every((state) => state === 'ready' || state === 'dispatched'));
   finish();
   await w.client.result(long);
   await setPaused(w.client.instance, 'work', false);

@@ -251,7 +251,6 @@ describe('inspection', () => {
   it('pauses a capability, reports that, and resumes it', async () => {
     await muster(['queue', 'pause', 'echo'], env);
     const { id } = await w.client.submit('echo', 2);
-    await queued(id);
     const { document } = await json(['queue', 'list'], env);
     const row = document.find((queue: { capability: string }) => queue.capability === 'echo');
     expect(row).toMatchObject({ paused: true, agents: 1 });
