@@ -64,7 +64,12 @@ local function has_waiting(key)
 end
 
 -- Schedules a manager's check of the limit for no later than `at`.
-local function check_limit_at(key, at) redis.call('ZADD', REFILLS, 'LT', at, key) end
+local checks = {}
+local function check_limit_at(key, at)
+  if checks[key] and checks[key] <= at then return end
+  checks[key] = at
+  redis.call('ZADD', REFILLS, 'LT', digits(math.ceil(at)), key)
+end
 
 -- Deletes the state of a key that has no definition of its own, once nothing depends on it. If it is needed only for
 -- some more time, a manager checks again then.

@@ -35,15 +35,54 @@ local function invitations_of(key)
   return invitations[key]
 end
 
+-- Adds an invitation to a tally, if it counts against the tally's route.
+local function count_in(tally, invitation)
+  local ends = invitation.ends
+  -- P0 does not wait for the agents of a lower class.
+  if tally.is_urgent and string.match(invitation.route, '^[1-3]') then ends = math.min(ends, invitation.since + HOLD_MS) end
+  if invitation.route == tally.route then
+    tally.own = tally.own + 1
+    if invitation.since > tally.newest then tally.newest = invitation.since end
+  elseif ends <= now then
+    return
+  elseif ends < tally.changes_at then
+    tally.changes_at = ends
+  end
+  tally.slots, tally.tokens = tally.slots + 1, tally.tokens + invitation.weight
+end
+
+-- The invitations that count against a task on `route`, or on any route. Tasks without an invitation share a tally, so
+-- that a batch does not count the window once per task.
+local tallies = {}
+local function tally_for(key, id, route, is_urgent)
+  local all = invitations_of(key)
+  local shared, name = not all[id] and tallies[key] or {}, route or is_urgent
+  if not shared[name] then
+    local tally = { route = route, is_urgent = is_urgent, slots = 0, tokens = 0, own = 0, newest = 0, changes_at = math.huge }
+    for other, invitation in pairs(all) do
+      if other ~= id then count_in(tally, invitation) end
+    end
+    shared[name] = tally
+    if not all[id] then tallies[key] = shared end
+  end
+  return shared[name]
+end
+
 local function add_invitation(key, id, weight, ends, route)
-  if invitations[key] then invitations[key][id] = { weight = weight, since = now, ends = ends, route = route } end
+  if invitations[key] then
+    local invitation = { weight = weight, since = now, ends = ends, route = route }
+    if invitations[key][id] then tallies[key] = nil end
+    invitations[key][id] = invitation
+    for _, tally in pairs(tallies[key] or {}) do count_in(tally, invitation) end
+  end
   redis.call('HSET', invitations_key(key), id, table.concat({ weight, NOW, digits(ends), route }, ' '))
 end
 
 -- -> whether the task had an invitation
 local function withdraw_invitation(key, id)
-  if redis.call('HDEL', invitations_key(key), id) == 0 then return false end
-  if invitations[key] then invitations[key][id] = nil end
+  local all = invitations[key]
+  if all and not all[id] or redis.call('HDEL', invitations_key(key), id) == 0 then return false end
+  if all then all[id], tallies[key] = nil, nil end
   if key ~= admitting then freed[#freed + 1] = key end
   return true
 end
@@ -77,21 +116,8 @@ end
 -- What a limit has promised to other tasks than this one. Without `route`, only what counts against all routes.
 -- -> slots, tokens, how many of the slots are on the route, and the ms until that may have changed by itself
 local function promised(key, id, task, route)
-  local slots, tokens, own, newest, changes_at = 0, 0, 0, 0, math.huge
-  local is_urgent = tonumber(task.priority) == 0
-  for other, invitation in pairs(invitations_of(key)) do
-    local ends = invitation.ends
-    -- P0 does not wait for the agents of a lower class.
-    if is_urgent and string.match(invitation.route, '^[1-3]') then ends = math.min(ends, invitation.since + HOLD_MS) end
-    if other ~= id and (ends > now or invitation.route == route) then
-      slots, tokens = slots + 1, tokens + invitation.weight
-      if invitation.route == route then
-        own, newest = own + 1, math.max(newest, invitation.since)
-      else
-        changes_at = math.min(changes_at, ends)
-      end
-    end
-  end
+  local tally = tally_for(key, id, route, tonumber(task.priority) == 0)
+  local slots, tokens, own, newest, changes_at = tally.slots, tally.tokens, tally.own, tally.newest, tally.changes_at
   if own > 0 then
     changes_at = math.min(changes_at, now + math.max(MIN_RECHECK_MS, math.min(3 * (now - newest), MAX_RECHECK_MS)))
   end

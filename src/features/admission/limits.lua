@@ -186,7 +186,8 @@ end
 
 -- A manager's check of a limit. -> the remaining budget
 local function check(key, budget, ready)
-  admitting = key
+  redis.call('ZREM', REFILLS, key)
+  admitting, checks[key] = key, nil
   drop_void_invitations(key)
   budget = admit(key, budget, ready)
   poll_side_lines(key)

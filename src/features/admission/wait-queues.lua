@@ -28,11 +28,14 @@ local function side_routes_of(key)
   return side_routes[key]
 end
 
+-- By class and line: the result of first_in_line. Functions that change a line remove its entry.
+local first_of = { [0] = {}, {}, {}, {} }
+
 -- The names of the lines of a class.
 local function lines_of(key, class)
   local lines = { key }
   for route in pairs(side_routes_of(key)) do
-    if string.sub(route, 1, 1) == tostring(class) then lines[#lines + 1] = key .. string.sub(route, 2) end
+    if string.sub(route, 1, 1) == digits(tonumber(class)) then lines[#lines + 1] = key .. string.sub(route, 2) end
   end
   return lines
 end
@@ -86,6 +89,7 @@ end
 
 local function join_line(id, key, line, task, is_new)
   local class, tenant, weight = task.priority, task.tenant or '', weight_at(task, key)
+  first_of[tonumber(class)][line] = nil
   redis.call('ZADD', turns_key(line, class), 'NX', turn_of(key, class, tenant, weight), tenant)
   local waiting = waiting_key(line, class, tenant)
   local since = age_in(waiting, id, task, is_new)
@@ -101,6 +105,7 @@ end
 -- Also removes the turn of a tenant, the line, and the last turn of a class, once they have no more waiting tasks.
 local function remove_from_line(id, key, line, class, tenant)
   local waiting, turns = waiting_key(line, class, tenant), turns_key(line, class)
+  first_of[tonumber(class)][line] = nil
   redis.call('ZREM', waiting, id)
   if redis.call('EXISTS', waiting) == 1 then return end
   redis.call('ZREM', turns, tenant)
@@ -143,18 +148,30 @@ local function precedes(a, b)
   return a.since < b.since or a.since == b.since and a.id < b.id
 end
 
+-- -> as for first_waiting | false if a main line is empty
+local function first_in_line(key, line, class)
+  local firsts = first_of[class]
+  if firsts[line] == nil then
+    local tenant, turn = unpack(redis.call('ZRANGE', turns_key(line, class), '0', '0', 'WITHSCORES'))
+    firsts[line] = false
+    if tenant or line ~= key then
+      local id, since = unpack(redis.call('ZRANGE', waiting_key(line, class, tenant or ''), '0', '0', 'WITHSCORES'))
+      firsts[line] = { id = id or '', line = line, class = class, tenant = tenant or '', turn = tonumber(turn) or 0,
+        since = tonumber(since) or 0 }
+    end
+  end
+  return firsts[line]
+end
+
 -- The task whose turn it is. `passed`: the set of side lines to pass over, as '<class><line>'.
 -- -> { id ('' if its line is damaged), line, class, tenant, turn, class_order } | nil
 local function first_waiting(key, passed)
   local heads = {}
   for class = 0, 3 do
     for _, line in ipairs(lines_of(key, class)) do
-      local tenant, turn = unpack(redis.call('ZRANGE', turns_key(line, class), 0, 0, 'WITHSCORES'))
-      if (tenant or line ~= key) and not passed[class .. line] then
-        local id, since = unpack(redis.call('ZRANGE', waiting_key(line, class, tenant or ''), 0, 0, 'WITHSCORES'))
-        local waiter = { id = id or '', line = line, class = class, tenant = tenant or '', turn = tonumber(turn) or 0,
-          since = tonumber(since) or 0 }
-        if not heads[class] or precedes(waiter, heads[class]) then heads[class] = waiter end
+      local waiter = first_in_line(key, line, class)
+      if waiter and not passed[class .. line] and (not heads[class] or precedes(waiter, heads[class])) then
+        heads[class] = waiter
       end
     end
   end
@@ -168,7 +185,10 @@ local function use_turn(key, waiter, weight)
   local turn, limit = math.max(waiter.turn, last_turn_of(key, waiter.class)), read_limit(key)
   redis.call('HSET', limit_key(key), LIMIT.last_turn .. waiter.class, digits(turn))
   for _, line in ipairs(lines_of(key, waiter.class)) do
-    redis.call('ZADD', turns_key(line, waiter.class), 'XX', digits(turn + turns_for(key, weight)), waiter.tenant)
+    if first_of[waiter.class][line] ~= false then
+      first_of[waiter.class][line] = nil
+      redis.call('ZADD', turns_key(line, waiter.class), 'XX', digits(turn + turns_for(key, weight)), waiter.tenant)
+    end
   end
   if waiter.class_order then
     redis.call('HSET', limit_key(key), LIMIT.class_order, waiter.class_order)

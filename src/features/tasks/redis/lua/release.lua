@@ -38,7 +38,6 @@ local has_gate_checks = redis.call('EXISTS', GATES) == 1
 if has_gate_checks then budget = gates().release_due(budget, ready) end
 for _, limit in ipairs(redis.call('ZRANGEBYSCORE', REFILLS, '-inf', now, 'LIMIT', 0, LIMIT_BATCH_SIZE)) do
   if budget <= 0 then break end
-  redis.call('ZREM', REFILLS, limit)
   budget = limits().check(limit, budget, ready)
 end
 if redis.call('EXISTS', UNLOCKED) == 1 then budget = task_locks().admit(budget, ready) end
