@@ -54,8 +54,8 @@ function costs(figure, of, target, { others, ...sides }) {
   });
 }
 
-const tasks = (limits, target) => async (world, figure) => {
-  const load = { limits, tenants: 1, backlog: 50, slots: 100, taskMs: 0 };
+const tasks = (limits, backlog, target) => async (world, figure) => {
+  const load = { limits, tenants: 1, backlog, slots: 100, taskMs: 0 };
   return costs(figure, RELEASE, target, await measure(world, besideRelease(load)));
 };
 
@@ -83,8 +83,9 @@ const tenants = (bottleneck, perCustomer) => async (world, figure) => {
 };
 
 const FIGURES = {
-  'release-tasks': tasks({}, 1.1),
-  'release-limited': tasks({ api: { concurrency: 1000, rate: AMPLE_RATE } }, 1.3),
+  'release-tasks': tasks({}, 50, 1.1),
+  'release-limited': tasks({ api: { concurrency: 1000, rate: AMPLE_RATE } }, 50, 1.3),
+  'release-backlog': tasks({ api: { rate: AMPLE_RATE } }, 2000, 1.3),
   'release-slots-limit': slots(50, 200),
   'release-slots-agent': slots(1000, 200),
   'tenants-rate': tenants('rate', false),
