@@ -108,8 +108,8 @@ local function cost_of(limit, weight) return limit.per_ms * math.min(weight, lim
 -- -> nil: the tokens are available | ms until they are
 local function ms_until_tokens(limit, weight)
   if not limit.tokens or weight == 0 then return nil end
-  local spent_until = math.max(limit.spent_until, now) + cost_of(limit, math.min(weight, limit.burst))
-  local wait = math.ceil(spent_until - now - cost_of(limit, limit.burst))
+  local spare = cost_of(limit, limit.burst) - cost_of(limit, math.min(weight, limit.burst))
+  local wait = math.ceil(math.max(limit.spent_until - now, 0) - spare)
   return wait > 0 and wait or nil
 end
 

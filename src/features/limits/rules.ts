@@ -30,7 +30,9 @@ export function patternsOf(key: string): string[] {
  */
 export function waitForToken(rate: Rate, spentUntil: number, now: number, weight = 1): number | undefined {
   const burst = burstOf(rate);
-  const wait = Math.ceil(spend(rate, spentUntil, now, Math.min(weight, burst)) - now - costOf(rate, burst));
+  // Durations only: the rounding error of adding one to a time would leave a full bucket short of a whole burst.
+  const spare = costOf(rate, burst) - costOf(rate, Math.min(weight, burst));
+  const wait = Math.ceil(Math.max(spentUntil - now, 0) - spare);
   return wait > 0 ? wait : undefined;
 }
 

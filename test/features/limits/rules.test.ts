@@ -167,3 +167,10 @@ describe('a rate', () => {
     );
   });
 });
+
+it('a full bucket admits a whole burst, whatever the interval between tokens', () => {
+  const now = Date.UTC(2026, 0, 1);
+  for (let tokens = 1; tokens <= 30; tokens++)
+    for (let burst = 1; burst <= tokens; burst++)
+      expect(waitForToken({ tokens, perMs: 1000, burst }, 0, now, burst)).toBeUndefined();
+});
