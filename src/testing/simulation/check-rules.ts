@@ -36,6 +36,9 @@ export class RuleChecker {
       case 'moved':
         this.#holds(entry.task, entry.to);
         break;
+      case 'lent':
+        this.#holds(entry.task, 'running', entry.keys);
+        break;
       case 'scheduled':
         this.#scheduled(entry);
         break;
@@ -51,14 +54,15 @@ export class RuleChecker {
     if (next?.at !== entry.at) this.#checkLimits(entry.at);
   }
 
-  #holds(task: string, state: string): void {
-    for (const { key } of readUses(this.#limitOf.get(task))) this.#holdsSlot(key, task, state);
+  #holds(task: string, state: string, lent: readonly string[] = []): void {
+    for (const { key } of readUses(this.#limitOf.get(task)))
+      this.#holdsSlot(key, task, state === 'running' && !lent.includes(key));
   }
 
-  #holdsSlot(limit: string, task: string, state: string): void {
+  #holdsSlot(limit: string, task: string, holds: boolean): void {
     const holding = this.#holding.get(limit) ?? new Set();
     this.#holding.set(limit, holding);
-    if (state !== 'running') holding.delete(task);
+    if (!holds) holding.delete(task);
     else if (!holding.has(task)) {
       holding.add(task);
       this.#entered.add(limit);

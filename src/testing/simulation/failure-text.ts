@@ -77,6 +77,8 @@ function words(entry: Entry): string {
       return `runs ${entry.task}, attempt ${entry.attempt}`;
     case 'told':
       return `gets the notice that ${entry.task ?? `run ${entry.run}`} is ${entry.status}`;
+    case 'lent':
+      return `${entry.task} has lent its slots at: ${entry.keys.join(', ') || 'none'}`;
     case 'limit':
       return `limit ${entry.key}: ${entry.most ?? 'none'}`;
     case 'scheduled':

@@ -38,6 +38,8 @@ export type Entry =
     })
   /** A limit was set or cleared. `most` is the maximum number of running tasks. */
   | (BaseEntry & { readonly what: 'limit'; readonly key: string; readonly most?: number })
+  /** A running task has lent its slots at exactly these limits. */
+  | (BaseEntry & { readonly what: 'lent'; readonly task: string; readonly keys: readonly string[] })
   /** A schedule was stored, changed, or handled when it was due. `moment`: the time it was due. */
   | (BaseEntry & {
       readonly what: 'scheduled';

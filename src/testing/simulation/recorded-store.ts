@@ -2,6 +2,7 @@
 // than from responses, so that the history is correct even if the store has a bug.
 
 import type { Clock } from '../../base/time/clock.js';
+import { lentBy } from '../../features/admission/memory/lending.js';
 import type { Command, CommandName } from '../../features/tasks/memory/machine.js';
 import type { TaskModel, TaskRecord } from '../../features/tasks/memory/model.js';
 import { MemoryTaskWorld } from '../../features/tasks/memory/store.js';
@@ -17,6 +18,8 @@ interface Seen {
   state: string;
   token: number;
   record: TaskRecord;
+  /** How many slots it has lent. */
+  lent?: number;
 }
 
 export interface RecordedDeps {
@@ -118,6 +121,9 @@ export class RecordedTaskWorld extends MemoryTaskWorld {
         seen = { state: first, token: 0, record };
         this.#seen.set(task, seen);
       }
+      const keys = lentBy(record);
+      if (state === 'running' && keys.length !== (seen.lent ?? 0)) note({ at, by, what: 'lent', task, keys });
+      seen.lent = keys.length;
       if (seen.state === state && seen.token === token) continue;
       const holder = record.holder ?? '';
       const why = record.reason === undefined ? {} : { reason: record.reason };
