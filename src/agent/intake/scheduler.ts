@@ -76,6 +76,8 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   #settlements = 0;
   /** Slots whose handler has ended, and whose result is being stored. */
   #settling = 0;
+  /** Whether a buffered task may hold limit slots. It saves a search of the buffers. */
+  #mayHoldLimits = false;
   #cancelCheck: Cancel | undefined;
 
   constructor(deps: SchedulerDeps) {
@@ -155,6 +157,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   add(work: Work, isFirst = false): void {
     this.#deps.tasks.set(work, work.task === undefined ? 'waiting' : 'prefetched');
     work.queuedAt = this.#deps.clock.monotonic();
+    this.#mayHoldLimits ||= holdsLimits(work);
     if (!this.accepts(work.capability) || this.#wouldOvertake(work)) this.#surplus.push(work);
     else if (isFirst) this.#buffers[work.priority]!.unshift(work);
     else this.#buffers[work.priority]!.push(work);
@@ -278,6 +281,12 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
       const mayWait = (work: Work): boolean => work.task === undefined && (isTurningOver || !isReturnable(work));
       this.#evict((work) => !openClasses[work.priority] && !mayWait(work));
     }
+    // The store can assign a task to a slot that a claim has just taken. Its limits count it as started.
+    if (this.#mayHoldLimits && this.#settling === 0) {
+      const { openClasses } = this;
+      this.#evict((work) => holdsLimits(work) && !openClasses[work.priority]);
+      this.#mayHoldLimits = this.#buffers.some((buffer) => buffer.some(holdsLimits));
+    }
     if (this.#cancelCheck === undefined && this.#needsCheck())
       this.#cancelCheck = this.#deps.clock.after(CHECK_MS, () => this.#check());
     return this.#surplus.splice(0);
@@ -393,6 +402,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
 const isFromQueue = (work: Work): boolean => work.delivery !== undefined;
 const isClaimed = (work: Work): boolean => work.task !== undefined;
+const holdsLimits = (work: Work): boolean => work.task?.message.limits !== undefined;
 
 /**
  * Whether an assigned task is known to be older than a queued task of its class, as the first task of a burst is. The
