@@ -113,8 +113,8 @@ local function started(id, task)
   end
 end
 
-local function give_up_holdings(id, task)
-  if task.limit then limits().give_up(id, task) end
+local function give_up_holdings(id, task, earlier)
+  if task.limit then limits().give_up(id, task, earlier) end
   if task.locks then task_locks().end_attempt(id, task) end
   if task.reserved_agent then
     redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
@@ -124,14 +124,14 @@ end
 
 -- Idempotent. `task.ready_at` must be set.
 local function withhold(id, task, gate)
-  give_up_holdings(id, task)
+  local list, first = list_key(gate, task.priority), task.ready_at * 1000
+  local earlier = redis.call('ZCOUNT', list, digits(first), digits(first + 998))
+  give_up_holdings(id, task, earlier)
   task.state, task.withheld_by = 'ready', gate
   redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.withheld_by, gate, TASK.ready_at, task.ready_at)
   redis.call('ZADD', ready_key(task.priority), digits(now + RECHECK_MS), id)
   -- The last three digits keep the order of tasks that became ready in the same millisecond.
-  local list, first = list_key(gate, task.priority), task.ready_at * 1000
-  local position = first + redis.call('ZCOUNT', list, digits(first), digits(first + 998))
-  redis.call('ZADD', list, 'NX', digits(position), id .. ' ' .. party_of(task))
+  redis.call('ZADD', list, 'NX', digits(first + earlier), id .. ' ' .. party_of(task))
   local at = math.max(now, math.min(closed(gate) and closed(gate).probe_at or now, now + GATE_CHECK_MS))
   redis.call('ZADD', GATES, 'LT', digits(at), gate)
 end

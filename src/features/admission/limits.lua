@@ -82,8 +82,9 @@ local function step_back(id, task)
 end
 
 -- For a task that a gate withholds: gives up everything, but keeps its age.
-local function give_up(id, task)
-  prepare(id, task)
+-- `earlier`: how many tasks the gate has withheld in this ms.
+local function give_up(id, task, earlier)
+  if prepare(id, task) then set_age(id, task, now + (earlier + 1) * TIE) end
   local before = #freed
   give_back(id, task)
   for i = before + 1, #freed do check_soon(freed[i]) end

@@ -62,13 +62,18 @@ local function has_queue_ahead(key, task)
   return false
 end
 
+-- For a task that arrives in this ms.
+local function set_age(id, task, age)
+  task.limited_at = exactly(math.min(age, now + 1 - TIE))
+  redis.call('HSET', key_of('task', id), TASK.limited_at, task.limited_at)
+end
+
 -- A task's score in a sorted set of waiting tasks: when it first could have started. It keeps that across attempts.
 -- `is_new`: it goes behind the tasks that arrived in the same ms.
 local function age_in(index, id, task, is_new)
   if is_new then
     local last = redis.call('ZREVRANGEBYSCORE', index, '(' .. digits(now + 1), NOW, 'WITHSCORES', 'LIMIT', 0, 1)[2]
-    task.limited_at = exactly(math.min((tonumber(last) or now) + TIE, now + 1 - TIE))
-    redis.call('HSET', key_of('task', id), TASK.limited_at, task.limited_at)
+    set_age(id, task, (tonumber(last) or now) + TIE)
   end
   return task.limited_at or task.submitted_at
 end

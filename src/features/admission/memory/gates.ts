@@ -131,17 +131,17 @@ export function gatesStarted(model: TaskModel, record: TaskRecord): void {
 /** Idempotent. `readyAt` must be set. */
 export function withhold(model: TaskModel, record: TaskRecord, gate: string, from: From = record.state): void {
   const { id, priority, locks } = record.task;
-  giveUp(model, record, from);
-  if (locks !== undefined) leaveAttemptLocks(model, record);
-  model.slotsFreed.push(id);
-  if (record.state !== 'ready') moveTo(record, 'ready');
-  record.withheldBy = gate;
-  model.ready[priority].set(id, model.now + RECHECK_MS);
   const list: Index = model.withheld.get(listName(gate, priority)) ?? new Map();
   model.withheld.set(listName(gate, priority), list);
   const first = Math.floor(record.readyAt!) * 1000;
   let position = first;
   for (const other of list.values()) if (other >= first && other <= first + 998) position += 1;
+  giveUp(model, record, from, position - first);
+  if (locks !== undefined) leaveAttemptLocks(model, record);
+  model.slotsFreed.push(id);
+  if (record.state !== 'ready') moveTo(record, 'ready');
+  record.withheldBy = gate;
+  model.ready[priority].set(id, model.now + RECHECK_MS);
   const entry = `${id} ${partyOf(record)}`;
   if (!list.has(entry)) list.set(entry, position);
   const at = Math.max(model.now, Math.min(model.closedGates.get(gate)?.probeAt ?? 0, model.now + GATE_CHECK_MS));

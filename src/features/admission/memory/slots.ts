@@ -20,7 +20,7 @@ import {
 import { invite, msUntilRoom, withdrawInvitation } from './invitations.js';
 import { dropLocks, firstKey, inviteOrJoinLane, leaveLane, needsLane } from './lanes.js';
 import { borrow } from './lending.js';
-import { hasQueueAhead, leaveWaitQueue, waitAtLimit } from './wait-queues.js';
+import { hasQueueAhead, leaveWaitQueue, setAge, TIE, waitAtLimit } from './wait-queues.js';
 
 /** Records whether a task needs tokens, and its age. Returns whether it has just arrived at its limits. */
 function prepare(model: TaskModel, record: TaskRecord, state: StoredState | 'new'): boolean {
@@ -53,10 +53,13 @@ export function inviteOrWait(model: TaskModel, record: TaskRecord, from: StoredS
   return false;
 }
 
-/** For a task that a gate withholds: gives up everything, but keeps its age. `from`: the state that it leaves. */
-export function giveUp(model: TaskModel, record: TaskRecord, from: StoredState | 'new'): void {
+/**
+ * For a task that a gate withholds: gives up everything, but keeps its age. `from`: the state that it leaves. `earlier`:
+ * how many tasks the gate has withheld in this ms.
+ */
+export function giveUp(model: TaskModel, record: TaskRecord, from: StoredState | 'new', earlier: number): void {
   if (record.task.limit === undefined) return;
-  prepare(model, record, from);
+  if (prepare(model, record, from)) setAge(model, record, model.now + (earlier + 1) * TIE);
   const before = model.freed.length;
   giveBack(model, record);
   for (const key of model.freed.slice(before)) checkSoon(model, key);

@@ -10,7 +10,7 @@ import { invitationsOf, msUntilRoom, msUntilSharedRoom, queueName, routeOf } fro
 /** Greater than any time, so that resumed tasks are ordered by class first. */
 const CLASS_MS = 1e13;
 /** Orders the tasks that arrive in one ms. */
-const TIE = 1 / 4096;
+export const TIE = 1 / 4096;
 
 /** A position in the wait queues of a limit. */
 export interface Place {
@@ -50,12 +50,17 @@ export function hasQueueAhead(model: TaskModel, key: string, { task }: TaskRecor
 
 export const ageOf = (record: TaskRecord): number => record.limitedAt ?? record.submittedAt;
 
+/** For a task that arrives in this ms. */
+export function setAge(model: TaskModel, record: TaskRecord, age: number): void {
+  record.limitedAt = Math.min(age, model.now + 1 - TIE);
+}
+
 /** A task's score in an index of waiting tasks. With `isNew`, it goes behind the tasks that arrived in the same ms. */
 export function ageIn(model: TaskModel, index: Index | undefined, record: TaskRecord, isNew: boolean): number {
   if (isNew) {
     let last = model.now;
     for (const since of index?.values() ?? []) if (since > last && since < model.now + 1) last = since;
-    record.limitedAt = Math.min(last + TIE, model.now + 1 - TIE);
+    setAge(model, record, last + TIE);
   }
   return ageOf(record);
 }
