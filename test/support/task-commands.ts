@@ -369,6 +369,7 @@ function randomSettle(chance: Chance, model: TaskModel): CurrentSettle {
       verdict: randomVerdict(chance, model, id),
       ...maybe(chance, 'takeNext', chance.some(CAPABILITIES, 2), 0.4),
       ...maybe(chance, 'assigns', true, 0.4),
+      ...maybe(chance, 'isUnstarted', true as const, 0.1),
     };
   });
   return { do: 'settleCurrent', settlements };

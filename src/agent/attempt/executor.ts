@@ -10,7 +10,7 @@ import type { Cancel, Random } from '../../base/time/clock.js';
 import { admitAttempt, needsAdmission } from '../../features/admission/before-handler.js';
 import type { LimitStore } from '../../features/limits/store.js';
 import { announceStart } from '../../features/tasks/attempts/claim.js';
-import { type EndedAttempt, failureOf, settleAttempt } from '../../features/tasks/attempts/settle.js';
+import { type EndedAttempt, failureOf, settleAttempt, unstarted } from '../../features/tasks/attempts/settle.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import { withInputLoaded } from '../../features/tasks/large-input.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
@@ -21,7 +21,7 @@ import { throughOutages } from '../durable/outage.js';
 import type { Slot } from '../intake/slots.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
 import { type Ending, Lifetime } from './lifetime.js';
-import type { OfferedTask } from './offered-task.js';
+import type { GatedOffer, OfferedTask } from './offered-task.js';
 import { Resources } from './resources.js';
 
 export interface ExecutorDeps extends AttemptDeps {
@@ -76,6 +76,7 @@ export class Executor {
       const offer = this.#resolveOffer();
       const refusal = needsAdmission(task) ? await this.#admit(offer) : undefined;
       if (refusal !== undefined) return refusal;
+      if (offer.refusal !== undefined) return unstarted(failureOf(offer.refusal, this.#deps.clock.now()));
       if (task.grant.emitted) await this.#resumeStream(offer);
       const message = task.message.parameters_blob === undefined ? task.message : await this.#loadInput();
       const returned = await offer.invoke(message.parameters ?? {}, this.attempt);
@@ -106,7 +107,7 @@ export class Executor {
     });
   }
 
-  #resolveOffer(): Offer {
+  #resolveOffer(): GatedOffer {
     const { offer } = this.#offered;
     if (offer !== undefined) return offer;
     throw InvalidInput('The task', `agent '${this.attempt.agent}' does not offer '${this.attempt.capability}'`);

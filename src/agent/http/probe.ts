@@ -5,7 +5,7 @@ import { agentOf } from '../../base/instances.js';
 import { reserveProbes } from '../../features/breakers/capability.js';
 import type { Instance } from '../../features/instance.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
-import { failureOf } from '../../features/tasks/attempts/settle.js';
+import { failureOf, unstarted } from '../../features/tasks/attempts/settle.js';
 import { proberOf, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { isCompensation } from '../../features/tasks/rules/of-workflow.js';
 
@@ -25,6 +25,6 @@ export async function passesBreakers(instance: Instance, holder: string, task: C
   const probes = await reserveProbes(breakers, of, { by: proberOf(holder, token), isRunning });
   if (!(probes instanceof Error)) return true;
   const held = await ports.tasks.runningAttempt(id);
-  if (held?.token === token) await settleFor(await settleForDeps(instance), held, failureOf(probes, ports.clock.now()));
+  if (held?.token === token) await settleFor(await settleForDeps(instance), held, unstarted(failureOf(probes, ports.clock.now())));
   return false;
 }

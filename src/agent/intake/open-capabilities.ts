@@ -17,6 +17,7 @@ import type { TaskMessage } from '../../features/tasks/contract.js';
 import { breakerResult } from '../../features/tasks/rules/attempt-result.js';
 import { isCompensation, undoneBy } from '../../features/tasks/rules/of-workflow.js';
 import { type AttemptEnd, policyOf } from '../../features/tasks/rules/verdict.js';
+import type { GatedOffer } from '../attempt/offered-task.js';
 import type { Offer } from '../capability.js';
 import type { Work } from './local-tasks.js';
 import type { Scheduler } from './scheduler.js';
@@ -129,7 +130,7 @@ export class OpenCapabilities {
   }
 
   /** The offer that an attempt runs. It defers the task during a pause, or if a breaker is open and it is no probe. */
-  async offer({ capability, tenant, parameters }: TaskMessage, task: string): Promise<Offer | undefined> {
+  async offer({ capability, tenant, parameters }: TaskMessage, task: string): Promise<GatedOffer | undefined> {
     const { breakers } = this.#deps.instance;
     const gate = this.#gates.get(capability);
     if (gate?.paused === true)
@@ -187,4 +188,4 @@ export class OpenCapabilities {
   }
 }
 
-const refusing = (offer: Offer, refusal: Error): Offer => ({ ...offer, invoke: () => Promise.reject(refusal) });
+const refusing = (offer: Offer, refusal: Error): GatedOffer => ({ ...offer, refusal });

@@ -4,6 +4,7 @@
 import type { StoredBudget } from '../budgets/store.js';
 import type { Instance } from '../instance.js';
 import type { ClaimedTask } from '../tasks/attempts/claim.js';
+import { unstarted } from '../tasks/attempts/settle.js';
 import { admitUnderBudget } from '../tasks/budget/gate.js';
 import type { AttemptEnd } from '../tasks/rules/verdict.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
@@ -35,6 +36,8 @@ export async function admitAttempt(
   const mark = markOfClaimed(task);
   // The guard comes first, so that nobody is asked to pay for work that may not run.
   const end = mark && (await admitUntrusted(instance, { id, token, message, agent }, mark));
-  if (end !== undefined) return { end };
-  return message.budgeted === true ? admitUnderBudget(instance, { id, token, root }, message) : { budget: undefined };
+  if (end !== undefined) return { end: end === 'cancelled' ? end : unstarted(end) };
+  if (message.budgeted !== true) return { budget: undefined };
+  const admission = await admitUnderBudget(instance, { id, token, root }, message);
+  return 'end' in admission ? { end: unstarted(admission.end) } : admission;
 }

@@ -290,6 +290,8 @@ export interface Settlement {
   readonly token: number;
   readonly holder: string;
   readonly verdict: Verdict;
+  /** The handler did not start, so the task's limits get their tokens back. */
+  readonly isUnstarted?: true | undefined;
   /** The capabilities for which the holder can start another task now. The store may grant it a released dependent. */
   readonly takeNext?: readonly string[];
   /** Which task the holder could run next, among those waiting because all agents were full. */

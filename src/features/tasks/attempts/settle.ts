@@ -88,11 +88,13 @@ export async function settleAttempt(
   if (verdict.do === 'complete' && deps.values.isLarge(verdict.output))
     verdict = await completeWithBlob(deps, attempt, verdict.output);
   const isCompleted = verdict.do === 'complete';
+  const isUnstarted = end.kind === 'failed' ? end.isUnstarted : undefined;
   let settlement: Settlement = {
     id,
     token,
     holder,
     verdict,
+    isUnstarted,
     assigns,
     takeNext: isCompleted ? attempt.takeNext?.() : undefined,
     takeWaiting: isCompleted ? attempt.takeWaiting?.() : undefined,
@@ -111,7 +113,7 @@ export async function settleAttempt(
       if (!attempt.shouldRetry(tries)) throw error;
       // The lost response may have granted a next task, so do not request another. agent/intake/lost-claims.ts recovers
       // the first.
-      settlement = { id, token, holder, verdict };
+      settlement = { id, token, holder, verdict, isUnstarted };
     }
   }
 }
@@ -290,6 +292,9 @@ export function failureOf(thrown: unknown, nowMs: number): Failed {
   const ms = propertyOf(details, 'retry_after_ms');
   return failedWith(cause, { retryable: true, retryAfterMs: typeof ms === 'number' ? ms : undefined });
 }
+
+/** Marks the end of an attempt that was refused before its handler. */
+export const unstarted = (end: AttemptEnd): AttemptEnd => (end.kind === 'failed' ? { ...end, isUnstarted: true } : end);
 
 /** Describes a failed attempt, with secrets redacted from the error. */
 export function failedWith(error: unknown, advice: RetryAdvice): Failed {

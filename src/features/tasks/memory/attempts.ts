@@ -157,6 +157,7 @@ export function settle(model: TaskModel, settlements: readonly Settlement[]): Se
     if (maxAttempts !== undefined) record.task = { ...record.task, maxAttempts };
     const verdict = checkDeadline(model, record, settlement.verdict);
     if (verdict.do === 'decline') declined.add(settlement.id);
+    if (settlement.isUnstarted) giveBack(model, record);
     const delayed = carryOut(model, record, verdict, changes);
     const rest = releaseDependents(model, changes, budget);
     budget = admitFreed(model, changes, rest.budget);

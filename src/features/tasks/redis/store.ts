@@ -168,13 +168,13 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
 
   async #settleBatch(items: readonly Settlement[]): Promise<SettleAnswer[]> {
     const args: Argument[] = [items.some(({ assigns }) => assigns === true) ? 1 : 0];
-    for (const { id, token, verdict, takeNext, takeWaiting } of items) {
+    for (const { id, token, verdict, takeNext, takeWaiting, isUnstarted } of items) {
       // The holder is omitted, because the token identifies the attempt.
       args.push(id, token, verdict.do);
       args.push(outputOf(verdict), afterOf(verdict));
       args.push('error' in verdict ? JSON.stringify(verdict.error) : '');
       args.push(takeNext === undefined || takeNext.length === 0 ? '' : `,${takeNext.join(',')},`);
-      args.push(takeWaiting === undefined ? '' : waitingText(takeWaiting));
+      args.push(takeWaiting === undefined ? '' : waitingText(takeWaiting), isUnstarted ? 1 : '');
     }
     return ((await this.#run('settle', args)) as Reply[]).map(settleAnswer);
   }

@@ -37,7 +37,8 @@ export interface Failure extends RetryAdvice {
 export type AttemptEnd =
   /** `output` is JSON text. */
   | { readonly kind: 'returned'; readonly output: string }
-  | ({ readonly kind: 'failed' } & Failure)
+  /** `isUnstarted`: it was refused before its handler, so its limits get their tokens back. */
+  | ({ readonly kind: 'failed'; readonly isUnstarted?: true } & Failure)
   | { readonly kind: 'timed_out'; readonly error: ErrorRecord }
   /** The handler started a long wait; see the verdict 'suspend'. */
   | {

@@ -18,6 +18,7 @@
 --   capabilities for which the agent can start another task now: ',review,deploy,'
 --   waiting: '+2review,deploy': the agent can take a task of these capabilities, class 2 or more urgent, that is
 --     waiting because all agents were full | '-2review,deploy': only if no other task of that class is ready
+--   unstarted: 1 if the attempt was refused before its handler, so that its limits get their tokens back
 -- Reply, per settlement: "settled" if all other values are empty, or a list of
 --   "settled" | "stale": the token is not the latest | "unknown": there is no such task
 --   {tasks that are now ready}
@@ -140,7 +141,7 @@ local answers, declined = {}, {}
 local budget = BUDGET
 -- Handles the settlement that starts at ARGV[i].
 local function settle(i)
-  local id, token, verdict, output, after, err, capabilities, waiting = unpack(ARGV, i, i + 7)
+  local id, token, verdict, output, after, err, capabilities, waiting, unstarted = unpack(ARGV, i, i + 8)
   local key = key_of('task', id)
   local task = read_task(id)
   if not task.state then
@@ -155,6 +156,7 @@ local function settle(i)
       task.max_attempts = output
       redis.call('HSET', key, TASK.max_attempts, output)
     end
+    if unstarted ~= '' and task.limit then limits().give_back(id, task) end
     if verdict == 'complete' then
       end_task(id, 'completed', nil, output, nil, parents, task, after ~= '' and after)
     elseif verdict == 'die' or late then
@@ -213,7 +215,7 @@ local function settle(i)
   end
 end
 write_after(function()
-  for i = 5, #ARGV, 8 do settle(i) end
+  for i = 5, #ARGV, 9 do settle(i) end
 end, function()
   write_collected_ends()
   flush_notices()
