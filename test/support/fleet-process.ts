@@ -174,6 +174,18 @@ async function travel({ file, steps }: { readonly file: string; readonly steps: 
   return sum;
 }
 
+/** A workflow with an approval between two steps, of which the first may meet a transient error. */
+async function release({ failsOnce }: { readonly failsOnce: boolean }, flow: Flow): Promise<string> {
+  await flow.step('build', async () => {
+    await delay(20);
+    if (failsOnce && flow.context.attempt === 1) throw new Error('connection reset');
+  });
+  await flow.approval('release');
+  return flow.step('deploy', () => 'released');
+}
+
+const WORKFLOWS: Readonly<Record<string, unknown>> = { journey: travel, release };
+
 let asked = 0;
 
 async function useRegister({ lock, mode, port }: NonNullable<TaskStep['uses']>, context: Context, ms: number) {
@@ -235,8 +247,8 @@ async function main(): Promise<void> {
       const offers = (member.can ?? []).map((name) =>
         name === 'interview'
           ? interview
-          : name === 'journey'
-            ? workflow(name, travel as never)
+          : name in WORKFLOWS
+            ? workflow(name, WORKFLOWS[name] as never)
             : capability(name, name === 'exposed' ? { expose: ['a2a', 'mcp'] } : {}).handle(work as never),
       );
       endsInOrder(await agent(member.id, offers, member.options).start(client));
