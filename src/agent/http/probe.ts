@@ -25,6 +25,7 @@ export async function passesBreakers(instance: Instance, holder: string, task: C
   const probes = await reserveProbes(breakers, of, { by: proberOf(holder, token), isRunning });
   if (!(probes instanceof Error)) return true;
   const held = await ports.tasks.runningAttempt(id);
-  if (held?.token === token) await settleFor(await settleForDeps(instance), held, unstarted(failureOf(probes, ports.clock.now())));
+  if (held?.token === token)
+    await settleFor(await settleForDeps(instance), held, unstarted(failureOf(probes, ports.clock.now())));
   return false;
 }

@@ -58,7 +58,9 @@ const overHttp: Join = async (w, worker, play, timing) => {
   const handling = new Set<Promise<void>>();
   const handle = async (task: Held): Promise<void> => {
     const failure = await failureOf(play.handle(worker, task.parameters, timing));
-    expect((await agent.say(failure ? 'fail' : 'complete', task, failure ?? { output: null })).status).toBeLessThan(300);
+    expect((await agent.say(failure ? 'fail' : 'complete', task, failure ?? { output: null })).status).toBeLessThan(
+      300,
+    );
   };
   let isStopped = false;
   const claiming = (async () => {

@@ -41,7 +41,8 @@ async function submit(count: number, name: string, options: SubmitOptions = {}, 
 
 const finish = (ids: readonly string[]) => world.until(Promise.all(ids.map((id) => world.client.result(id))), 600_000);
 const names = (): string[] => starts.map(({ name }) => name);
-const mostRunning = (since = 0): number => Math.max(...starts.filter(({ at }) => at > since).map((each) => each.running));
+const mostRunning = (since = 0): number =>
+  Math.max(...starts.filter(({ at }) => at > since).map((each) => each.running));
 const mostStartsIn = (ms: number): number =>
   Math.max(...starts.map((first) => starts.filter(({ at }) => at >= first.at && at < first.at + ms).length));
 
@@ -114,6 +115,22 @@ it.each([
   await finish(await submit(15, 'task'));
   expect(mostStartsIn(500)).toBe(together);
   expect(Math.round((starts.at(-1)!.at - starts[0]!.at) / 1000)).toBe(15 - together);
+});
+
+it('an assigned task holds no slot while it waits in an agent whose slot another task took', async () => {
+  await world.client.limits.set('model', { concurrency: 1 });
+  const slow = async (): Promise<unknown> => {
+    await delay(200);
+    return (await world.client.limits.get('model'))?.in_use;
+  };
+  await join({ work: (name) => work(name, 500), slow }, { concurrency: 1, fetchMode: 'push' });
+  await world.advance(1000);
+  const ids = await submit(2, 'task');
+  await world.advance(100);
+  // A task with a lock is never assigned, so it waits in the agent as a message.
+  const { id } = await world.client.submit('slow', {}, { priority: 'P1', limits: ['other'], locks: ['db:a'] });
+  expect(await result(id)).toBe(0);
+  await finish(ids);
 });
 
 it('a task that its budget refuses spends no token', async () => {

@@ -56,7 +56,11 @@ function termsOf({ definitions }: Trace, key: string): (Period & Terms)[] {
   const changes = definitions.filter((definition) => [key, pattern].includes(definition.key));
   return changes.map(({ at, key: changed, terms }, n) => {
     current.set(changed, terms);
-    return { from: at, to: changes[n + 1]?.at ?? Number.POSITIVE_INFINITY, ...(current.get(key) ?? current.get(pattern)) };
+    return {
+      from: at,
+      to: changes[n + 1]?.at ?? Number.POSITIVE_INFINITY,
+      ...(current.get(key) ?? current.get(pattern)),
+    };
   });
 }
 
@@ -156,7 +160,9 @@ function startableIn(trace: Trace): (at: number) => { readonly all: Wait[]; read
     };
     const free = new Set([...limits.keys()].filter(hasRoom));
     const onShift = trace.shifts.filter(lasts).map(({ worker }) => worker);
-    const agents = onShift.filter(({ id, slots }) => running.filter((run) => run.agent === id && run.phase !== 'lends').length < slots);
+    const agents = onShift.filter(
+      ({ id, slots }) => running.filter((run) => run.agent === id && run.phase !== 'lends').length < slots,
+    );
     const hasAgent = ({ capability }: Job): boolean =>
       agents.some(({ id, capabilities }) => capabilities.includes(capability) && !stopped.has(`${capability}@${id}`));
     // An agent whose breaker for a tenant is open defers that tenant's tasks, even if another agent is free.
@@ -171,7 +177,9 @@ function startableIn(trace: Trace): (at: number) => { readonly all: Wait[]; read
     const waiting = trace.waits.filter((wait) => overlaps(wait, at, end));
     // Two documented exceptions: a full agent in push mode keeps the messages that it has prefetched, and a task that is
     // queued for busy or absent agents holds its locks.
-    const prefetched = onShift.filter((w) => w.fetchMode === 'push' && !agents.includes(w)).flatMap((w) => w.capabilities);
+    const prefetched = onShift
+      .filter((w) => w.fetchMode === 'push' && !agents.includes(w))
+      .flatMap((w) => w.capabilities);
     const locked = [...running, ...waiting.filter(({ job }) => !hasAgent(job) || prefetched.includes(job.capability))];
     const all = waiting
       .filter(lasts)
@@ -197,8 +205,14 @@ function startableIn(trace: Trace): (at: number) => { readonly all: Wait[]; read
 function* idle(trace: Trace, { idleMs, keptMs }: Tolerance): Iterable<string> {
   const startable = startableIn(trace);
   const ticks = Array.from({ length: Math.ceil(trace.endedAt / TICK_MS) }, (_, n) => startable(n * TICK_MS));
-  yield* waitsLongerThan(idleMs, ticks.map(({ uncontested }) => uncontested));
-  yield* waitsLongerThan(keptMs, ticks.map(({ all }) => all));
+  yield* waitsLongerThan(
+    idleMs,
+    ticks.map(({ uncontested }) => uncontested),
+  );
+  yield* waitsLongerThan(
+    keptMs,
+    ticks.map(({ all }) => all),
+  );
 }
 
 function* waitsLongerThan(ms: number, ticks: readonly Wait[][]): Iterable<string> {
@@ -207,7 +221,8 @@ function* waitsLongerThan(ms: number, ticks: readonly Wait[][]): Iterable<string
     const at = n * TICK_MS;
     const next = new Map(waits.map((wait) => [wait, since.get(wait) ?? at]));
     for (const [wait, from] of since)
-      if (!next.has(wait) && at - from > ms) yield `${wait.job.name} could have started for ${at - from} ms from ${from}`;
+      if (!next.has(wait) && at - from > ms)
+        yield `${wait.job.name} could have started for ${at - from} ms from ${from}`;
     since = next;
   }
 }
@@ -231,7 +246,9 @@ function* starvation(trace: Trace): Iterable<string> {
   for (const wait of trace.waits) {
     const { job } = wait;
     if (job.lock !== undefined || job.orderKey !== undefined) continue;
-    const workers = new Set(trace.shifts.map(({ worker }) => worker).filter((w) => w.capabilities.includes(job.capability)));
+    const workers = new Set(
+      trace.shifts.map(({ worker }) => worker).filter((w) => w.capabilities.includes(job.capability)),
+    );
     const window = Math.max(16, 2 * [...workers].reduce((sum, { slots }) => sum + slots, 0));
     const isLimited = keysOf(job).some((key) => isAlwaysLimited(trace, key));
     const ownBreakers = trace.stops.filter(({ target }) => target.startsWith('tenant:') && target.endsWith(job.tenant));

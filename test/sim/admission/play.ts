@@ -1,5 +1,5 @@
 // Performs a scenario through a client and handlers, on virtual or real time, and records its trace.
-import { type Client, capability, type Offer, type Context } from 'muster';
+import { type Client, type Context, capability, type Offer } from 'muster';
 import { PRIORITIES } from '../../../src/base/priority.js';
 import { closeBreaker, openBreaker } from '../../../src/features/breakers/manage.js';
 import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
@@ -22,10 +22,20 @@ export interface Timing {
   sleep(ms: number): Promise<void>;
 }
 
+interface Advice {
+  readonly retryable?: false;
+  readonly rateLimited?: true;
+  readonly retryAfterMs?: number;
+  readonly pauseLimit?: string;
+}
+
 /** Thrown by SDK handlers, and reported by other agents. */
 export class Failure extends Error {
-  constructor(readonly advice: { retryable?: false; rateLimited?: true; retryAfterMs?: number; pauseLimit?: string } = {}) {
+  readonly advice: Advice;
+
+  constructor(advice: Advice = {}) {
     super('as planned');
+    this.advice = advice;
     Object.assign(this, advice);
   }
 }
@@ -145,7 +155,8 @@ export class Play {
 
   #throttle(job: Job, at: number): Failure {
     const [pauseLimit] = Object.keys(job.limits);
-    if (pauseLimit !== undefined) this.trace.stops.push({ target: `limit:${pauseLimit}`, from: at, to: at + RETRY_AFTER_MS });
+    if (pauseLimit !== undefined)
+      this.trace.stops.push({ target: `limit:${pauseLimit}`, from: at, to: at + RETRY_AFTER_MS });
     return new Failure({ rateLimited: true, retryAfterMs: RETRY_AFTER_MS, ...(pauseLimit && { pauseLimit }) });
   }
 
@@ -210,7 +221,8 @@ export class Play {
       );
       if (state === undefined || state.state === 'closed') return;
       stops.push({ target: name, ...from(at), isOptional: true });
-      if (state.state === 'open') stops.push({ target: name, from: at, to: at + (state.tryAt ?? Number.POSITIVE_INFINITY) - now });
+      if (state.state === 'open')
+        stops.push({ target: name, from: at, to: at + (state.tryAt ?? Number.POSITIVE_INFINITY) - now });
     });
   }
 
@@ -224,12 +236,14 @@ export class Play {
         if (terms !== undefined) {
           const { perSecond, ...rest } = terms;
           await limits.set(key, { ...rest, ...(perSecond !== undefined && { rate: `${perSecond}/s` }) });
-        } else if (trace.definitions.findLast((known) => known.key === key)?.terms !== undefined) await limits.clear(key);
+        } else if (trace.definitions.findLast((known) => known.key === key)?.terms !== undefined)
+          await limits.clear(key);
         return void trace.definitions.push({ at: timing.now(), key, terms });
       }
       case 'cancel': {
         const [job, id] = [this.#jobs.get(action.job), this.#ids.get(action.job)];
-        if (job === undefined || id === undefined || !of(trace.lives, job).some((life) => covers(life, timing.now()))) return;
+        if (job === undefined || id === undefined || !of(trace.lives, job).some((life) => covers(life, timing.now())))
+          return;
         await client.cancel(id);
         return this.#forbid(job, timing.now());
       }

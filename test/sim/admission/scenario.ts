@@ -126,7 +126,14 @@ function drawBatch(chance: Chance, shape: Shape, name: string): Job[] {
 
 /** A backlog, and a few tasks of another class or tenant that arrive behind it with the same needs. */
 function drawFlood(chance: Chance, like: Job): Job[] {
-  const job = { ...like, lock: undefined, orderKey: undefined, ms: 40, does: 'returns', priority: chance.below(3) } as const;
+  const job = {
+    ...like,
+    lock: undefined,
+    orderKey: undefined,
+    ms: 40,
+    does: 'returns',
+    priority: chance.below(3),
+  } as const;
   const other = chance.hit(0.5)
     ? { priority: chance.from(job.priority + 1, 3) }
     : { tenant: TENANTS.find((tenant) => tenant !== job.tenant)! };
@@ -170,7 +177,12 @@ function drawAction(chance: Chance, shape: Shape, jobs: readonly Job[], workers:
 
 export function drawScenario(seed: number, shape = FULL): Scenario {
   const chance = Chance.of(seed, 'admission');
-  const offers = chance.one([[CAPABILITIES], [['read'], ['write']], [CAPABILITIES, ['read']], [CAPABILITIES, CAPABILITIES]]);
+  const offers = chance.one([
+    [CAPABILITIES],
+    [['read'], ['write']],
+    [CAPABILITIES, ['read']],
+    [CAPABILITIES, CAPABILITIES],
+  ]);
   const workers = offers.map((capabilities, n) => ({
     id: ['ann', 'ben'][n]!,
     capabilities: n === 0 || chance.hit(0.5) ? [...capabilities, CHILD] : capabilities,

@@ -40,7 +40,8 @@ export async function simulated(scenario: Scenario, tampering?: Tampering): Prom
           ? [{ ...action, do: action.do, who: `agent-${workers.findIndex(({ id }) => id === action.target) + 1}` }]
           : [],
       ),
-      loadMs: Math.max(steps.at(-1)!.at, ...actions.map((action) => action.at + ('ms' in action ? action.ms : 0))) + 1000,
+      loadMs:
+        Math.max(steps.at(-1)!.at, ...actions.map((action) => action.at + ('ms' in action ? action.ms : 0))) + 1000,
       drainMs: 900_000,
     },
     tampering,
