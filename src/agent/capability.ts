@@ -15,6 +15,8 @@ import { toRecord } from '../features/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../features/breakers/contract.js';
 import { exposure, exposureOption } from '../features/exposure/contract.js';
 import type { CapabilityRecord } from '../features/registry/contract.js';
+import { limitText } from '../features/limits/uses.js';
+import { limitKeys } from '../features/tasks/contract.js';
 import { untrustedGuard } from '../features/tasks/untrusted/contract.js';
 import type { Context } from './attempt/context.js';
 import { requireZod } from './require-zod.js';
@@ -31,6 +33,7 @@ const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
   breaker: true,
   expose: true,
   untrusted: true,
+  limits: true,
 };
 
 /** A capability. `In` is the input that callers pass, and `Out` the result that they receive. */
@@ -75,6 +78,7 @@ export function capability<
   if (options.breaker !== undefined && options.breaker !== false)
     validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
   validate(untrustedGuard.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
+  validate(limitKeys.optional(), options.limits, `The limits of '${name}'`);
   if (options.expose !== undefined) validate(exposureOption, options.expose, `The option 'expose' of '${name}'`);
   return {
     name,
@@ -106,6 +110,7 @@ function offer(
       retry: options.retry,
       ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
       ...(options.untrusted === undefined ? {} : { untrusted: options.untrusted }),
+      ...(options.limits?.length ? { limits: options.limits.map(limitText) } : {}),
       ...(options.expose === undefined ? {} : { expose: exposure.parse(options.expose) }),
     },
     timeoutMs: options.timeoutMs,

@@ -73,3 +73,10 @@ export function checkColocated(run: string, tasks: readonly PlacedTask[]): void 
     );
   }
 }
+
+/** Limits are enforced in partition 0 only. */
+export const LimitsSpread = (capability: string, cause: string) =>
+  InvalidInput(
+    `The capability '${capability}'`,
+    `it declares limits, which apply only in the first partition, but ${cause}; remove the limits, or remove it and the capabilities that submit it from MUSTER_SPREAD`,
+  );

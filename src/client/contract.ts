@@ -4,6 +4,7 @@ import type { z } from 'zod';
 import type { RetryPolicy } from '../base/async/retry.js';
 import type { BreakerLimits } from '../features/breakers/contract.js';
 import type { Exposure } from '../features/exposure/contract.js';
+import type { NamedLimit } from '../features/limits/uses.js';
 import type { UntrustedGuard } from '../features/tasks/untrusted/contract.js';
 
 export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, Chunk extends z.ZodType = z.ZodType> {
@@ -38,6 +39,11 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, 
    * it, and 'refuse' fails it. Default: it runs (docs/guides/untrusted.md).
    */
   readonly untrusted?: UntrustedGuard;
+  /**
+   * The limits that every task of this capability counts towards, in addition to the task's own. They apply once an
+   * agent offers the capability (docs/guides/limits.md).
+   */
+  readonly limits?: readonly NamedLimit[];
 }
 
 /** `In` is the caller's input type, and `Out` the caller's result type. An agent adds the handler. */

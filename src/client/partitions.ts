@@ -1,5 +1,6 @@
 // Connects to the partitions after the first. Each may be on a different Redis Cluster node, so each has its own
 // connections.
+import { readCapabilities } from '../base/names.js';
 import type { Redis } from 'ioredis';
 import { waitForAll } from '../base/async/wait-for-all.js';
 import { InvalidConfig } from '../base/errors/errors.js';
@@ -100,7 +101,8 @@ export async function openPartitions(
     join(first) {
       const { joinStores } =
         require('../features/partitions/join-stores.js') as typeof import('../features/partitions/join-stores.js');
-      return { ...joinStores([first, ...others], report), partitions: partitioning(used, [first, ...others]) };
+      const joined = joinStores([first, ...others], report, readCapabilities(config.MUSTER_SPREAD));
+      return { ...joined, partitions: partitioning(used, [first, ...others]) };
     },
   };
 }

@@ -173,6 +173,9 @@ async function carryOut(
       return store.repair(command);
     case 'recount':
       return store.recount(command);
+    case 'declareLimits':
+      if (command.limit === undefined) return void (await redis.hdel(keys.declaredLimits, command.capability));
+      return void (await redis.hset(keys.declaredLimits, command.capability, command.limit));
     case 'setLimit':
       return limits.set(command.key, command.definition);
     case 'clearLimit':
@@ -493,6 +496,7 @@ async function compareEnd(live: LiveTasks, model: TaskModel): Promise<string | u
     const about = await both({ do: 'clearLimit', key });
     if (about !== undefined) return about;
   }
+  for (const capability of [...model.declared.keys()]) await both({ do: 'declareLimits', capability });
   for (const name of [...model.schedules.keys()]) {
     const about = await both({ do: 'changeSchedule', name, change: 'remove' });
     if (about !== undefined) return about;

@@ -26,7 +26,7 @@ function inState(chance: Chance, model: TaskModel, state: string): string | unde
 function submissions(chance: Chance, model: TaskModel): Command[] {
   const parent = chance.hit(0.3) ? inState(chance, model, 'running') : undefined;
   const over: Partial<NewTask> = {
-    limit: chance.one(NEEDS),
+    ...(chance.hit(0.85) && { limit: chance.one(NEEDS) }),
     capability: chance.one(['build', 'test']),
     priority: chance.one([0, 0, 1, 2, 2, 3]) as PriorityClass,
     tenant: chance.one(['a', 'b']),
@@ -51,7 +51,11 @@ export function limitStep(chance: Chance, model: TaskModel): Step {
   const token = model.tasks.get(running ?? '')?.token ?? 0;
   const one = (command: Command): Step => ({ commands: [command] });
   if (draw < 3 || !model.limits.has('api')) return one(definition(chance));
-  if (draw < 11) return { commands: submissions(chance, model) };
+  if (draw < 5) {
+    const limit = chance.one([undefined, 'api', 'api=3', 'customer:a', 'api,customer:b']);
+    return one({ do: 'declareLimits', capability: chance.one(['build', 'test']), limit });
+  }
+  if (draw < 13) return { commands: submissions(chance, model) };
   if (draw < 45 && ready !== undefined)
     return one({ do: 'claim', id: ready, holder: chance.hit(0.003) ? 'bus:cat' : 'ann-1', redelivered: false });
   if (draw < 72 && running !== undefined) {

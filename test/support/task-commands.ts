@@ -509,6 +509,8 @@ function randomLimit(chance: Chance, model: TaskModel): Command {
     const id = anyTask(chance, model, 'running');
     return { do: 'changeLoan', id, token: model.tasks.get(id)?.token ?? 1, lends: chance.hit(0.6) };
   }
+  if (chance.hit(0.2))
+    return { do: 'declareLimits', capability: chance.one(CAPABILITIES), ...maybe(chance, 'limit', chance.one(LIMITS), 0.6) };
   if (chance.hit(0.2)) return { do: 'pauseLimit', key: chance.one(LIMITS), ms: chance.one([0, 30, 2000]) };
   const key = chance.one([...LIMITS, 'model:*']);
   if (chance.hit(0.15)) return { do: 'clearLimit', key };

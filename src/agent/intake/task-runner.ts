@@ -46,6 +46,8 @@ export class TaskRunner {
   readonly #ackAfterMs: number;
   readonly #handover: ProcessPlace;
   readonly #services: readonly Service[];
+  /** The capabilities whose latest grant had declared limits, which another agent may have declared. */
+  readonly #limited = new Set<string>();
   #isStopped = false;
   /** How many duplicate messages wait for their next claim. */
   #duplicates = 0;
@@ -137,12 +139,19 @@ export class TaskRunner {
     const task = await readTask(instance, delivery, claimer);
     if (task === undefined) return false;
     // The claim would release the unique key, or take slots and tokens of limits, so it waits until the task has a slot.
-    const { unique, limits } = task.message;
-    if (state === 'prefetching' && (unique?.for === 'until_started' || limits !== undefined)) return true;
+    const { capability, unique, limits } = task.message;
+    const isLimited = limits !== undefined || this.#limited.has(capability);
+    if (state === 'prefetching' && (unique?.for === 'until_started' || isLimited)) return true;
     tasks.identify(work, task.id);
     work.task = await claimTask(instance, task, delivery, claimer);
     if (work.task === undefined) return false;
     tasks.identify(work, work.task.grant.id);
+    if (work.task.grant.limits === undefined) this.#limited.delete(capability);
+    else this.#limited.add(capability);
+    if (state === 'prefetching' && work.task.grant.limits !== undefined) {
+      inBackground(instance.emitter, 'decline', decline(instance, work.task.grant, delivery));
+      return false;
+    }
     scheduler.prefetch.waited(work.task.grant.waitedMs, 'queue');
     return true;
   }
@@ -165,9 +174,10 @@ export class TaskRunner {
     const { grant, message } = work.task!;
     tasks.set(work, 'verifying');
     const mayClaim = this.mayClaim();
+    const limits = grant.limits ?? message.limits;
     if (
       (mayClaim !== undefined && !(await mayClaim)) ||
-      (message.limits !== undefined && (await verifier.isPaused(message.limits, receivedAt)))
+      (limits !== undefined && (await verifier.isPaused(limits, receivedAt)))
     ) {
       inBackground(instance.emitter, 'decline', decline(instance, grant, work.delivery));
       return false;

@@ -11,7 +11,7 @@ local function prepare(id, task)
   local key, state = key_of('task', id), task.state
   if state == 'running' or state == 'ready' or state == 'limited' then return false end
   -- Tasks that waited for a budget resume together, and have yet to make the calls that their tokens were for.
-  local resumes = state == 'suspended' and not task.awaits_budget
+  local resumes = state == 'suspended' and not task.awaits_budget and not task.has_new_limits
   if resumes then redis.call('HSET', key, TASK.resumes, 1) elseif task.resumes then redis.call('HDEL', key, TASK.resumes) end
   task.resumes = resumes
   if state == 'suspended' or state == 'retrying' then return false end
@@ -106,6 +106,13 @@ local function leave_limit(id, limit, state)
   end
 end
 
+-- Removes a limited task from its wait queue or lane, and from the queues of its locks. -> the task as it is then
+local function withdraw(id, task)
+  stop_waiting(id, task)
+  drop_locks(id, task)
+  return read_task(id)
+end
+
 local function waits_at_limit(task, key) return task.state == 'limited' and queue_of(task) == key end
 
 -- Invites a task that has its turn and room at a limit, unless something else blocks it.
@@ -150,6 +157,7 @@ local function admit_next(key, ready, passed)
   if not waiter then return 0 end
   local id, task = waiter.id, read_waiting(waiter.id, key)
   if not waits_at_limit(task, key) then return leave_line(id, key, waiter.line, waiter.class, waiter.tenant) end
+  if has_outdated_limits(task) then return make_ready(id, ready, withdraw(id, task)) end
   wait = ms_until_shared_room(key, id, task)
   if wait then
     -- Others must not wait while tokens accrue for a task that could not use them.
@@ -250,6 +258,7 @@ return {
   exactly = exactly,
   check_limit_at = check_limit_at,
   apply_change = apply_change,
+  apply_declared = apply_declared,
   invite_or_wait = invite_or_wait,
   has_room = has_room,
   charge = charge,

@@ -6,9 +6,10 @@ local function is_bus_only(instance) return string.sub(instance, 1, 4) == 'bus:'
 
 -- What keeps a task from starting now. A bus-only agent reports a task after starting it, so no gate or limit can
 -- refuse it.
--- -> 'ended': a manager ends it soon | 'gate' | 'limit' | 'locks' | nil
+-- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'limit' | 'locks' | nil
 local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
+  if has_outdated_limits(task) then return 'outdated' end
   local may_refuse = not (instance and is_bus_only(instance))
   if may_refuse and (task.withheld_by or has_gates() and gates().blocking_start(id, task)) then return 'gate' end
   if task.limit and may_refuse and not limits().has_room(id, task) then return 'limit' end
@@ -16,8 +17,8 @@ local function obstacle_of(id, task, instance)
 end
 
 -- -> '<attempt> <token> <failed attempts> <max attempts> <ms spent ready> <deadline | 0>', then ' 1' if it has chunks,
---   then its mark if it is untrusted. Parsed by `grant` in replies.ts. A string costs Redis and its client less than
---   a list.
+--   then ';' and its limits if its capability declares some, then its mark if it is untrusted.
+-- Parsed by `grant` in replies.ts. A string costs Redis and its client less than a list.
 local function begin_attempt(id, task, holder, unsaved)
   local key = key_of('task', id)
   -- Time-based, so that tokens increase even if Redis lost its last second of writes.
@@ -39,7 +40,7 @@ local function begin_attempt(id, task, holder, unsaved)
   end
   return attempt .. ' ' .. task.token .. ' ' .. (task.failed_attempts or '0') .. ' ' .. (task.max_attempts or '1') .. ' '
     .. digits(now - tonumber(task.ready_at)) .. ' ' .. (task.deadline_at or '0') .. (task.emitted and ' 1' or '')
-    .. (task.untrusted or '')
+    .. (task.declared and ';' .. task.limit or '') .. (task.untrusted or '')
 end
 
 -- Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then.
@@ -51,6 +52,8 @@ local function try_start(id, task, instance, batch, unsaved)
   local obstacle = obstacle_of(id, task, instance)
   if obstacle then return nil, obstacle end
   if not instance then
+    -- Only a grant from a claim or a settlement tells the agent about declared limits.
+    if task.declared then return nil, 'agents' end
     -- A task with a limit is never buffered in an agent, where it would hold a slot without running.
     instance = free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, not task.limit)
     if not instance then return nil, 'agents' end

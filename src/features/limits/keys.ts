@@ -48,7 +48,15 @@ export const limitKeys = {
   ),
   busOnly: key(
     (capability: string) => `turns:bus:${capability}`,
-    'string per capability; ms until which its tasks take their slots when they become ready, because a bus-only agent started one; 1 h',
+    'string per capability; ms until which publishing one of its tasks counts as its start, because a bus-only agent started one; 1 h',
+  ),
+  declaredLimits: key(
+    'turns:declared',
+    'hash; capability -> the limits that its agents declare, or that its last agent declared',
+  ),
+  limitDeclarations: key(
+    (capability: string) => `turns:declared:${capability}`,
+    'hash per capability; agent id -> the limits that it declares on the capability',
   ),
   refills: key('refills', 'zset; limit -> ms when a manager next admits its tasks or deletes its idle state'),
 };

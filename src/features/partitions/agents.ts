@@ -1,12 +1,13 @@
 // The registry of a partitioned installation. Agents register and hold a lease in every partition, since the task
 // scripts need to know the live agents. Partition 0 serves queries about agents.
 import { waitForAll } from '../../base/async/wait-for-all.js';
+import { LimitsSpread } from '../../base/partitions.js';
 import type { AgentRecord } from '../registry/contract.js';
 import type { AgentStore } from '../registry/store.js';
 import type { TaskStore } from '../tasks/store.js';
 import { PartitionRouter } from './router.js';
 
-export function joinAgentStores(stores: readonly AgentStore[], tasks: readonly Pick<TaskStore, 'held'>[]): AgentStore {
+export function joinAgentStores(stores: readonly AgentStore[], tasks: readonly Pick<TaskStore, 'held'>[], spreads?: (capability: string) => boolean): AgentStore {
   const router = new PartitionRouter(stores);
   const { first } = router;
   const others = stores.slice(1);
@@ -15,6 +16,8 @@ export function joinAgentStores(stores: readonly AgentStore[], tasks: readonly P
     (await router.all(ask))[0]!;
   return {
     async join(...args) {
+      const limited = args[0].capabilities.find(({ name, limits = [] }) => limits.length > 0 && spreads?.(name));
+      if (limited !== undefined) throw LimitsSpread(limited.name, 'its tasks are spread');
       // Join partition 0 last, because an agent receives tasks as soon as it is registered there.
       await waitForAll(others.map((store) => store.join(...args)));
       return first.join(...args);

@@ -7,6 +7,7 @@ import { json } from '../../base/json/value.js';
 import { agentName, name } from '../../base/names.js';
 import { breakerRecord } from '../breakers/contract.js';
 import { exposure } from '../exposure/contract.js';
+import { limitKeys } from '../tasks/contract.js';
 import { untrustedGuard } from '../tasks/untrusted/contract.js';
 
 export const capabilityRecord = z.looseObject({
@@ -29,6 +30,10 @@ export const capabilityRecord = z.looseObject({
   breaker: breakerRecord.optional().meta({
     description:
       "Overrides the circuit breaker settings. 'ignore' lists error codes that do not count as failures. false disables the breakers.",
+  }),
+  limits: limitKeys.optional().meta({
+    description:
+      "The limits that every task of the capability counts towards, in addition to the task's own. `openai=1200` is a key with a weight.",
   }),
   expose: exposure.optional(),
   untrusted: untrustedGuard.optional(),

@@ -9,7 +9,7 @@
 --   lease_ms
 --   capacity
 --   card: JSON of the agent's card, without its opening '{'
--- ARGV[9..]: names of the capabilities it offers
+-- ARGV[9..]: per capability that it offers: the name, then a space and its limits if it declares some
 -- Reply: JSON of its record
 --
 -- The JSON is built by concatenation: cjson would turn empty lists into objects and truncate long numbers.
@@ -26,15 +26,19 @@ end
 
 local offered = {}
 for i = 9, #ARGV do
-  local capability = ARGV[i]
+  local capability, limits = string.match(ARGV[i], '^(%S+) ?(.*)$')
   offered[capability] = true
   -- '.0' marks an agent that charges limits when it starts a task. Earlier versions read the same number.
   redis.call('HSET', PREFIX .. ':offers:' .. capability, agent, ms(capacity) .. '.0 ' .. instance)
+  declare_limits(capability, agent, limits)
 end
 for _, capability in ipairs(old and old.capabilities or {}) do
   -- The agent advertises its openings again once it takes tasks.
   redis.pcall('HDEL', PREFIX .. ':openings:' .. capability.name, agent)
-  if not offered[capability.name] then redis.call('HDEL', PREFIX .. ':offers:' .. capability.name, agent) end
+  if not offered[capability.name] then
+    redis.call('HDEL', PREFIX .. ':offers:' .. capability.name, agent)
+    declare_limits(capability.name, agent, '')
+  end
 end
 
 local is_same = not is_new and string.sub(old_json, -#card) == card

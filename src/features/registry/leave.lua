@@ -21,6 +21,7 @@ local needed_until = is_lost_bus_agent and ms(now + 3600000) or now
 local was_online = redis.call('HDEL', OWNERS, instance) == 1
 for _, capability in ipairs(record.capabilities) do
   redis.call('HDEL', PREFIX .. ':offers:' .. capability.name, agent)
+  declare_limits(capability.name, agent, '')
   redis.pcall('HDEL', PREFIX .. ':openings:' .. capability.name, agent)
   if was_online then redis.pcall('ZADD', QUEUES, 'GT', needed_until, capability.name) end
 end

@@ -53,6 +53,7 @@ export class MemoryAgentStore implements AgentStore {
     world.leases.set(instance, { endsAt: now + leaseMs });
     world.beats.set(agent, now);
     world.forgetOpenings(agent);
+    world.updateDeclared([...stored.capabilities, ...(old?.card.capabilities ?? [])]);
     if (fresh) {
       world.draining.delete(agent);
       world.health.delete(agent);
@@ -83,6 +84,7 @@ export class MemoryAgentStore implements AgentStore {
     }
     world.lent.delete(instance);
     world.forgetOpenings(agent);
+    world.updateDeclared(capabilities);
     world.reserved.delete(agent);
     world.draining.delete(agent);
     world.health.delete(agent);

@@ -181,6 +181,8 @@ export const TASK = defineHash('TASK', {
   untrusted: json('ut', 'JSON of its mark, if it is untrusted: the source, and the tasks that passed the mark on'),
   digest: text('dg', 'digest of the submission, to detect a repeat; standalone tasks only'),
   limit: text('lk', "keys of its limits, with weights other than 1: 'customer:Acme,openai=1200'"),
+  declared: text('lld', 'its capability and the limits declared on it, if `limit` includes those'),
+  own_limit: text('llo', 'with `declared`: the limits that it was submitted with'),
   lane: text('lln', 'while it waits for several limits, or a limit and locks: its lane'),
   limited_at: number(
     'llt',

@@ -183,6 +183,8 @@ export interface Grant {
   readonly deadlineAt?: number;
   /** An earlier attempt may have stored chunks. */
   readonly emitted?: true;
+  /** All limits of the task, if its capability declares some. Its message lists only its own. */
+  readonly limits?: readonly string[];
   /** The mark of the task. A redelivered message may predate it. */
   readonly untrusted?: Untrusted | undefined;
 }

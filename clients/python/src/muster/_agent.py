@@ -48,6 +48,7 @@ def _record(
     retry: Retry | None,
     expose: Exposure | None,
     untrusted: Guard | None,
+    limits: Sequence[str],
 ) -> dict[str, Any]:
     """A capability in the agent's card."""
     return present(
@@ -59,6 +60,7 @@ def _record(
         retry=retry and retry.to_json(),
         expose=expose,
         untrusted=untrusted,
+        limits=([limits] if isinstance(limits, str) else list(limits)) or None,
     )
 
 
@@ -108,6 +110,7 @@ class Agent(Listeners):
         tags: Sequence[str] = (),
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
+        limits: Sequence[str] = (),
     ) -> Callable[[F], F]: ...
     def capability(
         self,
@@ -120,6 +123,7 @@ class Agent(Listeners):
         tags: Sequence[str] = (),
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
+        limits: Sequence[str] = (),
     ) -> Any:
         """Offers a function as a capability. Its name, docstring and type hints describe the capability.
 
@@ -128,6 +132,7 @@ class Agent(Listeners):
         `{"protocols": ["mcp"], "budget": {"usd": 1}}`.
 
         With `untrusted="ask"`, work from outside the fleet waits for a person's approval. With "refuse", it fails.
+        Every task of the capability counts towards `limits`, such as `["openai"]`, in addition to its own.
         """
         if callable(name):
             return self.capability()(name)
@@ -140,7 +145,7 @@ class Agent(Listeners):
                 given = context if signature.is_async else SyncContext(context)
                 return await context._steps.run(signature.call(attempt.task["parameters"], given))
 
-            record = _record(signature, description, tags, retry, expose, untrusted)
+            record = _record(signature, description, tags, retry, expose, untrusted, limits)
             self._offer(Offer(record, invoke, None if timeout is None else seconds(timeout)))
             return function
 
@@ -159,6 +164,7 @@ class Agent(Listeners):
         tags: Sequence[str] = (),
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
+        limits: Sequence[str] = (),
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
     ) -> Callable[[F], F]: ...
@@ -172,6 +178,7 @@ class Agent(Listeners):
         tags: Sequence[str] = (),
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
+        limits: Sequence[str] = (),
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
     ) -> Any:
@@ -186,7 +193,7 @@ class Agent(Listeners):
 
         def register(function: F) -> F:
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})})
-            record = _record(workflow.signature, description, [*tags, "workflow"], retry, expose, untrusted)
+            record = _record(workflow.signature, description, [*tags, "workflow"], retry, expose, untrusted, limits)
             self._offer(Offer(record, workflow.invoke))
             return function
 

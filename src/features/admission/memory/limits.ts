@@ -13,11 +13,13 @@ import {
   type TaskModel,
   type TaskRecord,
 } from '../../tasks/memory/model.js';
-import { type Changes, newChanges, notify, placeReady } from '../../tasks/memory/moves.js';
+import { type Changes, makeReady, newChanges, notify, placeReady } from '../../tasks/memory/moves.js';
 import { checkLimitAt, checkSoon, deleteIfIdle, hasWaiting, limitOf, msUntilSlot } from './capacity.js';
+import { hasOutdatedLimits } from './declared.js';
 import { invite, msUntilRoom, msUntilSharedRoom, routeOf } from './invitations.js';
 import { advance, dropLocks, isBlockedBefore, queueOf } from './lanes.js';
 import { lend, takeBack } from './lending.js';
+import { withdraw } from './slots.js';
 import { firstWaiting, joinLine, leaveLine, leaveWaitQueue, moveAside, takeTurn } from './wait-queues.js';
 
 /** Admits waiting tasks into the room that the current command made. Returns the remaining budget. */
@@ -104,6 +106,10 @@ function admitNext(model: TaskModel, key: string, changes: Changes, passed: Set<
   if (head === undefined) return 0;
   const record = waitingAt(model, key, head.task);
   if (record === undefined) return void leaveLine(model, key, head);
+  if (hasOutdatedLimits(model, record)) {
+    withdraw(model, record);
+    return void makeReady(model, record, changes);
+  }
   const wait = msUntilSharedRoom(model, key, record);
   if (wait !== undefined) {
     // Others must not wait while tokens accrue for a task that could not use them.

@@ -17,15 +17,16 @@ import {
   termsOf,
   weightAt,
 } from './capacity.js';
+import { applyDeclared, hasOutdatedLimits } from './declared.js';
 import { invite, msUntilRoom, withdrawInvitation } from './invitations.js';
 import { dropLocks, firstKey, inviteOrJoinLane, leaveLane, needsLane } from './lanes.js';
 import { borrow } from './lending.js';
 import { hasQueueAhead, leaveWaitQueue, setAge, TIE, waitAtLimit } from './wait-queues.js';
 
 /** Records whether a task needs tokens, and its age. Returns whether it has just arrived at its limits. */
-function prepare(model: TaskModel, record: TaskRecord, state: StoredState | 'new'): boolean {
+function prepare(model: TaskModel, record: TaskRecord, state: StoredState | 'new', hasNewLimits: boolean): boolean {
   if (state === 'running' || state === 'ready' || state === 'limited') return false;
-  record.resumes = state === 'suspended' && record.awaitsBudget !== true;
+  record.resumes = state === 'suspended' && record.awaitsBudget !== true && !hasNewLimits;
   if (state === 'suspended' || state === 'retrying') return false;
   const inherited = borrow(model, record);
   record.limitedAt = inherited ?? model.now;
@@ -37,9 +38,11 @@ function prepare(model: TaskModel, record: TaskRecord, state: StoredState | 'new
  * unless it is resuming. `from`: the state that it leaves.
  */
 export function inviteOrWait(model: TaskModel, record: TaskRecord, from: StoredState | 'new' = record.state): boolean {
+  const hasNewLimits = hasOutdatedLimits(model, record);
+  if (hasNewLimits) applyDeclared(model, record);
   const { task } = record;
   if (task.limit === undefined) return takeLocksOrWait(model, record);
-  const isNew = prepare(model, record, from);
+  const isNew = prepare(model, record, from, hasNewLimits);
   if (needsLane(task)) return inviteOrJoinLane(model, record, isNew);
   const key = firstKey(task);
   if (
@@ -115,6 +118,12 @@ export function stopWaiting(model: TaskModel, record: TaskRecord): void {
   else leaveWaitQueue(model, key, record);
   // The next task may need fewer tokens.
   if (key !== LOCKS_PLACE && termsOf(model, key).rate !== undefined) checkSoon(model, key);
+}
+
+/** Removes a limited task from its wait queue or lane, and from the queues of its locks. */
+export function withdraw(model: TaskModel, record: TaskRecord): void {
+  stopWaiting(model, record);
+  dropLocks(model, record);
 }
 
 /** Call before a task ends. Releases its slots and locks, or removes it from the wait queues. */

@@ -279,6 +279,7 @@ function grantOf(task: Task, token: number): Grant {
     maxAttempts,
     waitedMs,
     deadlineAt,
+    ...(task.limits && { limits: task.limits }),
     ...(task.untrusted && { untrusted: task.untrusted }),
     ...(attempt > 1 && { emitted: true }),
   };

@@ -2,6 +2,7 @@
 
 import { LADDER_TOP_MS, ladderMs } from '../../../base/bus/delay-ladder.js';
 import { BUS_ONLY } from '../../../base/instances.js';
+import { applyDeclared } from '../../admission/memory/declared.js';
 import { blockingStart, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
@@ -47,7 +48,7 @@ import { resumeWaiters, suspend } from './suspended.js';
 
 /** After a bus-only agent starts a task, all tasks of that capability go through queues for this long. */
 const QUEUED_MS = 60_000;
-/** For this long, limits assume that such an agent may take any task of the capability. */
+/** For this long, the store assumes that such an agent may take any task of the capability. */
 const BUS_ONLY_MS = 3_600_000;
 
 export function claim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
@@ -74,7 +75,7 @@ function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
   if (holder.startsWith(BUS_ONLY)) {
     record.beganWith = { attempt, copy };
     model.queued.set(record.task.capability, model.now + QUEUED_MS);
-    if (record.task.limit !== undefined) model.busOnly.set(record.task.capability, model.now + BUS_ONLY_MS);
+    model.busOnly.set(record.task.capability, model.now + BUS_ONLY_MS);
   }
   return { outcome: 'granted', ...grant };
 }
@@ -105,6 +106,11 @@ function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimReque
 /** Starts a ready task, or makes it wait for what it lacks. */
 function start(model: TaskModel, record: TaskRecord, holder: string): Grant | undefined {
   let started = tryStart(model, record, holder);
+  if (started === 'outdated') {
+    giveBack(model, record);
+    applyDeclared(model, record);
+    started = tryStart(model, record, holder);
+  }
   if (started === 'gate') withhold(model, record, blockingStart(model, record) ?? record.withheldBy!);
   if (started === 'limit' || started === 'locks') {
     if ((started === 'locks' && takeLocksOrWait(model, record)) || stepBack(model, record)) {

@@ -3,6 +3,7 @@
 // test/features/tasks/scripts-and-model.live.test.ts runs random commands on both the model and the scripts, and
 // compares the results.
 
+import { declareLimits } from '../../admission/memory/declared.js';
 import { joinTaskId } from '../../../base/names.js';
 import { mayPublish, setGates, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, changeLoan, clearLimit, pauseLimit, setLimit } from '../../admission/memory/limits.js';
@@ -106,6 +107,7 @@ const commands = {
   postponeSweep,
   dueSweeps,
   finishSweep,
+  declareLimits,
   setLimit,
   clearLimit,
   pauseLimit,

@@ -35,6 +35,8 @@ export interface TaskRecord {
   lane?: LanePlace;
   /** Its age in wait queues: when it first could have started. */
   limitedAt?: number;
+  /** The declaration that `task.limit` includes, and the limits that the task was submitted with. */
+  declared?: { readonly capability: string; readonly limit: string; readonly own: string | undefined } | undefined;
   /** It continues after a suspension, and needs no tokens. */
   resumes?: boolean;
   /** The number of claims that its limits refused since it last started. */
@@ -304,8 +306,10 @@ export interface TaskModel {
   readonly using: Map<string, Set<string>>;
   /** By limit key and task. */
   readonly invitations: Map<string, Map<string, Invitation>>;
-  /** By capability: until when its tasks take their slots as they become ready, because of a bus-only agent. */
+  /** By capability: until when publishing one of its tasks counts as its start, because of a bus-only agent. */
   readonly busOnly: Map<string, number>;
+  /** By capability: the limits that its agents declare. */
+  readonly declared: Map<string, string>;
   /** By name: the tasks of a lane and when they joined it, or -1 for its head. */
   readonly lanes: Map<string, Index>;
   /** By limit key or LOCKS_PLACE: the lanes whose head waits there. */
@@ -379,6 +383,7 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     using: new Map(),
     invitations: new Map(),
     busOnly: new Map(),
+    declared: new Map(),
     refills: new Map(),
     freed: [],
     closedGates: new Map(),

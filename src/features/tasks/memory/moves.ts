@@ -51,7 +51,7 @@ export function makeReady(model: TaskModel, task: TaskRecord, changes: Changes):
   // A task that was withheld keeps its age.
   if (withholds(model, task, task.state === 'ready' ? task.readyAt : model.now)) return;
   if (inviteOrWait(model, task)) placeReady(model, task, changes);
-  else moveTo(task, 'limited');
+  else if (task.state !== 'limited') moveTo(task, 'limited');
 }
 
 export function placeReady(model: TaskModel, task: TaskRecord, changes: Changes): void {

@@ -1,6 +1,7 @@
 // The only way into the state `running`. The model of start.lua.
 
 import { BUS_ONLY } from '../../../base/instances.js';
+import { hasOutdatedLimits } from '../../admission/memory/declared.js';
 import { blockingStart, gatesStarted } from '../../admission/memory/gates.js';
 import { charge, hasRoom } from '../../admission/memory/slots.js';
 import type { Assignment, Grant } from '../store-types.js';
@@ -12,7 +13,7 @@ import { isLate, moveTo, releaseUnique } from './moves.js';
 import { markOf } from './untrusted.js';
 
 /** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': none has a free slot. */
-export type Obstacle = 'ended' | 'gate' | 'limit' | 'locks' | 'agents';
+export type Obstacle = 'ended' | 'outdated' | 'gate' | 'limit' | 'locks' | 'agents';
 
 /**
  * Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then. Without `instance`,
@@ -20,11 +21,14 @@ export type Obstacle = 'ended' | 'gate' | 'limit' | 'locks' | 'agents';
  */
 export function tryStart(model: TaskModel, record: TaskRecord, instance?: string): Assignment | Obstacle {
   if (isLate(model, record) || isStopped(model, record)) return 'ended';
+  if (hasOutdatedLimits(model, record)) return 'outdated';
   // A bus-only agent reports a task after starting it, so no gate or limit can refuse it.
   const mayRefuse = instance?.startsWith(BUS_ONLY) !== true;
   if (mayRefuse && (record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
   if (mayRefuse && !hasRoom(model, record)) return 'limit';
   if (!hasLocks(model, record)) return 'locks';
+  // Only a grant from a claim or a settlement tells the agent about declared limits.
+  if (instance === undefined && record.declared !== undefined) return 'agents';
   const holder = instance ?? findFree(model, record.task)?.instance;
   if (holder === undefined) return 'agents';
   charge(model, record);
@@ -59,6 +63,7 @@ function beginAttempt(model: TaskModel, record: TaskRecord, holder: string): Gra
     waitedMs: model.now - (record.readyAt ?? model.now),
     deadlineAt: task.deadlineAt,
     ...(record.emitted && { emitted: true }),
+    ...(record.declared && { limits: task.limit!.split(',') }),
     ...markOf(record),
   };
 }

@@ -1,6 +1,7 @@
 // The in-memory TaskStore, built on the model in machine.ts. The stores of one MemoryTaskWorld behave like processes
 // that share one Redis. test/features/tasks/store.suite.ts runs the same tests on it and on RedisTaskStore.
 
+import { declareLimits } from '../../admission/memory/declared.js';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { StoreUnavailable } from '../../../base/errors/errors.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
@@ -104,6 +105,10 @@ export class MemoryTaskWorld {
   /** Called when an agent leaves or rejoins. */
   forgetOpenings(agent: string): void {
     forgetOpenings(this.model, agent);
+  }
+
+  declareLimits(capability: string, limit: string | undefined): void {
+    declareLimits(this.model, { capability, limit });
   }
 
   waiting(task: string): Waiting | undefined {

@@ -62,7 +62,7 @@ export function chunkRun(tasks: readonly NewTask[]): Argument[][] {
   return chunks;
 }
 
-/** The fields of a task's hash: field, value, field, value, ... */
+/** The fields of a task's hash: field, value, field, value, ... accept.lua needs the capability first. */
 export function taskFields(task: NewTask): (string | number)[] {
   const fields = hashArguments(TASK, {
     capability: task.capability,

@@ -101,13 +101,16 @@ export function releaseAnswer([ready, ended, more, nextInMs]: [...Released, next
 
 function grant(id: string, reply: GrantReply): Grant {
   const markAt = reply.indexOf('{');
-  const numbers = markAt < 0 ? reply : reply.slice(0, markAt);
+  const head = markAt < 0 ? reply : reply.slice(0, markAt);
+  const limitsAt = head.indexOf(';');
+  const numbers = limitsAt < 0 ? head : head.slice(0, limitsAt);
   const [attempt, token, failedAttempts, maxAttempts, waitedMs, deadlineAt, emitted] = numbers
     .split(' ')
     .map(Number) as GrantNumbers;
   const granted: Building<Grant> = { id, attempt, token, failedAttempts, maxAttempts, waitedMs };
   if (deadlineAt !== 0) granted.deadlineAt = deadlineAt;
   if (emitted === 1) granted.emitted = true;
+  if (limitsAt >= 0) granted.limits = head.slice(limitsAt + 1).split(',');
   if (markAt >= 0) granted.untrusted = JSON.parse(reply.slice(markAt));
   return granted;
 }

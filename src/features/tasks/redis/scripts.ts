@@ -12,6 +12,7 @@ const LIMITS: LuaModule = {
     'wait-queues',
     'lanes',
     'lending',
+    'declared',
     'earlier-versions',
     'limits',
   ].map((file) => `features/admission/${file}`),

@@ -21,6 +21,23 @@ local function merge(unique, body, debounce)
   return (not ends or tonumber(ends) > now) and holder
 end
 
+-- Makes a new task wait if it lacks room at its limits, or its locks. Its record is ARGV[first..last].
+-- -> whether it waits
+local function must_wait(id, class, limit, locks, first, last)
+  -- The record starts with the capability.
+  local is_declared = declaration_of(ARGV[first + 1])
+  if limit == '' and not is_declared then return locks ~= '' and not task_locks().take_or_wait(id, locks, class) end
+  local task = to_task({ unpack(ARGV, first, last) })
+  if is_declared then
+    limits().apply_declared(id, task)
+    -- The caller stores the record afterwards.
+    for n = first, last, 2 do
+      if ARGV[n] == TASK.limit then ARGV[n + 1] = task.limit end
+    end
+  end
+  return not limits().invite_or_wait(id, task)
+end
+
 local NO_OPTIONS = { '', '', '', '', '', '', '', '', '', '', '', '', '', '' }
 
 -- ARGV[i..], as written by `acceptedTask` in arguments.ts; '' where unset:
@@ -104,9 +121,7 @@ local function accept(i)
     redis.call('ZADD', TIMERS, not_before, id)
   elseif gated and gates().withholds(id, gated) then
     state = 'ready'
-  elseif limit ~= '' and not limits().invite_or_wait(id, to_task({ unpack(ARGV, first, following - 1) })) then
-    state = 'limited'
-  elseif limit == '' and locks ~= '' and not task_locks().take_or_wait(id, locks, class) then
+  elseif must_wait(id, class, limit, locks, first, following - 1) then
     state = 'limited'
   else
     if gated then gates().publish(id, gated) end

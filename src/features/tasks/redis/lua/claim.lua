@@ -20,7 +20,7 @@ local EARLY_MS = 50
 -- After a bus-only agent starts a task, all tasks of that capability go through queues for this long. The agent would
 -- otherwise receive none.
 local QUEUED_MS = 60000
--- For this long, limits assume that such an agent may take any task of the capability (admission/invitations.lua).
+-- For this long, the store assumes that such an agent may take any task of the capability (admission/invitations.lua).
 local BUS_ONLY_MS = 3600000
 
 -- Whether both values are known and different.
@@ -60,6 +60,11 @@ local batch = { held = {}, not_ready = {} }
 local function start(id, task, holder)
   -- The first grant proved that the caller may write this holder's set.
   local grant, obstacle = try_start(id, task, holder, leased[holder] and batch)
+  if obstacle == 'outdated' then
+    if task.limit then limits().give_back(id, task) end
+    limits().apply_declared(id, task)
+    grant, obstacle = try_start(id, task, holder)
+  end
   if grant or obstacle == 'ended' then return grant end
   if obstacle == 'gate' then return gates().withhold(id, task, gates().blocking_start(id, task) or task.withheld_by) end
   if obstacle == 'locks' and task_locks().take_or_wait(id, task.locks, task.priority)
@@ -121,7 +126,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy)
     -- No lease is needed: the agent's tasks return when the broker redelivers their messages.
     redis.call('HSET', key_of('task', id), TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
     redis.pcall('SET', PREFIX .. ':queued:' .. task.capability, now + QUEUED_MS, 'PX', QUEUED_MS)
-    if task.limit then redis.call('SET', PREFIX .. ':turns:bus:' .. task.capability, now + BUS_ONLY_MS, 'PX', BUS_ONLY_MS) end
+    redis.call('SET', PREFIX .. ':turns:bus:' .. task.capability, now + BUS_ONLY_MS, 'PX', BUS_ONLY_MS)
   elseif not leased[holder] then
     leased[holder] = true
     redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)

@@ -230,6 +230,19 @@ local function place_ready(id, task, ready)
   redis.call('ZADD', ready_key(task.priority), digits(now + DISPATCH_MS), id)
 end
 
+-- The limits that agents declare on a capability (registry/declarations.lua), as TASK.declared records them. Read once
+-- per call. -> '<capability> <limits>' | nil
+local declarations = {}
+local function declaration_of(capability)
+  if declarations[capability] == nil then
+    local declared = redis.call('HGET', PREFIX .. ':turns:declared', capability)
+    declarations[capability] = declared and capability .. ' ' .. declared
+  end
+  return declarations[capability] or nil
+end
+
+local function has_outdated_limits(task) return task.declared ~= declaration_of(task.capability) end
+
 -- Makes a task ready, or limited if it must wait for its limits or locks. `task`: the result of read_task, if already
 -- read.
 local function make_ready(id, ready, task)
@@ -239,6 +252,7 @@ local function make_ready(id, ready, task)
   -- A task that was withheld keeps its age.
   task.ready_at = task.state == 'ready' and task.ready_at or NOW
   if has_gates() and gates().withholds(id, task) then return end
+  if has_outdated_limits(task) then limits().apply_declared(id, task) end
   local may_run
   if task.limit then
     may_run = limits().invite_or_wait(id, task)

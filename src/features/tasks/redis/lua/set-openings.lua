@@ -8,7 +8,10 @@ local agent, instance = unpack(ARGV, 4, 5)
 if redis.call('HEXISTS', PREFIX .. ':owners', instance) == 0 then return 0 end
 for i = 6, #ARGV, 4 do
   local capability, slots, urgent, prefetch = unpack(ARGV, i, i + 3)
-  redis.call('HSET', PREFIX .. ':openings:' .. capability, agent,
-    slots .. ' ' .. urgent .. ' ' .. instance .. (prefetch == '0' and '' or ' ' .. prefetch))
+  -- Earlier versions would assign tasks without applying the limits that the agent declares.
+  if redis.call('HEXISTS', PREFIX .. ':turns:declared:' .. capability, agent) == 0 then
+    redis.call('HSET', PREFIX .. ':openings:' .. capability, agent,
+      slots .. ' ' .. urgent .. ' ' .. instance .. (prefetch == '0' and '' or ' ' .. prefetch))
+  end
 end
 return 1

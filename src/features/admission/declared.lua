@@ -1,0 +1,31 @@
+-- Adds the limits that are declared on a task's capability to the task's own. Part of the module limits().
+--
+-- TASK.limit holds the result, so the rest of admission sees one list. TASK.declared records the declaration that it
+-- includes, and try_start refuses a task whose record is outdated.
+
+-- A key in both lists counts once, with the larger weight. -> the text for TASK.limit | nil
+local function join_uses(own, declared)
+  local keys, weights = {}, {}
+  for _, use in ipairs(uses_of((own or '') .. ',' .. (declared or ''))) do
+    if not weights[use.key] then keys[#keys + 1] = use.key end
+    weights[use.key] = math.max(weights[use.key] or 0, use.weight)
+  end
+  for n, key in ipairs(keys) do keys[n] = weights[key] == 1 and key or key .. '=' .. digits(weights[key]) end
+  return #keys > 0 and table.concat(keys, ',') or nil
+end
+
+-- Brings a task up to date with the declaration. It must hold no slot, invitation or position at a limit.
+local function apply_declared(id, task)
+  local key, own = key_of('task', id), task.own_limit or not task.declared and task.limit or nil
+  task.declared = declaration_of(task.capability)
+  task.own_limit = task.declared and own
+  task.limit = join_uses(own, task.declared and string.match(task.declared, ' (.*)'))
+  -- It has spent no tokens of a new limit, even if it resumes.
+  task.resumes, task.has_new_limits = nil, true
+  redis.call('HDEL', key, TASK.declared, TASK.own_limit, TASK.limit, TASK.resumes)
+  if task.declared then redis.call('HSET', key, TASK.declared, task.declared) end
+  if task.own_limit then redis.call('HSET', key, TASK.own_limit, own) end
+  if task.limit then redis.call('HSET', key, TASK.limit, task.limit) end
+  -- A task without a state is being submitted, and borrows when it arrives at its limits.
+  if task.limit and task.parent and task.state then borrow(task) end
+end
