@@ -14,8 +14,8 @@ import type { CapabilityContract, CapabilityOptions } from '../client/contract.j
 import { toRecord } from '../features/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../features/breakers/contract.js';
 import { exposure, exposureOption } from '../features/exposure/contract.js';
-import type { CapabilityRecord } from '../features/registry/contract.js';
 import { limitText } from '../features/limits/uses.js';
+import type { CapabilityRecord } from '../features/registry/contract.js';
 import { limitKeys } from '../features/tasks/contract.js';
 import { untrustedGuard } from '../features/tasks/untrusted/contract.js';
 import type { Context } from './attempt/context.js';

@@ -8,6 +8,7 @@ import { checkJson } from '../base/json/encode.js';
 import { splitTaskId } from '../base/names.js';
 import { listLimit } from '../base/paging.js';
 import type { Participant } from '../base/participant.js';
+import { type Priority, type PriorityInput, priorityInput, toPriority } from '../base/priority.js';
 import { currentTraceparent, isTracing } from '../base/telemetry/tracing.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
@@ -486,6 +487,16 @@ export class Client {
         ? taskCommands.trees.cancelTask(id, this.identity)
         : taskCommands.cancel(id, 'cancelled_by_request', undefined, this.identity),
     );
+  }
+
+  /**
+   * Changes the priority of a task that has not started or is between attempts. Its later attempts and new descendants
+   * have that priority too. Resolves to the previous one. Rejects with PRIORITY_FIXED if it is running or has ended.
+   */
+  async setPriority(task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
+    const { taskCommands, ports } = this.#instance;
+    const wanted = toPriority(validate(priorityInput, priority, 'The priority'));
+    return orSurvivor(ports.tasks, String(task), (id) => taskCommands.setPriority(id, wanted, this.identity));
   }
 
   /**

@@ -1,9 +1,10 @@
 // Connects to the partitions after the first. Each may be on a different Redis Cluster node, so each has its own
 // connections.
-import { readCapabilities } from '../base/names.js';
+
 import type { Redis } from 'ioredis';
 import { waitForAll } from '../base/async/wait-for-all.js';
 import { InvalidConfig } from '../base/errors/errors.js';
+import { readCapabilities } from '../base/names.js';
 import type { Config } from '../base/process/config.js';
 import { keyPrefix, type RedisOptions, type Shard, shardOf } from '../base/redis/client.js';
 import { hidesShards } from '../base/redis/cluster.js';

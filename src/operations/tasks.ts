@@ -1,4 +1,4 @@
-// Operations on tasks: submit, list, show, explain, cancel and approve them.
+// Operations on tasks: submit, list, show, explain, cancel, reprioritize and approve them.
 
 import { z } from 'zod';
 import { reportFailure } from '../base/async/service.js';
@@ -7,7 +7,7 @@ import { InvalidInput } from '../base/errors/errors.js';
 import { json } from '../base/json/value.js';
 import { name, runId, taskId } from '../base/names.js';
 import { fromCursor, many, pageQuery, toCursor } from '../base/paging.js';
-import { PRIORITIES } from '../base/priority.js';
+import { PRIORITIES, priorityInput, toPriority } from '../base/priority.js';
 import { redactText } from '../base/telemetry/redact.js';
 import { timestamp } from '../base/time/timestamp.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
@@ -314,6 +314,37 @@ export const cancelTask = operation({
   },
 });
 
+export const setTaskPriority = operation({
+  id: 'setTaskPriority',
+  path: 'POST /api/v1/tasks/{task_id}/priority',
+  command: 'task priority',
+  role: 'operator',
+  summary: 'Change the priority of a waiting task',
+  description:
+    'The task has not started, or is between attempts. Its later attempts and new descendants have the new priority.',
+  params,
+  input: z.strictObject({ priority: priorityInput }),
+  output: gives(
+    'ChangedPriority',
+    z.strictObject({ id: taskId, priority: z.enum(PRIORITIES), previous: z.enum(PRIORITIES) }),
+  ),
+  answer: 'The new and the previous priority.',
+  errors: ['TASK_NOT_FOUND', 'PRIORITY_FIXED'],
+  changes: ({ task_id: id }) => ({
+    action: 'task.priority',
+    object: id,
+    async state({ tasks }) {
+      const found = await tasks.find(id);
+      return found && { priority: found.priority };
+    },
+  }),
+  async run({ client }, { task_id: id, priority }) {
+    if (await isRun(client, id))
+      throw InvalidInput('The id', `'${id}' is a run of several tasks; name one of its tasks`);
+    return { id, priority: toPriority(priority), previous: await client.setPriority(id, priority) };
+  },
+});
+
 export const isRun = async (client: Client, id: string): Promise<boolean> =>
   !id.includes('.') &&
   (await client.instance.ports.tasks.find(id)) === undefined &&
@@ -427,6 +458,7 @@ export const operations = [
   whyTask,
   cancelTask,
   cancelTree,
+  setTaskPriority,
   listWaitingApprovals,
   approveTask,
   refuseTask,

@@ -289,6 +289,8 @@ describe('every operation', () => {
     const { body: parked } = await call('submitTask', { body: { capability: 'offered-by-nobody', priority: 10 } });
     const { body: ready } = await call('getReadyTasks', { query: { limit: 1 } });
     expect(ready.items).toMatchObject([{ id: parked.id, capability: 'offered-by-nobody', priority: 'P0' }]);
+    const lowered = await call('setTaskPriority', { path: { task_id: parked.id }, body: { priority: 'low' } });
+    expect(lowered.body).toEqual({ id: parked.id, priority: 'P3', previous: 'P0' });
     await call('cancelTask', { path: { task_id: parked.id } });
 
     const ids: string[] = [];
@@ -838,6 +840,7 @@ describe('every operation', () => {
     const acts = body.items.map(({ action }: { action: string }) => action);
     for (const act of [
       'task.cancel',
+      'task.priority',
       'queue.pause',
       'breaker.open',
       'letter.discard',
@@ -1010,6 +1013,7 @@ describe('every error', () => {
     releaseReservation: { token: 1, key: 'a' },
     raiseBudget: { limits: { usd: 1 } },
     refuseTask: { reason: 'a test' },
+    setTaskPriority: { priority: 'P1' },
     addSchedule: { name: 'never', every_ms: 60_000, task: { capability: 'mill' } },
     putSchedule: { name: 'never', every_ms: 60_000, task: { capability: 'mill' } },
     openBreaker: { reason: 'a test' },

@@ -161,6 +161,8 @@ async function carryOut(
       return store.popFinishedRuns(command.limit);
     case 'redrive':
       return store.redrive(command);
+    case 'setPriority':
+      return store.setPriority(command.id, command.priority);
     case 'retire':
       return store.retire(command.id, command.workflow);
     case 'reserveDeadLetters':

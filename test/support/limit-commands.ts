@@ -29,6 +29,7 @@ function submissions(chance: Chance, model: TaskModel): Command[] {
     ...(chance.hit(0.85) && { limit: chance.one(NEEDS) }),
     capability: chance.one(['build', 'test']),
     priority: chance.one([0, 0, 1, 2, 2, 3]) as PriorityClass,
+    ...(chance.hit(0.15) && { locks: ['repo'] }),
     tenant: chance.one(['a', 'b']),
     ...(parent !== undefined && { lineage: { parent } }),
   };
@@ -56,7 +57,11 @@ export function limitStep(chance: Chance, model: TaskModel): Step {
     return one({ do: 'declareLimits', capability: chance.one(['build', 'test']), limit });
   }
   if (draw < 13) return { commands: submissions(chance, model) };
-  if (draw < 45 && ready !== undefined)
+  if (draw < 19) {
+    const id = chance.one([ready, limited, limited]) ?? running ?? 'never';
+    return one({ do: 'setPriority', id, priority: chance.below(4) as PriorityClass });
+  }
+  if (draw < 48 && ready !== undefined)
     return one({ do: 'claim', id: ready, holder: chance.hit(0.003) ? 'bus:cat' : 'ann-1', redelivered: false });
   if (draw < 72 && running !== undefined) {
     const settlement = { id: running, token, holder: 'ann-1', verdict: chance.one(VERDICTS), assigns: chance.hit(0.5) };

@@ -448,6 +448,10 @@ function randomDeaths(chance: Chance, model: TaskModel): TaskDeath[] {
 }
 
 function randomRedrive(chance: Chance, model: TaskModel): Command {
+  if (chance.hit(0.4)) {
+    const waiting = anyTask(chance, model, 'blocked', 'scheduled', 'limited', 'ready', 'retrying', 'suspended');
+    return { do: 'setPriority', id: waiting, priority: chance.one([0, 1, 2, 3] as const) };
+  }
   const id = anyTask(chance, model, 'dead', ...(chance.hit(0.2) ? (['cancelled'] as const) : []));
   if (chance.hit(0.15)) return { do: 'retire', id, workflow: chance.one(['w1', 'w2']) };
   const { unique } = model.tasks.get(id)?.task ?? {};
@@ -510,7 +514,11 @@ function randomLimit(chance: Chance, model: TaskModel): Command {
     return { do: 'changeLoan', id, token: model.tasks.get(id)?.token ?? 1, lends: chance.hit(0.6) };
   }
   if (chance.hit(0.2))
-    return { do: 'declareLimits', capability: chance.one(CAPABILITIES), ...maybe(chance, 'limit', chance.one(LIMITS), 0.6) };
+    return {
+      do: 'declareLimits',
+      capability: chance.one(CAPABILITIES),
+      ...maybe(chance, 'limit', chance.one(LIMITS), 0.6),
+    };
   if (chance.hit(0.2)) return { do: 'pauseLimit', key: chance.one(LIMITS), ms: chance.one([0, 30, 2000]) };
   const key = chance.one([...LIMITS, 'model:*']);
   if (chance.hit(0.15)) return { do: 'clearLimit', key };

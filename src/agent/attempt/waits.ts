@@ -96,7 +96,8 @@ export class AttemptWaits {
       priority: toPriority(task.message.priority),
       clock,
       slot,
-      limits: (task.grant.limits ?? task.message.limits) && new LimitLoan(this.#deps, task.grant, this.#lifetime.signal),
+      limits:
+        (task.grant.limits ?? task.message.limits) && new LimitLoan(this.#deps, task.grant, this.#lifetime.signal),
       signal: this.#lifetime.signal,
       maxWaiting,
       waiting,

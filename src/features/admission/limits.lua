@@ -113,6 +113,31 @@ local function withdraw(id, task)
   return read_task(id)
 end
 
+-- For a ready task whose class has changed. `yields`: it queues behind waiting tasks. -> true if it is invited
+local function invite_again(id, task, yields)
+  give_back(id, task)
+  if not yields then
+    invite(id, task)
+    return true
+  end
+  drop_locks(id, task)
+  return invite_or_wait(id, task)
+end
+
+-- For a limited task that left the place `waited_at` because its class has changed. It keeps its position at its locks
+-- if it can head its new lane. -> true if it is invited
+local function wait_again(id, task, waited_at)
+  local lane = waited_at == LOCKS_PLACE and lane_of(id, task)
+  if lane and redis.call('EXISTS', lane_key(lane)) == 0 then
+    task.lane = lane
+    redis.call('HSET', key_of('task', id), TASK.lane, lane)
+    wait_as_head(id, task, LOCKS_PLACE)
+    return false
+  end
+  drop_locks(id, task)
+  return invite_or_wait(id, task)
+end
+
 local function waits_at_limit(task, key) return task.state == 'limited' and queue_of(task) == key end
 
 -- Invites a task that has its turn and room at a limit, unless something else blocks it.
@@ -266,6 +291,9 @@ return {
   step_back = step_back,
   give_up = give_up,
   stop_waiting = stop_waiting,
+  invite_again = invite_again,
+  wait_again = wait_again,
+  has_bus_only_agent = function(capability) return agents_of(capability).has_bus_only end,
   lend = lend,
   take_back = take_back,
   free_slot = free_slot,

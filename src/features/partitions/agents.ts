@@ -7,7 +7,11 @@ import type { AgentStore } from '../registry/store.js';
 import type { TaskStore } from '../tasks/store.js';
 import { PartitionRouter } from './router.js';
 
-export function joinAgentStores(stores: readonly AgentStore[], tasks: readonly Pick<TaskStore, 'held'>[], spreads?: (capability: string) => boolean): AgentStore {
+export function joinAgentStores(
+  stores: readonly AgentStore[],
+  tasks: readonly Pick<TaskStore, 'held'>[],
+  spreads?: (capability: string) => boolean,
+): AgentStore {
   const router = new PartitionRouter(stores);
   const { first } = router;
   const others = stores.slice(1);

@@ -14,7 +14,11 @@ import { PartitionRouter, type Report } from './router.js';
 import { joinTaskStores } from './tasks.js';
 
 /** `partitions` is ordered by partition number. `report` is called when a partition becomes unavailable. */
-export function joinStores(partitions: readonly Stores[], report?: Report, spreads?: (capability: string) => boolean): Stores {
+export function joinStores(
+  partitions: readonly Stores[],
+  report?: Report,
+  spreads?: (capability: string) => boolean,
+): Stores {
   const first = partitions[0]!;
   const each = <Name extends keyof Stores>(name: Name): Stores[Name][] => partitions.map((stores) => stores[name]);
   const joined = {

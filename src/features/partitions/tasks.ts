@@ -49,6 +49,7 @@ const BY_ID = [
   'retire',
   'runningAttempt',
   'runTasks',
+  'setPriority',
   'survivorOf',
   'token',
   'uniqueHolder',

@@ -36,4 +36,6 @@ local function declare_limits(capability, agent, text)
     if redis.call('HEXISTS', offers, stored[i]) == 1 then texts[#texts + 1] = stored[i + 1] else redis.call('HDEL', own, stored[i]) end
   end
   if #texts > 0 then redis.call('HSET', DECLARED, capability, union_of(texts)) else redis.call('HDEL', DECLARED, capability) end
+  -- Tasks may wait for tokens that they no longer need.
+  for key in string.gmatch(current or '', '([^,=]+)=?%d*') do redis.call('ZADD', PREFIX .. ':refills', 'XX', ms(now), key) end
 end

@@ -3,6 +3,7 @@
 // finishes incomplete work.
 
 import { inBackground } from '../../base/async/service.js';
+import { ladderAtLeastMs } from '../../base/bus/delay-ladder.js';
 import type { Bus } from '../../base/bus/port.js';
 import { BrokerUnavailable, InvalidInput, Throttled } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
@@ -19,7 +20,7 @@ import {
   partitionOf,
   spreadId,
 } from '../../base/partitions.js';
-import { PRIORITIES, type PriorityInput, toClass } from '../../base/priority.js';
+import { PRIORITIES, type Priority, type PriorityInput, toClass } from '../../base/priority.js';
 import type { Names } from '../../base/time/clock.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import { TooManyDescendants } from '../budgets/errors.js';
@@ -39,6 +40,7 @@ import {
   DuplicateTask,
   IdempotencyConflict,
   OrderKeyFull,
+  PriorityFixed,
   SubmissionInProgress,
   TaskNotFound,
   TreeCancelled,
@@ -49,6 +51,7 @@ import { checkLabels, inherit, withDefaults } from './lineage.js';
 import type { Outcomes } from './outcomes.js';
 import { originOfParent } from './parent.js';
 import {
+  asSubmitted,
   digestOfPublished,
   isSameTask,
   type Limits,
@@ -226,8 +229,8 @@ export class TaskCommands {
    * the bodies are compared instead.
    */
   async #isAdopted(task: NewTask, origin: Origin, stated: Stated): Promise<boolean> {
-    const body = await this.#deps.tasks.body(task.id);
-    if (body === undefined || !isSameTask(body, task, stated)) return false;
+    const [known, body] = await Promise.all([this.#deps.tasks.find(task.id), this.#deps.tasks.body(task.id)]);
+    if (body === undefined || !isSameTask(asSubmitted(body, known), task, stated)) return false;
     const { outcome } = await this.#store(task, origin, 'adopted');
     return outcome === 'duplicate' || outcome === 'accepted';
   }
@@ -293,7 +296,8 @@ export class TaskCommands {
     const [known, body] = await Promise.all([tasks.find(task.id), tasks.body(task.id)]);
     if (known === undefined || body === undefined) return undefined;
     // The body of a redriven or debounced task may differ from its original message.
-    return (known.deaths ?? 0) > 0 || known.merged !== undefined || isSameTask(body, task, stated) ? known : undefined;
+    if ((known.deaths ?? 0) > 0 || known.merged !== undefined) return known;
+    return isSameTask(asSubmitted(body, known), task, stated) ? known : undefined;
   }
 
   /** Whether the stored task with this id matches `spec`. Dependencies are not compared. */
@@ -302,11 +306,11 @@ export class TaskCommands {
     const task = prepareTask(id, { ...spec, workflow_type: labels?.workflow_type }, '', NO_LIMITS);
     if (await this.isStored(task, spec)) return true;
     const { tasks } = this.#deps;
-    const [handoffs, body] = await Promise.all([tasks.handoffs(id), tasks.body(id)]);
+    const [handoffs, body, known] = await Promise.all([tasks.handoffs(id), tasks.body(id), tasks.find(id)]);
     if (handoffs.length === 0 || body === undefined) return false;
     // A handoff changes these two fields.
     const { capability, assigned_to } = JSON.parse(task.body) as TaskMessage;
-    return isSameTask(JSON.stringify({ ...JSON.parse(body), capability, assigned_to }), task, spec);
+    return isSameTask(JSON.stringify({ ...JSON.parse(asSubmitted(body, known)), capability, assigned_to }), task, spec);
   }
 
   async #store(
@@ -522,6 +526,23 @@ export class TaskCommands {
     await Promise.all([this.#deps.history.end(id), this.dispatchReleased(answer.released)]);
     if (answer.state === 'suspended' || answer.state === 'running') await this.#deps.closeHandoffs(id);
     return { cancelled: true, state };
+  }
+
+  /** Resolves to the previous priority. Rejects with TASK_NOT_FOUND or PRIORITY_FIXED. */
+  async setPriority(id: string, priority: Priority, by: string): Promise<Priority> {
+    const { tasks, backup, emitter } = this.#deps;
+    let answer = await tasks.setPriority(id, toClass(priority));
+    if (answer.outcome === 'unknown' && (await backup?.recover(id)))
+      answer = await tasks.setPriority(id, toClass(priority));
+    if (answer.outcome === 'refused') throw PriorityFixed(id, answer.state);
+    if (answer.outcome !== 'set')
+      throw answer.outcome === 'unknown' ? TaskNotFound(id) : PriorityFixed(id, 'published');
+    const { capability, ready, delayed } = answer;
+    if (delayed !== undefined) this.#deps.dispatcher.delay(delayed.task, ladderAtLeastMs(delayed.afterMs));
+    this.release(ready);
+    const previous = PRIORITIES[answer.previous];
+    if (previous !== priority) emitter.emit('task.priority_changed', { task: id, capability, priority, previous, by });
+    return previous;
   }
 
   /**

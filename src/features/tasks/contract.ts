@@ -6,7 +6,7 @@ import { retryPolicy } from '../../base/async/retry.js';
 import { errorRecord } from '../../base/errors/schema.js';
 import { json } from '../../base/json/value.js';
 import { agentName, limitKey, limitKeyWithWeight, name, runId, taskId } from '../../base/names.js';
-import { priorityInput } from '../../base/priority.js';
+import { PRIORITIES, priorityInput } from '../../base/priority.js';
 import { timestamp } from '../../base/time/timestamp.js';
 import { budgetFields } from '../budgets/contract.js';
 import { lockName } from '../locks/contract.js';
@@ -329,6 +329,10 @@ export const task = z.strictObject({
     description:
       'For a dead task: the workflow that retried its step with a new task. A retired task cannot be replayed.',
   }),
+  submitted_priority: z
+    .enum(PRIORITIES)
+    .optional()
+    .meta({ description: 'The priority that the task was submitted with, if it was changed since.' }),
   limits: z.array(z.string()).optional(),
   weights: z.record(z.string(), z.int()).optional().meta({ description: 'By limit: its weight, where that is not 1.' }),
   locks: z.array(z.string()).optional(),

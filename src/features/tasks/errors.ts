@@ -115,3 +115,16 @@ export const UntrustedRefused = defineError(
   (capability: string, chain: string, isRequest?: boolean) =>
     `'${capability}' refuses untrusted ${isRequest ? 'requests' : 'work'}, and this came from ${chain}. ${isRequest ? 'A request cannot wait for an approval: submit a task instead' : 'Review the input, and submit it yourself if it is safe'}.`,
 );
+
+const WHY_FIXED: Readonly<Record<string, string>> = {
+  running: 'an agent is running it. Try again when it is suspended or waits for a retry',
+  published:
+    'its message is in RabbitMQ, and an agent that consumes the queues itself would run it twice. Cancel it, and submit it again with the new priority',
+};
+/** `why`: 'published', or the state of the task. */
+export const PriorityFixed = defineError(
+  'PRIORITY_FIXED',
+  { status: 409, retryable: false },
+  (id: string, why: string) =>
+    `The priority of task '${id}' cannot be changed: ${WHY_FIXED[why] ?? `it is ${why}. Submit a new task with that priority`}.`,
+);

@@ -140,6 +140,12 @@ export const taskEvents = {
     level: 'debug',
     message: (e) => `task ${e.task} cancelled (${e.reason})`,
   }),
+  'task.priority_changed': event<
+    OfTask & { readonly priority: string; readonly previous: string; readonly by: string }
+  >({
+    level: 'info',
+    message: (e) => `${e.by} changed the priority of task ${e.task} from ${e.previous} to ${e.priority}`,
+  }),
   /** `top`: the task or run that was named. */
   'tree.cancelled': event<{ readonly root: string; readonly top: string; readonly by?: string }>({
     level: 'info',

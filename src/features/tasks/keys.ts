@@ -160,6 +160,7 @@ export const TASK = defineHash('TASK', {
   state: text('s', 'blocked, scheduled, limited, ready, running, suspended, retrying, completed, dead or cancelled'),
   capability: text('c', 'capability required to run it'),
   priority: number('p', 'its class, 0 to 3'),
+  submitted_priority: number('p0', 'the class that it was submitted with, once its priority has been changed'),
   max_attempts: number('m', 'failed attempts after which it is dead'),
   owner: text('o', 'instance that submitted it and is notified when it ends'),
   traceparent: text('tp', 'W3C trace context it was submitted with'),

@@ -16,6 +16,7 @@ import {
   type RunSpec,
   runSpec,
   type SingleTaskSpec,
+  type Task,
   type TaskMessage,
   taskMessage,
 } from './contract.js';
@@ -165,6 +166,12 @@ export function isSameTask(stored: string, again: NewTask, stated: Stated): bool
     fields.every((name) => canonical(known[name]) === canonical(given[name]))
   );
 }
+
+/** The stored body of a task with the priority that it was submitted with. */
+export const asSubmitted = (body: string, task: Pick<Task, 'submitted_priority'> | undefined): string =>
+  task?.submitted_priority === undefined
+    ? body
+    : JSON.stringify({ ...JSON.parse(body), priority: task.submitted_priority });
 
 /**
  * The records of a run. Throws on duplicate keys, unknown dependencies or a cycle. When tasks are added to a run,

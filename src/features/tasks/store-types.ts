@@ -214,6 +214,8 @@ export interface ClaimRequest {
   readonly copy?: number | undefined;
   /** The task's number of deaths when the message was published. Not checked if unset. */
   readonly deaths?: number;
+  /** The priority in the message. If the task's has been changed to another, the message is obsolete. */
+  readonly priority?: PriorityClass;
 }
 
 /** A task message that RabbitMQ confirmed. */
@@ -476,6 +478,17 @@ export type CancelAnswer = {
   readonly capability?: string;
   readonly released: SettleAnswer;
 };
+
+export type PriorityAnswer =
+  /** The caller must dispatch `ready`, and publish `delayed`, the new message of a retry, for when it is due. */
+  | ({ readonly outcome: 'set'; readonly previous: PriorityClass; readonly capability: string } & Pick<
+      SettleAnswer,
+      'ready' | 'delayed'
+    >)
+  /** The task is running or has ended. */
+  | { readonly outcome: 'refused'; readonly state: string }
+  /** 'published': the task has a message, and a bus-only agent would run both that and a new one. */
+  | { readonly outcome: 'published' | 'unknown' };
 
 /** A dead task to make ready again, with optional edits. */
 export interface Redrive {

@@ -28,6 +28,7 @@ import type {
   OrderPlace,
   Overdue,
   PageFilter,
+  PriorityAnswer,
   ReadyTask,
   Redrive,
   RedriveAnswer,
@@ -124,6 +125,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   /** The handoffs of a task, oldest first. */
   handoffs(id: string): Promise<readonly StoredHandoff[]>;
   cancel(id: string, how: CancelOptions): Promise<CancelAnswer>;
+  /** Moves a waiting task to another class. It keeps its age, and its earlier messages become obsolete. */
+  setPriority(id: string, priority: PriorityClass): Promise<PriorityAnswer>;
   approve(id: string, answer?: ApprovalAnswer): Promise<ApprovalAnswered>;
   /**
    * Records that RabbitMQ confirmed these messages, so that due() returns the tasks again only after `recheckMs`.

@@ -89,6 +89,17 @@ it('withholds tasks in every partition during a pause and behind a breaker, also
   for (const id of paused) expect(await w.client.result(id)).toBe('paused');
 });
 
+it('refuses declared limits for spread tasks, which they could not restrain', async () => {
+  const ran: string[] = [];
+  const ask = capability('ask', { limits: ['api'] }).handle((_, { id }) => ran.push(id));
+  await expect(w.join('ann', ask)).rejects.toThrow('MUSTER_SPREAD');
+  await w.join('bob', ask, {}, { MUSTER_SPREAD: '' });
+  const ids = await everywhere('ask', {});
+  const ends = await Promise.all(ids.map((id) => w.client.result(id).catch((error: Error) => error.message)));
+  expect(ran.sort()).toEqual(ids.filter((id) => partitionOf(id) === 0).sort());
+  expect(ends.filter((end) => String(end).includes('MUSTER_SPREAD'))).toHaveLength(ids.length - ran.length);
+});
+
 it('keeps ordered and debounced tasks in partition 0, and refuses them below a spread task', async () => {
   const ran: unknown[] = [];
   const ordering = capability('ordering').handle((_, { subtask }) =>

@@ -145,6 +145,10 @@ class AsyncClient(Messaging):
         answer = await self._transport.call("POST", _task(task, "/tree/cancel" if tree else "/cancel"))
         return bool(answer["cancelled"])
 
+    async def set_priority(self, task: str, priority: str) -> str:
+        """Changes the priority of a task that has not started or is between attempts. Returns the previous one."""
+        return str((await self._call("POST", _task(task, "/priority"), {"priority": priority}))["previous"])
+
     async def approve(self, task: str, *, key: str | None = None, note: str | None = None, data: object = None) -> bool:
         """Approves a task, or its step `key`. Returns False if it was not waiting for approval."""
         answer = await self._call("POST", _task(task, "/approve"), present(key=key, note=note, data=data))
@@ -227,6 +231,7 @@ class Client(Blocking[AsyncClient]):
     call = blocking(AsyncClient.call)
     task = blocking(AsyncClient.task)
     cancel = blocking(AsyncClient.cancel)
+    set_priority = blocking(AsyncClient.set_priority)
     approve = blocking(AsyncClient.approve)
     refuse = blocking(AsyncClient.refuse)
     send_event = blocking(AsyncClient.send_event)

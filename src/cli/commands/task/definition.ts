@@ -94,6 +94,14 @@ export function registerTasks(program: Command): void {
   );
   withAction(
     task
+      .command('priority')
+      .argument('<id>', 'a task')
+      .argument('<priority>', 'P0 to P3, critical, high, medium, low, or 1 to 10')
+      .description('change the priority of a task that has not started or is between attempts'),
+    async () => (await module()).taskPriority,
+  );
+  withAction(
+    task
       .command('approve')
       .argument('<id>', 'a task')
       .description('approve a task that is awaiting approval')

@@ -26,7 +26,7 @@ import { explain } from '../../../features/tasks/views/why.js';
 import { blobText, MAX_SHOWN_BYTES } from '../../../features/values/rules.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { cancelRun } from '../../../operations/runs.js';
-import { approveTask, cancelTask, cancelTree, isRun, refuseTask } from '../../../operations/tasks.js';
+import { approveTask, cancelTask, cancelTree, isRun, refuseTask, setTaskPriority } from '../../../operations/tasks.js';
 import { quote, readCount, readInputOnce, readName, readPastTime, readTaskId } from '../../input/option-values.js';
 import { reportCancelled } from '../../output/cancelled.js';
 import { errorPairs } from '../../output/error-lines.js';
@@ -183,7 +183,7 @@ function taskText(task: ShownTask): string[] {
     ['task', paint.bold(task.id)],
     ['name', task.path],
     ['capability', task.capability],
-    ['priority', task.priority],
+    ['priority', `${task.priority}${task.submitted_priority ? ` (submitted as ${task.submitted_priority})` : ''}`],
     ['state', painted(task.status)],
     ['reason', task.reason],
     ['retired by', task.retired_by],
@@ -242,6 +242,15 @@ export async function taskCancel(output: Output, [word]: Args, options: Options)
     if (options.tree === true)
       return reportCancelled(output, await perform(cancelTree, cliCaller(client), { task_id: id }));
     return reportCancelled(output, await perform(cancelTask, cliCaller(client), { task_id: id }));
+  });
+}
+
+export async function taskPriority(output: Output, [word, priority]: Args): Promise<number> {
+  const given = checked(setTaskPriority, { task_id: readTaskId(word ?? ''), priority }, 'The change');
+  return withClient(async (client) => {
+    const answer = await perform(setTaskPriority, cliCaller(client), given);
+    output.result(answer, () => `${answer.id} is ${answer.priority}; it was ${answer.previous}`);
+    return EXITS.ok.code;
   });
 }
 

@@ -40,7 +40,7 @@ function windowOf(model: TaskModel, capability: string): number {
   return offers.length === 0 ? DEFAULT_WINDOW : Math.max(MIN_WINDOW, Math.min(2 * slots, MAX_WINDOW));
 }
 
-function hasBusOnlyAgent(model: TaskModel, capability: string): boolean {
+export function hasBusOnlyAgent(model: TaskModel, capability: string): boolean {
   const offers = agentsOf(model).offers(capability);
   return (
     (model.busOnly.get(capability) ?? 0) > model.now || offers.some(({ instance }) => instance.startsWith(BUS_ONLY))

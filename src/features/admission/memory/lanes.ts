@@ -203,3 +203,12 @@ export function rejoinLane(model: TaskModel, record: TaskRecord): boolean {
   dropLocks(model, record);
   return inviteOrJoinLane(model, record);
 }
+
+/** For a task that left its lane while it waited for its locks. Returns false if it cannot head its new lane. */
+export function waitForLocksAgain(model: TaskModel, record: TaskRecord): boolean {
+  const name = laneName(model, record);
+  if (model.lanes.has(name)) return false;
+  record.lane = { name, moves: 0 };
+  waitAsHead(model, record, LOCKS_PLACE);
+  return true;
+}

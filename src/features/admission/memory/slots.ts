@@ -24,7 +24,7 @@ import { borrow } from './lending.js';
 import { hasQueueAhead, leaveWaitQueue, setAge, TIE, waitAtLimit } from './wait-queues.js';
 
 /** Records whether a task needs tokens, and its age. Returns whether it has just arrived at its limits. */
-function prepare(model: TaskModel, record: TaskRecord, state: StoredState | 'new', hasNewLimits: boolean): boolean {
+function prepare(model: TaskModel, record: TaskRecord, state: StoredState | 'new', hasNewLimits = false): boolean {
   if (state === 'running' || state === 'ready' || state === 'limited') return false;
   record.resumes = state === 'suspended' && record.awaitsBudget !== true && !hasNewLimits;
   if (state === 'suspended' || state === 'retrying') return false;
@@ -40,9 +40,13 @@ function prepare(model: TaskModel, record: TaskRecord, state: StoredState | 'new
 export function inviteOrWait(model: TaskModel, record: TaskRecord, from: StoredState | 'new' = record.state): boolean {
   const hasNewLimits = hasOutdatedLimits(model, record);
   if (hasNewLimits) applyDeclared(model, record);
+  if (record.task.limit === undefined) return takeLocksOrWait(model, record);
+  return queueAtLimits(model, record, prepare(model, record, from, hasNewLimits));
+}
+
+/** The same, for a task with limits whose age is recorded. */
+export function queueAtLimits(model: TaskModel, record: TaskRecord, isNew = false): boolean {
   const { task } = record;
-  if (task.limit === undefined) return takeLocksOrWait(model, record);
-  const isNew = prepare(model, record, from, hasNewLimits);
   if (needsLane(task)) return inviteOrJoinLane(model, record, isNew);
   const key = firstKey(task);
   if (

@@ -8,7 +8,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
 import { isKnown, PartitionUnknown } from '../../../base/partitions.js';
-import { toPriority } from '../../../base/priority.js';
+import { toClass, toPriority } from '../../../base/priority.js';
 import type { Config } from '../../../base/process/config.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { type Clock, type Names, type Random, sleep } from '../../../base/time/clock.js';
@@ -40,7 +40,7 @@ export interface ClaimedTask {
 }
 
 /** A task as described by its message, plus the message properties that the claim needs. */
-export interface TaskToClaim extends Omit<ClaimedTask, 'grant'>, Required<Omit<ClaimRequest, 'holder'>> {
+export interface TaskToClaim extends Omit<ClaimedTask, 'grant'>, Required<Omit<ClaimRequest, 'holder' | 'priority'>> {
   /** For a CloudEvent: the fallback id, used if an event from another source already has the first id. */
   readonly otherId: string | undefined;
   readonly stated: Stated;
@@ -141,7 +141,8 @@ export async function claimTask(
       }
       // The connection was lost, so RabbitMQ redelivers the message, possibly to another agent.
       if (delivery.lost) return undefined;
-      const answer = await tasks.claim({ id, holder, redelivered, deaths, attempt, copy });
+      const priority = toClass(message.priority);
+      const answer = await tasks.claim({ id, holder, redelivered, deaths, attempt, copy, priority });
       if (answer.ready !== undefined) deps.taskCommands.release(answer.ready);
       switch (answer.outcome) {
         case 'granted':

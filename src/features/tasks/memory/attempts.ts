@@ -43,6 +43,7 @@ import {
   newChanges,
   runOf,
 } from './moves.js';
+import { hasOldPriority } from './set-priority.js';
 import { tryStart } from './start.js';
 import { resumeWaiters, suspend } from './suspended.js';
 
@@ -64,6 +65,7 @@ function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
   if (record === undefined) return { outcome: 'unknown' };
   // The task was redriven after the message was published, possibly with another payload, capability or agent.
   if (deaths !== undefined && deaths !== record.deaths) return { outcome: 'obsolete', state: record.state };
+  if (hasOldPriority(record, request.priority)) return { outcome: 'obsolete', state: record.state };
   const isReady =
     record.state === 'ready' ||
     (!isLate(model, record) && !isStopped(model, record) && makeClaimable(model, record, request));

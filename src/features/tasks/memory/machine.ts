@@ -3,8 +3,8 @@
 // test/features/tasks/scripts-and-model.live.test.ts runs random commands on both the model and the scripts, and
 // compares the results.
 
-import { declareLimits } from '../../admission/memory/declared.js';
 import { joinTaskId } from '../../../base/names.js';
+import { declareLimits } from '../../admission/memory/declared.js';
 import { mayPublish, setGates, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, changeLoan, clearLimit, pauseLimit, setLimit } from '../../admission/memory/limits.js';
 import type { RecountRequest, RepairRequest } from '../recovery/repair-store.js';
@@ -50,6 +50,7 @@ import {
   putSchedule,
   trackScheduled,
 } from './schedules.js';
+import { setPriority } from './set-priority.js';
 import { type RunPart, submitRun } from './submit-run.js';
 import { submit } from './submit-task.js';
 import { resumeFor, resumeWaiters, wake } from './suspended.js';
@@ -81,6 +82,7 @@ const commands = {
   handOff: (model: TaskModel, c: HandoffRequest) => handOff(model, c),
   answerHandoff: (model: TaskModel, c: HandoffAnswer) => answerHandoff(model, c),
   cancel: (model: TaskModel, c: { id: string; how: CancelHow }) => cancel(model, c.id, c.how),
+  setPriority,
   approve: (model: TaskModel, c: { id: string } & ApprovalAnswer) => approve(model, c.id, c),
   dispatched,
   due: (model: TaskModel, c: { limit: number }) => due(model, c.limit),

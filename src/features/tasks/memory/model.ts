@@ -2,6 +2,7 @@
 // in ms. An index maps ids to scores, like a Redis sorted set.
 
 import type { ErrorRecord } from '../../../base/errors/record.js';
+import type { PriorityClass } from '../../../base/priority.js';
 import type { WaitQueue } from '../../limits/rules.js';
 import type { LimitDefinition } from '../../limits/store.js';
 import type { StoredSchedule } from '../../schedules/store.js';
@@ -55,6 +56,8 @@ export interface TaskRecord {
   state: StoredState;
   /** The number of attempts so far. */
   attempt: number;
+  /** The priority that it was submitted with, once that has been changed. */
+  submittedPriority?: PriorityClass;
   /** The number of failed attempts. */
   failed: number;
   /** The number of attempts that were lost with their agent. */

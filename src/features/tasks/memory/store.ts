@@ -1,11 +1,12 @@
 // The in-memory TaskStore, built on the model in machine.ts. The stores of one MemoryTaskWorld behave like processes
 // that share one Redis. test/features/tasks/store.suite.ts runs the same tests on it and on RedisTaskStore.
 
-import { declareLimits } from '../../admission/memory/declared.js';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { StoreUnavailable } from '../../../base/errors/errors.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
+import { declareLimits } from '../../admission/memory/declared.js';
 import type { BudgetStore } from '../../budgets/store.js';
+import { readUses } from '../../limits/uses.js';
 import type { MemoryRegistryWorld, Waiting } from '../../registry/memory-world.js';
 import type { Run, Task } from '../contract.js';
 import { QUESTION } from '../rules/approvals.js';
@@ -108,6 +109,10 @@ export class MemoryTaskWorld {
   }
 
   declareLimits(capability: string, limit: string | undefined): void {
+    const { declared, refills } = this.model;
+    if (declared.get(capability) === limit) return;
+    // Tasks may wait for tokens that they no longer need.
+    for (const { key } of readUses(declared.get(capability))) if (refills.has(key)) refills.set(key, this.#clock.now());
     declareLimits(this.model, { capability, limit });
   }
 
@@ -347,6 +352,10 @@ class MemoryTaskStore implements TaskStore {
 
   async redrive(redrive: Parameters<TaskStore['redrive']>[0]): ReturnType<TaskStore['redrive']> {
     return this.#world.redrive(redrive);
+  }
+
+  async setPriority(...[id, priority]: Parameters<TaskStore['setPriority']>): ReturnType<TaskStore['setPriority']> {
+    return this.#world.carryOut({ do: 'setPriority', id, priority });
   }
 
   async retire(id: string, workflow: string): ReturnType<TaskStore['retire']> {

@@ -1,4 +1,5 @@
 // The queries of the in-memory task store, equivalent to redis/queries.ts. They are read-only and return copies.
+
 import { joinTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
@@ -80,6 +81,7 @@ function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'
     traceparent: context.traceparent,
     limit: task.limit,
     locks: task.locks?.join('\n'),
+    submitted_priority: record.submittedPriority,
     tenant: task.tenant,
     risk: task.risk,
     order_key: task.orderKey,

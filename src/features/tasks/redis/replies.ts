@@ -9,6 +9,7 @@ import type {
   NewTask,
   Observed,
   ObservedTask,
+  PriorityAnswer,
   ReadyTask,
   RedriveAnswer,
   ReleaseAnswer,
@@ -113,6 +114,15 @@ function grant(id: string, reply: GrantReply): Grant {
   if (limitsAt >= 0) granted.limits = head.slice(limitsAt + 1).split(',');
   if (markAt >= 0) granted.untrusted = JSON.parse(reply.slice(markAt));
   return granted;
+}
+
+export function priorityAnswer(reply: Reply): PriorityAnswer {
+  const [outcome, ...rest] = reply as [PriorityAnswer['outcome'], ...Reply[]];
+  if (outcome === 'refused') return { outcome, state: rest[0] as string };
+  if (outcome !== 'set') return { outcome };
+  const [previous, capability, ready, delayed] = rest as [PriorityClass, string, Reply, 0 | [Reply, number]];
+  const answer = { outcome, previous, capability, ready: readyTasks(ready) };
+  return delayed === 0 ? answer : { ...answer, delayed: { task: readyTask(delayed[0]), afterMs: delayed[1] } };
 }
 
 export function claimAnswer(id: string, reply: Reply): ClaimAnswer {

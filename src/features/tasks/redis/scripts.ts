@@ -61,6 +61,7 @@ export const scripts = {
   settle: taskScript('settle', SUSPENDED, WAIT_CYCLES, ...FINISHING, ...ASSIGNING),
   cancel: taskScript('cancel', SUSPENDED, ...FINISHING),
   approve: taskScript('approve', SUSPENDED, 'open-approvals'),
+  setPriority: taskScript('set-priority'),
   progress: taskScript('progress'),
   markUntrusted: taskScript('mark-untrusted', UNTRUSTED),
   resetFailureCount: taskScript('reset-failure-count'),

@@ -3,6 +3,7 @@
 import type { Redis } from 'ioredis';
 import { batched } from '../../../base/async/batch.js';
 import { ladderMs } from '../../../base/bus/delay-ladder.js';
+import type { PriorityClass } from '../../../base/priority.js';
 import { Channels } from '../../../base/redis/channels.js';
 import { type Argument, jsonForLua, type Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -54,6 +55,7 @@ import {
   approvalAnswered,
   claimAnswer,
   observed,
+  priorityAnswer,
   type Released,
   readyTask,
   readyTasks,
@@ -160,8 +162,8 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
 
   async #claimBatch(items: readonly ClaimRequest[]): Promise<ClaimAnswer[]> {
     const args: Argument[] = [];
-    for (const { id, holder, redelivered, deaths = '', attempt = '', copy = '' } of items)
-      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy);
+    for (const { id, holder, redelivered, deaths = '', attempt = '', copy = '', priority = '' } of items)
+      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority);
     const replies = (await this.#run('claim', args)) as Reply[];
     return replies.map((reply, i) => claimAnswer(items[i]!.id, reply));
   }
@@ -337,6 +339,10 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
     return redriveAnswer(
       (await this.#run('redrive', [id, death ?? '', body ?? '', capability ?? '', agent, ...key])) as Reply[],
     );
+  }
+
+  async setPriority(id: string, priority: PriorityClass): ReturnType<TaskStore['setPriority']> {
+    return priorityAnswer(await this.#run('setPriority', [id, priority]));
   }
 
   async retire(id: string, workflow: string): ReturnType<TaskStore['retire']> {

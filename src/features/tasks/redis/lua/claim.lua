@@ -7,6 +7,7 @@
 --   deaths: the task's number of deaths when the message was published
 --   attempt: the attempt that the message was published for
 --   copy: the marker of a republished message | 0: the original
+--   class: the priority in the message
 -- Reply, per claim:
 --   a grant, in the format of start.lua
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
@@ -107,11 +108,18 @@ local function make_claimable(id, task, holder, redelivered, attempt, copy)
   return true
 end
 
-local function claim(id, holder, redelivered, deaths, attempt, copy)
+-- Whether a message predates a change of priority (set-priority.lua). The current message is a copy of the body.
+local function has_old_priority(id, task, class)
+  local current = task.submitted_priority and string.match(redis.call('GET', key_of('body', id)) or '', PRIORITY_IN_BODY)
+  return differ(class, current or '')
+end
+
+local function claim(id, holder, redelivered, deaths, attempt, copy, class)
   local task = read_task(id)
   if not task.state then return { 'unknown' } end
   -- The task was redriven since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
+  if has_old_priority(id, task, class) then return { 'obsolete', task.state } end
   local has_timer = task.state == 'retrying' or task.state == 'scheduled'
   local is_ready = task.state == 'ready' or not is_late(task.deadline_at) and not is_stopped(id, task)
     and make_claimable(id, task, holder, redelivered, attempt, copy)
@@ -137,8 +145,8 @@ end
 local answers = {}
 write_after(function()
   local budget, ready = BUDGET, {}
-  for i = 4, #ARGV, 6 do
-    local answer = claim(unpack(ARGV, i, i + 5))
+  for i = 4, #ARGV, 7 do
+    local answer = claim(unpack(ARGV, i, i + 6))
     budget = admit_freed(budget, ready)
     if #ready > 0 then answer, ready = { 'released', answer, ready }, {} end
     answers[#answers + 1] = answer

@@ -75,6 +75,9 @@ end
 -- Reads a whole task. Most fields are usually unset, so this is cheaper than requesting many by name.
 local function read_task(id) return to_task(redis.call('HGETALL', key_of('task', id))) end
 
+-- Matches the priority in a body. The field precedes all text that users choose.
+local PRIORITY_IN_BODY = '"priority":"P(%d)"'
+
 local function ready_key(class) return PREFIX .. ':ready:p' .. class end
 
 -- Buffers index changes by key, for scripts that change many tasks: one command per call costs Redis less than one per

@@ -1,0 +1,67 @@
+-- Moves a waiting task to another class. It keeps its age. The model is memory/set-priority.ts.
+--
+-- A message cannot be taken out of RabbitMQ. The task gets a new one, and claim.lua drops the old one.
+--
+-- ARGV[4..]: id, class
+-- Reply:
+--   {"set", previous class, capability, {tasks that are now ready}, {ready task, ms until its retry is due} | 0}
+--   {"refused", state}: it is running or has ended
+--   {"published"}: a bus-only agent would run both messages
+--   {"unknown"}
+local id, class = unpack(ARGV, 4, 5)
+local key, task = key_of('task', id), read_task(id)
+if not task.state or is_open(id) then return { 'unknown' } end
+local state, previous = task.state, task.priority
+if state == 'running' or state == 'completed' or state == 'dead' or state == 'cancelled' then return { 'refused', state } end
+if class == previous then return { 'set', tonumber(previous), task.capability, {}, 0 } end
+local is_delayed = state == 'retrying' and task.due_at
+local has_message = is_delayed or state == 'ready' and not task.withheld_by
+if has_message and limits().has_bus_only_agent(task.capability) then return { 'published' } end
+
+local function store_class()
+  task.priority = class
+  redis.call('HSET', key, TASK.priority, class)
+  redis.call('HSETNX', key, TASK.submitted_priority, previous)
+  -- Earlier versions then do not compare the task with the message in which another program published it.
+  redis.call('HSETNX', key, TASK.merged, 0)
+  local body = redis.call('GET', key_of('body', id))
+  if body then redis.call('SET', key_of('body', id), (string.gsub(body, PRIORITY_IN_BODY, '"priority":"P' .. class .. '"', 1))) end
+end
+
+local ready, delayed = {}, 0
+if state == 'ready' and task.withheld_by then
+  redis.call('ZREM', ready_key(previous), id)
+  store_class()
+  gates().withhold(id, task, task.withheld_by)
+elseif state == 'ready' then
+  redis.call('ZREM', ready_key(previous), id)
+  redis.pcall('ZREM', PREFIX .. ':unplaced:p' .. previous .. ':' .. task.capability, id)
+  redis.pcall('HINCRBY', PREFIX .. ':leftovers', task.capability, 1)
+  if task.reserved_agent then
+    redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
+    redis.call('HDEL', key, TASK.reserved_agent)
+  end
+  store_class()
+  -- A task that becomes less urgent must let the tasks that wait at its limits go first.
+  if not task.limit or limits().invite_again(id, task, tonumber(class) > tonumber(previous)) then
+    place_ready(id, task, ready)
+  else
+    redis.call('HSET', key, TASK.state, 'limited')
+  end
+elseif state == 'limited' and task.limit then
+  local waited_at = task.waits_at
+  limits().stop_waiting(id, task)
+  task = read_task(id)
+  store_class()
+  if limits().wait_again(id, task, waited_at) then place_ready(id, task, ready) end
+else
+  -- Locks are granted in order of arrival, so a task that waits for them keeps its position.
+  store_class()
+  if is_delayed then
+    redis.call('HDEL', key, TASK.confirmed_due_at)
+    delayed = { describe(id, task), math.max(0, task.due_at - now) }
+  end
+end
+admit_freed(BUDGET, ready)
+flush_notices()
+return { 'set', tonumber(previous), task.capability, ready, delayed }
