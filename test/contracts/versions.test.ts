@@ -110,6 +110,7 @@ const capability = {
   breaker,
   expose: { protocols: ['mcp'], budget: { usd: 1 }, reveal: ['tools'] },
   untrusted: 'ask',
+  limits: ['openai=1200'],
 };
 const card = {
   agent_id: 'ann',

@@ -3,6 +3,9 @@
 -- TASK.limit holds the result, so the rest of admission sees one list. TASK.declared records the declaration that it
 -- includes, and try_start refuses a task whose record is outdated.
 
+-- The tasks whose limits this call changed. They have spent no tokens of those, even if they resume.
+local has_new_limits = {}
+
 -- A key in both lists counts once, with the larger weight. -> the text for TASK.limit | nil
 local function join_uses(own, declared)
   local keys, weights = {}, {}
@@ -20,8 +23,7 @@ local function apply_declared(id, task)
   task.declared = declaration_of(task.capability)
   task.own_limit = task.declared and own
   task.limit = join_uses(own, task.declared and string.match(task.declared, ' (.*)'))
-  -- It has spent no tokens of a new limit, even if it resumes.
-  task.resumes, task.has_new_limits = nil, true
+  task.resumes, has_new_limits[id] = nil, true
   redis.call('HDEL', key, TASK.declared, TASK.own_limit, TASK.limit, TASK.resumes)
   if task.declared then redis.call('HSET', key, TASK.declared, task.declared) end
   if task.own_limit then redis.call('HSET', key, TASK.own_limit, own) end

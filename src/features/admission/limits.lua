@@ -11,7 +11,7 @@ local function prepare(id, task)
   local key, state = key_of('task', id), task.state
   if state == 'running' or state == 'ready' or state == 'limited' then return false end
   -- Tasks that waited for a budget resume together, and have yet to make the calls that their tokens were for.
-  local resumes = state == 'suspended' and not task.awaits_budget and not task.has_new_limits
+  local resumes = state == 'suspended' and not task.awaits_budget and not has_new_limits[id]
   if resumes then redis.call('HSET', key, TASK.resumes, 1) elseif task.resumes then redis.call('HDEL', key, TASK.resumes) end
   task.resumes = resumes
   if state == 'suspended' or state == 'retrying' then return false end

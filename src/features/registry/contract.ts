@@ -7,7 +7,7 @@ import { json } from '../../base/json/value.js';
 import { agentName, name } from '../../base/names.js';
 import { breakerRecord } from '../breakers/contract.js';
 import { exposure } from '../exposure/contract.js';
-import { limitKeys } from '../tasks/contract.js';
+import { limitTexts } from '../tasks/contract.js';
 import { untrustedGuard } from '../tasks/untrusted/contract.js';
 
 export const capabilityRecord = z.looseObject({
@@ -31,7 +31,7 @@ export const capabilityRecord = z.looseObject({
     description:
       "Overrides the circuit breaker settings. 'ignore' lists error codes that do not count as failures. false disables the breakers.",
   }),
-  limits: limitKeys.optional().meta({
+  limits: limitTexts.optional().meta({
     description:
       "The limits that every task of the capability counts towards, in addition to the task's own. `openai=1200` is a key with a weight.",
   }),

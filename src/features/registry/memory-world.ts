@@ -5,7 +5,6 @@ import { notifyLater } from '../../base/async/notify-later.js';
 import { BUS_ONLY, isAlive } from '../../base/instances.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { Clock } from '../../base/time/clock.js';
-import { limitText, mergeUses, readUses, writeUses } from '../limits/uses.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 import type { LeftGuard, Pause, RegistryChange } from './store.js';
 
@@ -47,8 +46,8 @@ export interface TaskView {
   readonly leftovers: Map<string, number>;
   /** Called when the agent leaves or rejoins. It receives tasks only from queues until it advertises openings again. */
   forgetOpenings?(agent: string): void;
-  /** Sets the limits that apply to every task of a capability. */
-  declareLimits?(capability: string, limit: string | undefined): void;
+  /** Sets the limits that apply to every task of a capability. A key may be listed several times. */
+  declareLimits?(capability: string, limits: readonly string[]): void;
 }
 
 export interface Waiting {
@@ -172,10 +171,11 @@ export class MemoryRegistryWorld {
     const cards = [...this.entries.values()].filter(({ instance }) => this.owners.has(instance));
     for (const { name } of capabilities) {
       const offers = cards.flatMap(({ card }) => card.capabilities.filter((offered) => offered.name === name));
-      if (offers.length === 0) continue;
-      const named = offers.flatMap(({ limits = [] }) => limits.flatMap((limit) => readUses(limitText(limit))));
-      const uses = mergeUses(named).sort((a, b) => (a.key < b.key ? -1 : 1));
-      this.#tasks.declareLimits?.(name, uses.length === 0 ? undefined : writeUses(uses));
+      if (offers.length > 0)
+        this.#tasks.declareLimits?.(
+          name,
+          offers.flatMap(({ limits = [] }) => limits),
+        );
     }
   }
 

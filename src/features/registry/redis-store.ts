@@ -7,7 +7,6 @@ import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '..
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, type Random, systemClock, systemRandom } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
-import { writeUses } from '../limits/uses.js';
 import { beat } from './beat.js';
 import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
@@ -88,7 +87,7 @@ export class RedisAgentStore implements AgentStore {
 
   async join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number): Promise<AgentRecord> {
     const stored = storedCard(card);
-    const names = stored.capabilities.map(({ name, limits }) => (limits ? `${name} ${writeUses(limits)}` : name));
+    const names = stored.capabilities.map(({ name, limits }) => (limits ? `${name} ${limits.join(',')}` : name));
     const tail = jsonForLua(stored).slice(1);
     const reply = await this.#run('join', [stored.agent_id, instance, kind, leaseMs, stored.capacity, tail, ...names]);
     await this.#changes.caughtUp();

@@ -115,6 +115,8 @@ const limitList = <Item extends z.ZodType<string | { key: string }>>(item: Item)
       description:
         'The limits that the task counts towards. `openai=1200` is a key with a weight. The task waits until all of them have capacity. A key without a limit has no effect.',
     });
+/** The form in which messages and cards name limits. */
+export const limitTexts = limitList(limitKeyWithWeight);
 export const limitKeys = limitList(z.union([limitKeyWithWeight, weightedLimit]));
 
 export const lockNames = z
@@ -234,7 +236,7 @@ export const taskMessage = z.looseObject({
     description:
       'Set if the input is too large for a message. `parameters` is then null; GET /api/v1/tasks/{id} returns it.',
   }),
-  limits: limitList(limitKeyWithWeight).optional(),
+  limits: limitTexts.optional(),
   constraints: constraints.loose().optional(),
   retry: retryPolicy.loose().optional(),
   unique: uniqueOf(uniqueness.loose()),

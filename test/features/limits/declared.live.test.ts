@@ -98,7 +98,7 @@ describe.each(PLACES)('%s', (place) => {
     try {
       const early = await client.submit('ask', {});
       const ann = new HttpAgent(http.api.url, 'ann');
-      await ann.register([], { capabilities: [{ name: 'ask', limits: [{ key: 'api', weight: 2 }] }] });
+      await ann.register([], { capabilities: [{ name: 'ask', limits: ['api=2'] }] });
       const claimed = ann.one();
       await fleet.untilState('limited', early);
       await client.limits.set('api', { concurrency: 1 });

@@ -2,8 +2,8 @@
 import { capability } from '../../../src/agent/capability.js';
 import { workflow } from '../../../src/agent/workflow/workflow.js';
 import type { Client } from '../../../src/client/client.js';
-import { setPaused } from '../../../src/features/registry/manage.js';
 import type { SubmitOptions } from '../../../src/features/tasks/client.js';
+import { setPaused } from '../../../src/features/tasks/views/queues.js';
 import { Fleet, PLACES } from '../../support/either-fleet.js';
 import { eventually } from '../../support/eventually.js';
 
@@ -100,7 +100,7 @@ describe.each(PLACES)('%s', (place) => {
   it('passes the new priority of a suspended handler on to its later subtasks', async () => {
     const plan = capability('plan').handle(async (_, context) => {
       await context.subtask('first', 'work', 'a');
-      await context.client.result(await context.client.submit('work', 'b'));
+      await context.client.result(await context.client.submit('work', 'b', { idempotencyKey: 'b' }));
       await context.approval('go');
       return context.subtask('second', 'work', 'c');
     });

@@ -6,7 +6,7 @@ import { StoreUnavailable } from '../../../base/errors/errors.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import { declareLimits } from '../../admission/memory/declared.js';
 import type { BudgetStore } from '../../budgets/store.js';
-import { readUses } from '../../limits/uses.js';
+import { mergeUses, readUses, writeUses } from '../../limits/uses.js';
 import type { MemoryRegistryWorld, Waiting } from '../../registry/memory-world.js';
 import type { Run, Task } from '../contract.js';
 import { QUESTION } from '../rules/approvals.js';
@@ -108,8 +108,10 @@ export class MemoryTaskWorld {
     forgetOpenings(this.model, agent);
   }
 
-  declareLimits(capability: string, limit: string | undefined): void {
+  declareLimits(capability: string, limits: readonly string[]): void {
     const { declared, refills } = this.model;
+    const uses = mergeUses(limits.flatMap(readUses)).sort((a, b) => (a.key < b.key ? -1 : 1));
+    const limit = uses.length === 0 ? undefined : writeUses(uses);
     if (declared.get(capability) === limit) return;
     // Tasks may wait for tokens that they no longer need.
     for (const { key } of readUses(declared.get(capability))) if (refills.has(key)) refills.set(key, this.#clock.now());
