@@ -185,7 +185,7 @@ async function carryOut(
     case 'pauseLimit':
       return command.ms === 0 ? Number(await limits.resume(command.key)) : limits.pause(command.key, command.ms);
     case 'changeLoan':
-      return limits.changeLoan(command.id, command.token, command.lends);
+      return limits.changeLoan(command.id, command.token, command.lends, command.awaited);
     case 'putSchedule':
       return schedules.put(command.spec, command, command.replace);
     case 'changeSchedule':

@@ -67,7 +67,14 @@ export function limitStep(chance: Chance, model: TaskModel): Step {
     const settlement = { id: running, token, holder: 'ann-1', verdict: chance.one(VERDICTS), assigns: chance.hit(0.5) };
     return one({ do: 'settle', settlements: [settlement] });
   }
-  if (draw < 79 && running !== undefined) return one({ do: 'changeLoan', id: running, token, lends: chance.hit(0.6) });
+  if (draw < 79 && running !== undefined)
+    return one({
+      do: 'changeLoan',
+      id: running,
+      token,
+      lends: chance.hit(0.6),
+      awaited: chance.some([limited ?? 'never', running], 2),
+    });
   if (draw < 81 && limited !== undefined) return one({ do: 'cancel', id: limited, how: CANCEL });
   if (draw < 82) {
     const capabilities = [{ name: 'build', slots: chance.one([0, 3]), urgent: 3, prefetch: 5 }];

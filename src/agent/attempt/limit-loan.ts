@@ -1,4 +1,4 @@
-// Lends the limit slots of a handler to its descendants while it waits for them (features/admission/lending.lua).
+// Lends the limit slots of a handler to the tasks that it waits for (features/admission/lending.lua).
 
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
@@ -24,6 +24,7 @@ export class LimitLoan {
   /** The attempt's signal. */
   readonly #signal: AbortSignal;
   #shouldLend = false;
+  #awaited: readonly string[] = [];
   /** What the store has confirmed. undefined while a call has no response. */
   #isLent: boolean | undefined = false;
   #applying: Promise<void> | undefined;
@@ -38,7 +39,8 @@ export class LimitLoan {
    * Resolves once the store agrees with the latest call, or the attempt is aborted. Never rejects. Returns undefined if
    * there is nothing to wait for.
    */
-  set(shouldLend: boolean): Promise<void> | undefined {
+  set(shouldLend: boolean, awaited: readonly string[] = []): Promise<void> | undefined {
+    this.#awaited = awaited;
     this.#shouldLend = shouldLend;
     if (this.#applying === undefined && !this.#isSettled) this.#applying = this.#apply();
     return this.#applying;
@@ -54,7 +56,7 @@ export class LimitLoan {
       const lends = this.#shouldLend;
       this.#isLent = undefined;
       try {
-        const { isDone, ready } = await limitStore.changeLoan(this.#grant.id, this.#grant.token, lends);
+        const { isDone, ready } = await limitStore.changeLoan(this.#grant.id, this.#grant.token, lends, this.#awaited);
         taskCommands.release(ready);
         if (isDone) this.#isLent = lends;
         else await sleep(clock, POLL_MS);

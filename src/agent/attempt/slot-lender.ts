@@ -2,6 +2,7 @@
 // tasks that need a slot.
 
 import { onAbort } from '../../base/async/on-abort.js';
+import { MusterError } from '../../base/errors/muster-error.js';
 import { type Priority, toClass } from '../../base/priority.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
@@ -52,10 +53,14 @@ export class SlotLender {
   readonly during: Await = async (id, wait, signal) => {
     if (this.#isOver) return wait(signal);
     this.#begin(id);
+    let hasGivenUp = false;
     try {
       return await (signal === undefined ? wait(this.#deps.signal) : this.#withBothSignals(signal, wait));
+    } catch (error) {
+      hasGivenUp = signal?.aborted === true || (error instanceof MusterError && error.code === 'WAIT_TIMEOUT');
+      throw error;
     } finally {
-      const back = this.#end(id);
+      const back = this.#end(id, hasGivenUp);
       if (back !== undefined) await back;
     }
   };
@@ -77,7 +82,7 @@ export class SlotLender {
       if (maxWaiting > 0 && waiting() >= maxWaiting) throw TooManyWaiting(agent, maxWaiting);
       this.#timer = clock.after(LEND_AFTER_MS, () => {
         this.#recordLater();
-        void limits?.set(true);
+        void limits?.set(true, this.#ids);
         if (maxWaiting === 0) return;
         slot.lend();
         onLent();
@@ -87,7 +92,7 @@ export class SlotLender {
   }
 
   /** Resolves once the handler has a slot again. Returns undefined if there is nothing to wait for. */
-  #end(id: string): Promise<void> | undefined {
+  #end(id: string, hasGivenUp: boolean): Promise<void> | undefined {
     const { slot, limits, signal, priority } = this.#deps;
     this.#ids.splice(this.#ids.indexOf(id), 1);
     if (this.#ids.length > 0 || this.#isOver) return undefined;
@@ -97,10 +102,15 @@ export class SlotLender {
     // The attempt has ended. Its handler only has to clean up and return, which needs no slot.
     if (signal.aborted) return undefined;
     const back = slot.back(toClass(priority));
-    if (back === undefined) return limits?.set(false);
+    const takeLimitsBack = (): Promise<void> | undefined => {
+      const taken = this.#ids.length === 0 ? limits?.set(false) : undefined;
+      // The awaited task may have the slot, and the handler must be able to cancel it.
+      return hasGivenUp ? undefined : taken;
+    };
+    if (back === undefined) return takeLimitsBack();
     const off = onAbort(signal, () => slot.lend());
     // The agent's slot first: a handler that waited for it with limit slots would keep others from starting.
-    return back.finally(off).then(() => (this.#ids.length === 0 ? limits?.set(false) : undefined));
+    return back.finally(off).then(takeLimitsBack);
   }
 
   #recordLater(): void {

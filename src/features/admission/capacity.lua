@@ -30,13 +30,19 @@ local function weight_at(task, key)
   return 1
 end
 
+-- The time in which `weight` tokens accrue. A weight above the whole rate counts as the whole rate.
+local function cost_of(limit, weight) return limit.per_ms * math.min(weight, limit.tokens) / limit.tokens end
+
+-- How far spent_until can be ahead just after a task with this weight has started.
+local function max_ahead(limit, last_weight) return cost_of(limit, math.max(limit.burst, tonumber(last_weight) or 1)) end
+
 -- Reads a limit once per call; functions that change its hash also change the returned table. A key without a definition
 -- takes that of its longest pattern: 'a:b:*', then 'a:*', for 'a:b:c'.
 local known = {}
 local function read_limit(key)
   if known[key] then return known[key] end
   local own = HMGET(limit_key(key), LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms, LIMIT.burst, LIMIT.spent_until,
-    LIMIT.spent_at, LIMIT.paused_until, LIMIT.kept, LIMIT.class_order)
+    LIMIT.spent_at, LIMIT.last_weight, LIMIT.paused_until, LIMIT.kept, LIMIT.class_order)
   local limit = { is_defined = own.concurrency or own.tokens, spent_until = tonumber(own.spent_until) or 0,
     paused_until = tonumber(own.paused_until) or 0, class_order = own.class_order }
   local terms = own
@@ -48,8 +54,10 @@ local function read_limit(key)
   end
   limit.concurrency, limit.tokens, limit.per_ms = tonumber(terms.concurrency), tonumber(terms.tokens), tonumber(terms.per_ms)
   limit.burst = limit.tokens and math.min(tonumber(terms.burst) or limit.tokens, limit.tokens)
-  -- The pattern's period may have been shortened since the tokens were spent.
-  if own.spent_at and limit.tokens then limit.spent_until = math.min(limit.spent_until, own.spent_at + limit.per_ms) end
+  -- The pattern's rate may have been raised since the tokens were spent.
+  if own.spent_at and limit.tokens then
+    limit.spent_until = math.min(limit.spent_until, own.spent_at + max_ahead(limit, own.last_weight))
+  end
   if own.kept then
     local id, weight, since, ends = string.match(own.kept, '^(%S+) (%S+) (%S+) (%S+)$')
     limit.kept = { id = id, weight = tonumber(weight), since = tonumber(since), ends = tonumber(ends) }
@@ -101,9 +109,6 @@ local function ms_until_slot(key)
   return nil, free
 end
 
--- The time in which `weight` tokens accrue. A weight above the whole rate counts as the whole rate.
-local function cost_of(limit, weight) return limit.per_ms * math.min(weight, limit.tokens) / limit.tokens end
-
 -- The generic cell rate algorithm: see waitForToken in limits/rules.ts.
 -- -> nil: the tokens are available | ms until they are
 local function ms_until_tokens(limit, weight)
@@ -121,9 +126,10 @@ local function take_slot(key, id, weight)
   if not limit.tokens or weight == 0 then return end
   limit.spent_until = math.max(limit.spent_until, now) + cost_of(limit, weight)
   if limit.pattern then
-    redis.call('HSET', limit_key(key), LIMIT.spent_until, exactly(limit.spent_until), LIMIT.spent_at, NOW)
+    redis.call('HSET', limit_key(key), LIMIT.spent_until, exactly(limit.spent_until), LIMIT.last_weight, weight,
+      LIMIT.spent_at, NOW)
   else
-    redis.call('HSET', limit_key(key), LIMIT.spent_until, exactly(limit.spent_until))
+    redis.call('HSET', limit_key(key), LIMIT.spent_until, exactly(limit.spent_until), LIMIT.last_weight, weight)
   end
 end
 

@@ -29,5 +29,5 @@ local function apply_declared(id, task)
   if task.own_limit then redis.call('HSET', key, TASK.own_limit, own) end
   if task.limit then redis.call('HSET', key, TASK.limit, task.limit) end
   -- A task without a state is being submitted, and borrows when it arrives at its limits.
-  if task.limit and task.parent and task.state then borrow(task) end
+  if task.limit and task.parent and task.state then borrow(id, task) end
 end

@@ -15,6 +15,9 @@ local MIN_RECHECK_MS, MAX_RECHECK_MS = 1000, 60000
 -- How many agents are read of a capability that has more than MAX_WINDOW.
 local OFFER_SAMPLE = 8
 
+-- The routes under which a limit holds a slot for a handler that has lent it (lending.lua).
+local ASKED, KEPT = '#back', '#lent'
+
 local function invitations_key(key) return PREFIX .. ':turns:invited:' .. key end
 
 -- A route is a class and the queue that the task's message takes: '2#review', or '2#review@ann' for an agent's inbox.
@@ -113,10 +116,16 @@ local function kept_for_another(limit, id)
   return limit.kept and limit.kept.id ~= id and limit.kept.ends > now and limit.kept
 end
 
+-- The task's lender, if the limit keeps a slot for that lender and its borrowers.
+local function lender_at(key, task)
+  local kept = task.lender and invitations_of(key)[task.lender]
+  return kept and kept.route == KEPT and task.lender
+end
+
 -- What a limit has promised to other tasks than this one. Without `route`, only what counts against all routes.
 -- -> slots, tokens, how many of the slots are on the route, and the ms until that may have changed by itself
 local function promised(key, id, task, route)
-  local tally = tally_for(key, id, route, tonumber(task.priority) == 0)
+  local tally = tally_for(key, lender_at(key, task) or id, route, tonumber(task.priority) == 0)
   local slots, tokens, own, newest, changes_at = tally.slots, tally.tokens, tally.own, tally.newest, tally.changes_at
   if own > 0 then
     changes_at = math.min(changes_at, now + math.max(MIN_RECHECK_MS, math.min(3 * (now - newest), MAX_RECHECK_MS)))
@@ -152,6 +161,7 @@ local function invite(id, task)
   local ends = now + HOLD_MS * 4 ^ math.min(tonumber(task.refusals) or 0, MAX_REFUSALS)
   for _, use in ipairs(uses_of(task.limit)) do
     local limit = read_limit(use.key)
+    if lender_at(use.key, task) then withdraw_invitation(use.key, task.lender) end
     if takers.has_bus_only or takers.has_earlier then
       take_slot(use.key, id, weight_at(task, use.key))
     elseif limit.concurrency or limit.tokens then

@@ -6,7 +6,8 @@
 --
 -- `task`: the result of read_task, or the same fields.
 local LOCKS_PLACE, HEAD = '#locks', -1
--- How long a limit first keeps capacity for a task. Each further move adds as much.
+-- How long a limit first keeps capacity for a task. Each further move adds as much. For P0 it keeps capacity from the
+-- first move, and for at least as long as the task has waited.
 local KEEP_MS = 5000
 
 local function lane_key(lane) return PREFIX .. ':turns:lane:' .. lane end
@@ -83,7 +84,8 @@ local function keep_capacity(id, task, count)
     local limit = read_limit(key)
     local other = kept_for_another(limit, id)
     if n <= count and (limit.concurrency or limit.tokens) and (not other or since < other.since) then
-      local ends = now + KEEP_MS * (task.moves - places_of(task))
+      local ends = now + KEEP_MS * math.max(1, task.moves - places_of(task))
+      if tonumber(task.priority) == 0 then ends = math.max(ends, 2 * now - since) end
       limit.kept = { id = id, weight = weight_at(task, key), since = since, ends = ends }
       redis.call('HSET', limit_key(key), LIMIT.kept,
         table.concat({ id, limit.kept.weight, digits(since), digits(ends) }, ' '))
@@ -158,7 +160,7 @@ local function advance(id, task, ready)
   redis.call('SREM', lanes_key(from), task.lane)
   if from == LOCKS_PLACE then drop_locks(id, task) else leave_wait_queue(id, from, task) end
   task.moves = task.moves + 1
-  if task.moves > places_of(task) then keep_capacity(id, task, n - 1) end
+  if task.moves > places_of(task) or tonumber(task.priority) == 0 then keep_capacity(id, task, n - 1) end
   wait_as_head(id, task, place)
 end
 

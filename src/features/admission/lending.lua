@@ -1,6 +1,6 @@
--- A handler that waits for other tasks lends the slots that its descendants need. Otherwise parents could fill a limit
--- and wait forever. It keeps its other slots, which may stand for something that it still uses. Part of the module
--- limits().
+-- A handler that waits for other tasks lends the slots that those tasks or its descendants need. Otherwise parents could
+-- fill a limit and wait forever. It keeps its other slots, which may stand for something that it still uses. Part of the
+-- module limits().
 
 -- How long a limit keeps its next free slot for a handler that has asked for it. The handler asks more often.
 local RETURN_MS = 1000
@@ -14,35 +14,55 @@ local function lent_by(task)
   return keys
 end
 
+-- Records which limits of the running task `id` the task `borrower_id` needs too. -> whether there are any
+local function share(id, above, borrower_id, borrower)
+  local needs, lends, is_shared = {}, {}, false
+  for _, use in ipairs(uses_of(borrower.limit)) do needs[use.key] = true end
+  for _, use in ipairs(above.state == 'running' and uses_of(above.limit or '') or {}) do
+    is_shared = is_shared or needs[use.key]
+    if needs[use.key] or string.find(',' .. (above.lends or '') .. ',', ',' .. use.key .. ',', 1, true) then
+      lends[#lends + 1] = use.key
+      if above.lends_in == above.token then free_slot(id, use.key) end
+    end
+  end
+  if not is_shared then return false end
+  above.lends, borrower.lender = table.concat(lends, ','), id
+  redis.call('HSET', key_of('task', id), TASK.lends, above.lends)
+  redis.call('HSET', key_of('task', borrower_id), TASK.lender, id)
+  return true
+end
+
 -- Tells the running ancestors of a new task which of their limits it needs.
 -- -> the age of the oldest such ancestor, so that the task precedes those that would compete with it | nil
-local function borrow(task)
-  local needs, age = {}, nil
-  for _, use in ipairs(uses_of(task.limit)) do needs[use.key] = true end
-  for id in string.gmatch((task.ancestors or '') .. ' ' .. task.parent, '%S+') do
-    local above = HMGET(key_of('task', id), TASK.state, TASK.token, TASK.limit, TASK.lends, TASK.lends_in,
+local function borrow(id, task)
+  local age
+  for ancestor in string.gmatch((task.ancestors or '') .. ' ' .. task.parent, '%S+') do
+    local above = HMGET(key_of('task', ancestor), TASK.state, TASK.token, TASK.limit, TASK.lends, TASK.lends_in,
       TASK.limited_at, TASK.submitted_at)
-    local lends, is_shared = {}, false
-    for _, use in ipairs(above.state == 'running' and uses_of(above.limit or '') or {}) do
-      is_shared = is_shared or needs[use.key]
-      if needs[use.key] or string.find(',' .. (above.lends or '') .. ',', ',' .. use.key .. ',', 1, true) then
-        lends[#lends + 1] = use.key
-        if above.lends_in == above.token then free_slot(id, use.key) end
-      end
-    end
-    if is_shared then
-      redis.call('HSET', key_of('task', id), TASK.lends, table.concat(lends, ','))
-      age = math.min(age or math.huge, above.limited_at or above.submitted_at)
-    end
+    if share(ancestor, above, id, task) then age = math.min(age or math.huge, above.limited_at or above.submitted_at) end
   end
   return age and exactly(age)
 end
 
-local function lend(id, task)
+-- `awaited`: the ids that the handler waits for. They need not be descendants.
+local function lend(id, task, awaited)
+  for _, other in ipairs(awaited) do
+    local borrower = HMGET(key_of('task', other), TASK.limit, TASK.finished_at)
+    if other ~= id and borrower.limit and not borrower.finished_at then share(id, task, other, borrower) end
+  end
   redis.call('HSET', key_of('task', id), TASK.lends_in, task.token)
   for _, use in ipairs(uses_of(task.lends or '')) do
     free_slot(id, use.key)
     withdraw_invitation(use.key, id)
+  end
+end
+
+-- A borrower has ended, so its lender may be about to continue. Until then, only its other borrowers get the slot.
+local function keep_for_lender(id)
+  local task = HMGET(key_of('task', id), TASK.state, TASK.token, TASK.lends, TASK.lends_in)
+  for key in pairs(lent_by(task)) do
+    local asked = invitations_of(key)[id]
+    if not (asked and asked.route == ASKED and asked.ends > now) then add_invitation(key, id, 0, now + HOLD_MS, KEPT) end
   end
 end
 
@@ -54,7 +74,7 @@ local function take_back(id, task)
   end
   for _, use in ipairs(uses) do
     if is_full then
-      add_invitation(use.key, id, 0, now + RETURN_MS, '#back')
+      add_invitation(use.key, id, 0, now + RETURN_MS, ASKED)
     else
       take_slot(use.key, id, 0)
       withdraw_invitation(use.key, id)

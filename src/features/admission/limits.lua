@@ -15,7 +15,7 @@ local function prepare(id, task)
   if resumes then redis.call('HSET', key, TASK.resumes, 1) elseif task.resumes then redis.call('HDEL', key, TASK.resumes) end
   task.resumes = resumes
   if state == 'suspended' or state == 'retrying' then return false end
-  local inherited = task.parent and borrow(task)
+  local inherited = task.parent and borrow(id, task)
   task.limited_at = inherited or NOW
   if state or inherited then redis.call('HSET', key, TASK.limited_at, task.limited_at) end
   return not inherited
@@ -97,12 +97,14 @@ local function stop_waiting(id, task)
   if key ~= LOCKS_PLACE and read_limit(key).tokens then check_soon(key) end
 end
 
--- Releases the slots or the queue position of a task that ends. `state` is its previous state.
-local function leave_limit(id, limit, state)
+-- Releases the slots or the queue position of a task that ends. `state` is its previous state, and `lender` the
+-- field TASK.lender.
+local function leave_limit(id, limit, state, lender)
   if state == 'limited' then
     stop_waiting(id, read_task(id))
   elseif state == 'ready' or state == 'running' then
     free_slots(id, limit)
+    if lender and state == 'running' then keep_for_lender(lender) end
   end
 end
 
@@ -281,6 +283,7 @@ return {
   lane_key = lane_key,
   uses_of = uses_of,
   exactly = exactly,
+  max_ahead = max_ahead,
   check_limit_at = check_limit_at,
   apply_change = apply_change,
   apply_declared = apply_declared,

@@ -69,6 +69,7 @@ export const LIMIT = defineHash('LIMIT', {
   burst: number('rb', 'number of tokens that can accrue, if fewer than one period has'),
   spent_until: number('su', 'ms until which its tokens are spent'),
   spent_at: number('sa', 'under a pattern: ms when tokens were last spent'),
+  last_weight: number('sw', 'weight of the task that last spent tokens'),
   kept: text('kp', 'capacity kept for an overtaken task: its id, weight, ms when it began waiting, and the expiry'),
   paused_until: number('pu', 'ms until which none of its tasks starts'),
   class_order: text(

@@ -1,12 +1,12 @@
 #!lua flags=allow-oom
 -- A handler begins or ends a wait for other tasks: see admission/lending.lua.
 --
--- ARGV[4..]: id; the token of the attempt; "lend" | "take_back"
+-- ARGV[4..]: id; the token of the attempt; "lend" | "take_back"; the ids that the handler waits for
 -- Reply: 0 if the handler must ask for its slots again | 1, {tasks that are now ready}
 local id, token, what = unpack(ARGV, 4, 6)
 local task, ready, is_done = read_task(id), {}, true
 if task.state == 'running' and task.token == token and task.limit then
-  if what == 'lend' then limits().lend(id, task) else is_done = limits().take_back(id, task) end
+  if what == 'lend' then limits().lend(id, task, { unpack(ARGV, 7) }) else is_done = limits().take_back(id, task) end
   admit_freed(BUDGET, ready)
   flush_notices()
 end

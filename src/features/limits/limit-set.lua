@@ -18,10 +18,11 @@ end
 if tokens == '' then
   redis.call('HDEL', key, LIMIT.tokens, LIMIT.per_ms, LIMIT.spent_until)
 else
-  -- Spent tokens stay spent, or every change would admit a burst. Cap them at the new period, since tokens spent under
-  -- a longer period would block all tasks for that long.
+  -- Spent tokens stay spent, or every change would admit a burst. Cap them at an empty bucket of the new rate, since
+  -- tokens spent under a lower rate would block all tasks for as long as they took to accrue there.
   redis.call('HSET', key, LIMIT.tokens, tokens, LIMIT.per_ms, per_ms)
-  local latest = now + tonumber(per_ms)
+  local rate = { tokens = tonumber(tokens), per_ms = tonumber(per_ms), burst = tonumber(burst) or tonumber(tokens) }
+  local latest = now + limits().max_ahead(rate, redis.call('HGET', key, LIMIT.last_weight))
   if (tonumber(redis.call('HGET', key, LIMIT.spent_until) or '') or 0) > latest then
     redis.call('HSET', key, LIMIT.spent_until, limits().exactly(latest))
   end

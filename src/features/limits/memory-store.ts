@@ -8,7 +8,7 @@ import { ageOf, firstWaiting, isAt, placeOf } from '../admission/memory/wait-que
 import type { LimitRecord } from '../tasks/memory/model.js';
 import type { MemoryTaskWorld } from '../tasks/memory/store.js';
 import { byTenant, exists, firstOf, inOrder, isFull, MAIN_LINE, type TenantInLine, withLanes } from './rules.js';
-import type { LimitState, LimitStore, LoanAnswer } from './store.js';
+import { type LimitState, type LimitStore, type LoanAnswer, MAX_AWAITED } from './store.js';
 
 function tenantsOf(limit: LimitRecord | undefined): TenantInLine[] {
   return (limit?.classes ?? []).flatMap(({ lines }, priority) =>
@@ -46,8 +46,8 @@ export class MemoryLimitStore implements LimitStore {
     return this.#world.carryOut({ do: 'pauseLimit', key, ms: 0 }) === 1;
   }
 
-  async changeLoan(id: string, token: number, lends: boolean): Promise<LoanAnswer> {
-    return this.#world.carryOut({ do: 'changeLoan', id, token, lends });
+  async changeLoan(id: string, token: number, lends: boolean, awaited: readonly string[] = []): Promise<LoanAnswer> {
+    return this.#world.carryOut({ do: 'changeLoan', id, token, lends, awaited: awaited.slice(0, MAX_AWAITED) });
   }
 
   async find(key: string): Promise<LimitState | undefined> {

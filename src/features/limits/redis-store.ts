@@ -20,7 +20,7 @@ import {
   waitForToken,
   withLanes,
 } from './rules.js';
-import type { LimitDefinition, LimitState, LimitStore, LoanAnswer } from './store.js';
+import { type LimitDefinition, type LimitState, type LimitStore, type LoanAnswer, MAX_AWAITED } from './store.js';
 
 const script = (name: string) =>
   loadScript('features/limits', name, ['../tasks/redis/lua/common', ...LIMITS_AND_LOCKS]);
@@ -68,8 +68,13 @@ export class RedisLimitStore implements LimitStore {
     return (await this.#run('pause', [key, 0])) === 1;
   }
 
-  async changeLoan(id: string, token: number, lends: boolean): Promise<LoanAnswer> {
-    const [isDone, ready] = (await this.#run('lend', [id, token, lends ? 'lend' : 'take_back'])) as Reply[];
+  async changeLoan(id: string, token: number, lends: boolean, awaited: readonly string[] = []): Promise<LoanAnswer> {
+    const [isDone, ready] = (await this.#run('lend', [
+      id,
+      token,
+      lends ? 'lend' : 'take_back',
+      ...awaited.slice(0, MAX_AWAITED),
+    ])) as Reply[];
     return { isDone: isDone === 1, ready: readyTasks(ready!) };
   }
 
@@ -183,7 +188,7 @@ function definitionOf({ concurrency, tokens, per_ms, burst }: Fields): LimitDefi
 
 /** `hashes` has those of the key and of all patterns that match it. */
 function capacityOf(key: string, hashes: ReadonlyMap<string, Fields>, now: number) {
-  const { spent_until = 0, spent_at, paused_until = 0 } = hashes.get(key)!;
+  const { spent_until = 0, spent_at, last_weight, paused_until = 0 } = hashes.get(key)!;
   const source = [key, ...patternsOf(key)].find((name) => definitionOf(hashes.get(name)!) !== undefined) ?? key;
   const definition = definitionOf(hashes.get(source)!);
   const rate = definition?.rate;
@@ -191,6 +196,6 @@ function capacityOf(key: string, hashes: ReadonlyMap<string, Fields>, now: numbe
     definition,
     pattern: source === key ? undefined : source,
     pausedMs: paused_until > now ? paused_until - now : undefined,
-    tokenInMs: (rate && waitForToken(rate, capSpent(rate, spent_until, spent_at), now)) ?? 0,
+    tokenInMs: (rate && waitForToken(rate, capSpent(rate, spent_until, spent_at, last_weight), now)) ?? 0,
   };
 }

@@ -46,9 +46,14 @@ export function spend(rate: Rate, spentUntil: number, now: number, weight = 1): 
   return Math.max(spentUntil, now) + costOf(rate, weight);
 }
 
-/** `spentUntil` of a key under a pattern, whose period may have been shortened since tokens were spent at `spentAt`. */
-export function capSpent(rate: Rate | undefined, spentUntil: number, spentAt: number | undefined): number {
-  return rate === undefined || spentAt === undefined ? spentUntil : Math.min(spentUntil, spentAt + rate.perMs);
+/** How far `spentUntil` can be ahead just after a task with this weight has started. */
+export const maxAhead = (rate: Rate, lastWeight = 1): number => costOf(rate, Math.max(burstOf(rate), lastWeight));
+
+/** `spentUntil` of a key under a pattern, whose rate may have been raised since tokens were spent at `spentAt`. */
+export function capSpent(rate: Rate | undefined, spentUntil: number, spentAt?: number, lastWeight?: number): number {
+  return rate === undefined || spentAt === undefined
+    ? spentUntil
+    : Math.min(spentUntil, spentAt + maxAhead(rate, lastWeight));
 }
 
 /** The name of the line in which tasks wait unless they wait only for their own agents. */

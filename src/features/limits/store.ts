@@ -5,6 +5,9 @@ import type { ReadyTask } from '../tasks/store-types.js';
 /** The id of the `wake` notice that every instance with claimed tasks receives when a pause begins. */
 export const PAUSE_NOTICE = '#limit-paused';
 
+/** How many awaited tasks a loan considers. */
+export const MAX_AWAITED = 100;
+
 /** This many tokens per `perMs`. */
 export interface Rate {
   readonly tokens: number;
@@ -84,10 +87,10 @@ export interface LimitStore {
   /** Ends a pause. Resolves to false if the limit was not paused. */
   resume(key: string): Promise<boolean>;
   /**
-   * The handler of a running attempt begins (`lends`) or ends a wait for other tasks. Meanwhile its descendants may use
-   * the slots of the limits that they share with it.
+   * The handler of a running attempt begins (`lends`) or ends a wait for other tasks. Meanwhile its descendants and the
+   * first MAX_AWAITED of the `awaited` tasks may use the slots of the limits that they share with it.
    */
-  changeLoan(id: string, token: number, lends: boolean): Promise<LoanAnswer>;
+  changeLoan(id: string, token: number, lends: boolean, awaited?: readonly string[]): Promise<LoanAnswer>;
   /** Also finds a key without a definition that matches a pattern, is paused, or is in use. */
   find(key: string): Promise<LimitState | undefined>;
   /** Limits and patterns that are defined, and keys that are paused, waited for, or in use under a pattern. By key. */

@@ -170,6 +170,24 @@ it('tasks that arrive together during a pause keep their order at the limit', as
   expect(names()).toEqual(keys);
 });
 
+it.each(['model:a', 'model:*'])('a raised rate with a burst applies at once: %s', async (key) => {
+  await world.client.limits.set(key, { rate: '10/h' });
+  await join({ work: (name) => work(name, 1) }, { concurrency: 8 });
+  const ids = await submit(12, 'task', { limits: ['model:a'] });
+  await world.advance(500);
+  await world.client.limits.set(key, { rate: '3600/h', burst: 5 });
+  await finish(ids);
+  expect(starts[11]!.at - starts[0]!.at).toBeLessThan(3000);
+});
+
+it('a P0 task with two busy limits starts when both have ended their tasks', async () => {
+  for (const key of ['x', 'y']) await world.client.limits.set(key, { concurrency: 1 });
+  await join({ work: (name) => work(name, name.startsWith('x') ? 60_000 : 74_000) }, { concurrency: 8 });
+  const low = await Promise.all(['x', 'y'].map((key) => submit(3, key, { limits: [key], priority: 'P3' })));
+  await finish([...low.flat(), ...(await submit(1, 'urgent', { limits: ['x', 'y'], priority: 'P0' }))]);
+  expect(names()[2]).toBe('urgent0');
+});
+
 describe('a handler that waits through context.client', () => {
   const leaf: Handler = (name) => work(name, 100);
   /** Works before and after it waits. */
@@ -196,6 +214,36 @@ describe('a handler that waits through context.client', () => {
     await join({ work: parent, child: awaits('leaf'), leaf }, { concurrency: 8 });
     await finish(await submit(5, 'parent'));
     expect([starts.length, mostRunning()]).toEqual([5 * startsEach, 2]);
+  });
+
+  it('gets its slot back from its last child before unrelated tasks, and lets its other children use it', async () => {
+    await world.client.limits.set('model', { concurrency: 1 });
+    await join({ work: awaitsRun, leaf, long: (name) => work(name, 120_000) }, { concurrency: 8 });
+    await finish([...(await submit(1, 'parent')), ...(await submit(1, 'other', {}, 'long'))]);
+    expect(names().slice(3)).toEqual(['parent0', 'other0']);
+    expect(starts[3]!.at - starts[0]!.at).toBeLessThan(500);
+  });
+
+  it('lends its slot to an awaited task that somebody else submitted', async () => {
+    await world.client.limits.set('model', { concurrency: 1 });
+    const unique = { key: 'index' };
+    const parent = around(async (_, { client }) =>
+      client.result(await client.submit('leaf', 'own', { limits, unique })),
+    );
+    await join({ work: parent, leaf }, { concurrency: 8 });
+    await finish([...(await submit(1, 'parent')), ...(await submit(1, 'shared', { unique }, 'leaf'))]);
+    expect([names(), mostRunning()]).toEqual([['parent0', 'shared0', 'parent0'], 1]);
+  });
+
+  it('continues when its wait times out, although the child has the slot', async () => {
+    await world.client.limits.set('model', { concurrency: 1 });
+    const parent = around(async (_, { client }) => {
+      const child = await client.submit('long', 'child', { limits });
+      await expect(client.result(child, { timeoutMs: 2000 })).rejects.toMatchObject({ code: 'WAIT_TIMEOUT' });
+    });
+    await join({ work: parent, long: (name) => work(name, 20_000) }, { concurrency: 8 });
+    await finish(await submit(1, 'parent'));
+    expect(starts[2]!.at - starts[1]!.at).toBeLessThan(2100);
   });
 
   it('keeps the slot of a limit that its child does not share', async () => {

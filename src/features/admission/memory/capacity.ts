@@ -22,8 +22,8 @@ export function termsOf(model: TaskModel, key: string): LimitDefinition & { read
 }
 
 export function spentUntilOf(model: TaskModel, key: string): number {
-  const { spentUntil = 0, spentAt } = model.limits.get(key) ?? {};
-  return capSpent(termsOf(model, key).rate, spentUntil, spentAt);
+  const { spentUntil = 0, spentAt, lastWeight } = model.limits.get(key) ?? {};
+  return capSpent(termsOf(model, key).rate, spentUntil, spentAt, lastWeight);
 }
 
 export function limitOf(model: TaskModel, key: string): LimitRecord {
@@ -85,6 +85,7 @@ export function takeSlot(model: TaskModel, key: string, id: string, weight: numb
   if (rate === undefined || weight === 0) return;
   const limit = limitOf(model, key);
   limit.spentUntil = spend(rate, spentUntilOf(model, key), model.now, weight);
+  limit.lastWeight = weight;
   if (pattern !== undefined) limit.spentAt = model.now;
 }
 

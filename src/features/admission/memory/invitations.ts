@@ -7,7 +7,9 @@ import type { Invitation, LimitRecord, TaskModel, TaskRecord } from '../../tasks
 import type { NewTask } from '../../tasks/store-types.js';
 import { freeSlotsOf, keysOf, msUntilSlot, msUntilTokens, takeSlot, termsOf, weightAt } from './capacity.js';
 
-const HOLD_MS = 250;
+export const HOLD_MS = 250;
+/** The routes under which a limit holds a slot for a handler that has lent it. */
+export const [ASKED, KEPT] = ['#back', '#lent'];
 const MAX_REFUSALS = 4;
 const [MIN_WINDOW, DEFAULT_WINDOW, MAX_WINDOW] = [4, 16, 64];
 const [MIN_RECHECK_MS, MAX_RECHECK_MS] = [1000, 60_000];
@@ -53,13 +55,20 @@ export function keptForAnother(model: TaskModel, key: string, id: string): Limit
   return kept !== undefined && kept.id !== id && kept.ends > model.now ? kept : undefined;
 }
 
+/** The task's lender, if the limit keeps a slot for that lender and its borrowers. */
+function lenderAt(model: TaskModel, key: string, { lender }: TaskRecord): string | undefined {
+  return invitationsOf(model, key).get(lender ?? '')?.route === KEPT ? lender : undefined;
+}
+
 /** What a limit has promised to other tasks than this one. Without `route`, only what counts against all routes. */
-function promised(model: TaskModel, key: string, task: NewTask, route: string | undefined) {
+function promised(model: TaskModel, key: string, record: TaskRecord, route: string | undefined) {
   const { now } = model;
+  const { task } = record;
+  const except = lenderAt(model, key, record) ?? task.id;
   // P0 does not wait for the agents of a lower class.
   const endOf = ({ route: its, since, ends }: Invitation): number =>
     task.priority === 0 && /^[1-3]/.test(its) ? Math.min(ends, since + HOLD_MS) : ends;
-  const all = [...invitationsOf(model, key)].flatMap(([id, invitation]) => (id === task.id ? [] : [invitation]));
+  const all = [...invitationsOf(model, key)].flatMap(([id, invitation]) => (id === except ? [] : [invitation]));
   const own = all.filter((invitation) => invitation.route === route);
   const others: Pick<Invitation, 'weight' | 'ends'>[] = all
     .filter((invitation) => invitation.route !== route)
@@ -82,7 +91,7 @@ function msUntilRoomOn(route: string | undefined, model: TaskModel, key: string,
   const { concurrency, rate } = termsOf(model, key);
   const forSlot = msUntilSlot(model, key);
   if (forSlot !== undefined || (concurrency ?? rate) === undefined) return forSlot;
-  const { slots, tokens, own, changesIn } = promised(model, key, task, route);
+  const { slots, tokens, own, changesIn } = promised(model, key, record, route);
   if (slots >= freeSlotsOf(model, key) || own >= windowOf(model, task.capability)) return changesIn;
   const weight = weightAt(record, key);
   const wait = msUntilTokens(model, key, weight);
@@ -100,6 +109,12 @@ export const msUntilRoom = (model: TaskModel, key: string, record: TaskRecord): 
 export const msUntilSharedRoom = (model: TaskModel, key: string, record: TaskRecord): number | undefined =>
   msUntilRoomOn(undefined, model, key, record);
 
+/** Removes what the limit held for lenders that did not come back in time. */
+export function dropLapsedLoans(model: TaskModel, key: string): void {
+  for (const [id, { route, ends }] of invitationsOf(model, key))
+    if ((route === ASKED || route === KEPT) && ends <= model.now) withdrawInvitation(model, key, id);
+}
+
 /** Called for a task that has room at all its limits, and is about to become ready. */
 export function invite(model: TaskModel, record: TaskRecord): void {
   const { task, refusals = 0 } = record;
@@ -108,6 +123,8 @@ export function invite(model: TaskModel, record: TaskRecord): void {
   for (const key of keysOf(record)) {
     const { concurrency, rate } = termsOf(model, key);
     const weight = weightAt(record, key);
+    const lender = lenderAt(model, key, record);
+    if (lender !== undefined) withdrawInvitation(model, key, lender);
     if (isStart) takeSlot(model, key, task.id, weight);
     else if ((concurrency ?? rate) !== undefined)
       addInvitation(model, key, task.id, { weight, ends, route: routeOf(task) });

@@ -80,7 +80,9 @@ function keepCapacity(model: TaskModel, record: TaskRecord, { moves }: LanePlace
     const { concurrency, rate } = termsOf(model, key);
     const other = keptForAnother(model, key, id);
     if (at < count && (concurrency ?? rate) !== undefined && (other === undefined || since < other.since)) {
-      const ends = model.now + KEEP_MS * (moves - placesOf(task));
+      const ends =
+        model.now +
+        Math.max(KEEP_MS * Math.max(1, moves - placesOf(task)), task.priority === 0 ? model.now - since : 0);
       limitOf(model, key).kept = { id, weight: weightAt(record, key), since, ends };
     } else if (model.limits.get(key)?.kept?.id === id) {
       delete limitOf(model, key).kept;
@@ -171,7 +173,7 @@ export function advance(model: TaskModel, record: TaskRecord): boolean {
   if (from === LOCKS_PLACE) dropLocks(model, record);
   else leaveWaitQueue(model, from, record);
   lane.moves += 1;
-  if (lane.moves > placesOf(task)) keepCapacity(model, record, lane, obstacle);
+  if (lane.moves > placesOf(task) || task.priority === 0) keepCapacity(model, record, lane, obstacle);
   waitAsHead(model, record, placeAt(model, task, obstacle));
   return false;
 }

@@ -3,7 +3,7 @@
 import { pathOf } from '../../tasks/lineage.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import { freeSlot, freeSlotsOf, keysOf, takeSlot } from './capacity.js';
-import { addInvitation, withdrawInvitation } from './invitations.js';
+import { ASKED, addInvitation, HOLD_MS, invitationsOf, KEPT, withdrawInvitation } from './invitations.js';
 import { ageOf } from './wait-queues.js';
 
 const RETURN_MS = 1000;
@@ -13,22 +13,44 @@ export function lentBy({ state, token, lends = [], lendsIn }: TaskRecord): reado
   return state === 'running' && lendsIn === token ? lends : [];
 }
 
+/** Records which limits of a running task the borrower needs too. Returns whether there are any. */
+function share(model: TaskModel, above: TaskRecord, borrower: TaskRecord): boolean {
+  const needs = keysOf(borrower);
+  if (above.state !== 'running' || !keysOf(above).some((key) => needs.includes(key))) return false;
+  above.lends = keysOf(above).filter((key) => needs.includes(key) || above.lends?.includes(key));
+  borrower.lender = above.task.id;
+  for (const key of lentBy(above)) freeSlot(model, key, above.task.id);
+  return true;
+}
+
 /** Tells the running ancestors of a new task which of their limits it needs. Returns the age of the oldest such one. */
 export function borrow(model: TaskModel, record: TaskRecord): number | undefined {
   const { lineage } = record.task;
-  const needs = keysOf(record);
   let age: number | undefined;
   for (const id of lineage?.parent === undefined ? [] : pathOf(lineage)) {
     const above = model.tasks.get(id);
-    if (above?.state !== 'running' || !keysOf(above).some((key) => needs.includes(key))) continue;
-    above.lends = keysOf(above).filter((key) => needs.includes(key) || above.lends?.includes(key));
-    for (const key of lentBy(above)) freeSlot(model, key, id);
-    age = Math.min(age ?? Number.POSITIVE_INFINITY, ageOf(above));
+    if (above !== undefined && share(model, above, record))
+      age = Math.min(age ?? Number.POSITIVE_INFINITY, ageOf(above));
   }
   return age;
 }
 
-export function lend(model: TaskModel, record: TaskRecord): void {
+/** A borrower has ended, so its lender may be about to continue. Until then, only its other borrowers get the slot. */
+export function keepForLender(model: TaskModel, { lender: id = '' }: TaskRecord): void {
+  const lender = model.tasks.get(id);
+  for (const key of lender === undefined ? [] : lentBy(lender)) {
+    const asked = invitationsOf(model, key).get(id);
+    if (asked?.route !== ASKED || asked.ends <= model.now)
+      addInvitation(model, key, id, { weight: 0, ends: model.now + HOLD_MS, route: KEPT });
+  }
+}
+
+export function lend(model: TaskModel, record: TaskRecord, awaited: readonly string[]): void {
+  for (const id of awaited) {
+    const borrower = model.tasks.get(id);
+    if (borrower !== undefined && borrower !== record && borrower.finishedAt === undefined)
+      share(model, record, borrower);
+  }
   record.lendsIn = record.token;
   for (const key of lentBy(record)) {
     freeSlot(model, key, record.task.id);
@@ -41,7 +63,7 @@ export function takeBack(model: TaskModel, record: TaskRecord): boolean {
   const { id } = record.task;
   const keys = lentBy(record);
   if (keys.some((key) => freeSlotsOf(model, key) <= 0 && model.using.has(key))) {
-    for (const key of keys) addInvitation(model, key, id, { weight: 0, ends: model.now + RETURN_MS, route: '#back' });
+    for (const key of keys) addInvitation(model, key, id, { weight: 0, ends: model.now + RETURN_MS, route: ASKED });
     return false;
   }
   for (const key of keys) {

@@ -2,7 +2,7 @@
 // scripts beside it (docs/adr/0009).
 
 import { BUS_ONLY } from '../../../base/instances.js';
-import { firstOf, isPattern, MAIN_LINE, removeTask } from '../../limits/rules.js';
+import { firstOf, isPattern, MAIN_LINE, maxAhead, removeTask } from '../../limits/rules.js';
 import { type LimitDefinition, type LoanAnswer, PAUSE_NOTICE } from '../../limits/store.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import { locksOf } from '../../tasks/memory/locks.js';
@@ -16,7 +16,7 @@ import {
 import { type Changes, makeReady, newChanges, notify, placeReady } from '../../tasks/memory/moves.js';
 import { checkLimitAt, checkSoon, deleteIfIdle, hasWaiting, limitOf, msUntilSlot } from './capacity.js';
 import { hasOutdatedLimits } from './declared.js';
-import { invite, msUntilRoom, msUntilSharedRoom, routeOf } from './invitations.js';
+import { dropLapsedLoans, invite, msUntilRoom, msUntilSharedRoom, routeOf } from './invitations.js';
 import { advance, dropLocks, isBlockedBefore, queueOf } from './lanes.js';
 import { lend, takeBack } from './lending.js';
 import { withdraw } from './slots.js';
@@ -54,6 +54,8 @@ export function admitDue(model: TaskModel, changes: Changes, budget: number): nu
   for (const key of earliest(model.refills, model.now, LIMIT_BATCH_SIZE)) {
     if (left <= 0) break;
     model.refills.delete(key);
+    model.admitting = key;
+    dropLapsedLoans(model, key);
     left = admit(model, key, changes, left);
   }
   return left;
@@ -150,12 +152,17 @@ function giveTurn(model: TaskModel, key: string, record: TaskRecord, changes: Ch
 /** The model of limit-lend.lua. */
 export function changeLoan(
   model: TaskModel,
-  { id, token, lends }: { readonly id: string; readonly token: number; readonly lends: boolean },
+  {
+    id,
+    token,
+    lends,
+    awaited = [],
+  }: { readonly id: string; readonly token: number; readonly lends: boolean; readonly awaited?: readonly string[] },
 ): LoanAnswer {
   const record = model.tasks.get(id);
   if (record?.state !== 'running' || record.token !== token || record.task.limit === undefined)
     return { isDone: true, ready: [] };
-  if (lends) lend(model, record);
+  if (lends) lend(model, record, awaited);
   const isDone = lends || takeBack(model, record);
   const changes = newChanges();
   admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
@@ -181,7 +188,10 @@ export function setLimit(
   const known = limit.definition !== undefined;
   limit.definition = definition;
   // Spent tokens stay spent, so that changing a limit allows no new burst. The wait is capped at the new period.
-  limit.spentUntil = definition.rate === undefined ? 0 : Math.min(limit.spentUntil, model.now + definition.rate.perMs);
+  limit.spentUntil =
+    definition.rate === undefined
+      ? 0
+      : Math.min(limit.spentUntil, model.now + maxAhead(definition.rate, limit.lastWeight));
   delete limit.spentAt;
   applyChange(model, key);
   return known ? 'changed' : 'set';

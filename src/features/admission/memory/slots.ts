@@ -20,7 +20,7 @@ import {
 import { applyDeclared, hasOutdatedLimits } from './declared.js';
 import { invite, msUntilRoom, withdrawInvitation } from './invitations.js';
 import { dropLocks, firstKey, inviteOrJoinLane, leaveLane, needsLane } from './lanes.js';
-import { borrow } from './lending.js';
+import { borrow, keepForLender } from './lending.js';
 import { hasQueueAhead, leaveWaitQueue, setAge, TIE, waitAtLimit } from './wait-queues.js';
 
 /** Records whether a task needs tokens, and its age. Returns whether it has just arrived at its limits. */
@@ -135,5 +135,6 @@ export function leaveLimit(model: TaskModel, record: TaskRecord): void {
   const { task, state } = record;
   if (state === 'limited' && task.limit !== undefined) stopWaiting(model, record);
   else if (state === 'ready' || state === 'running') freeSlots(model, record);
+  if (state === 'running') keepForLender(model, record);
   leaveLocks(model, record);
 }

@@ -45,6 +45,8 @@ export interface TaskRecord {
   /** Its limits that its descendants need too, and the token of the attempt that has lent their slots. */
   lends?: readonly string[];
   lendsIn?: number;
+  /** The running task that shares a limit with it, and may wait for it. */
+  lender?: string;
   /** As submitted; a redrive may change its body, capability and agent. */
   task: NewTask;
   readonly run: string;
@@ -166,6 +168,7 @@ export interface LimitRecord {
   spentUntil: number;
   /** Under a pattern: when tokens were last spent. */
   spentAt?: number;
+  lastWeight?: number;
   pausedUntil?: number;
   /** A slot and tokens kept for a task that others keep overtaking. */
   kept?: { readonly id: string; readonly weight: number; readonly since: number; readonly ends: number };

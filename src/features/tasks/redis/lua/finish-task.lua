@@ -76,7 +76,7 @@ local function end_task(id, state, reason, output, err, parents, task, field)
   if task.timeout or task.deadline_at then redis.call('ZREM', PREFIX .. ':deadlines', id) end
   if task.unique then release_unique(id, task.unique) end
   if task.order_key then order().leave(id, task.order_key) end
-  if task.limit then limits().leave_limit(id, task.limit, task.state) end
+  if task.limit then limits().leave_limit(id, task.limit, task.state, task.lender) end
   if task.locks or task.owns_tickets then task_locks().leave_all(id, task) end
 
   local head = '"id":"' .. id .. '","status":"' .. state .. '","attempt":' .. (task.attempt or 0)
