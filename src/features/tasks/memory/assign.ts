@@ -1,9 +1,9 @@
 // Assigns ready tasks to agents with free slots. The model of free-agents.lua and assign-ready.lua.
 
+import { tryStart } from '../../admission/memory/start.js';
 import { isAssignable } from '../rules/assignable.js';
 import type { Assignment, NewTask, Openings, ReadyTask } from '../store-types.js';
 import type { Opening, TaskModel, TaskRecord } from './model.js';
-import { tryStart } from './start.js';
 
 /** The part of the registry that assignment needs. */
 export interface AgentView {

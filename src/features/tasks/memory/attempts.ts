@@ -6,6 +6,7 @@ import { applyDeclared } from '../../admission/memory/declared.js';
 import { blockingStart, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
+import { tryStart } from '../../admission/memory/start.js';
 import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
 import type { TaskStore } from '../store.js';
 import type {
@@ -44,7 +45,6 @@ import {
   runOf,
 } from './moves.js';
 import { hasOldPriority } from './set-priority.js';
-import { tryStart } from './start.js';
 import { resumeWaiters, suspend } from './suspended.js';
 
 /** After a bus-only agent starts a task, all tasks of that capability go through queues for this long. */

@@ -1,16 +1,16 @@
 // The only way into the state `running`. The model of start.lua.
 
 import { BUS_ONLY } from '../../../base/instances.js';
-import { hasOutdatedLimits } from '../../admission/memory/declared.js';
-import { blockingStart, gatesStarted } from '../../admission/memory/gates.js';
-import { charge, hasRoom } from '../../admission/memory/slots.js';
-import type { Assignment, Grant } from '../store-types.js';
-import { findFree } from './assign.js';
-import { isStopped } from './cancel-marks.js';
-import { hasLocks, locksOf } from './locks.js';
-import { addTo, type TaskModel, type TaskRecord } from './model.js';
-import { isLate, moveTo, releaseUnique } from './moves.js';
-import { markOf } from './untrusted.js';
+import { findFree } from '../../tasks/memory/assign.js';
+import { isStopped } from '../../tasks/memory/cancel-marks.js';
+import { hasLocks, locksOf } from '../../tasks/memory/locks.js';
+import { addTo, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
+import { isLate, moveTo, releaseUnique } from '../../tasks/memory/moves.js';
+import { markOf } from '../../tasks/memory/untrusted.js';
+import type { Assignment, Grant } from '../../tasks/store-types.js';
+import { hasOutdatedLimits } from './declared.js';
+import { blockingStart, gatesStarted } from './gates.js';
+import { charge, hasRoom } from './slots.js';
 
 /** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': none has a free slot. */
 export type Obstacle = 'ended' | 'outdated' | 'gate' | 'limit' | 'locks' | 'agents';
