@@ -83,7 +83,7 @@ describeWithPostgres('after Redis has lost everything', () => {
       submit('sent', 'event'),
       submit('approved', 'approval'),
       submit('subtask', 'task'),
-      submit('cancelled', 'event'),
+      submit('cancelled', 'event', { limits: ['hotel'] }),
       submit('failed', 'failure'),
       submit('completed', 'nothing'),
     ]);
@@ -128,6 +128,7 @@ describeWithPostgres('after Redis has lost everything', () => {
     await client.approve(packing);
     expect(await client.result(subtask)).toBe('packed');
     await reaches(`${cancelled.id}.undo-1`, 'completed');
+    expect(await client.task(`${cancelled.id}.undo-1`)).toMatchObject({ limits: ['hotel'] });
     expect(await client.task(later.id)).toMatchObject({ status: 'scheduled', due_at: notBefore.toISOString() });
     for (const id of [gated.id, held!, next!]) expect(await client.task(id)).toMatchObject({ status: 'blocked' });
     await client.workflows.send(begun!, 'paid');

@@ -46,7 +46,10 @@ export interface Host {
   readonly grantedAt?: number | undefined;
   readonly agent: string;
   readonly capability: string;
-  readonly message: Pick<TaskMessage, 'assigned_to' | 'budgeted' | 'labels' | 'parent' | 'priority' | 'retry'>;
+  readonly message: Pick<
+    TaskMessage,
+    'assigned_to' | 'budgeted' | 'labels' | 'limits' | 'parent' | 'priority' | 'retry'
+  >;
   /** The trace context of the task's submission. */
   readonly traceparent: string;
   readonly client: Client;

@@ -165,12 +165,14 @@ async function store(instance: Instance, task: NewTask, how: SubmittedWith): Pro
 async function storeUndoTask(instance: Instance, workflow: Task, id: string): Promise<void> {
   const { capability, priority, key, run, root = run, traceparent = '' } = workflow;
   const { hops = 0, labels = {}, body = '{}' } = (await submissionOf(instance, workflow.id)) ?? {};
-  const origin = originBelow(workflow.id, { message: JSON.parse(body), traceparent, root, hops });
+  const message = JSON.parse(body) as TaskMessage;
+  const origin = originBelow(workflow.id, { message, traceparent, root, hops });
   const lineage = { ...inherit(origin, labels), step: 'undo' };
   const spec = {
     capability,
     priority,
     parameters: { $undo: workflow.id },
+    limits: message.limits,
     workflow_type: labels.workflow_type,
     ...lineage,
   };
