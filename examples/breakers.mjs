@@ -1,4 +1,4 @@
-// During a bank outage the breaker opens. Tasks wait without losing attempts, and complete after the outage.
+// During a bank outage the breaker opens. Tasks wait for it, and complete after the outage.
 import { agent, capability, connect } from 'muster';
 
 let calls = 0;

@@ -1,9 +1,8 @@
 // Workflows that wait for approvals, with default breakers, while steps fail transiently and agents are killed.
-import type { TaskHandle } from 'muster';
 import { eventually } from '../support/eventually.js';
 import { type World, world } from '../support/world.js';
 
-const [WORKFLOWS, WAVE] = [175, 35];
+const WORKFLOWS = 150;
 
 let w: World;
 beforeEach(async () => {
@@ -16,15 +15,10 @@ it('open no breaker, although none has completed yet, and all finish', async () 
   const spawn = (id: string) => w.spawnAgent(id, { can: ['release'], options: { concurrency: 8 } });
   const [ann, ben] = await Promise.all([spawn('ann'), spawn('ben')]);
   const options = { retry: { base_ms: 100, max_attempts: 10 } };
-  const tasks: TaskHandle[] = [];
-  // A workflow counts as a success only when it is suspended, a second after it began to wait.
-  while (tasks.length < WORKFLOWS) {
-    const submit = (_: unknown, n: number) => w.client.submit('release', { failsOnce: n % 7 === 0 }, options);
-    const wave = await Promise.all(Array.from({ length: WAVE }, submit));
-    tasks.push(...wave);
-    if (tasks.length === 2 * WAVE) await Promise.all([ann.kill(), spawn('cid')]);
-    for (const { id } of wave) await w.until('task.suspended', { task: id });
-  }
+  const submit = (_: unknown, n: number) => w.client.submit('release', { failsOnce: n % 4 === 0 }, options);
+  const tasks = await Promise.all(Array.from({ length: WORKFLOWS }, submit));
+  await w.until('task.suspended', { task: tasks[WORKFLOWS / 3]!.id });
+  await Promise.all([ann.kill(), spawn('cid')]);
   await eventually(
     () => w.client.approvals({ limit: WORKFLOWS }),
     (approvals) => approvals.length === WORKFLOWS,

@@ -1,4 +1,5 @@
 // Begins and resumes the waits of one attempt, and hands them to the sequencer.
+import { beginsWait } from '../../features/breakers/capability.js';
 import type { Numbered, WaitEntry } from '../../features/workflows/history.js';
 import type { Activity } from './activity.js';
 import type { OpenWait } from './completions.js';
@@ -38,7 +39,8 @@ export class WaitRunner {
   }
 
   async start(step: WaitStep): Promise<void> {
-    const { isWorkflow, registrar, activity, time, now, beforeUndoable } = this.#deps;
+    const { host, isWorkflow, registrar, activity, time, now, beforeUndoable } = this.#deps;
+    beginsWait(host.client.instance.breakers, host, host.id);
     this.#creating.add(step.name);
     const wait = await this.#open(async () => {
       if (step.undo !== undefined) await beforeUndoable();

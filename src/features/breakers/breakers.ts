@@ -9,6 +9,7 @@ import type { Cancel, Clock, Random } from '../../base/time/clock.js';
 import type { Emitter } from '../emitter.js';
 import { briefError, Circuit, type CircuitDeps } from './circuit.js';
 import { concernsCaller } from './counted.js';
+import { HeldFailures } from './held-failures.js';
 import { KnownBreakers } from './known.js';
 import { type ProbeOptions, Prober } from './prober.js';
 import { BreakerReporter, type Fleet } from './reporter.js';
@@ -57,6 +58,7 @@ interface Answer<T> {
 
 export class Breakers {
   readonly known: KnownBreakers;
+  readonly held: HeldFailures;
   readonly #deps: BreakersDeps;
   readonly #circuits = new Map<string, { readonly circuit: Circuit; readonly fleet: Fleet | undefined }>();
   readonly #prober: Prober;
@@ -68,6 +70,7 @@ export class Breakers {
   constructor(deps: BreakersDeps) {
     this.#deps = deps;
     this.known = new KnownBreakers(deps.clock);
+    this.held = new HeldFailures(deps.clock);
     const accept = (answer: BreakerAnswer): void => this.accept(answer);
     this.#prober = new Prober({ ...deps, known: this.known, accept });
     this.#reporter = new BreakerReporter({
@@ -260,6 +263,7 @@ export class Breakers {
     this.#off?.();
     this.#reporter.stop();
     this.#prober.stop();
+    this.held.stop();
     for (const { circuit } of this.#circuits.values()) circuit.shutdown();
     this.#circuits.clear();
   }

@@ -66,8 +66,26 @@ export async function reserveProbes(
   return probes;
 }
 
+/** Call it when an attempt begins a new wait. See held-failures.ts. */
+export function beginsWait({ held }: Breakers, { capability, agent }: AgentCapability, task: string): void {
+  held.onWait(agentBreaker(capability, agent), task);
+}
+
 /** Counts a result for the agent's and the fleet's breaker. Without `error` it is a success. A request has no `task`. */
 export function count(
+  breakers: Breakers,
+  of: AgentCapability,
+  limits: BreakerLimits,
+  error: ErrorRecord | undefined,
+  task?: string,
+): void {
+  const own = agentBreaker(of.capability, of.agent);
+  if (error === undefined) countNow(breakers, of, limits, error, task);
+  else breakers.held.add(own, () => countNow(breakers, of, limits, error, task));
+  if (task !== undefined) breakers.held.onResult(own, task);
+}
+
+function countNow(
   breakers: Breakers,
   of: AgentCapability,
   limits: BreakerLimits,

@@ -1,10 +1,10 @@
 // An attempt that makes progress and then waits is a success. Bus-only agents have no steps, and cannot wait.
-import { capability, workflow } from 'muster';
+import { capability, type Flow, workflow } from 'muster';
 import { httpAgentsOf } from '../../../src/agent/http/agents.js';
 import type { Command, TurnRequest } from '../../../src/agent/http/steps/contract.js';
 import { takeTurn } from '../../../src/agent/http/steps/turn.js';
 import { agentCard } from '../../../src/features/registry/contract.js';
-import { HOUR, offer, start, useManualWorld, world } from '../../agent/manual-workflows.js';
+import { delay, HOUR, offer, start, useManualWorld, world } from '../../agent/manual-workflows.js';
 
 useManualWorld();
 
@@ -112,4 +112,95 @@ it('keeps the breaker open if the probe only returns to an earlier wait', async 
   await world.advance(30_000);
   expect(await world.client.task(probe)).toMatchObject({ status: 'suspended', attempt: 2 });
   expect(await isOpen()).toBe(true);
+});
+
+describe('a burst with default breakers', () => {
+  const BURST = 150;
+  let opened: unknown[];
+  beforeEach(async () => {
+    opened = [];
+    await world.client.subscribe('breaker.opened', (event) => void opened.push(event));
+  });
+
+  async function submitBurst(): Promise<void> {
+    const submit = (_: unknown, n: number) => world.client.submit('release', { fails: n % 4 === 0 });
+    await Promise.all(Array.from({ length: BURST }, submit));
+  }
+
+  it.each<[string, (flow: Flow) => Promise<unknown>]>([
+    ['an approval', (flow) => flow.approval('review')],
+    ['a task', (flow) => flow.task('review', 'review')],
+  ])('opens none if a quarter of the workflows fail once, and all then wait for %s', async (_, wait) => {
+    await offer(
+      workflow('release', async (input, flow) => {
+        await flow.step('build', async () => {
+          await delay(20);
+          if (flow.context.attempt === 1) draft(input);
+        });
+        await wait(flow);
+      }),
+    );
+    await submitBurst();
+    await world.advance(10_000);
+    expect(opened).toEqual([]);
+    expect(await world.client.tasks({ states: ['suspended'], limit: BURST })).toHaveLength(BURST);
+  });
+
+  it('opens none if the workflows run in an HTTP agent', async () => {
+    const { client } = world;
+    const agents = httpAgentsOf(client.instance);
+    const card = agentCard.parse({ agent_id: 'ann', agent_name: 'Ann', capabilities: [{ name: 'release' }] });
+    const { instance } = await agents.register(card);
+    await submitBurst();
+    const holding: string[] = [];
+    const attempts: Promise<unknown>[] = [];
+    const review: Command = { kind: 'approval', name: 'review', key: 'review', locks: [] };
+    for (let n = 0; n < 100; n++) {
+      const claim = agents.claim('ann', { instance, max: 1, waitMs: 100, holding }, new AbortController().signal);
+      const { id, token } = (await world.until(claim)).tasks[0]!;
+      holding.push(id);
+      const attempt = { agent: 'ann', instance, task: id, token };
+      const turn = (number: number, mode: TurnRequest['mode'], steps: Command[]) =>
+        takeTurn({ client, attempt }, { turn: number, versions: ['1'], mode, steps, caught: [] });
+      attempts.push(
+        n % 4 === 0
+          ? agents.fail(attempt, { code: 'ECONNRESET', message: 'connection reset' }, { retryable: true })
+          : turn(1, 'poll', [])
+              .then(() => turn(2, 'wait', [review]))
+              .then(() => turn(3, 'suspend', [review])),
+      );
+      await world.advance(1);
+    }
+    await world.until(Promise.all(attempts));
+    await world.advance(5000);
+    expect(opened).toEqual([]);
+  });
+
+  it('opens one without delay if the step after a short wait always fails', async () => {
+    await offer(
+      workflow('release', async (_, flow) => {
+        await flow.sleep('settle', 100);
+        await flow.step('deploy', () => draft({ fails: true }));
+      }),
+    );
+    await submitBurst();
+    await world.advance(900);
+    expect(opened).not.toEqual([]);
+  });
+
+  it('opens one although an attempt that has waited never ends', async () => {
+    await offer(
+      workflow('release', async (input, flow) => {
+        await flow.step('build', () => draft(input));
+        await flow.sleep('settle', 100);
+        await flow.step('deploy', () => delay(HOUR));
+      }),
+    );
+    const { id } = await world.client.submit('release', { fails: false });
+    await world.advance(10);
+    await Promise.all(Array.from({ length: 20 }, () => world.client.submit('release', { fails: true })));
+    await world.advance(3000);
+    expect(opened).not.toEqual([]);
+    await world.until(world.client.cancel(id));
+  });
 });
