@@ -33,6 +33,7 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   trigger_stopped: 'alert',
   notification_failing: 'alert',
   paused: 'hold',
+  limit_blocked: 'hold',
   approval: 'ask',
   session_action: 'ask',
   vote: 'ask',
@@ -248,6 +249,8 @@ function CapabilityRow({ state }: { readonly state: CapabilityState }) {
       <td class="right">
         {waiting.toLocaleString('en')}
         {isMore && '+'}
+        {state.limited !== undefined &&
+          `, ${state.limited.toLocaleString('en')}${state.limited_is_more ? '+' : ''} limited`}
       </td>
       <td>
         <Slots state={state} />

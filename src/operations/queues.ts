@@ -23,6 +23,10 @@ const queue = gives(
           .literal(true)
           .optional()
           .meta({ description: 'Not all ready tasks were counted, so `ready` is a lower bound.' }),
+        limited: z.int().optional().meta({
+          description: 'The number of tasks in the wait queues of limits. Absent if there are none.',
+        }),
+        limited_is_more: z.literal(true).optional().meta({ description: 'Set if `limited` is a lower bound.' }),
         in_broker: z.int().nullable().meta({
           description: 'The number of messages in the RabbitMQ queue, or null if the queue does not exist yet.',
         }),

@@ -7,6 +7,8 @@ import type { SlotReading } from '../base/telemetry/metrics.js';
 import { readAutonomy } from '../features/autonomy/read.js';
 import type { GaugeSources } from '../features/catalog.js';
 import type { Instance } from '../features/instance.js';
+import { countLimited } from '../features/limits/backlog.js';
+import { countUnpublished } from '../features/overview/load.js';
 import type { Exposition } from './exposition.js';
 import { missingServers, probesOf } from './health.js';
 import { createMetrics } from './metrics.js';
@@ -93,7 +95,13 @@ export async function metricsOf(
                 .all()
                 .map((agent) => [agent.agent_id, (ports.clock.now() - Date.parse(agent.last_heartbeat)) / 1000]),
             ),
-          counts: () => ports.tasks.counts(),
+          counts: async () => {
+            const [counts, backlog] = await Promise.all([ports.tasks.counts(), ports.limits.backlog()]);
+            const limited = [...countLimited(backlog).values()];
+            const ready = counts.ready.map((tasks, i) => limited.reduce((sum, one) => sum + one.forAgents[i]!, tasks));
+            return { ...counts, ready };
+          },
+          unpublished: () => countUnpublished(ports),
           workflows: async () => {
             const [runs, workflows] = await Promise.all([ports.tasks.underway(), ports.workflows.underway()]);
             const types = new Set([...runs.keys(), ...workflows.keys()]);

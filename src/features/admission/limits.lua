@@ -309,6 +309,10 @@ return {
   admit_freed = admit_freed,
   admit_later = admit_later,
   -- For views, and for the audit and its repairs.
+  read_limit = read_limit,
+  has_waiting = has_waiting,
+  ms_until_tokens = ms_until_tokens,
+  lanes_key = lanes_key,
   invitations_of = invitations_of,
   route_of = route_of,
   lent_by = lent_by,

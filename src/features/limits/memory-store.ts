@@ -1,14 +1,31 @@
 // The LimitStore in memory. Limits are part of the task model, since a task and its slot change atomically.
 
 import type { PriorityClass } from '../../base/priority.js';
-import { msUntilSlot, msUntilTokens, pausedMs, termsOf, weightAt } from '../admission/memory/capacity.js';
+import { keysOf, msUntilSlot, msUntilTokens, pausedMs, termsOf, weightAt } from '../admission/memory/capacity.js';
 import { invitationsOf, routeOf } from '../admission/memory/invitations.js';
 import { headOf, queueOf } from '../admission/memory/lanes.js';
 import { ageOf, firstWaiting, isAt, placeOf } from '../admission/memory/wait-queues.js';
 import type { LimitRecord } from '../tasks/memory/model.js';
 import type { MemoryTaskWorld } from '../tasks/memory/store.js';
-import { byTenant, exists, firstOf, inOrder, isFull, MAIN_LINE, type TenantInLine, withLanes } from './rules.js';
-import { type LimitState, type LimitStore, type LoanAnswer, MAX_AWAITED } from './store.js';
+import {
+  burstOf,
+  byTenant,
+  exists,
+  firstOf,
+  inOrder,
+  isFull,
+  MAIN_LINE,
+  type TenantInLine,
+  withLanes,
+} from './rules.js';
+import {
+  type LimitBacklog,
+  type LimitedGroup,
+  type LimitState,
+  type LimitStore,
+  type LoanAnswer,
+  MAX_AWAITED,
+} from './store.js';
 
 function tenantsOf(limit: LimitRecord | undefined): TenantInLine[] {
   return (limit?.classes ?? []).flatMap(({ lines }, priority) =>
@@ -70,6 +87,31 @@ export class MemoryLimitStore implements LimitStore {
   async list(): Promise<readonly LimitState[]> {
     const keys = [...this.#world.model.limits.keys()].sort();
     return (await Promise.all(keys.map((key) => this.find(key)))).filter((seen) => seen !== undefined);
+  }
+
+  async backlog(): Promise<LimitBacklog> {
+    this.#world.checkAvailable();
+    const model = { ...this.#world.model, now: this.#world.now() };
+    const groups = [...model.tasks.values()].flatMap((record): LimitedGroup[] => {
+      const head = record.lane === undefined ? record : headOf(model, record.lane.name);
+      const key = record.state === 'limited' && head !== undefined ? queueOf(head) : undefined;
+      if (key === undefined) return [];
+      const { capability, priority } = record.task;
+      const isAside = placeOf(model, key, head!).line !== MAIN_LINE;
+      return [{ capability, priority, keys: head === record ? [key] : keysOf(record), isAside, tasks: 1 }];
+    });
+    const limits = [...new Set(groups.flatMap(({ keys }) => keys))].map((key) => {
+      const { pattern, concurrency, rate } = termsOf(model, key);
+      return {
+        key,
+        pattern,
+        pausedMs: pausedMs(model, key) || undefined,
+        concurrency,
+        taken: (model.using.get(key)?.size ?? 0) + invitationsOf(model, key).size,
+        hasSpareTokens: rate === undefined || msUntilTokens(model, key, Math.ceil(burstOf(rate) / 2)) === undefined,
+      };
+    });
+    return { groups, limits, isMore: false };
   }
 
   async place(id: string): ReturnType<LimitStore['place']> {

@@ -20,7 +20,15 @@ import {
   waitForToken,
   withLanes,
 } from './rules.js';
-import { type LimitDefinition, type LimitState, type LimitStore, type LoanAnswer, MAX_AWAITED } from './store.js';
+import {
+  type LimitBacklog,
+  type LimitDefinition,
+  type LimitState,
+  type LimitStore,
+  type LoanAnswer,
+  MAX_AWAITED,
+} from './store.js';
+import { readUses } from './uses.js';
 
 const script = (name: string) =>
   loadScript('features/limits', name, ['../tasks/redis/lua/common', ...LIMITS_AND_LOCKS]);
@@ -30,7 +38,10 @@ const scripts = {
   pause: script('limit-pause'),
   place: script('limit-place'),
   lend: script('limit-lend'),
+  backlog: script('limit-backlog'),
 };
+/** The bounds of backlog(): the keys that it checks, the limits that it counts, and the reads that those share. */
+const [MAX_KEYS, MAX_LIMITS, MAX_READS] = [5000, 500, 2000];
 const CLASSES = [0, 1, 2, 3] as const satisfies readonly PriorityClass[];
 
 type Fields = Values<typeof LIMIT>;
@@ -86,6 +97,32 @@ export class RedisLimitStore implements LimitStore {
   async list(): Promise<readonly LimitState[]> {
     const keys = await this.#call(() => this.#redis.smembers(this.#keys.limits));
     return (await this.#load(keys.sort())).filter(exists);
+  }
+
+  async backlog(): Promise<LimitBacklog> {
+    const [isMore, groups, limits] = (await this.#run('backlog', [MAX_KEYS, MAX_LIMITS, MAX_READS])) as [
+      number,
+      [string, PriorityClass, string, number, number][],
+      [string, string, number, number, number, number][],
+    ];
+    return {
+      isMore: isMore === 1,
+      groups: groups.map(([capability, priority, uses, isAside, tasks]) => ({
+        capability,
+        priority,
+        keys: readUses(uses).map(({ key }) => key),
+        isAside: isAside === 1,
+        tasks,
+      })),
+      limits: limits.map(([key, pattern, pausedMs, concurrency, taken, hasSpareTokens]) => ({
+        key,
+        pattern: pattern || undefined,
+        pausedMs: pausedMs || undefined,
+        concurrency: concurrency < 0 ? undefined : concurrency,
+        taken,
+        hasSpareTokens: hasSpareTokens === 1,
+      })),
+    };
   }
 
   async place(id: string): ReturnType<LimitStore['place']> {

@@ -66,6 +66,33 @@ export interface LimitPlace {
   readonly oldestInvited?: string | undefined;
 }
 
+/** Limited tasks that wait in the same way. */
+export interface LimitedGroup {
+  readonly capability: string;
+  readonly priority: PriorityClass;
+  /** The limit at which they wait. For the tasks behind the head of a lane, all their limits. */
+  readonly keys: readonly string[];
+  /** Whether they are in a side line. */
+  readonly isAside: boolean;
+  readonly tasks: number;
+}
+
+export interface LimitRoom extends Pick<LimitState, 'key' | 'pattern' | 'pausedMs'> {
+  readonly concurrency?: number | undefined;
+  /** The slots that tasks hold or are invited to. */
+  readonly taken: number;
+  /** Whether half of its burst is available, or it has no rate. */
+  readonly hasSpareTokens: boolean;
+}
+
+export interface LimitBacklog {
+  readonly groups: readonly LimitedGroup[];
+  /** The limits that `groups` name. */
+  readonly limits: readonly LimitRoom[];
+  /** Some tasks were not counted. */
+  readonly isMore: boolean;
+}
+
 export interface LoanAnswer {
   /** false: the limits are full, and the handler must ask for its slots again. */
   readonly isDone: boolean;
@@ -95,6 +122,8 @@ export interface LimitStore {
   find(key: string): Promise<LimitState | undefined>;
   /** Limits and patterns that are defined, and keys that are paused, waited for, or in use under a pattern. By key. */
   list(): Promise<readonly LimitState[]>;
+  /** Counts the tasks that wait at limits, at a bounded cost. */
+  backlog(): Promise<LimitBacklog>;
   /** The limit at which a task or the head of its lane waits, and its position there. undefined if there is none. */
   place(id: string): Promise<(LimitPlace & { readonly limit: string }) | undefined>;
   /** The tasks that hold a slot, sorted; undefined if the limit has a free slot, or more than `max` holders. */

@@ -14,6 +14,7 @@ export const NEED_KINDS = [
   'notification_failing',
   'server_degraded',
   'paused',
+  'limit_blocked',
   'approval',
   'session_action',
   'vote',
@@ -23,7 +24,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. server_degraded: a node, replica or Sentinel is down, or Redis may evict data.',
+      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. server_degraded: a node, replica or Sentinel is down, or Redis may evict data.',
   }),
   title: z.string().meta({ description: 'A one-sentence summary of the problem, without a full stop.' }),
   detail: z.string().optional().meta({
@@ -43,6 +44,7 @@ export const need = z.strictObject({
   fingerprint: z.string().optional().meta({ description: 'Selects the dead letters of these failures.' }),
   breaker: z.string().optional(),
   lock: z.string().optional(),
+  limit: z.string().optional(),
   session: z.string().optional(),
   action: z.string().optional().meta({ description: 'The id of the action within its session.' }),
   vote: z.string().optional(),
@@ -55,6 +57,11 @@ export const capabilityState = z.strictObject({
   capability: z.string(),
   waiting: z.int().meta({ description: 'The number of ready tasks that no agent has claimed.' }),
   waiting_is_more: z.literal(true).optional().meta({ description: 'Set if `waiting` is a lower bound.' }),
+  limited: z.int().optional().meta({
+    description:
+      'The number of tasks in the wait queues of limits, which `waiting` excludes. Absent if there are none.',
+  }),
+  limited_is_more: z.literal(true).optional().meta({ description: 'Set if `limited` is a lower bound.' }),
   paused: z.boolean(),
   agents: z.int().meta({ description: 'The number of online agents that offer the capability.' }),
   slots: z.int().meta({ description: 'The total slots of these agents, shared with their other capabilities.' }),

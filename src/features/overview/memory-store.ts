@@ -30,7 +30,8 @@ export class MemoryOverviewStore implements OverviewStore {
       if (readyAt === undefined || task.assignedTo !== undefined || task.leastConnections === true) continue;
       oldest.set(task.capability, Math.min(readyAt, oldest.get(task.capability) ?? readyAt));
     }
-    return { scanned: ids.length, counts: this.#count(ids), oldest };
+    const withheld = ids.filter((id) => this.#tasks.model.tasks.get(id)!.withheldBy !== undefined);
+    return { scanned: ids.length, counts: this.#count(ids), withheld: this.#count(withheld), oldest };
   }
 
   async countRunning(instances: readonly string[]): Promise<TaskCounts> {

@@ -57,6 +57,7 @@ export class FleetReader {
       locks,
       actions,
       notificationRules,
+      limited,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -74,6 +75,7 @@ export class FleetReader {
       stores.locks.list({}, MAX_LOCKS),
       pendingActions(stores.sessions),
       stores.notifications.list(),
+      stores.limits.backlog(),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -86,6 +88,7 @@ export class FleetReader {
       managers: managers.length,
       agents: records,
       waiting,
+      limited,
       running,
       paused,
       breakers: states,

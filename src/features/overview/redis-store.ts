@@ -48,12 +48,14 @@ export class RedisOverviewStore implements OverviewStore {
   async countReady(skip: number, limit: number): ReturnType<OverviewStore['countReady']> {
     const [scanned, ...reply] = (await this.#run('countReady', [skip, limit])) as [number, ...Reply[]];
     const [counts, oldest] = [new Map<string, number>(), new Map<string, number>()];
-    for (let at = 0; at < reply.length; at += 3) {
-      const [capability, count, since] = reply.slice(at, at + 3) as [string, number, number];
+    const withheld = new Map<string, number>();
+    for (let at = 0; at < reply.length; at += 4) {
+      const [capability, count, since, held] = reply.slice(at, at + 4) as [string, number, number, number];
       counts.set(capability, count);
       if (since > 0) oldest.set(capability, since);
+      if (held > 0) withheld.set(capability, held);
     }
-    return { scanned, counts, oldest };
+    return { scanned, counts, withheld, oldest };
   }
 
   async countRunning(instances: readonly string[]): Promise<TaskCounts> {

@@ -4,6 +4,8 @@ import { similarNames } from '../../base/validation/closest.js';
 import { tenantOf } from '../breakers/contract.js';
 import { capabilityOf } from '../breakers/rules.js';
 import type { BreakerChange } from '../breakers/store.js';
+import { countLimited, waitingForAgents } from '../limits/backlog.js';
+import type { LimitBacklog } from '../limits/store.js';
 import type { LockState } from '../locks/store.js';
 import { NOTIFY_CAPABILITY, problemOf, type StoredRule } from '../notifications/contract.js';
 import { type AgentRecord, busySlots } from '../registry/contract.js';
@@ -16,6 +18,7 @@ import type { WaitingForApproval } from '../tasks/store-types.js';
 import { addTo, nothing, typicalMs } from '../throughput/rules.js';
 import { ALL, type Counts } from '../throughput/store.js';
 import type { WatchedTrigger } from '../triggers/rules.js';
+import { blockedLimitNeeds } from './blocked-limits.js';
 import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
 import { lockWaitNeeds } from './lock-waits.js';
@@ -70,6 +73,7 @@ export interface Fleet {
   /** The slots reserved for P0 tasks, by agent. */
   readonly reserved: ReadonlyMap<string, number>;
   readonly waiting: ReadonlyMap<string, Waiting>;
+  readonly limited: LimitBacklog;
   readonly running: ReadonlyMap<string, number>;
   readonly paused: ReadonlyMap<string, Pause>;
   readonly breakers: readonly BreakerChange[];
@@ -146,6 +150,7 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   trigger_stopped: 1,
   notification_failing: 2,
   paused: 3,
+  limit_blocked: 3,
   approval: 4,
   session_action: 4,
   vote: 4,
@@ -183,6 +188,7 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...breakerNeeds(fleet),
     ...lockWaitNeeds(fleet.locks, fleet.nowMs),
     ...[...fleet.paused].map(([capability, pause]) => pausedNeed(capability, pause, fleet)),
+    ...blockedLimitNeeds(fleet.limited, fleet.nowMs),
     ...fleet.approvals.map(approvalNeed),
     ...fleet.actions.map(sessionActionNeed),
     ...fleet.votes.map(voteNeed),
@@ -267,8 +273,10 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet)
   };
 }
 
-function unofferedNeeds({ waiting }: Fleet, offers: Offers): Need[] {
-  return [...waiting].flatMap(([capability, { tasks, isMore }]): Need[] => {
+function unofferedNeeds({ waiting, limited }: Fleet, offers: Offers): Need[] {
+  const atLimits = countLimited(limited);
+  return [...waiting].flatMap(([capability, { tasks: ready, isMore }]): Need[] => {
+    const tasks = ready + waitingForAgents(atLimits.get(capability));
     const { agents = 0, offline = [] } = offers.get(capability) ?? {};
     // Managers deliver notifications.
     if (tasks === 0 || agents > 0 || capability === NOTIFY_CAPABILITY) return [];
@@ -393,11 +401,12 @@ function voteNeed({ id, question, people, openedAt, closesAt }: WaitingVote): Ne
 }
 
 function capabilitiesOf(
-  { waiting, running, paused, minutes }: Fleet,
+  { waiting, limited, running, paused, minutes }: Fleet,
   offers: Offers,
   needs: readonly Need[],
 ): Pick<Overview, 'capabilities' | 'idle'> {
   const troubled = new Set(needs.filter(({ kind }) => kind !== 'approval').map(({ capability }) => capability));
+  const atLimits = countLimited(limited);
   const stateOf = (capability: string): CapabilityState => {
     const { tasks = 0, isMore = false } = waiting.get(capability) ?? {};
     const { agents = 0, slots = 0 } = offers.get(capability) ?? {};
@@ -405,6 +414,8 @@ function capabilitiesOf(
       capability,
       waiting: tasks,
       ...(isMore ? { waiting_is_more: true } : {}),
+      ...(atLimits.has(capability) && { limited: atLimits.get(capability)!.tasks }),
+      ...(atLimits.has(capability) && limited.isMore && { limited_is_more: true }),
       paused: paused.has(capability),
       agents,
       slots,
@@ -414,10 +425,12 @@ function capabilitiesOf(
   };
   const ended = new Set(minutes.flatMap((counts) => [...counts.keys()]));
   const works = (name: string): boolean =>
-    troubled.has(name) || waiting.has(name) || running.has(name) || ended.has(name);
+    troubled.has(name) || waiting.has(name) || atLimits.has(name) || running.has(name) || ended.has(name);
   const offered = [...offers].filter(([, { agents }]) => agents > 0).map(([name]) => name);
   ended.delete(ALL);
-  const names = [...new Set([...offered, ...waiting.keys(), ...running.keys(), ...paused.keys(), ...ended])].sort();
+  const names = [
+    ...new Set([...offered, ...waiting.keys(), ...atLimits.keys(), ...running.keys(), ...paused.keys(), ...ended]),
+  ].sort();
   const shown = names.filter(works).sort((a, b) => Number(troubled.has(b)) - Number(troubled.has(a)));
   return {
     capabilities: shown.slice(0, MAX_CAPABILITIES).map(stateOf),

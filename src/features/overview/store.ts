@@ -14,6 +14,8 @@ export interface ReadyPage {
   /** The number of tasks scanned. Less than the limit on the last page. */
   readonly scanned: number;
   readonly counts: TaskCounts;
+  /** Those of `counts` that have no message, because of a pause or an open breaker. */
+  readonly withheld: TaskCounts;
   /** When the oldest task that any agent may run became ready, in ms since 1970, by capability. */
   readonly oldest: ReadonlyMap<string, number>;
 }

@@ -156,6 +156,7 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
       return {
         scanned: Math.max(...answers.map(({ scanned }) => scanned)),
         counts: total(answers.map((one) => one.counts)),
+        withheld: total(answers.map((one) => one.withheld)),
         // Of several entries for a capability, the map keeps the last.
         oldest: new Map(answers.flatMap((one) => [...one.oldest]).sort(([, a], [, b]) => b - a)),
       };

@@ -1,6 +1,7 @@
 // Runs the LimitStore contract tests in memory.
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
 import { MemoryWorld, memoryStores } from '../../../src/features/memory-stores.js';
+import { testLimitBacklog } from './backlog.suite.js';
 import { testLimitInvariants } from './invariants.suite.js';
 import { testSeveralLimits } from './several.suite.js';
 import { type LimitStoreWorld, testLimitStore } from './store.suite.js';
@@ -30,4 +31,5 @@ async function make(): Promise<LimitStoreWorld> {
 
 testLimitStore(make);
 testSeveralLimits(make);
+testLimitBacklog(make);
 testLimitInvariants(make, 12);

@@ -1,6 +1,7 @@
 // Runs the LimitStore contract tests on Redis.
 import { RedisLimitStore } from '../../../src/features/limits/redis-store.js';
 import { liveTasks } from '../../support/live-tasks.js';
+import { testLimitBacklog } from './backlog.suite.js';
 import { testLimitInvariants } from './invariants.suite.js';
 import { testSeveralLimits } from './several.suite.js';
 import { type LimitStoreWorld, testLimitStore } from './store.suite.js';
@@ -24,4 +25,5 @@ async function make(): Promise<LimitStoreWorld> {
 
 testLimitStore(make);
 testSeveralLimits(make);
+testLimitBacklog(make);
 testLimitInvariants(make, 2);

@@ -14,6 +14,7 @@ const QUIET: Fleet = {
   managers: 1,
   agents: [],
   waiting: new Map(),
+  limited: { groups: [], limits: [], isMore: false },
   running: new Map(),
   paused: new Map(),
   breakers: [],

@@ -60,6 +60,14 @@ spec:
         queueName: muster.task.code-review.p3
         mode: QueueLength
         value: '20'
+    # Tasks that wait in Redis and have no message: behind a pause or a breaker, or under a limit that has room.
+    - type: prometheus
+      name: unpublished
+      metadata:
+        serverAddress: http://prometheus-operated.monitoring.svc:9090
+        query: max(muster_queue_unpublished{capability="code-review"}) or 0 * max(agent_registry_size)
+        threshold: '8'
+        ignoreNullValues: 'false'
     # Running tasks. The target is three of the four slots per pod (WORKER_CONCURRENCY), so the pool never shrinks below
     # the capacity that its running tasks need.
     # A pool without pods has no series, which counts as 0 while Prometheus scrapes the managers. Otherwise the empty result is an

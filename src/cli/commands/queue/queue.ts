@@ -7,6 +7,7 @@ import { MAX_READY } from '../../../features/tasks/views/ready.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { pauseQueue, resumeQueue } from '../../../operations/queues.js';
 import { readName } from '../../input/option-values.js';
+import { andLimited } from '../../output/limited.js';
 import { type Output, painted, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
@@ -29,10 +30,10 @@ export async function queueList(output: Output): Promise<number> {
 
 function queueText(rows: readonly QueueRow[], nowMs: number): string[] {
   const lines = rows.flatMap(({ capability, paused, pause, agents, classes }) =>
-    classes.map(({ priority, ready, is_more, in_broker, consumers }, i) => [
+    classes.map(({ priority, ready, is_more, limited, limited_is_more, in_broker, consumers }, i) => [
       i === 0 ? capability : '',
       priority,
-      `${ready}${is_more === true ? '+' : ''}`,
+      `${ready}${is_more === true ? '+' : ''}${andLimited({ limited, limited_is_more })}`,
       in_broker === null ? '-' : String(in_broker),
       consumers === null ? '-' : String(consumers),
       i === 0 ? String(agents) : '',

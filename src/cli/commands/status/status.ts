@@ -3,6 +3,7 @@ import type { CapabilityState, Need, Overview } from '../../../features/overview
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { count, msSince } from '../../../features/tasks/rules/why-snapshot.js';
 import { sharedOverview } from '../../../operations/overview.js';
+import { andLimited } from '../../output/limited.js';
 import { type Output, paint, painted, table } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
@@ -67,9 +68,11 @@ function capabilityTable(capabilities: readonly CapabilityState[]): string[] {
       last_minute,
       typical_ms,
       paused,
+      limited,
+      limited_is_more,
     }) => [
       capability,
-      `${waiting}${waiting_is_more === true ? '+' : ''}`,
+      `${waiting}${waiting_is_more === true ? '+' : ''}${andLimited({ limited, limited_is_more })}`,
       String(busy),
       String(slots),
       String(agents),

@@ -42,8 +42,10 @@ export function explainLimited(snapshot: StoredTaskSnapshot): Explained {
   };
   const waited = durationSince(new Date(place.since).toISOString(), nowMs);
   const others = place.tenants - 1;
+  const first =
+    others > 0 || task.tenant !== undefined ? 'it is the first of its tenant' : 'it is first in the wait queue';
   const line = [
-    `${place.ahead === 0 ? 'it is first in the wait queue' : `${count(place.ahead, 'task')} of its tenant ${place.ahead === 1 ? 'is' : 'are'} ahead of it`}`,
+    `${place.ahead === 0 ? first : `${count(place.ahead, 'task')} of its tenant ${place.ahead === 1 ? 'is' : 'are'} ahead of it`}`,
     others > 0 ? `${count(others, 'other tenant')} ${others === 1 ? 'is' : 'are'} also waiting` : '',
     place.urgent > 0 ? `${count(place.urgent, 'more urgent task')} ${place.urgent === 1 ? 'goes' : 'go'} first` : '',
   ].filter((text) => text !== '');

@@ -4,6 +4,7 @@ import type { Bus } from '../../../base/bus/port.js';
 import { taskQueue } from '../../../base/bus/topology.js';
 import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
 import type { Instance } from '../../instance.js';
+import type { LimitBacklog } from '../../limits/store.js';
 import type { PauseRecord } from '../../registry/contract.js';
 import type { Pause } from '../../registry/store.js';
 import { countReady, type ReadyCounted } from './ready.js';
@@ -13,6 +14,9 @@ export interface QueueClass {
   readonly ready: number;
   /** Not all ready tasks were counted, so `ready` is a lower bound. */
   readonly is_more?: true;
+  /** Tasks in the wait queues of limits. Absent if there are none. */
+  readonly limited?: number;
+  readonly limited_is_more?: true;
   /** Messages in RabbitMQ. null: the queue does not exist yet; it is declared when an agent offers the capability. */
   readonly in_broker: number | null;
   readonly consumers: number | null;
@@ -31,15 +35,21 @@ export interface QueueRow {
  * many ready tasks are counted.
  */
 export async function queues(instance: Instance, max?: number): Promise<readonly QueueRow[]> {
-  const { tasks, agents, bus } = instance.ports;
-  const [records, paused, ready] = await Promise.all([agents.all(), agents.pauses(), countReady(tasks, max)]);
+  const { tasks, agents, limits, bus } = instance.ports;
+  const [records, paused, ready, backlog] = await Promise.all([
+    agents.all(),
+    agents.pauses(),
+    countReady(tasks, max),
+    limits.backlog(),
+  ]);
   const online = new Map<string, number>();
   for (const record of records) {
     for (const { name } of record.capabilities) {
       online.set(name, (online.get(name) ?? 0) + (record.status === 'offline' ? 0 : 1));
     }
   }
-  const names = [...new Set([...online.keys(), ...ready.of.keys(), ...paused.keys()])].sort();
+  const limited = backlog.groups.map(({ capability }) => capability);
+  const names = [...new Set([...online.keys(), ...ready.of.keys(), ...limited, ...paused.keys()])].sort();
   const rows: QueueRow[] = [];
   for (const capability of names) {
     rows.push({
@@ -47,7 +57,7 @@ export async function queues(instance: Instance, max?: number): Promise<readonly
       paused: paused.has(capability),
       ...(paused.has(capability) ? { pause: toPause(paused.get(capability)!) } : {}),
       agents: online.get(capability) ?? 0,
-      classes: await classesOf(bus, instance.config.MUSTER_PREFIX, capability, ready),
+      classes: await classesOf(bus, instance.config.MUSTER_PREFIX, capability, ready, backlog),
     });
   }
   return rows;
@@ -58,14 +68,24 @@ export function toPause({ since, ...rest }: Pause): PauseRecord {
   return { ...rest, ...(since === undefined ? {} : { since: new Date(since).toISOString() }) };
 }
 
-function classesOf(bus: Bus, prefix: string, capability: string, ready: ReadyCounted): Promise<QueueClass[]> {
+function classesOf(
+  bus: Bus,
+  prefix: string,
+  capability: string,
+  ready: ReadyCounted,
+  backlog: LimitBacklog,
+): Promise<QueueClass[]> {
+  const groups = backlog.groups.filter((group) => group.capability === capability);
   return Promise.all(
     PRIORITIES.map(async (priority, index) => {
       const state = await bus.inspect(taskQueue(prefix, capability, index as PriorityClass));
+      const limited = groups.reduce((sum, group) => sum + (group.priority === index ? group.tasks : 0), 0);
       return {
         priority,
         ready: ready.of.get(capability)?.[index] ?? 0,
         ...(ready.isMore[index] === true ? { is_more: true as const } : {}),
+        ...(limited > 0 && { limited }),
+        ...(limited > 0 && backlog.isMore && { limited_is_more: true as const }),
         in_broker: state?.messages ?? null,
         consumers: state?.consumers ?? null,
       };
