@@ -250,7 +250,7 @@ function CapabilityRow({ state }: { readonly state: CapabilityState }) {
         {waiting.toLocaleString('en')}
         {isMore && '+'}
         {state.limited !== undefined &&
-          `, ${state.limited.toLocaleString('en')}${state.limited_is_more ? '+' : ''} limited`}
+          ` (${state.limited.toLocaleString('en')}${state.limited_is_more ? '+' : ''} limited)`}
       </td>
       <td>
         <Slots state={state} />

@@ -5,6 +5,6 @@ interface Limited {
   readonly limited_is_more?: true | undefined;
 }
 
-/** ', 6 limited', or '' if there are none. */
+/** ' (6 limited)', or '' if there are none. */
 export const andLimited = ({ limited, limited_is_more }: Limited): string =>
-  limited === undefined ? '' : `, ${limited}${limited_is_more === true ? '+' : ''} limited`;
+  limited === undefined ? '' : ` (${limited}${limited_is_more === true ? '+' : ''} limited)`;

@@ -5,6 +5,7 @@ import { FleetReader } from '../../../src/features/overview/read.js';
 import { overviewOf } from '../../../src/features/overview/rules.js';
 import { storeReader } from '../../../src/features/stores.js';
 import { queues, setPaused } from '../../../src/features/tasks/views/queues.js';
+import { explain } from '../../../src/features/tasks/views/why.js';
 import { metricsOf } from '../../../src/telemetry/metrics-endpoint.js';
 import { Fleet, type Job } from '../../agent/intake-fleet.js';
 
@@ -80,7 +81,7 @@ it('a concurrency of 0 needs attention, and each tenant has its own first task',
   const { ids, needs } = await seenAfter(3, (i) => ({ limit: 'api', tenant: `t${i}` }));
   expect(needs).toMatchObject([{ kind: 'limit_blocked', count: 3, command: 'muster limit set api --concurrency N' }]);
   for (const id of ids)
-    expect((await fleet.until(fleet.client.why(id))).sentence).toContain(
+    expect((await fleet.until(explain(storeReader(fleet.client.instance), id))).sentence).toContain(
       'it is the first of its tenant, 2 other tenants',
     );
 });

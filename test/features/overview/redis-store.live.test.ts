@@ -1,7 +1,9 @@
 // Runs the OverviewStore contract tests on Redis.
 import { RedisDeadLetterStore } from '../../../src/features/dead-letters/redis-store.js';
+import { RedisLimitStore } from '../../../src/features/limits/redis-store.js';
 import { RedisOverviewStore } from '../../../src/features/overview/redis-store.js';
 import { liveTasks } from '../../support/live-tasks.js';
+import { Stage } from '../../support/task-stage.js';
 import { testOverviewStore } from './store.suite.js';
 
 testOverviewStore(async () => {
@@ -18,4 +20,34 @@ testOverviewStore(async () => {
     stored: live.storedKeys,
     close: live.close,
   };
+});
+
+it('counts withheld tasks, and bounds the count of limited tasks without hiding a small limit', async () => {
+  const live = await liveTasks();
+  try {
+    const [redis, stage] = [
+      await live.connect('overview'),
+      new Stage({
+        ...live,
+        now: () => live.clock.now(),
+        pass: (ms) => live.clock.advance(ms),
+        stored: live.storedKeys,
+      }),
+    ];
+    const limits = new RedisLimitStore(redis, live.keys);
+    await redis.sadd(live.keys.paused, 'docs');
+    await stage.submit('held', { capability: 'docs' });
+    await stage.submit('free', { capability: 'build' });
+    const { withheld } = await new RedisOverviewStore(redis, live.keys).countReady(0, 100);
+    expect(Object.fromEntries(withheld)).toEqual({ docs: 1 });
+
+    for (const key of ['large', 'small']) await limits.set(key, { concurrency: 0 });
+    await Promise.all(Array.from({ length: 1001 }, (_, i) => stage.submit(`t${i}`, { limit: 'large' })));
+    await stage.submit('one', { limit: 'small' });
+    const { groups, isMore } = await limits.backlog();
+    const counts = Object.fromEntries(groups.map(({ keys, tasks }) => [keys[0], tasks]));
+    expect([counts, isMore]).toEqual([{ large: 1000, small: 1 }, true]);
+  } finally {
+    await live.close();
+  }
 });
