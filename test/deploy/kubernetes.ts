@@ -314,8 +314,9 @@ function wrongScaling({ metadata, spec }: Resource, all: readonly Resource[]): s
   for (const { query } of asked) {
     for (const name of metricsIn(query)) if (!recorded.includes(name)) found.push(say(`nobody records ${name}`));
     // Pods are named after their Deployment, agents after their pod.
-    if (!query.includes(`{agent=~"${spec.scaleTargetRef.name}-.+"}`))
-      found.push(say('it follows the agents of others'));
+    const pods = `{agent=~"${spec.scaleTargetRef.name}-.+"}`;
+    const own = [pods, ...(agent?.definition.offers ?? []).map(({ name }) => `{capability="${name}"}`)];
+    if (!own.some((selector) => query.includes(selector))) found.push(say('it follows the agents of others'));
   }
   const env = target.spec.template.spec.containers[0].env as readonly EnvVar[];
   const slots = Number(env.find(({ name }) => name === 'WORKER_CONCURRENCY')?.value ?? 1);
