@@ -292,6 +292,8 @@ describe('every operation', () => {
     const lowered = await call('setTaskPriority', { path: { task_id: parked.id }, body: { priority: 'low' } });
     expect(lowered.body).toEqual({ id: parked.id, priority: 'P3', previous: 'P0' });
     await call('cancelTask', { path: { task_id: parked.id } });
+    const fixed = await call('setTaskPriority', { path: { task_id: parked.id }, body: { priority: 'P1' } });
+    expect(fixed.body).toMatchObject({ code: 'PRIORITY_FIXED' });
 
     const ids: string[] = [];
     for (let cursor: string | undefined; ; ) {
