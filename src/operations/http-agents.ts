@@ -12,6 +12,7 @@ import { isoTime } from '../base/time/clock.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import { amounts } from '../features/budgets/contract.js';
 import { modelName } from '../features/costs/contract.js';
+import { MAX_AWAITED } from '../features/limits/store.js';
 import { lockMode, lockName } from '../features/locks/contract.js';
 import { logLevel } from '../features/output/logs/contract.js';
 import { untrusted } from '../features/tasks/untrusted/contract.js';
@@ -88,6 +89,23 @@ const extension = takes(
       .positive()
       .max(604_800)
       .meta({ description: 'The new time limit, counted from now. It is capped at the deadline of the task.' }),
+  }),
+);
+const loan = takes(
+  'SlotLoan',
+  fence.extend({
+    lend: z.boolean().meta({ description: 'True when a wait begins, and false when the last wait has ended.' }),
+    awaited: z.array(taskId).max(MAX_AWAITED).default([]).meta({
+      description: 'The tasks that the handler waits for. To add more, repeat the request with their ids.',
+    }),
+  }),
+);
+const loanState = gives(
+  'SlotLoanState',
+  z.strictObject({
+    done: z.boolean().meta({
+      description: 'False if the slots cannot be taken back yet: repeat the request after about 100 ms.',
+    }),
   }),
 );
 const marking = takes('UntrustedMark', fence.extend(untrusted.shape));
@@ -283,6 +301,14 @@ export const operations = [
   ),
   report('extend', 'extendAttempt', 'Extend the time limit of an attempt', extension, (agents, attempt, given) =>
     agents.extend(attempt, given.seconds * 1000),
+  ),
+  report(
+    'lend',
+    'lendSlots',
+    'Lend the limit slots of an attempt while it waits for other tasks, or take them back',
+    loan,
+    async (agents, attempt, { lend, awaited }) => ({ done: await agents.changeLoan(attempt, lend, awaited) }),
+    { output: loanState, answer: 'Whether the change has taken effect.' },
   ),
   report(
     'complete',

@@ -178,6 +178,7 @@ describe('objects of an agent', () => {
     reportSpending: { token: 1, used: { usd: 1 } },
     reserveBudget: { token: 1, key: 'a', amounts: {} },
     settleReservation: { token: 1, key: 'a', used: {} },
+    lendSlots: { token: 1, lend: true },
     releaseReservation: { token: 1, key: 'a' },
     askAgent: { event_type: 'agent_request', source_agent: 'ann', target_agent: 'any', action: 'a' },
     respondToRequest: { reply_to: 'x' },

@@ -473,6 +473,7 @@ describe('every operation', () => {
     };
     await eventually(heardMeanwhile, (heard) => heard.includes('LOCK_LOST'));
     expect((await say('releaseLock', held, lock)).status).toBe(204);
+    expect((await say('lendSlots', held, { lend: false })).body).toEqual({ done: true });
     expect((await say('reportSpending', held, { used: { usd: 1 } })).body).toEqual({ left: { usd: 4 } });
     expect((await say('reserveBudget', held, { key: 'a', amounts: { usd: 1 } })).body).toEqual({ granted: true });
     expect((await say('releaseReservation', held, { key: 'a' })).status).toBe(204);
@@ -1012,6 +1013,7 @@ describe('every error', () => {
     reportSpending: { token: 1, used: { usd: 1 } },
     reserveBudget: { token: 1, key: 'a', amounts: { usd: 1 } },
     settleReservation: { token: 1, key: 'a', used: { usd: 1 } },
+    lendSlots: { token: 1, lend: true },
     releaseReservation: { token: 1, key: 'a' },
     raiseBudget: { limits: { usd: 1 } },
     refuseTask: { reason: 'a test' },

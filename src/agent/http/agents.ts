@@ -183,6 +183,19 @@ export class HttpAgents {
     await ports.agents.beat(holder, this.#leaseMs);
   }
 
+  /**
+   * Lends the attempt's limit slots during a wait for the `awaited` tasks, or takes them back. Resolves to false if a
+   * limit is still full. Safe to repeat. Rejects with LEASE_LOST.
+   */
+  async changeLoan(attempt: AttemptRef, lends: boolean, awaited: readonly string[]): Promise<boolean> {
+    const { task, token, holder } = await this.#held(attempt);
+    const { ports, taskCommands } = this.#instance;
+    const { isDone, ready } = await ports.limits.changeLoan(task.id, token, lends, awaited);
+    taskCommands.release(ready);
+    await ports.agents.beat(holder, this.#leaseMs);
+    return isDone;
+  }
+
   /** The results of the task's completed dependencies, by key. Rejects with LEASE_LOST. */
   async dependencies(attempt: AttemptRef): Promise<Readonly<Record<string, unknown>>> {
     const { task } = await this.#held(attempt);

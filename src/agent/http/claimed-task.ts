@@ -41,6 +41,8 @@ export interface HttpTask {
   readonly parent?: string;
   readonly step?: string;
   readonly labels?: Readonly<Record<string, string>>;
+  /** Its own limits and those that its capability declares. */
+  readonly limits?: readonly string[] | undefined;
   readonly untrusted?: Untrusted | undefined;
   readonly passages?: Passage[] | undefined;
 }
@@ -107,6 +109,7 @@ function toHttpTask(claimed: Claimed): HttpTask {
     parent,
     step,
     labels,
+    limits: grant.limits ?? message.limits,
     untrusted: markOfClaimed(claimed),
   };
 }

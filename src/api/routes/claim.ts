@@ -54,6 +54,10 @@ const claimed = gives(
         timeout_seconds: z.number().optional().meta({ description: 'The timeout of this attempt.' }),
         deadline_at: z.string().optional(),
         ...task.pick({ root: true, parent: true, step: true, labels: true, untrusted: true }).shape,
+        limits: z
+          .array(z.string())
+          .optional()
+          .meta({ description: 'The limits that the task counts towards. Lend their slots while it waits for tasks.' }),
         passages: z
           .array(z.strictObject({ segment: z.string(), count: z.int(), crc: z.int() }))
           .optional()

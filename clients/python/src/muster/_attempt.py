@@ -6,6 +6,7 @@ import threading
 from collections.abc import Mapping
 from typing import Any
 
+from ._loan import Loan
 from ._output import Output
 from ._session import Session
 from ._transport import segment
@@ -34,6 +35,7 @@ class Attempt:
         self.path = f"{session.path}/tasks/{segment(self.id)}"
         self.loop = asyncio.get_running_loop()
         self.output = Output(self._write, task.get("passages", ()))
+        self.loan = Loan(lambda body: self.call("lend", body, even_if_ended=True)) if task.get("limits") else None
         self.aborted: asyncio.Future[BaseException] = self.loop.create_future()
         """Completes with the reason if the attempt ends before its handler does."""
         self.stopped = threading.Event()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import AbstractAsyncContextManager, aclosing, nullcontext, suppress
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from ._attempt import Attempt
@@ -118,13 +118,14 @@ class AsyncClient(Messaging):
         Raises TaskFailed, TaskCancelled, or WaitTimeout after `timeout`.
         """
         until = math.inf if timeout is None else time.monotonic() + seconds(timeout)
-        while True:
-            wait = round(max(0, min(until - time.monotonic(), _MAX_WAIT)), 3)
-            outcome = await self._call("GET", _task(task, "/result"), query={"wait": wait}, wait=wait)
-            if outcome["status"] in ("completed", "dead", "cancelled"):
-                return schema_of(returns).parse(output_of(outcome), f"The result of task '{task}'")
-            if time.monotonic() >= until:
-                raise WaitTimeout(f"Task '{task}' is still {outcome['status']}. Next: muster task why {task}")
+        async with self._waiting_for(task):
+            while True:
+                wait = round(max(0, min(until - time.monotonic(), _MAX_WAIT)), 3)
+                outcome = await self._call("GET", _task(task, "/result"), query={"wait": wait}, wait=wait)
+                if outcome["status"] in ("completed", "dead", "cancelled"):
+                    return schema_of(returns).parse(output_of(outcome), f"The result of task '{task}'")
+                if time.monotonic() >= until:
+                    raise WaitTimeout(f"Task '{task}' is still {outcome['status']}. Next: muster task why {task}")
 
     async def call(self, capability: str, input: object = None, **options: Unpack[TaskOptions]) -> Any:
         """Submits a task and waits for its result."""
@@ -132,8 +133,13 @@ class AsyncClient(Messaging):
 
     async def stream(self, task: str, *, tree: bool = False) -> AsyncGenerator[Chunk | Reset, None]:
         """Yields the chunks of a task from the first, with `tree` also its descendants'. Raises like result()."""
-        async for item in read_stream(self._transport, task, tree, self._mark_reader):
-            yield item
+        async with aclosing(read_stream(self._transport, task, tree, self._mark_reader)) as items:
+            while True:
+                async with self._waiting_for(task):
+                    item = await anext(items, None)
+                if item is None:
+                    break
+                yield item
         await self.result(task)
 
     async def task(self, task: str) -> dict[str, Any]:
@@ -169,6 +175,10 @@ class AsyncClient(Messaging):
         response = await self._transport.send("GET", _task(task, f"/artifacts/{segment(name)}"))
         await self._mark_reader({task})
         return response.content
+
+    def _waiting_for(self, task: str) -> AbstractAsyncContextManager[None]:
+        loan = None if self._attempt is None else self._attempt.loan
+        return nullcontext() if loan is None else loan.during(task)
 
     async def _mark_reader(self, tasks: set[str]) -> None:
         """Marks the handler if one of the tasks is marked. Call it after reading, since a task may acquire a mark."""

@@ -145,7 +145,11 @@ class Worker:
     async def _run(self, attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
         try:
             waits: list[asyncio.Future[Any]] = [handler, attempt.aborted]
-            await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+            try:
+                await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+            finally:
+                if attempt.loan is not None:
+                    attempt.loan.close()
             if attempt.aborted.done():
                 handler.cancel()
                 end = _end_after(attempt.aborted.result())

@@ -1,0 +1,115 @@
+// A Python handler lends its limit slots to the tasks that it waits for.
+import { EventEmitter, once } from 'node:events';
+import { createServer, request, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { type Caller, serving } from '../support/http.js';
+import { HttpAgent } from '../support/http-agent.js';
+import { type World, world } from '../support/world.js';
+import { killPythons, startAgent } from './support.js';
+
+let fleet: World;
+let http: Caller;
+let proxy: Server;
+let manual: HttpAgent;
+/** Emits each response to the Python agent's `lend` requests, under its body. */
+const loans = new EventEmitter();
+let lacksRoute = false;
+
+const NO_ROUTE = JSON.stringify({ code: 'ROUTE_NOT_FOUND', detail: 'No route matches.', retryable: false });
+
+function openProxy(): Server {
+  return createServer((incoming, outgoing) => {
+    const isLoan = incoming.url!.endsWith('/lend');
+    if (isLoan && lacksRoute) {
+      outgoing.writeHead(404).end(NO_ROUTE);
+      loans.emit(NO_ROUTE);
+      return;
+    }
+    const { method, headers } = incoming;
+    const forwarded = request(http.api.url + incoming.url, { method, headers }, (response) => {
+      if (isLoan) response.on('data', (body) => loans.emit(String(body).trim()));
+      response.pipe(outgoing.writeHead(response.statusCode!, response.headers));
+    });
+    outgoing.on('close', () => forwarded.destroy());
+    incoming.pipe(forwarded.on('error', () => outgoing.destroy()));
+  }).listen(0, '127.0.0.1');
+}
+
+const submit = async (capability: string, input: object = {}, limits?: string[]) =>
+  (await fleet.client.submit(capability, input, { limits })).id;
+const completion = (output: unknown) => ({ status: 'completed', attempt: 1, output });
+
+beforeAll(async () => {
+  fleet = await world({ settings: { MUSTER_DRAIN_MS: 0 } });
+  fleet.note('lender', ['page', 'gathers', 'blocks', 'streams', 'awaits', 'delegates', 'gives_up']);
+  fleet.note('ann', ['manual', 'unlimited']);
+  await fleet.manager();
+  await fleet.client.limits.set('model', { concurrency: 1 });
+  http = await serving(await fleet.connect('api'));
+  proxy = openProxy();
+  await once(proxy, 'listening');
+  await startAgent('lender.py', { api: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}` });
+  manual = new HttpAgent(http.api.url, 'ann');
+  await manual.register(['manual', 'unlimited']);
+});
+afterEach(() => {
+  lacksRoute = false;
+});
+afterAll(async () => {
+  await killPythons();
+  proxy.closeAllConnections();
+  proxy.close();
+  await http.stop();
+  await fleet.close();
+});
+
+test.each([
+  ['gathers', undefined],
+  ['streams', undefined],
+  ['blocks', ['model']],
+])('parents that share one slot with their subtasks complete: %s', async (capability, limits) => {
+  for (const id of await Promise.all([1, 2].map(() => submit(capability, {}, limits))))
+    expect(await fleet.client.outcome(id)).toMatchObject(completion(['page', 'page']));
+});
+
+test('an awaited task that is not a subtask gets the slot', async () => {
+  const gate = await submit('unlimited');
+  const held = await manual.one();
+  const { id: task } = await fleet.client.submit('page', {}, { after: [gate] });
+  const lent = once(loans, '{"done":true}');
+  const id = await submit('awaits', { task });
+  await lent;
+  await manual.say('complete', held);
+  expect(await fleet.client.outcome(id)).toMatchObject(completion('page'));
+});
+
+test('the handler continues only when it has its slot again', async () => {
+  const id = await submit('delegates');
+  const borrower = await manual.one({ capabilities: ['manual'] });
+  const refused = once(loans, '{"done":false}');
+  await manual.say('complete', await manual.one(), { output: 7 });
+  await refused;
+  await once(loans, '{"done":false}');
+  expect(await fleet.client.task(id)).toMatchObject({ status: 'running' });
+  await manual.say('complete', borrower);
+  expect(await fleet.client.outcome(id)).toMatchObject(completion(7));
+});
+
+test.each([
+  ['timeout', 'WaitTimeout'],
+  ['cancel', 'CancelledError'],
+])('a wait that ends by %s returns while the subtask has the slot', async (how, error) => {
+  const id = await submit('gives_up', { how });
+  const borrower = await manual.one();
+  expect(await fleet.client.outcome(id)).toMatchObject(completion(error));
+  expect((await manual.say('complete', borrower)).status).toBe(204);
+});
+
+test('a wait completes if the API server lacks the route', async () => {
+  lacksRoute = true;
+  const refused = once(loans, NO_ROUTE);
+  const id = await submit('awaits', { task: await submit('unlimited') });
+  await refused;
+  await manual.say('complete', await manual.one(), { output: 7 });
+  expect(await fleet.client.outcome(id)).toMatchObject(completion(7));
+});
