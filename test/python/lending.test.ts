@@ -27,7 +27,7 @@ function openProxy(): Server {
     }
     const { method, headers } = incoming;
     const forwarded = request(http.api.url + incoming.url, { method, headers }, (response) => {
-      if (isLoan) response.on('data', (body) => loans.emit(String(body).trim()));
+      if (isLoan) response.on('data', (body) => loans.emit(JSON.stringify(JSON.parse(body))));
       response.pipe(outgoing.writeHead(response.statusCode!, response.headers));
     });
     outgoing.on('close', () => forwarded.destroy());
