@@ -75,7 +75,7 @@ test.each([
 test('an awaited task that is not a subtask gets the slot', async () => {
   const gate = await submit('unlimited');
   const held = await manual.one();
-  const { id: task } = await fleet.client.submit('page', {}, { after: [gate] });
+  const { id: task } = await fleet.client.submit('page', {}, { after: [gate], limits: ['model'] });
   const lent = once(loans, '{"done":true}');
   const id = await submit('awaits', { task });
   await lent;
