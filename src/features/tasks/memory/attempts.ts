@@ -23,15 +23,7 @@ import { agentsOf, assignReady, useQueues } from './assign.js';
 import { isStopped } from './cancel-marks.js';
 import { releaseDependents } from './dependents.js';
 import { leaveAttemptLocks, takeLocksOrWait } from './locks.js';
-import {
-  BACKSTOP_MS,
-  DEPENDENT_BATCH_SIZE,
-  EARLY_MS,
-  earliest,
-  removeFrom,
-  type TaskModel,
-  type TaskRecord,
-} from './model.js';
+import { BACKSTOP_MS, DEPENDENT_BATCH_SIZE, EARLY_MS, earliest, type TaskModel, type TaskRecord } from './model.js';
 import {
   addToHistory,
   type Changes,
@@ -85,7 +77,7 @@ function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
 /** A message can also start a task that is not stored as ready. Makes such a task ready. */
 function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimRequest): boolean {
   if (record.state === 'running' && isAbandoned(record, request)) {
-    removeFrom(model.held, record.holder!, request.id);
+    endAttempt(model, record);
     record.lost += 1;
     const message = 'It was delivered again: its agent gave it up without a report.';
     addToHistory(model, record, { code: 'AGENT_LOST', message });

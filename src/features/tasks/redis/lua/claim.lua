@@ -88,6 +88,7 @@ end
 local function make_claimable(id, task, holder, redelivered, attempt, copy)
   if is_abandoned(task, redelivered, attempt, copy) then
     redis.call('SREM', PREFIX .. ':held:' .. task.holder, id)
+    drop_timeout(id, task.timeout, task.deadline_at)
     redis.call('HINCRBY', key_of('task', id), TASK.lost_attempts, 1)
     add_to_history(id, task.attempt, task.holder, task.started_at,
       '{"code":"AGENT_LOST","message":"It was delivered again: its agent gave it up without a report."}')

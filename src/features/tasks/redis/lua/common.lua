@@ -351,6 +351,16 @@ end
 -- Whether a finished task can be reopened.
 local function can_reopen(state, reason) return state == 'dead' or ended_by_dependency(state, reason) end
 
+-- Removes an ended attempt's timeout, leaving only the task's deadline.
+local function drop_timeout(id, timeout, deadline)
+  if not timeout then return end
+  if deadline then
+    redis.call('ZADD', PREFIX .. ':deadlines', deadline, id)
+  else
+    redis.call('ZREM', PREFIX .. ':deadlines', id)
+  end
+end
+
 -- Adds a failed or lost attempt to its task's history, which keeps the last 20. `err`: JSON.
 local function add_to_history(id, attempt, holder, started_at, err)
   local key = key_of('history', id)

@@ -105,16 +105,6 @@ local function end_task(id, state, reason, output, err, parents, task, field)
   end
 end
 
--- Removes an ended attempt's timeout, leaving only the task's deadline.
-local function drop_timeout(id, timeout, deadline)
-  if not timeout then return end
-  if deadline then
-    redis.call('ZADD', PREFIX .. ':deadlines', deadline, id)
-  else
-    redis.call('ZREM', PREFIX .. ':deadlines', id)
-  end
-end
-
 -- Ends a blocked task because its dependency `parent` is dead or cancelled. With rule 'f' (fail) it ends in the same
 -- state; with 's' (skip) it is cancelled.
 local function end_dependent(id, capability, rule, parent, parent_state, parents, ended)
