@@ -46,7 +46,10 @@ describeIf('a Python program', () => {
 
   it('publishes a task for an unoffered capability, which is parked until an agent offers it', async () => {
     const { out: id } = await foreign.run('publish_task.py', ['shout', json({ text: 'early' })]);
-    expect(await foreign.client.task(id)).toBeUndefined();
+    await eventually(
+      () => foreign.client.task(id),
+      (task) => task?.attempt === 0,
+    );
     await foreign.join('sdk', shout);
     expect(await outcomeOf(id)).toMatchObject({ status: 'completed', output: { text: 'EARLY' } });
   });

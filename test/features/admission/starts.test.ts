@@ -170,7 +170,7 @@ it('tasks that arrive together during a pause keep their order at the limit', as
   expect(names()).toEqual(keys);
 });
 
-it.each(['model:a', 'model:*'])('a raised rate with a burst applies at once: %s', async (key) => {
+it.each(['model:a', 'model:*'])('a raised rate with a burst applies immediately: %s', async (key) => {
   await world.client.limits.set(key, { rate: '10/h' });
   await join({ work: (name) => work(name, 1) }, { concurrency: 8 });
   const ids = await submit(12, 'task', { limits: ['model:a'] });
@@ -224,7 +224,7 @@ describe('a handler that waits through context.client', () => {
     expect(starts[3]!.at - starts[0]!.at).toBeLessThan(500);
   });
 
-  it('lends its slot to an awaited task that somebody else submitted', async () => {
+  it('lends its slot to an awaited task that another client submitted', async () => {
     await world.client.limits.set('model', { concurrency: 1 });
     const unique = { key: 'index' };
     const parent = around(async (_, { client }) =>
