@@ -41,8 +41,10 @@ describe.each(PLACES)('%s', (place) => {
     await setPaused(client.instance, 'work', true);
     const [a, b] = await submit('ab');
     await client.setPriority(b!, 'P0');
-    await fleet.join('ann', work);
     await setPaused(client.instance, 'work', false);
+    // An idle agent would start whichever message arrives first.
+    await fleet.untilState('dispatched', a, b);
+    await fleet.join('ann', work);
     await fleet.untilState('completed', a, b);
     expect(starts).toEqual(['b P0', 'a P2']);
   });
