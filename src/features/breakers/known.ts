@@ -12,7 +12,10 @@ const MAX_STATES = 1000;
 
 export class KnownBreakers {
   readonly #clock: Clock;
-  readonly #states = new Map<string, { readonly state: BreakerState; readonly now: number }>();
+  readonly #states = new Map<
+    string,
+    { readonly state: BreakerState; readonly now: number; readonly isPresumed?: true }
+  >();
   readonly #listeners = new Set<(name: string) => void>();
   /** The offset of Redis's clock from our monotonic clock, in ms. A jump of the wall clock must not delay calls. */
   #aheadMs: number;
@@ -55,8 +58,7 @@ export class KnownBreakers {
   }
 
   /**
-   * Stores a reported state, or returns false if it is stale. `sure` marks the response to a call by this process,
-   * which is always the newest.
+   * Stores a reported state, or returns false if it is stale. `sure` marks the response to a call by this process.
    */
   learn({ name, state, now }: BreakerChange, sure: boolean): boolean {
     const known = this.#states.get(name);
@@ -64,6 +66,8 @@ export class KnownBreakers {
     // data.
     const older = known !== undefined && (state?.version ?? 0) < known.state.version;
     if (older && !sure && now - known.now < REORDER_WINDOW_MS) return false;
+    // The notification of a later change can also overtake a response.
+    if (older && known.isPresumed !== true && now <= known.now && known.now - now < REORDER_WINDOW_MS) return false;
     this.#aheadMs = now - this.#clock.monotonic();
     if (state === undefined) this.#states.delete(name);
     else this.#states.set(name, { state, now });
@@ -79,7 +83,7 @@ export class KnownBreakers {
 
   /** Sets a state that was decided locally, before Redis has confirmed it. */
   presume(name: string, state: BreakerState): void {
-    this.#states.set(name, { state, now: this.now() });
+    this.#states.set(name, { state, now: this.now(), isPresumed: true });
     this.notify(name);
   }
 
