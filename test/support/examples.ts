@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { capability } from '../../src/agent/capability.js';
 import type { Client } from '../../src/client/client.js';
 
 /** Keyed by the heading above each block. */
@@ -32,5 +33,5 @@ export async function runExample(code: string, client: Client): Promise<void> {
   const AsyncFunction = (async () => {}).constructor as new (
     ...parts: string[]
   ) => (...given: unknown[]) => Promise<void>;
-  await new AsyncFunction('client', 'assert', code)(client, assert);
+  await new AsyncFunction('client', 'assert', 'capability', code)(client, assert, capability);
 }
