@@ -32,6 +32,7 @@ const FOLDERS = [
 /** The same rule within src/features/. */
 const FEATURES = [
   'declarations',
+  'retention',
   'journal',
   'blobs',
   'values',

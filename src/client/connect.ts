@@ -18,6 +18,7 @@ import type { Emitter } from '../features/emitter.js';
 import { RedisFeedStore } from '../features/events/redis-store.js';
 import { Instance, type Ports } from '../features/instance.js';
 import { tracedEvents, traceEvents } from '../features/spans.js';
+import { policyOf } from '../features/retention/rules.js';
 import { redisStores } from '../features/stores.js';
 import { OfferWatch } from '../features/tasks/dispatch/unoffered-warnings.js';
 import type { Manager } from '../manager/manager.js';
@@ -276,7 +277,7 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
     subscriber,
     keys,
     postgres,
-    retentionMs: config.MUSTER_RETENTION_MS,
+    ownPolicy: policyOf(config),
     threadIdleMs: config.MUSTER_THREAD_IDLE_MS,
   });
   return {

@@ -10,7 +10,7 @@ import { keyPrefix, type RedisOptions, type Shard, shardOf } from '../base/redis
 import { hidesShards } from '../base/redis/cluster.js';
 import { partitionPrefix } from '../base/redis/slot.js';
 import { keysFor } from '../features/catalog.js';
-import { redisStores, type Stores } from '../features/stores.js';
+import { redisStores, type StoreConnections, type Stores } from '../features/stores.js';
 
 export interface Partitions {
   /** Their key prefixes. Empty if there is only one partition. */
@@ -71,7 +71,7 @@ export async function openPartitions(
     connections.push(connection);
     return connection;
   };
-  const openBoth = async (prefix: string, i: number): Promise<Stores> => {
+  const openBoth = async (prefix: string, i: number): Promise<StoreConnections> => {
     const partition = i + 1;
     const both = [
       openOne(`-${partition}`, {
@@ -84,14 +84,9 @@ export async function openPartitions(
     const [commands, subscriber = commands] = (await waitForAll(both)) as [Redis, Redis?];
     const shard = shardOf(commands, prefix);
     if (shard !== undefined) shards[i] = shard;
-    return redisStores({
-      redis: commands,
-      subscriber,
-      keys: keysFor(keyPrefix(commands, prefix)),
-      retentionMs: config.MUSTER_RETENTION_MS,
-    });
+    return { redis: commands, subscriber, keys: keysFor(keyPrefix(commands, prefix)) };
   };
-  const others = await waitForAll(prefixes.map(openBoth)).catch((error) => {
+  const opened = await waitForAll(prefixes.map(openBoth)).catch((error) => {
     close();
     throw error;
   });
@@ -102,6 +97,7 @@ export async function openPartitions(
     join(first) {
       const { joinStores } =
         require('../features/partitions/join-stores.js') as typeof import('../features/partitions/join-stores.js');
+      const others = opened.map((one) => redisStores({ ...one, retention: first.retention }));
       const joined = joinStores([first, ...others], report, readCapabilities(config.MUSTER_SPREAD));
       return { ...joined, partitions: partitioning(used, [first, ...others]) };
     },

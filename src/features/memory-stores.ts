@@ -31,6 +31,8 @@ import { MemoryOutputStore } from './output/memory-store.js';
 import { MemoryOverviewStore } from './overview/memory-store.js';
 import { MemoryAgentStore } from './registry/memory-store.js';
 import { MemoryRegistryWorld } from './registry/memory-world.js';
+import { MemoryRetentionStore } from './retention/memory-store.js';
+import { DEFAULT_POLICY, following } from './retention/rules.js';
 import { MemoryScheduleStore } from './schedules/memory-store.js';
 import { MemorySessionStore } from './sessions/memory-store.js';
 import type { Stores } from './stores.js';
@@ -106,6 +108,8 @@ export class MemoryWorld {
   readonly feed: MemoryFeed;
   /** @deprecated Use `ManualWorld.client`. */
   readonly output: MemoryOutputStore;
+  /** @internal */
+  readonly retention: MemoryRetentionStore;
   /** The number of clients and agents that use the world. It is removed with the last one. */
   users = 0;
   /** The manager of this world, started with its first user. */
@@ -123,7 +127,11 @@ export class MemoryWorld {
     this.clock = options.clock ?? systemClock;
     this.random = options.random ?? systemRandom;
     this.broker = new MemoryBroker({ clock: this.clock, maxPayloadBytes: 1_048_576 + 65_536 });
-    const retention = options.retentionMs === undefined ? {} : { retentionMs: options.retentionMs };
+    const tasksMs = options.retentionMs ?? options.tasks?.model.retentionMs ?? DEFAULT_POLICY.tasksMs;
+    this.retention = new MemoryRetentionStore({ ...DEFAULT_POLICY, tasksMs }, (policy) => {
+      this.tasks.model.retentionMs = policy.tasksMs;
+    });
+    const retention = following(this.retention, { idleMs: options.threadIdleMs });
     this.tasks = options.tasks ?? new MemoryTaskWorld(this.clock, retention);
     this.tasks.budgets = this.budgets;
     useBudgets(this.tasks.model, (root) => this.budgets.read(root).round);
@@ -159,7 +167,7 @@ export class MemoryWorld {
     this.votes = new MemoryVoteStore(this.clock, retention);
     this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
-    this.threads = new MemoryThreadStore(this.clock, { ...retention, idleMs: options.threadIdleMs });
+    this.threads = new MemoryThreadStore(this.clock, retention);
     this.throughput = new MemoryThroughputStore(this.clock);
     this.autonomy = new MemoryAutonomyStore(this.clock);
     this.triggers = new MemoryTriggerStore(this.clock);
@@ -203,6 +211,7 @@ export function memoryPorts(
 /** The stores of all features. */
 export function memoryStores(world: MemoryWorld): Stores {
   return {
+    retention: world.retention,
     tasks: world.tasks.store(),
     schedules: new MemoryScheduleStore(world.tasks),
     limits: new MemoryLimitStore(world.tasks),

@@ -30,6 +30,9 @@ import type { OutputStore } from './output/store.js';
 import type { OverviewStore } from './overview/store.js';
 import { RedisAgentStore } from './registry/redis-store.js';
 import type { AgentStore } from './registry/store.js';
+import { RedisRetentionStore } from './retention/redis-store.js';
+import { DEFAULT_POLICY, following } from './retention/rules.js';
+import type { RetentionPolicy, RetentionStore } from './retention/store.js';
 import type { ScheduleStore } from './schedules/store.js';
 import type { SessionStore } from './sessions/store.js';
 import { RedisTaskStore } from './tasks/redis/store.js';
@@ -56,6 +59,7 @@ export interface Partitioning {
 export interface Stores {
   /** undefined: the installation has one partition. */
   readonly partitions?: Partitioning;
+  readonly retention: RetentionStore;
   readonly tasks: TaskStore;
   readonly schedules: ScheduleStore;
   readonly limits: LimitStore;
@@ -126,8 +130,10 @@ export interface StoreConnections {
   readonly keys: Keys;
   /** Set if MUSTER_POSTGRES_URL is set: for the stores that have an implementation on it. */
   readonly postgres?: Postgres | undefined;
-  /** How long to keep tasks, runs, votes and threads after they end, and sessions after their last change. */
-  readonly retentionMs?: number;
+  /** The retention settings of this process, which apply until a manager publishes a policy. */
+  readonly ownPolicy?: RetentionPolicy;
+  /** For partitions other than the first, which has the policy. */
+  readonly retention?: RetentionStore;
   /** A thread is archived after this long without a message. */
   readonly threadIdleMs?: number;
 }
@@ -148,9 +154,11 @@ function atFirstUse<Store extends object>(load: () => Store): Store {
 
 /** @internal Excluded from the published types, so that a program compiles without the ioredis types. */
 export function redisStores(connections: StoreConnections): Stores {
-  const { redis, subscriber, keys, postgres, retentionMs, threadIdleMs } = connections;
-  const options = retentionMs === undefined ? {} : { retentionMs };
+  const { redis, subscriber, keys, postgres, ownPolicy = DEFAULT_POLICY, threadIdleMs } = connections;
+  const retention = connections.retention ?? new RedisRetentionStore(redis, keys, ownPolicy);
+  const options = following(retention, { idleMs: threadIdleMs });
   return {
+    retention,
     tasks: new RedisTaskStore(redis, subscriber, keys, options),
     schedules: atFirstUse(() => {
       const { RedisScheduleStore } =
@@ -244,7 +252,7 @@ export function redisStores(connections: StoreConnections): Stores {
     }),
     threads: atFirstUse(() => {
       const { RedisThreadStore } = require('./threads/redis-store.js') as typeof import('./threads/redis-store.js');
-      return new RedisThreadStore(redis, subscriber, keys, { ...options, idleMs: threadIdleMs });
+      return new RedisThreadStore(redis, subscriber, keys, options);
     }),
     throughput: atFirstUse(() => {
       const { RedisThroughputStore } =

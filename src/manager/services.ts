@@ -20,6 +20,7 @@ import { partitionExtender } from '../features/partitions/extender.js';
 import { healthPoller } from '../features/registry/health-poller.js';
 import { registryJournal } from '../features/registry/journal.js';
 import { reaper } from '../features/registry/reaper.js';
+import { retentionProposer } from '../features/retention/proposer.js';
 import { scheduler } from '../features/schedules/scheduler.js';
 import { settleForDeps } from '../features/tasks/attempts/settle-on-behalf.js';
 import { treeSweeper } from '../features/tasks/cancellation/sweeper.js';
@@ -43,6 +44,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
   const { MUSTER_HEALTH_POLL_MS, MUSTER_TOPOLOGY } = instance.config;
   const settling = await settleForDeps(instance);
   return [
+    retentionProposer(instance),
     lease(instance),
     letterIndexer(instance),
     instance.dispatcher.relay(),

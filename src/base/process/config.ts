@@ -147,10 +147,14 @@ export const settings = z.object({
     description: 'Heartbeat interval of bus-only agents. An agent is stale after three intervals.',
   }),
   MUSTER_RETENTION_MS: number(86_400_000, 1000, 31_536_000_000).meta({
-    description: 'How long finished runs, votes and threads are kept, and sessions after their last change.',
+    description:
+      'How long finished work is kept, and sessions after their last change. The longest value among the managers applies to all processes.',
   }),
   MUSTER_STREAM_RETENTION_MS: number(3_600_000, 1000, 31_536_000_000).meta({
     description: 'How long chunks are kept after their task and its root have ended. Managers apply it.',
+  }),
+  MUSTER_DEAD_LETTER_RETENTION_MS: number(0, 0, 31_536_000_000).meta({
+    description: 'Managers discard dead letters of this age. 0: keep them until they are replayed or discarded.',
   }),
   MUSTER_STREAM_MAX_BYTES: number(8_388_608, 1024, 1_073_741_824).meta({
     description: 'Maximum size of the chunks of one task. Each chunk counts as its JSON plus 32 bytes.',

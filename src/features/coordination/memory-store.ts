@@ -24,13 +24,17 @@ interface Sync {
 export class MemorySyncStore implements SyncStore {
   readonly #notify = notifyLater();
   readonly #clock: Clock;
-  readonly #retentionMs: number;
+  readonly #options: { readonly retentionMs?: number | undefined };
   readonly #syncs = new Map<string, Sync>();
   readonly #listeners = new Set<{ readonly id: string; readonly listener: () => void }>();
 
-  constructor(clock: Clock, { retentionMs = 86_400_000 }: { readonly retentionMs?: number } = {}) {
+  constructor(clock: Clock, options: { readonly retentionMs?: number } = {}) {
     this.#clock = clock;
-    this.#retentionMs = retentionMs;
+    this.#options = options;
+  }
+
+  get #retentionMs(): number {
+    return this.#options.retentionMs ?? 86_400_000;
   }
 
   async arrive({ id, parties, atLeast, timeoutMs, key, task, ...arrival }: Arrival): Promise<Arrived> {

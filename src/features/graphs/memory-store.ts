@@ -36,12 +36,16 @@ const descending = (a: string, b: string): number => (a < b ? 1 : -1);
 
 export class MemoryGraphStore implements GraphStore {
   readonly #clock: Clock;
-  readonly #retentionMs: number;
+  readonly #options: { readonly retentionMs?: number | undefined };
   readonly #threads = new Map<string, Thread>();
 
   constructor(clock: Clock, options: { readonly retentionMs?: number } = {}) {
     this.#clock = clock;
-    this.#retentionMs = options.retentionMs ?? 86_400_000;
+    this.#options = options;
+  }
+
+  get #retentionMs(): number {
+    return this.#options.retentionMs ?? 86_400_000;
   }
 
   /** Returns the thread and renews its retention. undefined: a newer attempt owns it. */

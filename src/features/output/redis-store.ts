@@ -34,19 +34,14 @@ export class RedisOutputStore implements OutputStore {
   readonly #redis: Redis;
   readonly #keys: Keys;
   readonly #channels: Channels<string>;
-  readonly #taskRetentionMs: number;
+  readonly #options: { readonly retentionMs?: number };
 
   /** `retentionMs`: of tasks. Output is checked at least that often, so that it does not outlive its task for long. */
-  constructor(
-    redis: Redis,
-    subscriber: Redis,
-    keys: Keys,
-    { retentionMs = RECHECK_MS }: { retentionMs?: number } = {},
-  ) {
+  constructor(redis: Redis, subscriber: Redis, keys: Keys, options: { readonly retentionMs?: number } = {}) {
     this.#redis = redis;
     this.#keys = keys;
     this.#channels = new Channels(subscriber, (text) => text.split(' '));
-    this.#taskRetentionMs = retentionMs;
+    this.#options = options;
   }
 
   readonly write = batched(BATCH_SIZE, async (writes: readonly Write[]) => {
@@ -84,8 +79,9 @@ export class RedisOutputStore implements OutputStore {
   });
 
   async sweep(retentionMs: number): Promise<boolean> {
-    const recheckMs = Math.min(RECHECK_MS, this.#taskRetentionMs, retentionMs);
-    const args = [this.#keys.prefix, retentionMs, this.#taskRetentionMs, recheckMs];
+    const { retentionMs: taskRetentionMs = RECHECK_MS } = this.#options;
+    const recheckMs = Math.min(RECHECK_MS, taskRetentionMs, retentionMs);
+    const args = [this.#keys.prefix, retentionMs, taskRetentionMs, recheckMs];
     return (await runScript(this.#redis, scripts.sweep, args)) === 1;
   }
 

@@ -53,14 +53,18 @@ interface Session {
 export class MemorySessionStore implements SessionStore {
   readonly #clock: Clock;
   readonly #registry: MemoryRegistryWorld;
-  readonly #retentionMs: number;
+  readonly #options: { readonly retentionMs?: number | undefined };
   readonly #sessions = new Map<string, Session>();
   readonly #expertise = new Map<string, { readonly until: number; readonly of: Expertise }>();
 
   constructor(clock: Clock, registry: MemoryRegistryWorld, options: { readonly retentionMs?: number } = {}) {
     this.#clock = clock;
     this.#registry = registry;
-    this.#retentionMs = options.retentionMs ?? DAY_MS;
+    this.#options = options;
+  }
+
+  get #retentionMs(): number {
+    return this.#options.retentionMs ?? DAY_MS;
   }
 
   async start(...[id, by, { topic, context, digest, focus, policy }]: Parameters<SessionStore['start']>) {

@@ -147,7 +147,7 @@ export const taskKeys = {
   windows: key('windows', 'zset; digest of a unique key held for a fixed window -> ms when the window expires'),
   epoch: key(
     'epoch',
-    'hash; state for detecting that Redis lost recent writes: the number of losses, run_id of the process, the latest time, and which tasks to redispatch. Also the number of partitions',
+    'hash; state for detecting that Redis lost recent writes: the number of losses, run_id of the process, the latest time, and which tasks to redispatch. Also the number of partitions, and the retention policy',
   ),
   pulse: key(
     (manager: string) => `pulse:${manager}`,
@@ -272,4 +272,6 @@ export const EPOCH = defineHash('EPOCH', {
   taken_until: time('held', 'ms until which one manager holds the redispatch lease'),
   latest_time: time('seen', 'ms; the latest time of the Redis clock'),
   partitions: number('parts', 'number of partitions that new runs may be spread over; default 1'),
+  retention_proposals: json('keep', 'JSON; manager -> its retention settings. The longest periods apply'),
+  retention_ms: number('keep_ms', 'the longest MUSTER_RETENTION_MS among them, for scripts'),
 });

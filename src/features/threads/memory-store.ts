@@ -35,7 +35,7 @@ type Listener = (thread: string, number: number) => void;
 export class MemoryThreadStore implements ThreadStore {
   readonly #notify = notifyLater();
   readonly #clock: Clock;
-  readonly #retentionMs: number;
+  readonly #options: { readonly retentionMs?: number | undefined };
   readonly #idleMs: number;
   readonly #threads = new Map<string, Kept>();
   readonly #listeners = new Set<{ readonly who: string; readonly listener: Listener }>();
@@ -45,8 +45,12 @@ export class MemoryThreadStore implements ThreadStore {
     options: { readonly retentionMs?: number | undefined; readonly idleMs?: number | undefined } = {},
   ) {
     this.#clock = clock;
-    this.#retentionMs = options.retentionMs ?? 86_400_000;
+    this.#options = options;
     this.#idleMs = options.idleMs ?? IDLE_MS;
+  }
+
+  get #retentionMs(): number {
+    return this.#options.retentionMs ?? 86_400_000;
   }
 
   async open({ digest, ...thread }: NewThread): ReturnType<ThreadStore['open']> {

@@ -25,14 +25,18 @@ interface Kept {
 export class MemoryVoteStore implements VoteStore {
   readonly #notify = notifyLater();
   readonly #clock: Clock;
-  readonly #retentionMs: number;
+  readonly #options: { readonly retentionMs?: number | undefined };
   readonly #votes = new Map<string, Kept>();
   readonly #listeners = new Set<(id: string) => void>();
   readonly #voters = new Set<{ readonly voter: string; readonly listener: () => void }>();
 
-  constructor(clock: Clock, { retentionMs = 86_400_000 }: { readonly retentionMs?: number } = {}) {
+  constructor(clock: Clock, options: { readonly retentionMs?: number } = {}) {
     this.#clock = clock;
-    this.#retentionMs = retentionMs;
+    this.#options = options;
+  }
+
+  get #retentionMs(): number {
+    return this.#options.retentionMs ?? 86_400_000;
   }
 
   async open({ timeoutMs, digest, ...vote }: NewVote): ReturnType<VoteStore['open']> {

@@ -253,7 +253,7 @@ export interface ProbeTicket {
 export interface TaskModel {
   /** The time of the current command. */
   now: number;
-  readonly retentionMs: number;
+  retentionMs: number;
   readonly tasks: Map<string, TaskRecord>;
   readonly runs: Map<string, RunRecord>;
   /**

@@ -40,18 +40,18 @@ export interface TaskStoreOptions {
 }
 
 export class TaskRepairs extends TaskQueries implements TaskRepair {
-  readonly #retention: number;
+  readonly #options: TaskStoreOptions;
   readonly #now: (() => number) | undefined;
 
   constructor(redis: Redis, keys: Keys, options: TaskStoreOptions) {
     super(redis, keys);
-    this.#retention = options.retentionMs ?? 86_400_000;
+    this.#options = options;
     this.#now = options.now;
   }
 
   protected execute(script: Script, args: readonly Argument[]): Promise<Reply> {
     const now = this.#now === undefined ? '' : String(this.#now());
-    return runScript(this.redis, script, [this.keys.prefix, now, this.#retention, ...args]);
+    return runScript(this.redis, script, [this.keys.prefix, now, this.#options.retentionMs ?? 86_400_000, ...args]);
   }
 
   protected override async storeTime(): Promise<number> {

@@ -1,0 +1,37 @@
+// The store of the installation's retention policy, and the terms on which every other store applies it.
+
+/** How long things are kept after they end, in ms. */
+export interface RetentionPolicy {
+  /** Finished work, and every copy of it. */
+  readonly tasksMs: number;
+  /** The chunks of streams. */
+  readonly streamsMs: number;
+  /** Dead letters. 0: until they are replayed or discarded. */
+  readonly lettersMs: number;
+}
+
+/** The settings of one manager. */
+export interface Proposal extends RetentionPolicy {
+  /** Increases whenever the manager renews its proposal. */
+  readonly renewals: number;
+}
+
+/** By manager. */
+export type Proposals = Readonly<Record<string, Proposal>>;
+
+/** Methods reject with STORE_UNAVAILABLE. */
+export interface RetentionStore {
+  /**
+   * The policy in force: the longest periods that managers propose. While none is stored, the last one that this
+   * process read, or else its own settings.
+   */
+  policy(): Promise<RetentionPolicy>;
+  /**
+   * The policy as this process last read it, which may be outdated. Stores schedule their checks with it, so
+   * that the end of a task costs no read. Call policy() before a sweep.
+   */
+  readonly known: RetentionPolicy;
+  proposals(): Promise<Proposals>;
+  /** Replaces the proposals. false: they are no longer those that the caller `read`. */
+  swap(read: Proposals, proposals: Proposals): Promise<boolean>;
+}
