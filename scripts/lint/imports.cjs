@@ -48,6 +48,7 @@ const FEATURES = [
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   // A script that stores chunks marks their task.
   'tasks admission limits schedules output',
+  'formats',
   'artifacts',
   'dead-letters',
   'audit',

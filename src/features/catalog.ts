@@ -45,6 +45,7 @@ import { eventKeys } from './events/keys.js';
 import type * as eventMetrics from './events/metrics.js';
 import * as exposureErrors from './exposure/errors.js';
 import { exposureKeys } from './exposure/keys.js';
+import { formatKeys } from './formats/keys.js';
 import * as graphErrors from './graphs/errors.js';
 import { graphEvents } from './graphs/events.js';
 import { graphKeys } from './graphs/keys.js';
@@ -145,6 +146,7 @@ export const KEYS = {
   ...limitKeys,
   ...scheduleKeys,
   ...registryKeys,
+  ...formatKeys,
   ...breakerKeys,
   ...lockKeys,
   ...letterKeys,

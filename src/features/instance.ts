@@ -20,6 +20,7 @@ import { limitsOf } from './breakers/capability.js';
 import { createEmitter, type Emitter } from './emitter.js';
 import { EventFeed } from './events/publish.js';
 import type { FeedStore } from './events/store.js';
+import { newestFormat } from './formats/store.js';
 import { Handoffs } from './handoffs/client.js';
 import { currentActor } from './journal/actor.js';
 import type { LockKeeper } from './locks/keeper.js';
@@ -119,6 +120,7 @@ export class Instance {
   #outputWriter: OutputWriter | undefined;
   #outputWakeups: Wakeups | undefined;
   #offRegistry: Cancel | undefined;
+  #unregisterFormat: Cancel | undefined;
   #closing: Promise<void> | undefined;
   readonly #end = new AbortController();
 
@@ -232,13 +234,19 @@ export class Instance {
   static async open(ports: Ports, config: Config, name: string): Promise<Instance> {
     const instance = new Instance(ports, config, `${name}-${ports.names.name(6)}`);
     try {
-      await waitForAll([instance.mailbox.open(), instance.outcomes.start()]);
+      // The format first: an instance that listens for outcomes without one is taken for an earlier version.
+      await waitForAll([instance.#registerFormat(), instance.mailbox.open(), instance.outcomes.start()]);
     } catch (error) {
       // Other instances may share the ports, so remove everything that this one registered.
       await instance.close();
       throw error;
     }
     return instance;
+  }
+
+  async #registerFormat(): Promise<void> {
+    const { formats, postgres } = this.ports;
+    this.#unregisterFormat = await formats.register(this.id, newestFormat(postgres !== undefined));
   }
 
   /** The locks of this process. Loaded lazily, because most processes have none. */
@@ -338,6 +346,7 @@ export class Instance {
     this.#end.abort(error);
     this.dispatcher.stop();
     this.outcomes.stop(error);
+    this.#unregisterFormat?.();
     this.requests.stop(error);
     await this.#locks?.stop(error);
     this.feed.stop();

@@ -20,6 +20,7 @@ import { MemoryReplayStore } from './dead-letters/replays/memory-store.js';
 import type { Emitter } from './emitter.js';
 import { MemoryFeed } from './events/memory-store.js';
 import { MemoryGuestStore } from './exposure/memory-store.js';
+import { memoryFormats } from './formats/memory-store.js';
 import { MemoryGraphStore } from './graphs/memory-store.js';
 import type { Ports } from './instance.js';
 import { MemoryJournal } from './journal/memory-store.js';
@@ -216,6 +217,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     schedules: new MemoryScheduleStore(world.tasks),
     limits: new MemoryLimitStore(world.tasks),
     agents: new MemoryAgentStore(world.agents, world.random),
+    formats: memoryFormats(),
     audits: auditsOf(world),
     breakers: new MemoryBreakerStore(world.breakers),
     locks: new MemoryLockStore(world.locks),

@@ -20,6 +20,8 @@ import type { CostStore } from './costs/store.js';
 import type { ReplayStore } from './dead-letters/replays/store.js';
 import type { DeadLetterStore } from './dead-letters/store.js';
 import type { GuestStore } from './exposure/store.js';
+import { RedisFormatStore } from './formats/redis-store.js';
+import type { FormatStore } from './formats/store.js';
 import type { GraphStore } from './graphs/store.js';
 import type { Journal } from './journal/store.js';
 import type { LimitStore } from './limits/store.js';
@@ -64,6 +66,8 @@ export interface Stores {
   readonly schedules: ScheduleStore;
   readonly limits: LimitStore;
   readonly agents: AgentStore;
+  /** The stored formats that the connected processes read. */
+  readonly formats: FormatStore;
   /** Reads everything that is stored, for the audit. */
   readonly audits: AuditStore;
   readonly breakers: BreakerStore;
@@ -170,6 +174,7 @@ export function redisStores(connections: StoreConnections): Stores {
       return new RedisLimitStore(redis, keys);
     }),
     agents: new RedisAgentStore(redis, subscriber, keys),
+    formats: new RedisFormatStore(redis, subscriber, keys),
     audits: atFirstUse(() => {
       const { RedisAuditStore } = require('./audit/redis-store.js') as typeof import('./audit/redis-store.js');
       return new RedisAuditStore(redis, keys);

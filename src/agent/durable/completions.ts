@@ -89,11 +89,11 @@ export function lateMessage(steps: readonly Step[], progress: Progress): Entry[]
 
 /** `values`: the effects of the task, by key. */
 export function ofEvent(wait: OpenWait, { events }: Progress, values: Values): Completion | undefined {
+  const message = events.get(wait.step.name);
+  if (message !== undefined) return ofMessage(message);
   const [format1] = answerKeys(wait).map((key) => values.get(key));
   // Such an event has no time, and counts as the earliest.
-  if (format1 !== undefined) return { at: 0, end: { output: JSON.parse(format1) } };
-  const message = events.get(wait.step.name);
-  return message && ofMessage(message);
+  return format1 === undefined ? undefined : { at: 0, end: { output: JSON.parse(format1) } };
 }
 
 type Values = ReadonlyMap<string, string | undefined>;

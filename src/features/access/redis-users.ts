@@ -85,6 +85,7 @@ export const MORE_COMMANDS: readonly string[] = [
   'sscan',
   'zscan',
   'pubsub|numsub',
+  'pubsub|channels',
   'xadd',
   'xrange',
   'xrevrange',
@@ -132,6 +133,7 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
 const READ_ONLY: readonly KeyName[] = ['epoch', 'pauses', 'blobLocation'];
 const CHANNELS: readonly KeyName[] = [
   'instanceChannel',
+  'formatChannel',
   'registryChannel',
   'breakerChannel',
   'lockChannel',
@@ -213,7 +215,7 @@ const allowed = (commands: readonly string[]): string[] => ['-@all', ...commands
 
 const readable = (keys: Keys): string[] => READ_ONLY.map((name) => `%R~${patternOf(keys, name)}`);
 
-const channels = (keys: Keys): string[] => CHANNELS.map((name) => `&${patternOf(keys, name)}`);
+const channels = (keys: Keys): string[] => [...new Set(CHANNELS.map((name) => `&${patternOf(keys, name)}`))];
 
 function patternsOf(keys: Keys): Map<KeyName, string> {
   const names = (Object.keys(keys) as (KeyName | 'prefix')[]).filter(

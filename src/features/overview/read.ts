@@ -2,6 +2,7 @@
 
 import { agentOf } from '../../base/instances.js';
 import { systemClock } from '../../base/time/clock.js';
+import { formatProblems } from '../formats/rules.js';
 import { pendingActions } from '../sessions/pending.js';
 import type { StoreReader } from '../stores.js';
 import { withPaths } from '../tasks/tree-view/paths.js';
@@ -58,6 +59,7 @@ export class FleetReader {
       actions,
       notificationRules,
       limited,
+      readers,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -76,6 +78,7 @@ export class FleetReader {
       pendingActions(stores.sessions),
       stores.notifications.list(),
       stores.limits.backlog(),
+      stores.formats.readers(),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -98,7 +101,7 @@ export class FleetReader {
         ...states.map(({ state }) => state?.by),
       ]),
       ...failures,
-      servers,
+      servers: [...servers, ...formatProblems(readers, stores.config.MUSTER_POSTGRES_URL !== undefined)],
       reserved: await readReserved(overviews, waiting, nowMs),
       successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
       approvals: await withPaths(tasks, asking.tasks, ({ id }) => id),

@@ -5,6 +5,7 @@ import type { BudgetStore } from '../budgets/store.js';
 import type { CostStore } from '../costs/store.js';
 import type { DeadLetter } from '../dead-letters/contract.js';
 import type { DeadLetterStore, LetterKey } from '../dead-letters/store.js';
+import type { FormatStore } from '../formats/store.js';
 import type { OutputStore } from '../output/store.js';
 import type { OverviewStore, TaskCounts } from '../overview/store.js';
 import type { Stores } from '../stores.js';
@@ -25,6 +26,7 @@ export function joinStores(
     ...first,
     tasks: joinTaskStores(each('tasks'), report),
     agents: joinAgentStores(each('agents'), each('tasks'), spreads),
+    formats: joinFormatStores(each('formats')),
     letters: joinLetterStores(each('letters')),
     overviews: joinOverviewStores(each('overviews')),
     audits: joinAuditStores(each('audits')),
@@ -33,6 +35,19 @@ export function joinStores(
     output: joinOutputStores(each('output')),
   };
   return copyingGates(joined, partitions, report);
+}
+
+/** Every process connects to partition 0, and registers its format there. */
+function joinFormatStores(stores: readonly FormatStore[]): FormatStore {
+  const router = new PartitionRouter(stores);
+  const { first } = router;
+  return {
+    register: (...args) => first.register(...args),
+    readers: () => first.readers(),
+    behind: (format) => first.behind(format),
+    hasUnregisteredAgent: (capability) => first.hasUnregisteredAgent(capability),
+    copyEvent: async (task, ...args) => router.of(task).copyEvent(task, ...args),
+  };
 }
 
 function joinLetterStores(stores: readonly DeadLetterStore[]): DeadLetterStore {

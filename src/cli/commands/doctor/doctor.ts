@@ -16,6 +16,7 @@ import { slotKey } from '../../../base/redis/slot.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Partitions } from '../../../client/partitions.js';
 import { keysFor } from '../../../features/catalog.js';
+import { formatProblems } from '../../../features/formats/rules.js';
 import { NOTIFY_CAPABILITY } from '../../../features/notifications/contract.js';
 import { ReadyCount } from '../../../features/overview/ready-count.js';
 import { REDIS_CLI } from '../../../features/overview/server-rules.js';
@@ -63,6 +64,7 @@ export async function doctor(output: Output): Promise<number> {
       if (store !== undefined)
         findings.push(
           ...(await inspectPartitions(store)),
+          ...(await inspectFormats(config, store)),
           ...(await inspectFleet(config, store, bus)),
           ...(await notificationFindings(store.stores)),
         );
@@ -206,6 +208,11 @@ async function inspectPartitions({ stores: { partitions } }: OpenStores): Promis
   return partitions === undefined
     ? []
     : partitionFindings(partitions.count, partitions.used, await partitions.unaware());
+}
+
+async function inspectFormats(config: Config, { stores }: OpenStores): Promise<Finding[]> {
+  const problems = formatProblems(await stores.formats.readers(), config.MUSTER_POSTGRES_URL !== undefined);
+  return problems.map((problem) => ({ ...problem, level: 'warning' }));
 }
 
 async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: Bus | undefined): Promise<Finding[]> {
