@@ -20,7 +20,7 @@ describe.each(['1345a688', '566a41e1'])('with an agent of %s', (release) => {
       const given = JSON.stringify({ directory, settings: w.settings });
       const old = fork(join(__dirname, 'event-agent.cjs'), [given], { execArgv });
       const gone = once(old, 'exit');
-      const start = (id: string, expiresMs = 60_000) => client.submit('order', { expiresMs }, { id });
+      const start = async (expiresMs = 60_000) => (await client.submit('order', { expiresMs })).id;
       const suspended = (id: string) =>
         eventually(
           () => client.task(id),
@@ -33,28 +33,28 @@ describe.each(['1345a688', '566a41e1'])('with an agent of %s', (release) => {
         expect(await ports.formats.behind(2)).toEqual([expect.stringMatching(/^orders-/)]);
 
         // No manager runs yet, so nothing resumes this workflow when its wait expires.
-        await start('late', 1500);
-        await suspended('late');
+        const late = await start(1500);
+        await suspended(late);
         const expiresAt = (await ports.schedules.now()) + 1500;
-        await Promise.all([start('waiting'), start('paused')]);
-        await Promise.all([suspended('waiting'), suspended('paused')]);
-        await client.workflows.pause('paused');
+        const [waiting, paused] = await Promise.all([start(), start()]);
+        await Promise.all([suspended(waiting), suspended(paused)]);
+        await client.workflows.pause(paused);
         old.kill('SIGSTOP');
-        await start('early');
-        for (const id of ['early', 'waiting', 'paused']) {
+        const early = await start();
+        for (const id of [early, waiting, paused]) {
           expect(await client.workflows.send(id, 'paid', id)).toBe(true);
           expect(await client.workflows.send(id, 'paid', 'again')).toBe(false);
         }
         old.kill('SIGCONT');
         await eventually(ports.schedules.now, (now) => now > expiresAt);
-        await client.workflows.send('late', 'paid', 'late');
+        await client.workflows.send(late, 'paid', 'late');
         await w.manager();
-        await suspended('paused');
-        await client.workflows.resume('paused');
+        await suspended(paused);
+        await client.workflows.resume(paused);
 
-        for (const id of ['early', 'waiting', 'paused']) expect(await client.result(id)).toBe(id);
+        for (const id of [early, waiting, paused]) expect(await client.result(id)).toBe(id);
         // Format 1 has no times: its own clients' events also count until the workflow has seen the expiry.
-        expect(await client.result('late')).toBe(release === '1345a688' ? 'late' : 'expired');
+        expect(await client.result(late)).toBe(release === '1345a688' ? 'late' : 'expired');
       } finally {
         old.kill('SIGKILL');
         await Promise.all([gone, w.close()]);
