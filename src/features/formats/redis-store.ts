@@ -23,20 +23,20 @@ export class RedisFormatStore implements FormatStore {
   readonly #channels: Channels<never>;
   /** When each process was last seen connected (monotonic, ms). */
   readonly #seen = new Map<string, Reader & { readonly at: number }>();
-  #disconnectedAt = Number.NEGATIVE_INFINITY;
+  #reconnectedAt = Number.NEGATIVE_INFINITY;
 
   constructor(redis: Redis, subscriber: Redis, keys: Keys, clock: Clock = systemClock) {
     this.#redis = redis;
     this.#keys = keys;
     this.#clock = clock;
     this.#channels = new Channels(subscriber, () => []);
-    subscriber.on('ready', () => {
-      this.#disconnectedAt = clock.monotonic();
-    });
   }
 
   register(instance: string, format: number): Promise<Cancel> {
-    return this.#channels.listen(this.#keys.formatChannel(format, instance), () => undefined);
+    const onReconnect = (): void => {
+      this.#reconnectedAt = this.#clock.monotonic();
+    };
+    return this.#channels.listen(this.#keys.formatChannel(format, instance), () => undefined, onReconnect);
   }
 
   async readers(): Promise<readonly Reader[] | undefined> {
@@ -62,7 +62,7 @@ export class RedisFormatStore implements FormatStore {
     if (readers === undefined) return [UNLISTED];
     const at = this.#clock.monotonic();
     // After a restart or failover of Redis, the other processes need time to reconnect too.
-    const since = at - this.#disconnectedAt < RECONNECT_MS ? Number.NEGATIVE_INFINITY : at - RECONNECT_MS;
+    const since = at - this.#reconnectedAt < RECONNECT_MS ? Number.NEGATIVE_INFINITY : at - RECONNECT_MS;
     for (const reader of readers) this.#seen.set(reader.name, { ...reader, at });
     for (const [name, seen] of this.#seen) if (seen.at <= since && !leased.has(name)) this.#seen.delete(name);
     const names = new Set([...this.#seen.keys(), ...leased]);
