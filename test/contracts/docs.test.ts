@@ -92,7 +92,7 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     ready: 0,
     held: 'reviewer-k3j9x2',
     instanceChannel: 'reviewer-k3j9x2',
-    formatChannel: [3, 'reviewer-k3j9x2'],
+    formatChannel: ['3', 'reviewer-k3j9x2'],
     reserved: 'reviewer',
     unplaced: [2, 'deploy'],
     beat: 'reviewer',
