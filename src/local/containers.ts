@@ -1,5 +1,5 @@
 /**
- * Runs RabbitMQ and Redis in containers, on machines that have Docker or Podman but not the servers.
+ * Runs private servers in containers, on machines that have Docker or Podman but not the servers.
  * The `docker run` process stays in the foreground under the guard (guard.ts), which removes the container by its name.
  */
 import { execFile } from 'node:child_process';
@@ -14,6 +14,7 @@ const ENGINE_TIMEOUT_MS = 3_000;
 export const IMAGES = {
   rabbitmq: 'docker.io/library/rabbitmq:4.3-management',
   redis: 'docker.io/library/redis:8-alpine',
+  postgres: 'docker.io/library/postgres:17.6-alpine',
 };
 
 /** The first container engine that responds. An installed client is not enough. */

@@ -1,5 +1,5 @@
 /**
- * Finds RabbitMQ and Redis, trying in order: installed programs, a running container engine, and the system's package
+ * Finds RabbitMQ, Redis and PostgreSQL, trying in order: installed programs, a running container engine, and the system's package
  * manager. Logs what it found for each server. If a server is missing, the error explains how to get it.
  */
 import { execFileSync } from 'node:child_process';
@@ -13,7 +13,7 @@ export type Found =
   | { readonly kind: 'binary'; readonly path: string; readonly version: string | undefined; readonly epmd?: string }
   | { readonly kind: 'container'; readonly engine: string; readonly image: string };
 
-export type ServiceName = 'rabbitmq' | 'redis';
+export type ServiceName = 'rabbitmq' | 'redis' | 'postgres';
 
 export interface FindOptions {
   readonly services: readonly ServiceName[];
@@ -21,27 +21,35 @@ export interface FindOptions {
   /** Whether missing servers may be installed with the package manager. Default: true. */
   readonly install?: boolean;
   readonly env?: NodeJS.ProcessEnv;
+  /** The major version that wrote the existing data of PostgreSQL. No other can open it. */
+  readonly postgresMajor?: string | undefined;
 }
 
-const TITLES = { rabbitmq: 'RabbitMQ', redis: 'Redis' } as const;
-const PACKAGES = { rabbitmq: 'rabbitmq-server', redis: 'redis-server' } as const;
+const TITLES = { rabbitmq: 'RabbitMQ', redis: 'Redis', postgres: 'PostgreSQL' } as const;
+const PACKAGES = { rabbitmq: 'rabbitmq-server', redis: 'redis-server', postgres: 'postgresql' } as const;
+const FORMULAS = { rabbitmq: 'rabbitmq', redis: 'redis', postgres: 'postgresql@17' } as const;
 // Older versions lack features that Muster needs: message TTL on quorum queues, and `#!lua` headers in scripts.
-const MIN_VERSIONS = { rabbitmq: '3.10', redis: '7.0' } as const;
+const MIN_VERSIONS = { rabbitmq: '3.10', redis: '7.0', postgres: '14' } as const;
 const HOMEBREW = ['/opt/homebrew/opt', '/usr/local/opt', '/home/linuxbrew/.linuxbrew/opt'];
+const CANDIDATES = { rabbitmq: rabbitCandidates, redis: redisCandidates, postgres: postgresCandidates };
 
 /** Finds all the given services. Rejects with an error that names those that are missing. */
 export async function findServices(options: FindOptions): Promise<Partial<Record<ServiceName, Found>>> {
-  const { services, log, install = true, env = process.env } = options;
+  const { services, log, install = true, env = process.env, postgresMajor } = options;
   const found: Partial<Record<ServiceName, Found>> = {};
   const missing = () => services.filter((service) => !found[service]);
   const findBinaries = () => {
     for (const service of missing()) {
-      const binary = findBinary(service, env, log);
+      const binary = findBinary(service, env, log, service === 'postgres' ? postgresMajor : undefined);
       if (binary) found[service] = binary;
     }
   };
 
   findBinaries();
+  if (postgresMajor !== undefined && missing().includes('postgres')) {
+    const imageFits = new RegExp(`:${postgresMajor}\\b`).test(IMAGES.postgres);
+    if (!imageFits || (await findEngine()) === undefined) throw new Error(explainMajor(postgresMajor));
+  }
   const engine = missing().length > 0 ? await findEngine() : undefined;
   if (engine) for (const service of missing()) found[service] = { kind: 'container', engine, image: IMAGES[service] };
   if (missing().length > 0 && install && mayInstall(env)) {
@@ -56,16 +64,17 @@ export async function findServices(options: FindOptions): Promise<Partial<Record
   return found;
 }
 
-/** The first suitable program of a service on this machine. */
+/** The first suitable program of a service on this machine. `major`: the only version that is suitable. */
 export function findBinary(
   service: ServiceName,
   env: NodeJS.ProcessEnv,
   log: (line: string) => void,
+  major?: string,
 ): Found | undefined {
-  const candidates = service === 'rabbitmq' ? rabbitCandidates(env) : redisCandidates(env);
-  for (const path of candidates) {
+  for (const path of CANDIDATES[service](env)) {
     if (!isExecutable(path)) continue;
-    const version = service === 'rabbitmq' ? rabbitVersion(path) : redisVersion(path);
+    const version = service === 'rabbitmq' ? rabbitVersion(path) : reportedVersion(path);
+    if (major !== undefined && version?.split('.')[0] !== major) continue;
     if (version && isOlder(version, MIN_VERSIONS[service])) {
       log(`${TITLES[service]}: ignoring ${path} (${version}): Muster needs ${MIN_VERSIONS[service]} or newer`);
       continue;
@@ -89,6 +98,21 @@ function rabbitCandidates(env: NodeJS.ProcessEnv): string[] {
 
 function redisCandidates(env: NodeJS.ProcessEnv): string[] {
   return [...onPath('redis-server', env), ...HOMEBREW.map((prefix) => join(prefix, 'redis/bin/redis-server'))];
+}
+
+/** Debian and Homebrew keep each major version in a directory that is not on PATH. */
+function postgresCandidates(env: NodeJS.ProcessEnv): string[] {
+  const newestFirst = (parent: string, name: RegExp): string[] =>
+    (existsSync(parent) ? readdirSync(parent) : [])
+      .filter((entry) => name.test(entry))
+      .sort((a, b) => b.localeCompare(a, 'en', { numeric: true }))
+      .map((entry) => join(parent, entry, 'bin/postgres'));
+  return [
+    // initdb is beside the real file.
+    ...onPath('postgres', env).map((path) => realpathSync(path)),
+    ...newestFirst('/usr/lib/postgresql', /^\d+$/),
+    ...HOMEBREW.flatMap((prefix) => newestFirst(prefix, /^postgresql(@\d+)?$/)),
+  ];
 }
 
 // On Debian and Red Hat, /usr/sbin/rabbitmq-server is a shell script that switches to the user rabbitmq. Started by
@@ -136,14 +160,14 @@ function rabbitVersion(path: string): string | undefined {
     .find(Boolean);
 }
 
-function redisVersion(path: string): string | undefined {
+function reportedVersion(path: string): string | undefined {
   try {
     const text = execFileSync(path, ['--version'], {
       encoding: 'utf8',
       timeout: 5_000,
       stdio: ['ignore', 'pipe', 'ignore'],
     });
-    return /v=(\d+\.\d+\.\d+)/.exec(text)?.[1];
+    return /(?:v=|\(PostgreSQL\) )(\d+(?:\.\d+)*)/.exec(text)?.[1];
   } catch {
     return undefined;
   }
@@ -160,20 +184,31 @@ function describe(found: Found | undefined): string {
   return `${found?.path} (${found?.version ?? 'version unknown'})`;
 }
 
+function explainMajor(major: string): string {
+  return (
+    `PostgreSQL ${major} not found. It wrote the existing data, which no other major version can open, so nothing was started.\n` +
+    `Next: install PostgreSQL ${major}, or put its programs on PATH.`
+  );
+}
+
 function explainMissing(missing: readonly ServiceName[], env: NodeJS.ProcessEnv): string {
   const names = missing.map((service) => TITLES[service]).join(' and ');
   const packages = missing.map((service) => PACKAGES[service]).join(' ');
   const commands =
     process.platform === 'darwin'
-      ? `brew install ${missing.join(' ')}`
+      ? `brew install ${missing.map((service) => FORMULAS[service]).join(' ')}`
       : existsSync('/etc/debian_version')
         ? `sudo apt-get install --no-install-recommends ${packages}`
         : `install ${names} with your package manager, or start a container engine`;
   const versions = missing.map((service) => `${TITLES[service]} >= ${MIN_VERSIONS[service]}`).join(', ');
+  const isOnlyPostgres = missing.every((service) => service === 'postgres');
+  const existing = isOnlyPostgres
+    ? 'MUSTER_POSTGRES_URL to the address of an existing server'
+    : 'AMQP_URL and REDIS_URL to the addresses of existing servers';
   return (
     `${names} not found: there is no suitable version (${versions}) on PATH or in the usual places, no container engine is running, and ` +
     `${mayInstall(env) ? 'installing packages is switched off' : 'packages can only be installed as root on Debian or Ubuntu'}. ` +
-    `Without ${missing.length > 1 ? 'them' : 'it'} Muster cannot run tasks.\n` +
-    `Next: ${commands}; or set AMQP_URL and REDIS_URL to the addresses of existing servers.`
+    `Without ${missing.length > 1 ? 'them' : 'it'} Muster cannot ${isOnlyPostgres ? 'start with --postgres' : 'run tasks'}.\n` +
+    `Next: ${commands}; or set ${existing}.`
   );
 }

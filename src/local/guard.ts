@@ -18,7 +18,7 @@ const EXIT_MS = 10_000;
 // - It ignores INT, TERM and HUP: a signal to the whole session must not stop the guard before the servers.
 // - It treats a zombie as exited. Once this process is dead, the zombie's new parent may reap it late or never.
 const GUARD = `
-directory=$1 keep=$2 grace=$3 groups= polite= containers=
+directory=$1 keep=$2 grace=$3 groups= polite= interrupt= containers=
 trap '' HUP INT TERM
 without() { for one in $1; do [ "$one" = "$2" ] || printf ' %s' "$one"; done; }
 state() { state=; [ -r "/proc/$1/stat" ] && { read -r _ _ state _ <"/proc/$1/stat"; } 2>/dev/null; }
@@ -27,13 +27,16 @@ linger() { left=$2; while [ "$left" -gt 0 ] && alive "$1"; do sleep 0.02; left=$
 while read -r verb subject rest; do
   case $verb in
     group) groups="$groups $subject" ;;
-    polite) polite="$polite $subject" ;;
-    ended) groups=$(without "$groups" "$subject") polite=$(without "$polite" "$subject") ;;
+    polite) polite="$polite $subject"; [ "$rest" != SIGINT ] || interrupt="$interrupt $subject" ;;
+    ended) groups=$(without "$groups" "$subject") polite=$(without "$polite" "$subject") interrupt=$(without "$interrupt" "$subject") ;;
     container) containers="$containers $subject:$rest" ;;
   esac
 done
 if [ "$grace" -gt 0 ]; then
-  for one in $polite; do kill -CONT -"$one"; kill -TERM "$one"; done 2>/dev/null
+  for one in $polite; do
+    kill -CONT -"$one"
+    case "$interrupt " in *" $one "*) kill -INT "$one" ;; *) kill -TERM "$one" ;; esac
+  done 2>/dev/null
   linger "$polite" "$grace"
 fi
 for one in $containers; do
@@ -58,6 +61,8 @@ export interface Launch {
   readonly env: Readonly<Record<string, string>>;
   /** Whether the process shuts down cleanly on SIGTERM. If not, it is killed without a grace period. */
   readonly polite: boolean;
+  /** Sent instead of SIGTERM. */
+  readonly stopSignal?: 'SIGINT';
   /** Set if the command is `docker run` or `podman run`: signals then go to the container. */
   readonly container?: { readonly engine: string; readonly name: string };
 }
@@ -144,7 +149,7 @@ export function startGuard({ directory, keepData, graceMs }: GuardOptions): Guar
       closeSync(log);
       child.stdin.on('error', () => {});
       sendToGuard(`group ${child.pid}`);
-      if (launch.polite && !launch.container) sendToGuard(`polite ${child.pid}`);
+      if (launch.polite && !launch.container) sendToGuard(`polite ${child.pid} ${launch.stopSignal ?? 'SIGTERM'}`);
       if (launch.container) sendToGuard(`container ${launch.container.engine} ${launch.container.name}`);
       const handle = createHandle(child, logFile, logStart, launch);
       running.set(child.pid, { process: identify(child.pid), handle, container: launch.container });
@@ -174,7 +179,8 @@ export function startGuard({ directory, keepData, graceMs }: GuardOptions): Guar
   };
 }
 
-function createHandle(child: DetachedProcess, logFile: string, logStart: number, { name, container }: Launch): Running {
+function createHandle(child: DetachedProcess, logFile: string, logStart: number, launch: Launch): Running {
+  const { name, container, stopSignal = 'SIGTERM' } = launch;
   let hasExited = false;
   const exited = new Promise<void>((resolve) => {
     child.once('exit', () => {
@@ -192,10 +198,15 @@ function createHandle(child: DetachedProcess, logFile: string, logStart: number,
     },
     signal(signal) {
       if (hasExited) return;
-      if (container) execFile(container.engine, containerSignal(signal, container.name), () => {});
+      if (container)
+        execFile(
+          container.engine,
+          containerSignal(signal === 'SIGTERM' ? stopSignal : signal, container.name),
+          () => {},
+        );
       // SIGTERM goes to the main process only, which ends its own children. Other signals must reach every process of
       // the server.
-      else if (signal === 'SIGTERM') child.kill(signal);
+      else if (signal === 'SIGTERM') child.kill(stopSignal);
       else killGroup(child.pid, signal);
     },
     async ended(withinMs = EXIT_MS) {

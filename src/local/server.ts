@@ -1,6 +1,6 @@
 /**
  * Starts, restarts, pauses and kills one private server. It keeps its port and its data.
- * How to launch it, and when it is ready, is in rabbitmq.ts and redis.ts.
+ * How to launch it, and when it is ready, is in rabbitmq.ts, redis.ts and postgres.ts.
  */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';

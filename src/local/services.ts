@@ -1,5 +1,5 @@
 /**
- * Starts a private RabbitMQ and Redis for a laptop, a demo or a test run. They listen on loopback, have random
+ * Starts a private RabbitMQ, Redis and optionally PostgreSQL for a laptop, a demo or a test run. They listen on loopback, have random
  * passwords, and end when this process ends. find-servers.ts finds the programs, and guard.ts ends them.
  */
 import { randomBytes } from 'node:crypto';
@@ -11,6 +11,7 @@ import { type Found, findServices, type ServiceName } from './find-servers.js';
 import { startGuard } from './guard.js';
 import { endLeftovers } from './leftover-processes.js';
 import { freePorts } from './ports.js';
+import { createPostgres, postgresDataVersion } from './postgres.js';
 import { amqpUrl, createRabbit, managementUrl, type RabbitPorts } from './rabbitmq.js';
 import { createRedis, redisUrl } from './redis.js';
 import { isPortTaken, type PrivateServer } from './server.js';
@@ -33,6 +34,8 @@ export interface ServiceOptions {
   readonly revive?: boolean;
   readonly rabbitmq?: boolean;
   readonly redis?: boolean;
+  /** Default: false. */
+  readonly postgres?: boolean;
   readonly managementPlugin?: boolean;
   /** Lines to add to rabbitmq.conf and redis.conf. Not for servers in containers. */
   readonly rabbitmqLines?: readonly string[];
@@ -48,9 +51,15 @@ export interface ServiceOptions {
 export interface Services {
   readonly amqpUrl?: string;
   readonly redisUrl?: string;
+  readonly postgresUrl?: string;
   readonly managementUrl?: string;
   /** A killed server has no pid until it is restarted. */
-  readonly pids: { readonly guard: number; readonly rabbitmq?: number; readonly redis?: number };
+  readonly pids: {
+    readonly guard: number;
+    readonly rabbitmq?: number;
+    readonly redis?: number;
+    readonly postgres?: number;
+  };
   /** Ends all processes, and removes the directory unless `keepData` is set. Safe to call twice. */
   stop(): Promise<void>;
   /** Kills RabbitMQ with SIGKILL, like a crash. */
@@ -73,7 +82,7 @@ interface State {
   readonly user: string;
   readonly password: string;
   readonly redisPassword: string;
-  readonly ports: RabbitPorts & { readonly redis: number };
+  readonly ports: RabbitPorts & { readonly redis: number; readonly postgres?: number };
 }
 
 export async function startServices(options: ServiceOptions): Promise<Services> {
@@ -88,11 +97,13 @@ export async function startServices(options: ServiceOptions): Promise<Services> 
   const wanted: ServiceName[] = [];
   if (options.rabbitmq ?? true) wanted.push('rabbitmq');
   if (options.redis ?? true) wanted.push('redis');
-  const found = await findServices({ services: wanted, log, install: options.install ?? true });
+  if (options.postgres) wanted.push('postgres');
+  const postgresMajor = postgresDataVersion(directory);
+  const found = await findServices({ services: wanted, log, install: options.install ?? true, postgresMajor });
   await prepareDirectory(directory, keepData, log);
 
   const attempt = async (known: KnownState | undefined) => {
-    const state = await chooseState(known, managementPlugin);
+    const state = await chooseState(known, managementPlugin, options.postgres ?? false);
     // The data contains users and passwords, so the next start needs the same ones.
     if (keepData) writeFileSync(join(directory, STATE), `${JSON.stringify(state)}\n`, { mode: 0o600 });
     return launch({ ...options, directory, keepData, log, found, state });
@@ -126,10 +137,11 @@ async function launch(options: LaunchOptions): Promise<Services> {
   const redis =
     found.redis &&
     createRedis({ ...shared, found: found.redis, port: ports.redis, password: redisPassword, lines: redisLines });
-  // Waits for both, even if one fails. If the guard stopped while the other one still starts, the error could name the
+  const postgres = found.postgres && createPostgres({ ...shared, found: found.postgres, port: ports.postgres! });
+  // Waits for all, even if one fails. If the guard stopped while another one still starts, the error could name the
   // wrong cause.
   try {
-    await waitForAll([broker?.start(), redis?.start()]);
+    await waitForAll([broker?.start(), redis?.start(), postgres?.start()]);
   } catch (error) {
     await guard.stop();
     throw error;
@@ -157,6 +169,7 @@ async function launch(options: LaunchOptions): Promise<Services> {
   if (options.revive) {
     if (broker) void restartAfterCrashes('RabbitMQ', broker);
     if (redis) void restartAfterCrashes('Redis', redis);
+    if (postgres) void restartAfterCrashes('PostgreSQL', postgres);
   }
 
   const theBroker = () => requireServer(broker, 'RabbitMQ', 'rabbitmq');
@@ -165,11 +178,13 @@ async function launch(options: LaunchOptions): Promise<Services> {
     ...(broker && { amqpUrl: amqpUrl(state) }),
     ...(broker && ports.management && { managementUrl: managementUrl(state) }),
     ...(redis && { redisUrl: redisUrl({ port: ports.redis, password: redisPassword }) }),
+    ...(postgres && { postgresUrl: postgres.url }),
     get pids() {
       return {
         guard: guard.pid,
         ...(broker?.pid && { rabbitmq: broker.pid }),
         ...(redis?.pid && { redis: redis.pid }),
+        ...(postgres?.pid && { postgres: postgres.pid }),
       };
     },
     stop() {
@@ -211,16 +226,27 @@ async function prepareDirectory(directory: string, keepData: boolean, log: (line
 
 type KnownState = Omit<State, 'ports'> & { readonly ports?: State['ports'] | undefined };
 
-async function chooseState(known: KnownState | undefined, managementPlugin: boolean): Promise<State> {
+async function chooseState(
+  known: KnownState | undefined,
+  managementPlugin: boolean,
+  withPostgres: boolean,
+): Promise<State> {
   const before = known?.ports;
-  const [amqp, distribution, epmd, redis, management] = await freePorts([
+  const [amqp, distribution, epmd, redis, management, postgres] = await freePorts([
     before?.amqp,
     before?.distribution,
     before?.epmd,
     before?.redis,
     before?.management,
+    ...(withPostgres ? [before?.postgres] : []),
   ]);
-  const ports = { amqp: amqp!, distribution: distribution!, epmd: epmd!, redis: redis! };
+  const ports = {
+    amqp: amqp!,
+    distribution: distribution!,
+    epmd: epmd!,
+    redis: redis!,
+    ...(withPostgres && { postgres: postgres! }),
+  };
   return {
     user: known?.user ?? `muster-${secret(3)}`,
     password: known?.password ?? secret(18),

@@ -1,7 +1,8 @@
 // `muster up` with the real programs from dist/, observed through their output and `ps`.
-import { existsSync, mkdirSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Client } from 'pg';
 import { settingsPath } from '../../src/base/process/settings-file.js';
 import { isRunning } from '../../src/local/leftover-processes.js';
 import { freePorts } from '../../src/local/ports.js';
@@ -59,6 +60,39 @@ describe('muster up', () => {
     third.process.kill('SIGTERM');
     expect(await third.ended).toBe(0);
     expect(existsSync(settingsPath(folder))).toBe(false);
+  }, 300_000);
+
+  it('gives every terminal a private PostgreSQL, and starts it with its data from then on', async () => {
+    const folder = aFolder();
+    const connected = async (): Promise<Client> => {
+      const client = new Client(String(settingsOf(folder).MUSTER_POSTGRES_URL)).on('error', () => undefined);
+      await client.connect();
+      return client;
+    };
+    const first = muster(folder, 'up', '--postgres');
+    await printed(first, 'Ctrl-C stops everything');
+    expect(first.out()).toMatch(/MUSTER_POSTGRES_URL +postgres:\/\/muster:\w+@127\.0\.0\.1:/);
+    const doctor = muster(folder, 'doctor');
+    await doctor.ended;
+    expect(doctor.out()).toMatch(/PostgreSQL +\d+.* at 127\.0\.0\.1/);
+    // This client stays connected, as an agent in another terminal would.
+    await (await connected()).query('CREATE TABLE kept AS SELECT 42 AS answer');
+    const processes = descendants(first.process.pid);
+    first.process.kill('SIGTERM');
+    expect(await first.ended).toBe(0);
+    await ended(processes);
+    expect(readFileSync(join(folder, '.muster/data/log/postgresql.log'), 'utf8')).toContain('system is shut down');
+
+    const second = muster(folder, 'up');
+    await printed(second, 'Ctrl-C stops everything');
+    expect((await (await connected()).query('SELECT answer FROM kept')).rows).toEqual([{ answer: 42 }]);
+    second.process.kill('SIGTERM');
+    expect(await second.ended).toBe(0);
+
+    writeFileSync(join(folder, '.muster/data/postgres/data/PG_VERSION'), '9\n');
+    const third = muster(folder, 'up');
+    expect(await third.ended).not.toBe(0);
+    expect(third.err()).toContain('Next: install PostgreSQL 9');
   }, 300_000);
 
   it('uses the next port for a second API, and never prints the credentials of configured servers', async () => {

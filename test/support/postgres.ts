@@ -1,36 +1,26 @@
-// A private PostgreSQL for tests, on loopback, from Debian's package. One for the whole test run, which the first test
+// A private PostgreSQL for tests, on loopback, as `muster up --postgres` starts it. One for the whole test run, which the first test
 // that needs it starts; each World has a schema of its own in it. Tests that kill or pause their server start one with
 // startPostgres().
-import { execFileSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
-import {
-  chmodSync,
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, copyFileSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { connect, createServer as createDoor } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { findBinary } from '../../src/local/find-servers.js';
 import { startGuard } from '../../src/local/guard.js';
 import { freePorts, LOOPBACK } from '../../src/local/ports.js';
-import { createServer, type PrivateServer, readLog } from '../../src/local/server.js';
+import { createPostgres } from '../../src/local/postgres.js';
+import type { PrivateServer } from '../../src/local/server.js';
 import { sharedAddress } from './shared-servers.js';
 
-const VERSIONS = '/usr/lib/postgresql';
-const newest = (existsSync(VERSIONS) ? readdirSync(VERSIONS) : []).sort((a, b) => Number(b) - Number(a))[0];
-const programs = newest === undefined ? undefined : join(VERSIONS, newest, 'bin');
+const log = (): void => undefined;
+const findPostgres = () => findBinary('postgres', process.env, log);
 
 /** Like describe(), but skips the tests where no PostgreSQL is installed. */
 export function describeWithPostgres(title: string, tests: () => void): void {
-  if (programs === undefined && process.env.CI)
-    throw new Error('No PostgreSQL is installed: its stores would go untested.');
-  (programs === undefined ? describe.skip : describe)(title, tests);
+  const isMissing = findPostgres() === undefined;
+  if (isMissing && process.env.CI) throw new Error('No PostgreSQL is installed: its stores would go untested.');
+  (isMissing ? describe.skip : describe)(title, tests);
 }
 
 export interface PrivatePostgres extends Omit<PrivateServer, 'start' | 'ended'> {
@@ -42,57 +32,26 @@ export interface PrivatePostgres extends Omit<PrivateServer, 'start' | 'ended'> 
 /** `tls`: the certificate and key files with which it also accepts TLS. */
 export async function startPostgres(tls?: { readonly cert: string; readonly key: string }): Promise<PrivatePostgres> {
   const directory = mkdtempSync(join(tmpdir(), 'muster-postgres-'));
+  const found = findPostgres();
+  if (found === undefined) throw new Error('No PostgreSQL is installed.');
   const home = join(directory, 'postgres');
-  const data = join(home, 'data');
-  const password = randomBytes(12).toString('hex');
-  const [port] = await freePorts([undefined]);
-  // PostgreSQL refuses to run as root. The user of its package must reach its folder.
-  const as = process.getuid?.() === 0 ? ['setpriv', '--reuid=postgres', '--regid=postgres', '--clear-groups'] : [];
   mkdirSync(home);
-  writeFileSync(join(home, 'password'), password);
   for (const [name, file] of Object.entries(tls ?? {})) {
     copyFileSync(file, join(home, name));
     chmodSync(join(home, name), 0o600);
   }
-  if (as.length > 0) {
-    chmodSync(directory, 0o711);
-    execFileSync('chown', ['-R', 'postgres:postgres', home]);
-  }
-  const run = (program: string, ...args: string[]): readonly [string, ...string[]] =>
-    [...as, join(programs!, program), ...args] as never;
-  const [initdb, ...settings] = run(
-    ...['initdb', '-D', data, '-U', 'muster', '-E', 'UTF8', '--locale=C', '--auth=scram-sha-256', '--no-sync'],
-    `--pwfile=${join(home, 'password')}`,
-  );
-  execFileSync(initdb, settings, { cwd: '/', stdio: ['ignore', 'ignore', 'pipe'] });
+  const [port] = await freePorts([undefined]);
+  const guard = startGuard({ directory, keepData: false, graceMs: 0 });
   const options = {
-    listen_addresses: LOOPBACK,
-    port,
-    unix_socket_directories: '',
     // Writes survive a crash of the server, but not of the machine.
     fsync: 'off',
-    // In its folder, which is removed: a server that is killed would leave files in /dev/shm.
-    dynamic_shared_memory_type: 'mmap',
     shared_buffers: '32MB',
-    max_connections: 200,
-    ...(tls && { ssl: 'on', ssl_cert_file: join(home, 'cert'), ssl_key_file: join(home, 'key') }),
+    ...(tls && { ssl: 'on', ssl_cert_file: '../cert', ssl_key_file: '../key' }),
   };
-  const guard = startGuard({ directory, keepData: false, graceMs: 0 });
-  const [command, ...args] = run(
-    ...['postgres', '-D', data],
-    ...Object.entries(options).flatMap(([name, value]) => ['-c', `${name}=${value}`]),
-  );
-  const server = createServer({
-    title: 'PostgreSQL',
-    port: port!,
-    readyMs: 30_000,
-    log: () => undefined,
-    launch: () => guard.launch({ name: 'postgres', command, args, env: { PATH: process.env.PATH! }, polite: false }),
-    isReady: async (running) => readLog(running).includes('ready to accept connections'),
-  });
+  const server = createPostgres({ directory, found, guard, port: port!, options, log });
   await server.start();
   return {
-    url: `postgres://muster:${password}@${LOOPBACK}:${port}/postgres`,
+    url: server.url,
     get pid() {
       return server.pid;
     },
@@ -100,10 +59,7 @@ export async function startPostgres(tls?: { readonly cert: string; readonly key:
     restart: server.restart,
     pause: server.pause,
     resume: server.resume,
-    async stop() {
-      await guard.stop();
-      rmSync(directory, { recursive: true, force: true });
-    },
+    stop: guard.stop,
   };
 }
 

@@ -32,6 +32,6 @@ export function readSettingsFile(file: string): Record<string, unknown> {
   const problem = 'problem' in read ? read.problem : isObject(read.value) ? undefined : 'it is not an object';
   if ('problem' in read || problem !== undefined)
     throw InvalidConfig(`${file} cannot be used: ${problem}; correct it, or remove it and run 'muster up' again`);
-  const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = read.value as Record<string, unknown>;
-  return { AMQP_URL, REDIS_URL, MUSTER_PREFIX };
+  const { AMQP_URL, REDIS_URL, MUSTER_POSTGRES_URL, MUSTER_PREFIX } = read.value as Record<string, unknown>;
+  return { AMQP_URL, REDIS_URL, MUSTER_POSTGRES_URL, MUSTER_PREFIX };
 }

@@ -22,11 +22,14 @@ import { READY } from '../runtime/run-process.js';
 export interface Addresses {
   readonly AMQP_URL: string;
   readonly REDIS_URL: string;
+  readonly MUSTER_POSTGRES_URL?: string;
 }
 
 export interface FleetOptions {
   /** Existing servers to use. If absent, private servers are started. */
   readonly addresses?: Addresses | undefined;
+  /** The URL of an existing PostgreSQL, or true to start one with the other private servers. */
+  readonly postgres?: string | boolean;
   readonly prefix: string;
   /** Holds the private servers' data. Without `keepData` it must not exist yet, and is removed at the end. */
   readonly servicesDirectory: string;
@@ -65,7 +68,11 @@ export async function startFleet(options: FleetOptions): Promise<Fleet> {
   if (options.addresses !== undefined)
     await Promise.all([checkBroker(options.addresses.AMQP_URL), checkStore(options.addresses.REDIS_URL)]);
   const services = options.addresses === undefined ? await startPrivateServers(options) : undefined;
-  const addresses = options.addresses ?? { AMQP_URL: services!.amqpUrl!, REDIS_URL: services!.redisUrl! };
+  const postgresUrl = typeof options.postgres === 'string' ? options.postgres : services?.postgresUrl;
+  const addresses = {
+    ...(options.addresses ?? { AMQP_URL: services!.amqpUrl!, REDIS_URL: services!.redisUrl! }),
+    ...(postgresUrl !== undefined && { MUSTER_POSTGRES_URL: postgresUrl }),
+  };
   try {
     return await startProcesses(options, addresses, services);
   } catch (error) {
@@ -74,9 +81,15 @@ export async function startFleet(options: FleetOptions): Promise<Fleet> {
   }
 }
 
-async function startPrivateServers({ servicesDirectory, keepData, log }: FleetOptions): Promise<Services> {
+async function startPrivateServers({ servicesDirectory, keepData, log, postgres }: FleetOptions): Promise<Services> {
   try {
-    return await startServices({ directory: servicesDirectory, keepData, log, revive: true });
+    return await startServices({
+      directory: servicesDirectory,
+      keepData,
+      log,
+      revive: true,
+      postgres: postgres === true,
+    });
   } catch (cause) {
     // The messages of startServices() need no further context.
     throw new MusterError('NOT_STARTED', NOT_STARTED, errorMessage(cause), { cause });

@@ -12,6 +12,7 @@ import { identify, isRunning, type ProcessIdentity } from '../../local/leftover-
 export interface FolderSettings {
   readonly AMQP_URL: string;
   readonly REDIS_URL: string;
+  readonly MUSTER_POSTGRES_URL?: string | undefined;
   readonly MUSTER_PREFIX: string;
   readonly pid: number;
   /** The address of /metrics. */

@@ -2,8 +2,11 @@
  * `muster up`: starts a fleet for this folder, prints usage hints, and stops it on Ctrl-C. Data is kept in `.muster`.
  */
 import { join } from 'node:path';
-import { loadConfig } from '../../../base/process/config.js';
+import { InvalidConfig } from '../../../base/errors/errors.js';
+import { fromEnvironment, loadConfig } from '../../../base/process/config.js';
+import { missingPackage } from '../../../base/process/packages.js';
 import { redactUrl } from '../../../base/redis/address.js';
+import { postgresDataVersion } from '../../../local/postgres.js';
 import { referenceAgents } from '../../../reference/agents.js';
 import { type Addresses, type Fleet, startFleet } from '../../fleet/fleet.js';
 import { claimFolder, type FolderClaim } from '../../fleet/muster-folder.js';
@@ -18,7 +21,12 @@ export const up: Action = async (output, _words, options) => {
   const interruption = listenForInterrupt();
   const claim = claimFolder(process.cwd(), 'muster up');
   try {
-    return await runFleet(claim, options.agents === true, output, interruption);
+    return await runFleet(
+      claim,
+      { withAgents: options.agents === true, withPostgres: options.postgres === true },
+      output,
+      interruption,
+    );
   } finally {
     claim.release();
   }
@@ -26,15 +34,17 @@ export const up: Action = async (output, _words, options) => {
 
 async function runFleet(
   claim: FolderClaim,
-  withAgents: boolean,
+  { withAgents, withPostgres }: { readonly withAgents: boolean; readonly withPostgres: boolean },
   output: Output,
   interruption: Interruption,
 ): Promise<number> {
   const prefix = loadConfig().MUSTER_PREFIX;
+  const servicesDirectory = join(claim.path, 'data');
   const starting = startFleet({
     addresses: addressesFromEnvironment(),
+    postgres: choosePostgres(withPostgres, servicesDirectory),
     prefix,
-    servicesDirectory: join(claim.path, 'data'),
+    servicesDirectory,
     processesDirectory: join(claim.path, 'fleet'),
     keepData: true,
     agents: withAgents ? [...referenceAgents.keys()] : [],
@@ -48,10 +58,8 @@ async function runFleet(
     await (await starting).stop();
     return interruption.exitCode;
   }
-  const { AMQP_URL, REDIS_URL } = fleet.addresses;
   const settings = {
-    AMQP_URL,
-    REDIS_URL,
+    ...fleet.addresses,
     MUSTER_PREFIX: prefix,
     pid: process.pid,
     metrics: fleet.metricsUrl,
@@ -67,6 +75,28 @@ async function runFleet(
   return 0;
 }
 
+/** The URL of an existing server, or whether to start a private one. */
+function choosePostgres(isRequested: boolean, servicesDirectory: string): string | boolean {
+  const existing = postgresFromEnvironment();
+  if (existing !== undefined) return existing;
+  if (addressesFromEnvironment() !== undefined) {
+    if (!isRequested) return false;
+    throw InvalidConfig(
+      '--postgres starts a private server, which other processes that use AMQP_URL and REDIS_URL would not find; ' +
+        'set MUSTER_POSTGRES_URL for all of them, or unset AMQP_URL and REDIS_URL',
+    );
+  }
+  // Without its PostgreSQL, a folder would seem to have lost what is stored there.
+  if (!isRequested && postgresDataVersion(servicesDirectory) === undefined) return false;
+  const missing = missingPackage('Storing states of workflows in PostgreSQL');
+  if (missing !== undefined) throw missing;
+  return true;
+}
+
+/** Ignores any `muster up` in a parent folder. */
+const postgresFromEnvironment = (): string | undefined =>
+  fromEnvironment('MUSTER_POSTGRES_URL')?.trim() ? loadConfig().MUSTER_POSTGRES_URL : undefined;
+
 /**
  * The addresses from the environment, ignoring any `muster up` in a parent folder. loadConfig() has checked that both
  * or neither are set.
@@ -79,16 +109,25 @@ export function addressesFromEnvironment(): Addresses | undefined {
 
 /** The addresses to print. Those from the environment are redacted, because the output may be logged. */
 function shown({ addresses }: Fleet): Addresses {
-  if (addressesFromEnvironment() === undefined) return addresses;
   const { AMQP_URL, REDIS_URL } = addresses;
-  return { AMQP_URL: AMQP_URL.split(',').map(redactUrl).join(','), REDIS_URL: redactUrl(REDIS_URL) };
+  const postgres = addresses.MUSTER_POSTGRES_URL && postgresFromEnvironment();
+  return {
+    ...addresses,
+    ...(addressesFromEnvironment() && {
+      AMQP_URL: AMQP_URL.split(',').map(redactUrl).join(','),
+      REDIS_URL: redactUrl(REDIS_URL),
+    }),
+    // Its query may have a password too.
+    ...(postgres && { MUSTER_POSTGRES_URL: redactUrl(postgres.split('?')[0]!) }),
+  };
 }
 
 export function addressLines(fleet: Fleet): string[] {
-  const { AMQP_URL, REDIS_URL } = shown(fleet);
+  const { AMQP_URL, REDIS_URL, MUSTER_POSTGRES_URL } = shown(fleet);
   return pairs([
     ['AMQP_URL', AMQP_URL],
     ['REDIS_URL', REDIS_URL],
+    ['MUSTER_POSTGRES_URL', MUSTER_POSTGRES_URL],
     ['dashboard', fleet.apiUrl && dashboardUrl(fleet.apiUrl)],
     ['HTTP API', fleet.apiUrl && `${fleet.apiUrl}, reference at ${fleet.apiUrl}/docs`],
     ['metrics', fleet.metricsUrl],
