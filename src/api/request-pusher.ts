@@ -4,7 +4,7 @@
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { z } from 'zod';
-import { InputChecks } from '../agent/http/input-check.js';
+import { inputCheckOf } from '../agent/http/input-check.js';
 import {
   admit,
   busy,
@@ -50,7 +50,6 @@ export class RequestPusher {
   readonly #instance: Instance;
   readonly #rules: AddressRules;
   readonly #watch: Watch;
-  readonly #inputChecks = new InputChecks();
   /** Each post in progress, with its agent. */
   readonly #posts = new Map<Promise<void>, string>();
   readonly #abandon = new AbortController();
@@ -131,7 +130,7 @@ export class RequestPusher {
 
   #push(agent: AgentRecord, relayed: RelayedRequest): void {
     const { agent_id: id, capabilities } = agent;
-    if (!admit(this.#instance, agent, relayed, this.#inputChecks.of(capabilities))) return;
+    if (!admit(this.#instance, agent, relayed, inputCheckOf(capabilities))) return;
     const reply = (outcome: Outcome): void => respondOrReport(this.#instance, id, relayed.reply_to, outcome);
     const url = new URL(agent.base_url!);
     url.pathname = `${url.pathname.replace(/\/+$/, '')}/agent-request`;

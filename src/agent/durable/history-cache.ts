@@ -1,9 +1,11 @@
 // The histories of tasks that an agent suspended recently. If one resumes on the same agent, only new entries are read.
+import { Cache } from '../../base/cache.js';
 import type { Instance } from '../../features/instance.js';
 import type { Progress } from '../../features/workflows/history.js';
 
-const MAX_HISTORIES = 1000;
-const MAX_BYTES = 32 * 1024 * 1024;
+const LIMITS = { maxBytes: 64 * 1024 * 1024, maxAgeMs: 3_600_000 };
+/** The tables of an empty Progress. */
+const PROGRESS_BYTES = 16_384;
 
 export interface CachedHistory {
   readonly progress: Progress;
@@ -13,39 +15,19 @@ export interface CachedHistory {
    */
   readonly startedAt: number;
   readonly lastEntry: string;
-  /** Includes `blobBytes`, the size of its values from the blob store. */
-  readonly bytes: number;
+  /** The size of its values from the blob store. */
   readonly blobBytes: number;
 }
 
-export class HistoryCache {
-  static readonly #ofInstance = new WeakMap<Instance, HistoryCache>();
-  /** The least recently used first. */
-  readonly #histories = new Map<string, CachedHistory>();
-  #bytes = 0;
+const caches = new WeakMap<Instance, Cache<CachedHistory>>();
 
-  static of(instance: Instance): HistoryCache {
-    const cache = HistoryCache.#ofInstance.get(instance) ?? new HistoryCache();
-    HistoryCache.#ofInstance.set(instance, cache);
-    return cache;
-  }
+/** Removes the history from the cache, since the attempt that takes it changes it. */
+export const takeHistory = (instance: Instance, id: string): CachedHistory | undefined =>
+  caches.get(instance)?.take(id);
 
-  /** Removes the history from the cache, since the attempt that takes it changes it. */
-  take(id: string): CachedHistory | undefined {
-    const found = this.#histories.get(id);
-    this.#histories.delete(id);
-    this.#bytes -= found?.bytes ?? 0;
-    return found;
-  }
-
-  put(id: string, history: CachedHistory): void {
-    this.take(id);
-    if (history.bytes > MAX_BYTES) return;
-    this.#histories.set(id, history);
-    this.#bytes += history.bytes;
-    for (const oldest of this.#histories.keys()) {
-      if (this.#histories.size <= MAX_HISTORIES && this.#bytes <= MAX_BYTES) break;
-      this.take(oldest);
-    }
-  }
+/** `storedBytes`: the size of its entries as UTF-8. A character may take twice as much in memory. */
+export function keepHistory(instance: Instance, id: string, history: CachedHistory, storedBytes: number): void {
+  const cache = caches.get(instance) ?? new Cache(instance.ports.clock, LIMITS);
+  caches.set(instance, cache);
+  cache.set(id, history, PROGRESS_BYTES + 2 * (storedBytes + history.blobBytes + history.lastEntry.length));
 }

@@ -11,7 +11,7 @@ import { writeOwn } from '../../features/workflows/ownership.js';
 import { isCancelledByCaller } from '../../features/workflows/rules.js';
 import { type Change, MAX_HISTORY, type StoredWorkflow, type WorkflowStore } from '../../features/workflows/store.js';
 import { failedWith } from './failures.js';
-import { HistoryCache } from './history-cache.js';
+import { keepHistory, takeHistory } from './history-cache.js';
 import type { Host } from './host.js';
 import { throughOutages } from './outage.js';
 
@@ -137,11 +137,10 @@ export class History {
     const cached = {
       progress: this.progress,
       startedAt,
-      bytes: bytes + this.#blobBytes,
       blobBytes: this.#blobBytes,
       lastEntry: this.#lastEntry,
     };
-    HistoryCache.of(this.#host.client.instance).put(id, cached);
+    keepHistory(this.#host.client.instance, id, cached, bytes);
   }
 
   /** Ends a turn: finishes the pending writes, and offers the history to the next turn. Later calls never resolve. */
@@ -246,7 +245,7 @@ export class History {
 
   async #useCache(): Promise<void> {
     const { id, startedAt } = this.workflow;
-    const cached = HistoryCache.of(this.#host.client.instance).take(id);
+    const cached = takeHistory(this.#host.client.instance, id);
     if (cached?.startedAt !== startedAt) return;
     const [last] = await this.#call(() => this.#store.log(id, cached.progress.length - 1, 1));
     if (last?.text !== cached.lastEntry) return;

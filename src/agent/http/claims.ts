@@ -16,7 +16,7 @@ import { ClaimReplaced } from '../../features/tasks/errors.js';
 import { restoreAgentQueues } from '../intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../intake/round-robin.js';
 import { deliverable, type HttpTask } from './claimed-task.js';
-import { type InputCheck, InputChecks } from './input-check.js';
+import { type InputCheck, inputCheckOf } from './input-check.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
 import { SharedConsumers } from './shared-consumers.js';
 
@@ -63,7 +63,6 @@ export class HttpClaims {
   readonly #consumers: SharedConsumers;
   /** The newest claim of each agent. An agent that opens many claims counts only once towards the limit. */
   readonly #open = new Map<string, OpenClaim>();
-  readonly #inputChecks = new InputChecks();
 
   constructor(instance: Instance, leaseMs: number) {
     this.#instance = instance;
@@ -101,7 +100,7 @@ export class HttpClaims {
         await this.giveBack(holder, await this.#unknownTasks(holder, request.holding));
         return [];
       }
-      const checkInput = request.validatesInput === false ? undefined : this.#inputChecks.of(record.capabilities);
+      const checkInput = request.validatesInput === false ? undefined : inputCheckOf(record.capabilities);
       const unknown = await this.#unknownTasks(holder, request.holding, request.max, checkInput);
       const deps: HttpPollDeps = {
         agentId,

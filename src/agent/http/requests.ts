@@ -7,7 +7,7 @@ import { forbiddenCapability } from '../../features/access/rules.js';
 import type { Instance } from '../../features/instance.js';
 import type { AgentCard, AgentRecord } from '../../features/registry/contract.js';
 import { requestDelivery } from '../../features/requests/delivery.js';
-import { InputChecks } from './input-check.js';
+import { inputCheckOf } from './input-check.js';
 import type { PollOptions, QueuePolls } from './queue-polls.js';
 import { admit, type RelayedRequest, readRequest } from './request-relay.js';
 
@@ -20,7 +20,6 @@ export interface RequestClaim extends PollOptions {
 export class HttpRequests {
   readonly #instance: Instance;
   readonly #polls: QueuePolls;
-  readonly #inputChecks = new InputChecks();
 
   constructor(instance: Instance, polls: QueuePolls) {
     this.#instance = instance;
@@ -68,7 +67,7 @@ export class HttpRequests {
       (now) => now?.draining === true,
       () => agent.draining,
     );
-    const check = claim.validatesInput ? this.#inputChecks.of(capabilities) : undefined;
+    const check = claim.validatesInput ? inputCheckOf(capabilities) : undefined;
     return requests.filter((request) => admit(this.#instance, { ...agent, draining }, request, check));
   }
 }

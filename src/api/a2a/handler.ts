@@ -22,7 +22,7 @@ import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { digestOf } from '../../base/json/digest.js';
-import { SchemaChecks } from '../../base/json/schema.js';
+import { checkAgainst } from '../../base/json/schema.js';
 import { validate } from '../../base/validation/validate.js';
 import { findExposed } from '../../features/exposure/exposed.js';
 import type { Guest } from '../../features/exposure/guest.js';
@@ -65,7 +65,6 @@ export interface HandlerDeps {
   readonly admit: () => AbortSignal;
 }
 
-const schemas = new SchemaChecks();
 const noPush = (): Promise<never> => Promise.reject(new PushNotificationNotSupportedError());
 
 export class Handler implements A2ARequestHandler {
@@ -172,7 +171,7 @@ export class Handler implements A2ARequestHandler {
           `The message was not accepted, because an earlier question has closed. The task now asks: ${question.text}`,
         );
       const data = valueFrom(parts, question.schema);
-      const problems = schemas.check(question.schema ?? {}, data);
+      const problems = checkAgainst(question.schema ?? {}, data);
       if (problems.length > 0) throw InvalidInput('The answer', problems.join('; '));
       const sender = { agent: guest.name, untrusted: untrustedFrom(`a2a:${guest.name}`), messageId };
       if (await sendMessage(instance, task.id, { to: 'event', topic: question.event, data, ...sender })) return;

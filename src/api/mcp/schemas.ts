@@ -3,15 +3,13 @@
 import type { Tool } from '@modelcontextprotocol/server';
 import { enforceable } from '../../base/json/enforceable-schema.js';
 import { intendedAtTop } from '../../base/json/intended-schema.js';
-import { SchemaChecks } from '../../base/json/schema.js';
+import { isCheckable } from '../../base/json/schema.js';
 import { isObject, mapKeyword, mapSchema, type Schema } from '../../base/json/schema-keywords.js';
 
 type ObjectSchema = Tool['inputSchema'];
 
 /** Anthropic or OpenAI reject these at the top of an input schema. */
 const NOT_AT_TOP = ['anyOf', 'oneOf', 'allOf', 'not', 'enum', 'const', '$ref'];
-
-const checks = new SchemaChecks();
 
 /** The arguments of a tool are a plain object, so any other input is passed as the argument `input`. */
 export function isWrapped(parameters: Schema): boolean {
@@ -34,7 +32,7 @@ export function objectWith(property: string, schema: Schema, others: Readonly<Re
 
 /** The schema for use at the pointer `at`. One that no validator can use is not listed, for the sake of other tools. */
 function portable(given: Schema, at: string): Schema {
-  if (!checks.isValid(given)) return {};
+  if (!isCheckable(given)) return {};
   return mapSchema(enforceable(given).schema, (part) => {
     const schema = { ...part };
     if (typeof part.$ref === 'string') schema.$ref = part.$ref.replace(/^#(?=$|\/(?!\$defs\/))/, at);

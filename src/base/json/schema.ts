@@ -4,7 +4,9 @@
 // cannot finish refuses its payload, and has no effect on the next one.
 import { createContext, isContext, runInContext } from 'node:vm';
 import type { FuncKeywordDefinition, ValidateFunction } from 'ajv';
+import { Cache } from '../cache.js';
 import { errorMessage, propertyOf } from '../errors/record.js';
+import { systemClock } from '../time/clock.js';
 import { hasManyValues } from '../validation/validate.js';
 import { canonical } from './digest.js';
 import { enforceable } from './enforceable-schema.js';
@@ -105,29 +107,23 @@ function problemsBy(validate: ValidateFunction, payload: unknown): string[] {
   return errors.length > MAX_PROBLEMS ? [...problems, `and ${errors.length - MAX_PROBLEMS} more`] : problems;
 }
 
-const MAX_SCHEMAS = 1000;
+/** By the JSON text of the schema. Shared by the process, since a check depends on nothing else. */
+const compiled = new Cache<Check>(systemClock, { maxBytes: 64 * 1024 * 1024, maxAgeMs: 3_600_000 });
 
-/** Checks payloads, and keeps the compiled schemas. */
-export class SchemaChecks {
-  /** By the JSON text of the schema, least recently used first. */
-  readonly #compiled = new Map<string, Check>();
+/** Measured with both validators of a check. */
+const compiledBytes = (schema: string): number => 24_000 + 80 * schema.length;
 
-  /** Lists what is wrong with a payload. */
-  check(schema: object, payload: unknown): readonly string[] {
-    const text = JSON.stringify(schema);
-    return text === '{}' ? [] : this.#checkOf(text)(payload);
+/** Lists what is wrong with a payload, and caches the compiled schema. */
+export function checkAgainst(schema: object, payload: unknown): readonly string[] {
+  const text = JSON.stringify(schema);
+  if (text === '{}') return [];
+  let check = compiled.get(text);
+  if (check === undefined) {
+    check = compileSchema(text);
+    compiled.set(text, check, compiledBytes(text));
   }
-
-  /** Whether a check against the schema can finish. */
-  isValid(schema: object): boolean {
-    return !isUnchecked(this.check(schema, null));
-  }
-
-  #checkOf(text: string): Check {
-    const check = this.#compiled.get(text) ?? compileSchema(text);
-    this.#compiled.delete(text);
-    this.#compiled.set(text, check);
-    if (this.#compiled.size > MAX_SCHEMAS) this.#compiled.delete(this.#compiled.keys().next().value!);
-    return check;
-  }
+  return check(payload);
 }
+
+/** Whether a check against the schema can finish. */
+export const isCheckable = (schema: object): boolean => !isUnchecked(checkAgainst(schema, null));

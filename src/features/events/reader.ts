@@ -5,6 +5,7 @@
 import { onAbort } from '../../base/async/on-abort.js';
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
+import { stringBytes } from '../../base/cache.js';
 import { type Cancel, type Clock, sleep } from '../../base/time/clock.js';
 import type { Emitter } from '../emitter.js';
 import type { FeedEntry, FeedGap, FeedPlace, FeedStore } from './store.js';
@@ -26,7 +27,9 @@ export interface FeedReaderDeps {
 
 /** Entries per read: at most about 4 MB. */
 const BATCH = 256;
+/** A reader that is further behind reads from the store. */
 const MAX_RECENT = 2048;
+const MAX_RECENT_BYTES = 16 * 1024 * 1024;
 const QUIET_MS = 15_000;
 
 export class FeedReader {
@@ -197,7 +200,7 @@ export class FeedReader {
         } else if (entries.length > 0) {
           after = entries.at(-1)!.id;
           this.#recent.push(...entries);
-          this.#recent.splice(0, Math.max(0, this.#recent.length - MAX_RECENT));
+          this.#trim();
           this.#wake();
         }
       } catch (error) {
@@ -210,6 +213,15 @@ export class FeedReader {
     this.#following = false;
     // A new reader came while the loop was ending.
     if (this.#readers > 0) void this.#tail();
+  }
+
+  #trim(): void {
+    let bytes = 0;
+    const newestExcess = this.#recent.findLastIndex(({ text }) => {
+      bytes += stringBytes(text);
+      return bytes > MAX_RECENT_BYTES;
+    });
+    this.#recent.splice(0, Math.max(newestExcess + 1, this.#recent.length - MAX_RECENT));
   }
 
   #fail(error: unknown): void {

@@ -1,4 +1,6 @@
 // Reads the histories of the tasks in a tree. A history only grows, so a repeated read fetches just the new entries.
+import { Cache, stringBytes } from '../../base/cache.js';
+import { systemClock } from '../../base/time/clock.js';
 import type { TreeTask } from '../tasks/store-types.js';
 import type { Entry } from '../workflows/history.js';
 import type { StoredWorkflow, WorkflowStore } from '../workflows/store.js';
@@ -8,11 +10,14 @@ import { StepLog } from './steps.js';
 /** Per execution. */
 const MAX_ENTRIES = 100_000;
 /** Per process. */
-const MAX_CACHED_ENTRIES = 200_000;
+const LIMITS = { maxBytes: 64 * 1024 * 1024, maxAgeMs: 600_000 };
+/** An empty StepLog, and the record of a step without its strings. */
+const LOG_BYTES = 1024;
+const STEP_BYTES = 400;
 const CONCURRENCY = 200;
 
-/** By workflow and its start, least recently used first. */
-const caches = new WeakMap<WorkflowStore, Map<string, StepLog>>();
+/** By workflow and its start. */
+const caches = new WeakMap<WorkflowStore, Cache<StepLog>>();
 
 export async function readHistories(
   store: WorkflowStore,
@@ -26,7 +31,7 @@ export async function readHistories(
         hasTask && (owner === undefined || isReplayed || owner === submitted.get(id)),
     )
     .sort((a, b) => a.startedAt - b.startedAt);
-  const cache = caches.get(store) ?? caches.set(store, new Map()).get(store)!;
+  const cache = caches.get(store) ?? caches.set(store, new Cache(systemClock, LIMITS)).get(store)!;
   const histories = new Map<string, History>();
   let left = MAX_ENTRIES;
   const read = async (workflow: StoredWorkflow): Promise<void> => {
@@ -34,15 +39,13 @@ export async function readHistories(
     left -= workflow.entries;
     const key = `${workflow.id} ${workflow.startedAt}`;
     // Redis may have lost the end of a history.
-    const cached = cache.get(key);
+    const cached = cache.take(key);
     const log = cached !== undefined && cached.length <= workflow.entries ? cached : new StepLog();
-    cache.delete(key);
     await extend(store, workflow.id, log, length);
-    cache.set(key, log);
+    cache.set(key, log, bytesOf(log));
     histories.set(workflow.id, { workflow, steps: log.steps });
   };
   for (let i = 0; i < found.length; i += CONCURRENCY) await Promise.all(found.slice(i, i + CONCURRENCY).map(read));
-  evict(cache);
   return { histories, isTruncated: left < 0 };
 }
 
@@ -55,12 +58,8 @@ async function extend(store: WorkflowStore, id: string, log: StepLog, length: nu
   }
 }
 
-function evict(cache: Map<string, StepLog>): void {
-  let size = 0;
-  for (const { length } of cache.values()) size += length + 1;
-  for (const [key, { length }] of cache) {
-    if (size <= MAX_CACHED_ENTRIES) return;
-    cache.delete(key);
-    size -= length + 1;
-  }
+function bytesOf({ steps }: StepLog): number {
+  let bytes = LOG_BYTES;
+  for (const step of steps.values()) bytes += STEP_BYTES + stringBytes(JSON.stringify([step, [...step.tasks]]));
+  return bytes;
 }

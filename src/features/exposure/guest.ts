@@ -2,7 +2,7 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { digestOf } from '../../base/json/digest.js';
-import { SchemaChecks } from '../../base/json/schema.js';
+import { checkAgainst } from '../../base/json/schema.js';
 import { taskId } from '../../base/names.js';
 import type { Principal } from '../access/contract.js';
 import type { Instance } from '../instance.js';
@@ -24,8 +24,6 @@ export interface GuestSubmitOptions {
   /** Further labels, which a repeated submission must repeat. */
   readonly labels?: Labels | undefined;
 }
-
-const schemas = new SchemaChecks();
 
 export class Guest {
   /** Such as 'key:a1b2', as in the journal. */
@@ -56,7 +54,7 @@ export class Guest {
   async submit(capability: string, input: unknown, options: GuestSubmitOptions = {}): Promise<string> {
     const instance = this.#instance;
     const { budget, parameters } = await findExposed(instance, this.#protocol, capability);
-    const problems = undoneBy(input) === undefined ? schemas.check(parameters, input ?? {}) : ['$undo is reserved'];
+    const problems = undoneBy(input) === undefined ? checkAgainst(parameters, input ?? {}) : ['$undo is reserved'];
     if (problems.length > 0) throw InvalidInput(`The input of '${capability}'`, problems.join('; '));
     const tenant = guestKey(this.name);
     const labels = { ...options.labels, ...this.labels };

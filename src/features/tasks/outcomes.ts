@@ -4,6 +4,7 @@
 import { InFlightMap } from '../../base/async/in-flight-map.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground, repeat, type Service } from '../../base/async/service.js';
+import { Cache, stringBytes } from '../../base/cache.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { propertyOf } from '../../base/errors/record.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
@@ -17,11 +18,10 @@ import type { TaskStore } from './store.js';
 import type { RunOutcome, StoreNotice } from './store-types.js';
 
 const POLL_MS = 2000;
-/**
- * How many outcomes of this instance's submissions are cached until wait() is called. Older ones are read from the
- * store.
- */
-const REMEMBERED = 20_000;
+/** For outcomes that arrive before wait() is called. Others are read from the store. */
+const RECENT = { maxBytes: 16 * 1024 * 1024, maxAgeMs: 30_000 };
+/** For a task beyond these, wait() queries the store. */
+const MAX_OWN = 20_000;
 
 interface Waiter<Ended> {
   /** In ms on the monotonic clock. */
@@ -58,7 +58,8 @@ export class Outcomes {
   readonly #own = new InFlightMap<string, number>();
   readonly #waiters: Waiters<TaskOutcome> = new InFlightMap();
   readonly #runWaiters: Waiters<RunOutcome> = new InFlightMap();
-  readonly #recent = new InFlightMap<string, TaskOutcome>();
+  /** As JSON, since the size of a parsed value is unknown. */
+  readonly #recent: Cache<string>;
   #unsubscribe: Cancel | undefined;
   readonly #onCancel = new Set<(id: string, reason: string) => void>();
   readonly #listeners = new Map<string, Set<() => void>>();
@@ -72,7 +73,12 @@ export class Outcomes {
     this.#onEnded = deps.onEnded;
     this.#backup = deps.backup;
     this.#values = deps.values;
-    this.#poll = repeat('outcomes', async () => this.#askAgain(), { ...deps, everyMs: POLL_MS, startsWithWait: true });
+    this.#recent = new Cache(deps.clock, RECENT);
+    const poll = async (): Promise<void> => {
+      this.#recent.prune();
+      this.#askAgain();
+    };
+    this.#poll = repeat('outcomes', poll, { ...deps, everyMs: POLL_MS, startsWithWait: true });
   }
 
   async start(): Promise<void> {
@@ -101,9 +107,9 @@ export class Outcomes {
   /** Call before submitting: the completion notice may arrive before the response to the submission. */
   expect(id: string): void {
     // An earlier task may have had this id: an idempotency key's id is reused after the retention period.
-    this.#recent.delete(id);
+    this.#recent.take(id);
     this.#own.set(id, this.#clock.monotonic());
-    if (this.#own.size > REMEMBERED) this.#own.deleteOldest();
+    if (this.#own.size > MAX_OWN) this.#own.deleteOldest();
   }
 
   /**
@@ -119,8 +125,11 @@ export class Outcomes {
    * INVALID_INPUT for the id of a run, and with the signal's reason once it aborts; the waiter is then removed.
    */
   async wait(id: string, signal?: AbortSignal): Promise<TaskOutcome> {
-    const outcome =
-      this.#recent.get(id) ?? (await orSurvivor(this.#tasks, id, (task) => this.#waitForEnd(task, signal)));
+    const recent = this.#recent.get(id);
+    const outcome: TaskOutcome =
+      recent === undefined
+        ? await orSurvivor(this.#tasks, id, (task) => this.#waitForEnd(task, signal))
+        : JSON.parse(recent);
     // The cache holds only the reference, so it never retains a large result.
     if (outcome.output_blob === undefined) return outcome;
     // A caller that sees the wrong blob store is told so, instead of waiting.
@@ -204,8 +213,8 @@ export class Outcomes {
     const own = this.#own.delete(id) !== undefined;
     // Only completed outcomes are cached: a failed task may be redriven, so its state is read from the store each time.
     if (settle(this.#waiters, id, outcome) || !own || outcome.status !== 'completed') return;
-    this.#recent.set(id, outcome);
-    if (this.#recent.size > REMEMBERED) this.#recent.deleteOldest();
+    const json = JSON.stringify(outcome);
+    this.#recent.set(id, json, stringBytes(json));
   }
 
   /** Pub/sub may lose a notice during a reconnect, so older waits are polled, up to 500 at a time in rotation. */

@@ -3,6 +3,7 @@
 // process that hangs blocks no row.
 import { hash } from 'node:crypto';
 import { batched } from '../../base/async/batch.js';
+import { Cache, stringBytes } from '../../base/cache.js';
 import { PostgresUnavailable } from '../../base/errors/errors.js';
 import { type Tables, timeOf } from '../../base/postgres/tables.js';
 import { sleep, systemClock } from '../../base/time/clock.js';
@@ -14,7 +15,7 @@ const BATCH = 200;
 const CONCURRENT_BATCHES = 2;
 /** A larger change gets its own statement, so that no batch exceeds what PostgreSQL accepts. */
 const MAX_BATCHED_CHARS = 256 * 1024;
-const MAX_CACHED_CHARS = 4 * 1024 * 1024;
+const CACHED_ROWS = { maxBytes: 8 * 1024 * 1024, maxAgeMs: 600_000 };
 /**
  * An agent that writes step after step would always be faster than a caller that has to read first. After this many
  * conflicts a writer reserves the row: the others wait until it has written, or for RESERVED_MS.
@@ -56,9 +57,8 @@ export class PostgresWriter {
   readonly #commit = batched(BATCH, this.#commitAll.bind(this), CONCURRENT_BATCHES);
   /** The last write of each workflow that has one in progress. A statement can change a row only once. */
   readonly #writing = new Map<string, Promise<unknown>>();
-  /** The rows that this process wrote, the least recently written first. */
-  readonly #cache = new Map<string, Row>();
-  #cachedChars = 0;
+  /** The rows that this process wrote. */
+  readonly #cache = new Cache<Row>(systemClock, CACHED_ROWS);
 
   /** `now`: for tests only. */
   constructor(tables: Tables, where: string, now?: () => number) {
@@ -79,7 +79,7 @@ export class PostgresWriter {
   }
 
   async #write(id: string, change: Change): Promise<Written> {
-    const cached = this.#takeCached(id);
+    const cached = this.#cache.take(id);
     // Only a fresh read shows whether a key was used, or justifies a rejection.
     if (cached !== undefined && change.once === undefined) {
       const { answer, isStored } = await this.#apply(id, change, { row: cached });
@@ -112,7 +112,7 @@ export class PostgresWriter {
     const now = chars > MAX_BATCHED_CHARS ? (await this.#commitAll([commit]))[0] : await this.#commit(commit);
     if (now === undefined) return {};
     const text = `${commit.head}${isStarting ? `,"startedAt":${now}` : ''},"updatedAt":${now}}`;
-    this.#putCached(id, { revision: (row?.revision ?? 0) + 1, batch: kept.batch, text });
+    this.#cache.set(id, { revision: (row?.revision ?? 0) + 1, batch: kept.batch, text }, stringBytes(text));
     return { answer: { outcome: 'written', workflow: JSON.parse(text) }, isStored: true };
   }
 
@@ -154,23 +154,6 @@ export class PostgresWriter {
     const rows = await this.#tables.query<{ id: string; now: string }>(text, values);
     const times = new Map(rows.map(({ id, now }) => [id, Number(now)]));
     return commits.map(({ kept }) => times.get(kept.workflow.id));
-  }
-
-  #takeCached(id: string): Row | undefined {
-    const row = this.#cache.get(id);
-    this.#cache.delete(id);
-    this.#cachedChars -= row?.text.length ?? 0;
-    return row;
-  }
-
-  #putCached(id: string, row: Row): void {
-    this.#cache.set(id, row);
-    this.#cachedChars += row.text.length;
-    if (this.#cachedChars <= MAX_CACHED_CHARS) return;
-    for (const oldest of this.#cache.keys()) {
-      if (this.#cachedChars <= MAX_CACHED_CHARS / 2) break;
-      this.#takeCached(oldest);
-    }
   }
 }
 
