@@ -74,7 +74,7 @@ describe('muster up', () => {
     expect(first.out()).toMatch(/MUSTER_POSTGRES_URL +postgres:\/\/muster:\w+@127\.0\.0\.1:/);
     const doctor = muster(folder, 'doctor');
     await doctor.ended;
-    expect(doctor.out()).toMatch(/PostgreSQL +\d+.* at 127\.0\.0\.1/);
+    expect(doctor.out()).toMatch(/✓ PostgreSQL: \d+.* at 127\.0\.0\.1/);
     // This client stays connected, as an agent in another terminal would.
     await (await connected()).query('CREATE TABLE kept AS SELECT 42 AS answer');
     const processes = descendants(first.process.pid);

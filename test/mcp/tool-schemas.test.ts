@@ -2,9 +2,8 @@
 import { z } from 'zod';
 import { inputOf, toolOf } from '../../src/api/mcp/tools.js';
 import { publishedSchema } from '../../src/base/json/published-schema.js';
-import { SchemaChecks } from '../../src/base/json/schema.js';
+import { checkAgainst, isCheckable } from '../../src/base/json/schema.js';
 
-const checks = new SchemaChecks();
 const of = (schema: z.ZodType) => publishedSchema(schema, 'input');
 const tree: z.ZodType = z.object({ children: z.array(z.lazy(() => tree)) });
 const object = (more: object) => ({ type: 'object', ...more });
@@ -33,10 +32,10 @@ it.each<[string, Record<string, unknown>, unknown]>([
     if (one?.type === 'array') expect(typeof one.items).toBe('object');
     return one;
   });
-  expect([checks.isValid(inputSchema), checks.isValid(outputSchema)]).toEqual([true, true]);
+  expect([isCheckable(inputSchema), isCheckable(outputSchema)]).toEqual([true, true]);
 
   const sent = inputSchema.required?.[0] === 'input' ? { input: value } : (value as Record<string, unknown>);
-  expect(checks.check(inputSchema, sent)).toEqual([]);
+  expect(checkAgainst(inputSchema, sent)).toEqual([]);
   expect(inputOf(exposed, sent)).toEqual(value);
-  expect(checks.check(outputSchema, { task_id: 't', status: 'completed', result: value })).toEqual([]);
+  expect(checkAgainst(outputSchema, { task_id: 't', status: 'completed', result: value })).toEqual([]);
 });
