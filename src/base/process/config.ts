@@ -7,6 +7,7 @@ import { MAX_PARTITIONS } from '../partitions.js';
 import { parsePostgresUrl, plaintextPostgres } from '../postgres/address.js';
 import { parseRedisUrl } from '../redis/address.js';
 import { explain, problemsOf } from '../validation/problems.js';
+import { s3Login } from './s3-login.js';
 import { findSettingsFile, readSettingsFile } from './settings-file.js';
 
 const wholeNumber = (example: number, min: number, max: number) =>
@@ -102,6 +103,38 @@ export const settings = z.object({
   AWS_ACCESS_KEY_ID: z.string().optional().meta({ description: 'Access key for an `s3://` blob store.' }),
   AWS_SECRET_ACCESS_KEY: z.string().optional().meta({ description: 'Secret for AWS_ACCESS_KEY_ID.' }),
   AWS_SESSION_TOKEN: z.string().optional().meta({ description: 'Session token, if the access key is temporary.' }),
+  AWS_WEB_IDENTITY_TOKEN_FILE: z
+    .string()
+    .optional()
+    .meta({ description: 'File with a token that STS exchanges for the credentials of AWS_ROLE_ARN.' }),
+  AWS_ROLE_ARN: z.string().optional().meta({ description: 'Role for AWS_WEB_IDENTITY_TOKEN_FILE.' }),
+  AWS_ROLE_SESSION_NAME: z.string().optional().meta({ description: 'Session name for AWS_ROLE_ARN. Default: muster.' }),
+  AWS_ENDPOINT_URL_STS: z
+    .string()
+    .optional()
+    .meta({ description: 'URL of STS. Default: AWS_ENDPOINT_URL, or the regional endpoint.' }),
+  AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: z
+    .string()
+    .optional()
+    .meta({ description: 'Path of the credentials of a task role. ECS sets it.' }),
+  AWS_CONTAINER_CREDENTIALS_FULL_URI: z
+    .string()
+    .optional()
+    .meta({ description: 'URL of the credentials of a container. EKS Pod Identity sets it.' }),
+  AWS_CONTAINER_AUTHORIZATION_TOKEN: z
+    .string()
+    .optional()
+    .meta({ description: 'Authorization header for the credentials of a container.' }),
+  AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: z
+    .string()
+    .optional()
+    .meta({ description: 'File that replaces AWS_CONTAINER_AUTHORIZATION_TOKEN.' }),
+  AWS_EC2_METADATA_SERVICE_ENDPOINT: z
+    .string()
+    .optional()
+    .meta({
+      description: 'URL of the instance metadata service. The role of an EC2 instance is used only if this is set.',
+    }),
   AWS_REGION: z.string().default('us-east-1').meta({ description: 'Region of the bucket.' }),
   AWS_ENDPOINT_URL_S3: z
     .string()
@@ -520,9 +553,8 @@ export const s3Endpoint = (config: Config): string | undefined => config.AWS_END
 
 /** Other programs use the AWS variables too, so they are checked only if the blob store is a bucket. */
 function checkS3(config: Config): void {
-  if (config.AWS_ACCESS_KEY_ID === undefined || config.AWS_SECRET_ACCESS_KEY === undefined)
-    throw InvalidConfig('MUSTER_BLOBS names a bucket, which needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
   if (!/^[\w-]+$/.test(config.AWS_REGION)) throw InvalidConfig('AWS_REGION must be a region, such as eu-west-1');
+  s3Login(config);
   const endpoint = s3Endpoint(config);
   if (endpoint === undefined) return;
   const name = config.AWS_ENDPOINT_URL_S3 === undefined ? 'AWS_ENDPOINT_URL' : 'AWS_ENDPOINT_URL_S3';

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Config, s3Endpoint } from '../../base/process/config.js';
+import { s3Login } from '../../base/process/s3-login.js';
 import { DirectoryBlobStore } from './directory-store.js';
 import type { BlobStore } from './store.js';
 
@@ -14,8 +15,6 @@ export function openBlobStore(url: string, config: Config): BlobStore {
     bucket: bucket!,
     region: config.AWS_REGION,
     endpoint: s3Endpoint(config),
-    accessKeyId: config.AWS_ACCESS_KEY_ID!,
-    secretAccessKey: config.AWS_SECRET_ACCESS_KEY!,
-    sessionToken: config.AWS_SESSION_TOKEN,
+    login: s3Login(config),
   });
 }

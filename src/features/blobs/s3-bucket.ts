@@ -4,17 +4,18 @@ import type { AwsClient } from 'aws4fetch';
 import { retryCall } from '../../base/async/retry-call.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { loadError } from '../../base/process/packages.js';
+import type { S3Credentials, S3Login } from '../../base/process/s3-login.js';
 import { systemClock } from '../../base/time/clock.js';
 import { BlobStoreUnavailable } from './errors.js';
+import { credentialsOf } from './s3-credentials.js';
+import { elementsOf } from './s3-xml.js';
 
 export interface S3Settings {
   readonly bucket: string;
   readonly region: string;
   /** Default: Amazon's endpoint for the region. */
   readonly endpoint: string | undefined;
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken: string | undefined;
+  readonly login: S3Login;
 }
 
 interface CallOptions {
@@ -45,14 +46,22 @@ class Refusal extends Error {
 export class S3Bucket {
   readonly #name: string;
   readonly #base: string;
-  readonly #signer: AwsClient;
+  readonly #signer: () => Promise<AwsClient>;
 
   /** `name`: for messages. */
   constructor(name: string, settings: S3Settings) {
-    const { bucket: _bucket, endpoint: _endpoint, ...credentials } = settings;
+    const { AwsClient } = load();
+    const credentials = credentialsOf(settings.login, systemClock);
+    // A signer caches its signing keys.
+    const signers = new WeakMap<S3Credentials, AwsClient>();
     this.#name = name;
     this.#base = bucketUrl(settings);
-    this.#signer = new (load().AwsClient)({ ...credentials, service: 's3' });
+    this.#signer = async () => {
+      const current = await credentials();
+      if (!signers.has(current))
+        signers.set(current, new AwsClient({ ...current, region: settings.region, service: 's3' }));
+      return signers.get(current)!;
+    };
   }
 
   /** Sends a request, and reads its whole response. `object`: '' for the bucket itself. */
@@ -82,7 +91,7 @@ export class S3Bucket {
     const url = `${this.#base}/${object}${query === undefined ? '' : `?${new URLSearchParams(query)}`}`;
     // With this header, the service rejects a body that was altered in transit.
     const digest = createHash('sha256').update(body ?? '');
-    const { headers } = await this.#signer.sign(url, {
+    const { headers } = await (await this.#signer()).sign(url, {
       method,
       headers: { 'x-amz-content-sha256': digest.digest('hex') },
     });
@@ -111,11 +120,6 @@ export function bucketUrl({ bucket, region, endpoint }: Pick<S3Settings, 'bucket
   if (endpoint !== undefined) return `${endpoint.replace(/\/+$/, '')}/${bucket}`;
   const host = `s3.${region}.amazonaws.com`;
   return bucket.includes('.') ? `https://${host}/${bucket}` : `https://${bucket}.${host}`;
-}
-
-/** The content of each element with this name. Sufficient for the responses of S3, whose elements do not nest in themselves. */
-export function elementsOf(xml: string, name: string): string[] {
-  return [...xml.matchAll(new RegExp(`<${name}>(.*?)</${name}>`, 'gs'))].map((match) => match[1]!);
 }
 
 function load(): typeof import('aws4fetch') {

@@ -1,7 +1,8 @@
 // The BlobStore in a bucket of S3 or a compatible service: one object per blob.
 import { errorMessage } from '../../base/errors/record.js';
 import { BlobStoreUnavailable } from './errors.js';
-import { elementsOf, S3Bucket, type S3Settings } from './s3-bucket.js';
+import { S3Bucket, type S3Settings } from './s3-bucket.js';
+import { elementsOf } from './s3-xml.js';
 import type { BlobStore } from './store.js';
 
 /** Larger blobs are uploaded in parts of this size. S3 allows 10,000 parts, each at least 5 MiB except for the last. */

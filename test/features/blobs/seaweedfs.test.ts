@@ -10,8 +10,9 @@ import { systemClock } from '../../../src/base/time/clock.js';
 import { Blobs } from '../../../src/features/blobs/blobs.js';
 import { MemoryBlobIndex } from '../../../src/features/blobs/memory-store.js';
 import { openBlobStore } from '../../../src/features/blobs/open.js';
-import { elementsOf, S3Bucket } from '../../../src/features/blobs/s3-bucket.js';
+import { S3Bucket } from '../../../src/features/blobs/s3-bucket.js';
 import { PART_BYTES } from '../../../src/features/blobs/s3-store.js';
+import { elementsOf } from '../../../src/features/blobs/s3-xml.js';
 import { freePorts, LOOPBACK } from '../../../src/local/ports.js';
 import { eventually } from '../../support/eventually.js';
 import { inChunks, testBlobStore } from './store.suite.js';
@@ -53,7 +54,12 @@ const STORE = 's3://files/tests';
     const login = { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey };
     config = loadConfig({ MUSTER_BLOBS: STORE, AWS_ENDPOINT_URL_S3: endpoint, ...login }, folder);
     const credentials = { accessKeyId: accessKey, secretAccessKey: secretKey, sessionToken: undefined };
-    bucket = new S3Bucket(STORE, { bucket: 'files', region: config.AWS_REGION, endpoint, ...credentials });
+    bucket = new S3Bucket(STORE, {
+      bucket: 'files',
+      region: config.AWS_REGION,
+      endpoint,
+      login: { kind: 'key', credentials },
+    });
     const prepare = async (): Promise<void> => {
       await bucket.call('PUT', '', { tolerates: 'BucketAlreadyExists' });
       await bucket.call('PUT', 'ready', { body: randomBytes(2000) });
