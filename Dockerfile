@@ -1,7 +1,8 @@
-# Builds two images from the lock file: `muster` (the default; managers and the API server) and `agents` (the reference
-# agents, which need git).
+# Builds three images: `muster` (the default; managers, the API server, and the base for your agents), `agents` (the
+# reference agents, which need git) and `python` (an agent in Python).
 # Usage: docker build --target muster -t muster .
 ARG NODE=node:22-bookworm-slim
+ARG PYTHON=python:3.13-slim-bookworm
 
 FROM ${NODE} AS build
 WORKDIR /app
@@ -15,6 +16,13 @@ RUN node scripts/build.cjs
 FROM ${NODE} AS dependencies
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
+# Agents that use muster/ai need these packages, which other users of Muster install themselves.
+RUN node -e "const p = require('./package.json'); \
+    for (const name of ['ai', '@ai-sdk/openai']) { \
+      p.dependencies[name] = p.devDependencies[name]; \
+      for (const list of ['devDependencies', 'peerDependencies', 'peerDependenciesMeta']) delete p[list][name]; \
+    } \
+    fs.writeFileSync('package.json', JSON.stringify(p))"
 RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund
 
 FROM ${NODE} AS muster
@@ -26,7 +34,10 @@ COPY bin ./bin
 COPY schemas ./schemas
 COPY patterns ./patterns
 COPY --from=build /app/dist ./dist
-RUN ln -s /app/bin/muster.cjs /usr/local/bin/muster
+# The second link lets any program below /app import 'muster'. A new volume for blobs takes the owner of its mount point.
+RUN ln -s /app/bin/muster.cjs /usr/local/bin/muster \
+    && ln -s /app /app/node_modules/muster \
+    && install -d -o 10001 -g 10001 /var/lib/muster/blobs
 # Numeric, because Kubernetes cannot verify that a named user is not root.
 USER 10001:10001
 # The HTTP API port, and the port for metrics and probes.
@@ -43,6 +54,15 @@ USER 10001:10001
 # The agent kind and id are the arguments: docker run muster-agents code-review code-review-1
 ENTRYPOINT ["node", "/app/dist/cli/reference-agent.js"]
 CMD ["code-review"]
+
+FROM ${PYTHON} AS python
+ENV PYTHONUNBUFFERED=1
+COPY clients/python /tmp/muster
+RUN pip install --no-cache-dir /tmp/muster && rm -r /tmp/muster
+WORKDIR /app
+COPY deploy/python/agent.py ./
+USER 10001:10001
+CMD ["python", "/app/agent.py"]
 
 # The last stage is the default target of `docker build .`.
 FROM muster

@@ -3,17 +3,24 @@
 # The secrets are the empty variables in FILE.example, and one password for each pool in the adjacent agents.yaml.
 set -eu
 umask 077
+random() { od -An -N24 -tx1 /dev/urandom | tr -d ' \n'; }
 for file; do
   pools=$(dirname "$file")/agents.yaml
   from=$file
   [ -e "$file" ] || from=$file.example
-  # Drop empty values. This also terminates the last line, so that the next one can be appended.
-  grep -v '^[A-Z0-9_]*=$' "$from" >"$file.new" || [ $? = 1 ]
+  # Secrets are filled in where they are, because later lines may refer to them. Other empty values are dropped.
+  while IFS= read -r line || [ -n "$line" ]; do
+    if ! printf '%s\n' "$line" | grep -q '^[A-Z0-9_]*=$'; then
+      printf '%s\n' "$line"
+    elif grep -qx "$line" "$file.example" && ! grep -q "^$line." "$from"; then
+      echo "$line$(random)"
+    fi
+  done <"$from" >"$file.new"
   {
     sed -n 's/^\([A-Z_]*\)=$/\1/p' "$file.example"
     [ ! -e "$pools" ] || sed -n 's/^ *- *{* *id: *\([a-z0-9_-]*\).*/muster_pool_\1_password/p' "$pools" | tr a-z- A-Z_
   } | while read -r name; do
-    grep -q "^$name=" "$file.new" || echo "$name=$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')" >>"$file.new"
+    grep -q "^$name=" "$file.new" || echo "$name=$(random)" >>"$file.new"
   done
   mv "$file.new" "$file"
 done

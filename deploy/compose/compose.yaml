@@ -20,6 +20,9 @@ x-muster: &muster
     context: ../..
     target: muster
   stop_grace_period: 45s
+  # Passes on the settings of .env. Those in `environment` take precedence.
+  env_file: [settings.list]
+  volumes: ['blobs:/var/lib/muster/blobs']
   depends_on: &servers
     rabbitmq: { condition: service_healthy, required: false }
     rabbitmq-1: { condition: service_healthy, required: false }
@@ -29,13 +32,14 @@ x-muster: &muster
     sentinel-1: { condition: service_healthy, required: false }
     sentinel-2: { condition: service_healthy, required: false }
     sentinel-3: { condition: service_healthy, required: false }
+    postgres: { condition: service_healthy, required: false }
   environment: &environment
     AMQP_URL: ${MUSTER_AMQP_URL:-amqp://rabbitmq:5672}
     REDIS_URL: ${MUSTER_REDIS_URL:-redis://redis:6379}
-    # If unset, workflow and graph state is stored in Redis.
     MUSTER_POSTGRES_URL: ${MUSTER_POSTGRES_URL-}
-    # The bucket for large values and artifacts. If unset, there is no blob store.
-    MUSTER_BLOBS: ${MUSTER_BLOBS-}
+    # 30 days with PostgreSQL. Redis alone could not hold that, and keeps the default of one day.
+    MUSTER_RETENTION_MS: ${MUSTER_RETENTION_MS:-${MUSTER_POSTGRES_URL:+2592000000}}
+    MUSTER_BLOBS: ${MUSTER_BLOBS:-file:///var/lib/muster/blobs}
     AWS_ACCESS_KEY_ID: ${MUSTER_BLOBS_KEY_ID-}
     AWS_SECRET_ACCESS_KEY: ${MUSTER_BLOBS_SECRET-}
     AWS_REGION: ${MUSTER_BLOBS_REGION-}
@@ -43,10 +47,10 @@ x-muster: &muster
     # The login for RabbitMQ and Redis. Each pool has a separate login, so it cannot impersonate another pool.
     MUSTER_USER: muster.manager
     MUSTER_PASSWORD: ${MUSTER_MANAGER_PASSWORD:?run sh ../secrets.sh .env}
-    MUSTER_IDENTITY: required
+    MUSTER_IDENTITY: ${MUSTER_IDENTITY:-required}
     # The Compose network is private. Across machines, use amqps:// and rediss:// instead.
     MUSTER_INSECURE: allow
-    MUSTER_ENV: compose
+    MUSTER_ENV: ${MUSTER_ENV:-compose}
     MUSTER_LOG_LEVEL: ${MUSTER_LOG_LEVEL:-info}
     MUSTER_METRICS_HOST: 0.0.0.0
     MUSTER_METRICS_PORT: '9464'
@@ -93,6 +97,9 @@ x-redis: &redis
   # In the environment, because any user of the host can read command lines.
   environment: &redis-environment
     REDISCLI_AUTH: ${REDIS_PASSWORD:?run sh ../secrets.sh .env}
+    # start.sh derives maxmemory from it. 0: no limit.
+    REDIS_MEMORY_MB: ${REDIS_MEMORY_MB:-0}
+  mem_limit: ${REDIS_MEMORY_MB:-0}m
   healthcheck: &redis-health
     test: [CMD-SHELL, 'test "$$(redis-cli ping)" = PONG']
     interval: 10s
@@ -131,7 +138,7 @@ services:
     <<: *muster
     command: [manager]
     # The variables that notification rules name (docs/guides/notifications.md).
-    env_file: [{ path: notifications.env, required: false }]
+    env_file: [settings.list, { path: notifications.env, required: false }]
     environment:
       <<: *environment
       MUSTER_DASHBOARD_URL: ${MUSTER_DASHBOARD_URL:-http://127.0.0.1:8009}
@@ -146,7 +153,7 @@ services:
     <<: *muster
     command: [api]
     # The MUSTER_SECRET_* variables of webhook triggers.
-    env_file: [{ path: webhooks.env, required: false }]
+    env_file: [settings.list, api-settings.list, { path: webhooks.env, required: false }]
     depends_on: &after-topology
       <<: *servers
       topology: { condition: service_completed_successfully }
@@ -194,10 +201,27 @@ services:
       MUSTER_PASSWORD: ${MUSTER_POOL_CODE_REVIEW_PASSWORD:?name the pool in agents.yaml, and run sh ../secrets.sh .env}
       MUSTER_TOPOLOGY: check
       WORKSPACE_DIR: /tmp
-      WORKER_CONCURRENCY: '2'
     deploy:
       replicas: ${AGENT_REPLICAS:-2}
       resources: { limits: { memory: 1g } }
+
+  # An agent in Python, which connects only to the API. For more, copy the service with another id and key.
+  python:
+    <<: *safe
+    profiles: [python]
+    image: muster-python:local
+    build:
+      <<: *build
+      target: python
+    stop_grace_period: 45s
+    depends_on:
+      api: { condition: service_healthy }
+    environment:
+      AGENT_ID: python-1
+      MUSTER_API_URL: http://api:8009
+      MUSTER_API_KEY: ${MUSTER_PYTHON_KEY-}
+    deploy:
+      resources: { limits: { memory: 256m } }
 
   # ---------------------------------------------------------------- single servers
 
@@ -359,7 +383,7 @@ services:
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD-}
     volumes: ['postgres:/var/lib/postgresql/data']
     healthcheck:
-      test: [CMD, pg_isready, -U, muster]
+      test: [CMD, pg_isready, -h, 127.0.0.1, -U, muster]
       interval: 10s
       timeout: 5s
       retries: 6
@@ -380,3 +404,4 @@ volumes:
   loki:
   grafana:
   postgres:
+  blobs:

@@ -65,6 +65,9 @@ if [ -e /data/restore.rdb ]; then (
   echo 'appendfsync everysec'
   echo 'auto-aof-rewrite-min-size 256mb'
   echo 'maxmemory-policy noeviction'
+  # REDIS_MEMORY_MB is the container's limit, at which Redis would be killed. A rewrite of the append-only file may need
+  # as much memory again as the data.
+  if [ "${REDIS_MEMORY_MB:-0}" -gt 0 ]; then echo "maxmemory $((REDIS_MEMORY_MB * 512))kb"; fi
   echo 'aclfile /data/users.acl'
   echo "masterauth $REDISCLI_AUTH"
   if [ -n "${REDIS_ANNOUNCE:-}" ]; then

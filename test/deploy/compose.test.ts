@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
+import { settings } from '../../src/base/process/config.js';
 import { isPinned, wrongCommand, wrongLogin, wrongSettings } from './known.js';
 import { copyWithSecrets, DEPLOY, inFolder, itWith, type Judged, read, run } from './tools.js';
 
@@ -27,6 +28,7 @@ interface Service {
   }[];
   readonly ports?: readonly { readonly target: number; readonly host_ip?: string }[];
   readonly networks?: { readonly default?: { readonly aliases?: readonly string[] } };
+  readonly mem_limit?: string;
   readonly pid?: string;
   readonly network_mode?: string;
 }
@@ -45,7 +47,7 @@ const made = readFileSync(at('.env'), 'utf8');
 const secrets: Record<string, string> = Object.fromEntries(
   [...made.matchAll(/^([A-Z_]+)=([0-9a-f]{48})$/gm)].map(([, ...pair]) => pair),
 );
-const SETS = ['single', 'single,obs', 'cluster', 'cluster,obs,pg'];
+const SETS = ['single', 'single,obs', 'cluster', 'cluster,obs,pg,python'];
 
 const config = (profiles: string, file = 'compose.yaml'): Judged =>
   run('docker-compose', ['-f', at(file), 'config', '--format', 'json'], { env: { COMPOSE_PROFILES: profiles } });
@@ -87,6 +89,55 @@ describe('docker-compose', () => {
     );
   });
 
+  /** The services, with these lines added to .env. */
+  function servicesWith(lines: string): Compose['services'] {
+    writeFileSync(at('.env'), `${made}${lines}\n`);
+    try {
+      return everything().services;
+    } finally {
+      writeFileSync(at('.env'), made);
+    }
+  }
+
+  withCompose('passes every setting of .env on, except those that the deployment decides', () => {
+    const names = Object.keys(settings.shape);
+    const services = servicesWith(names.map((name) => `${name}=from-env`).join('\n'));
+    const missing = (service: string) => names.filter((name) => services[service]!.environment![name] !== 'from-env');
+    const ownNames = (name: string) => name.startsWith('AWS_') && name !== 'AWS_EC2_METADATA_SERVICE_ENDPOINT';
+    const decided = [
+      ...['AMQP_URL', 'REDIS_URL', 'MUSTER_USER', 'MUSTER_PASSWORD', 'MUSTER_PREFIX', 'MUSTER_MANAGEMENT_URL'],
+      ...['MUSTER_INSECURE', 'MUSTER_DRAIN_MS', 'MUSTER_METRICS_HOST', 'MUSTER_METRICS_PORT'],
+      ...['MUSTER_ACTOR', 'AGENT_ID', 'EDITOR', 'WORKSPACE_DIR'],
+    ];
+    const others = (service: string) => missing(service).filter((name) => !ownNames(name) && !decided.includes(name));
+    expect(others('api')).toEqual(['MUSTER_API_PORT', 'MUSTER_API_HOST']);
+    expect(others('manager')).toEqual(['MUSTER_CALLBACK_SECRET']);
+    expect(others('agents')).toEqual(['MUSTER_TOPOLOGY', 'MUSTER_CALLBACK_SECRET']);
+    expect(missing('agents')).toContain('MUSTER_MANAGEMENT_URL');
+  });
+
+  withCompose('gives every process PostgreSQL and 30 days, or neither', () => {
+    const storage = (lines: string) => {
+      const services = servicesWith(lines);
+      const each = OURS.map((name) => services[name]!.environment!);
+      return [...new Set(each.map((env) => `${env.MUSTER_POSTGRES_URL} ${env.MUSTER_RETENTION_MS}`))];
+    };
+    const url = `postgres://muster:${secrets.POSTGRES_PASSWORD}@postgres/muster`;
+    expect(storage('')).toEqual([`${url} ${30 * 86_400_000}`]);
+    expect(storage('MUSTER_RETENTION_MS=5000')).toEqual([`${url} 5000`]);
+    expect(storage('MUSTER_POSTGRES_URL=')).toEqual([' ']);
+  });
+
+  withCompose('tells each Redis its memory limit, and mounts one blob store everywhere', () => {
+    const { services } = everything();
+    for (const name of ['redis', 'redis-1', 'redis-2', 'redis-3'])
+      expect([services[name]!.mem_limit, services[name]!.environment!.REDIS_MEMORY_MB]).toEqual([`${2 ** 32}`, '4096']);
+    for (const name of ['manager', 'api', 'agents', 'greeter']) {
+      const mount = services[name]!.volumes?.find(({ source }) => source === 'blobs');
+      expect(services[name]!.environment!.MUSTER_BLOBS).toBe(`file://${mount?.target}`);
+    }
+  });
+
   withCompose('rejects an unknown key', () => {
     const wrong = read('deploy/compose/compose.yaml').replace(
       'healthcheck: { disable: true }',
@@ -104,6 +155,7 @@ const UNCHECKED: Readonly<Record<string, string>> = {
   topology: 'runs once and ends',
   jaeger: 'its image has nothing to ask with',
   loki: 'its image has nothing to ask with',
+  python: 'it listens on no port, and the API reports whether it is online',
 };
 const OURS = ['access', 'topology', 'manager', 'api', 'agents', 'greeter'];
 const FORBIDDEN_MOUNTS = /docker\.sock|containerd\.sock|podman\.sock|^\/(etc|proc|sys|dev|var|root|home)?(\/|$)/;
@@ -116,7 +168,10 @@ function problems(name: string, service: Service): string[] {
   const needs = (holds: boolean, what: string): void => {
     if (!holds) found.push(`${name}: ${what}`);
   };
-  needs(ours ? service.image.endsWith(':local') : isPinned(service.image), `the image ${service.image} is not pinned`);
+  needs(
+    ours || name === 'python' ? service.image.endsWith(':local') : isPinned(service.image),
+    `the image ${service.image} is not pinned`,
+  );
   needs(service.privileged !== true && service.pid !== 'host' && service.network_mode !== 'host', 'it is privileged');
   needs(service.read_only === true, 'its root can be written');
   needs(service.cap_drop?.includes('ALL') === true && (service.cap_add ?? []).length === 0, 'it has capabilities');
@@ -156,7 +211,7 @@ function problems(name: string, service: Service): string[] {
 function wrongUser({ entrypoint }: Service, env: Readonly<Record<string, string | undefined>>): string[] {
   const [, kind, id] = /reference-agent\.js (\S+) "(\S+?)\$+\(hostname\)"/.exec(String(entrypoint)) ?? [];
   const agent = kind === undefined ? undefined : ([kind, `${id}0123456789ab`] as const);
-  const others = Object.keys(env).filter((name) => name !== 'MUSTER_PASSWORD');
+  const others = Object.keys(env).filter((name) => !['MUSTER_PASSWORD', 'MUSTER_POSTGRES_URL'].includes(name));
   const told = others.filter((name) => Object.values(secrets).some((secret) => env[name]?.includes(secret)));
   return [
     ...wrongLogin(env, secrets, read('deploy/compose/agents.yaml'), agent),

@@ -1,8 +1,9 @@
 // Static checks of the Dockerfile: the copied files exist in the build context, and the user and command are right.
-import { existsSync, readdirSync } from 'node:fs';
+import { execSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { builtinModules } from 'node:module';
 import { join } from 'node:path';
-import { DEFAULT_PORTS, ROOT, read } from './tools.js';
+import { DEFAULT_PORTS, inFolder, ROOT, read } from './tools.js';
 
 interface Step {
   readonly word: string;
@@ -42,7 +43,7 @@ function problems(dockerfile: string, ignore: string): string[] {
   const base = /^ARG NODE=(\S+)$/m.exec(dockerfile)?.[1] ?? '';
   if (!/^node:\d+-\w+-slim$/.test(base)) found.push(`the base ${base} is not pinned to a version`);
   for (const { name, from, steps } of stages) {
-    const known = from === '${NODE}' || stages.some((stage) => stage.name === from);
+    const known = ['${NODE}', '${PYTHON}'].includes(from) || stages.some((stage) => stage.name === from);
     if (!known) found.push(`${from} is neither the base nor a stage`);
     for (const { word, rest } of steps) {
       if (word === 'ADD') found.push('ADD fetches and unpacks; COPY does not');
@@ -53,7 +54,7 @@ function problems(dockerfile: string, ignore: string): string[] {
       }
     }
     // The user with which a final stage ends.
-    if (name === 'muster' || name === 'agents') {
+    if (['muster', 'agents', 'python'].includes(name)) {
       const user = steps.filter(({ word }) => word === 'USER').at(-1)?.rest ?? 'root';
       if (!/^[1-9]\d+:[1-9]\d+$/.test(user)) found.push(`${name} runs as ${user}`);
     }
@@ -77,7 +78,14 @@ const ignore = read('.dockerignore');
 
 it('is pinned, reproducible and non-root, and copies only existing files', () => {
   expect(problems(dockerfile, ignore)).toEqual([]);
-  expect(stagesOf(dockerfile).map(({ name }) => name)).toEqual(['build', 'dependencies', 'muster', 'agents', '']);
+  expect(stagesOf(dockerfile).map(({ name }) => name)).toEqual([
+    'build',
+    'dependencies',
+    'muster',
+    'agents',
+    'python',
+    '',
+  ]);
   // The default target of `docker build .` is the platform image.
   expect(stagesOf(dockerfile).at(-1)!.from).toBe('muster');
 });
@@ -133,6 +141,16 @@ it('includes every package that the program loads as a production dependency', (
     .filter((name) => !name.startsWith('node:') && !builtinModules.includes(name));
   expect(loaded.length).toBeGreaterThan(10);
   expect([...new Set(loaded)].filter((name) => !(name in dependencies) && name !== 'muster')).toEqual([]);
+});
+
+it('installs the packages of agents that use muster/ai, in their locked versions', () => {
+  const { rest: command } = stagesOf(dockerfile)[1]!.steps.find(({ word }) => word === 'RUN')!;
+  const { dependencies, devDependencies } = inFolder({ 'package.json': read('package.json') }, (cwd) => {
+    execSync(command, { cwd });
+    return JSON.parse(readFileSync(join(cwd, 'package.json'), 'utf8'));
+  });
+  expect(dependencies.ai).toBe(JSON.parse(read('package-lock.json')).packages['node_modules/ai'].version);
+  expect(devDependencies).not.toHaveProperty('ai');
 });
 
 it('exposes the ports that the code listens on', () => {

@@ -25,6 +25,7 @@ components:
   - ../../components/external-postgres
   - ../../components/external-blobs
   - ../../components/notification-egress
+  - ../../components/python-agents
   - ../../components/network-policies
 `;
 const OVERLAYS = ['dev', 'prod', 'elsewhere', 'one-login'];
@@ -93,7 +94,7 @@ describe('kustomize', () => {
         .join('')
         .matchAll(/^[A-Z_]+=(.*)$/gm),
     ].map((match) => match[1]);
-    expect(values).toEqual(['', '', '']);
+    expect(values).toEqual(['', '', '', '']);
   });
 });
 
@@ -462,6 +463,25 @@ describe('[describe] additional rules', () => {
 
   withKustomize.each(OVERLAYS)('%s has no Job, which could not be applied again after a change', (name) => {
     expect(resources(name).filter(({ kind }) => kind === 'Job')).toEqual([]);
+  });
+
+  withKustomize.each(OVERLAYS)('in %s, every process has the settings and PostgreSQL, and 30 days are kept', (name) => {
+    const all = resources(name);
+    const settings = all.find(({ data = {} }) => 'MUSTER_ENV' in data)!;
+    expect(settings.data!.MUSTER_RETENTION_MS).toBe(String(30 * 86_400_000));
+    for (const { spec } of all.filter(({ kind }) => kind === 'Deployment')) {
+      const { containers, initContainers = [] } = spec.template.spec;
+      for (const { env, envFrom } of [...initContainers, ...containers]) {
+        expect(envFrom).toContainEqual({ configMapRef: { name: settings.metadata.name } });
+        expect(env).toContainEqual(expect.objectContaining({ name: 'MUSTER_POSTGRES_URL' }));
+      }
+      expect(JSON.stringify([settings.data, containers[0].env])).toContain('"MUSTER_BLOBS"');
+    }
+  });
+
+  withKustomize('Python agents need the policy that lets them reach the API', () => {
+    const without = resources('elsewhere').filter(({ metadata }) => metadata.name !== 'muster-agents');
+    expect(problems(without)).toEqual(['muster-python: it may not reach muster-api on 8009']);
   });
 
   withKustomize('with one login at Redis, no Redis users are created', () => {

@@ -1,6 +1,8 @@
 // Rules and dashboard queries: promtool parses every expression and tests the alerts, every referenced metric exists in
 // the code, and every alert has a runbook. Each check is also run on a mistake that it must detect.
+
 import { parse } from 'yaml';
+import { settings } from '../../src/base/process/config.js';
 import { systemClock } from '../../src/base/time/clock.js';
 import { createProgram } from '../../src/cli/main.js';
 import { createMetrics } from '../../src/telemetry/metrics.js';
@@ -11,13 +13,16 @@ import { filesBelow, inFolder, itWith, read, run } from './tools.js';
 // External tools validate the files sequentially.
 jest.setTimeout(180_000);
 
-const { deployFiles } = require('../../scripts/generate-deploy.cjs') as { deployFiles(): Record<string, string> };
+const { deployFiles } = require('../../scripts/generate-deploy.cjs') as {
+  deployFiles(of: typeof settings): Record<string, string>;
+};
 
 it('generated files are up to date', () => {
-  for (const [file, content] of Object.entries(deployFiles())) expect([file, read(file)]).toEqual([file, content]);
+  for (const [file, content] of Object.entries(deployFiles(settings)))
+    expect([file, read(file)]).toEqual([file, content]);
   // A renamed dashboard leaves no stale file.
   expect(filesBelow('deploy/grafana/dashboards')).toEqual(
-    Object.keys(deployFiles())
+    Object.keys(deployFiles(settings))
       .filter((file) => file.startsWith('deploy/grafana/'))
       .sort(),
   );

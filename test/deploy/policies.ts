@@ -46,13 +46,15 @@ const BROKER_PORTS = [5672, 5671, 15672, 15692, 4369, 25672];
 const BROKER_METRICS = 15692;
 /**
  * DNS; the Kubernetes API, for peer discovery of the broker; MUSTER_JAEGER_ENDPOINT, in addition to the configured OTLP
- * endpoint; the receivers of notifications.
+ * endpoint; the receivers of notifications; the bucket; the API.
  */
 const BESIDES: readonly (readonly [policy: string, ports: readonly number[]])[] = [
   ['muster-names', [53]],
   ['muster-rabbitmq', [443, 6443, 4369, 25672]],
   ['muster-access', MANAGEMENT],
   ['muster-notifications', [443]],
+  ['muster-blobs', [443]],
+  ['muster-agents', [8009]],
   ['muster-servers', [14268, 4318, 3100, ...Object.values(BY_SECRET).flat()]],
 ];
 /** Probes come from the kubelet, which policies do not restrict. */

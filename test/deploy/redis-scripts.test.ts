@@ -94,8 +94,12 @@ async function started(
 }
 
 it('a single server persists everything, evicts nothing, and keeps its password in a separate file', async () => {
-  const { redis, child, kill } = await started('start.sh', '127.0.0.1', { REDISCLI_AUTH: 's3cret' });
+  const { redis, child, kill } = await started('start.sh', '127.0.0.1', {
+    REDISCLI_AUTH: 's3cret',
+    REDIS_MEMORY_MB: '2048',
+  });
   const setting = async (name: string) => ((await redis.config('GET', name)) as string[])[1];
+  expect(await setting('maxmemory')).toBe(String(2 ** 30));
   expect([
     await setting('appendonly'),
     await setting('maxmemory-policy'),

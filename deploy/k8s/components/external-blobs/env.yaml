@@ -7,12 +7,12 @@
   path: /spec/template/spec/containers/0/env/-
   value:
     name: AWS_ACCESS_KEY_ID
-    valueFrom: { secretKeyRef: { name: muster-blobs, key: AWS_ACCESS_KEY_ID } }
+    valueFrom: { secretKeyRef: { name: muster-blobs, key: AWS_ACCESS_KEY_ID, optional: true } }
 - op: add
   path: /spec/template/spec/containers/0/env/-
   value:
     name: AWS_SECRET_ACCESS_KEY
-    valueFrom: { secretKeyRef: { name: muster-blobs, key: AWS_SECRET_ACCESS_KEY } }
+    valueFrom: { secretKeyRef: { name: muster-blobs, key: AWS_SECRET_ACCESS_KEY, optional: true } }
 - op: add
   path: /spec/template/spec/containers/0/env/-
   value:

@@ -1,8 +1,8 @@
 # Uses an existing S3 bucket for large values and artifacts. The Secret muster-blobs must contain:
 #   MUSTER_BLOBS, such as s3://bucket/prefix
-#   AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+#   AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, unless the ServiceAccount muster has a role
 #   optionally AWS_REGION and AWS_ENDPOINT_URL_S3
-# With the component network-policies, add the port of the service to the policy muster-servers.
+# With the component network-policies, also use blob-egress.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

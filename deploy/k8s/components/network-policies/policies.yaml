@@ -111,3 +111,24 @@ spec:
   ingress:
     - from: [{ podSelector: { matchLabels: { app.kubernetes.io/part-of: muster } } }]
       ports: [{ protocol: TCP, port: 6379 }]
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: muster-postgres }
+spec:
+  podSelector: { matchLabels: { app.kubernetes.io/name: muster-postgres } }
+  policyTypes: [Ingress]
+  ingress:
+    - from: [{ podSelector: { matchLabels: { app.kubernetes.io/part-of: muster } } }]
+      ports: [{ protocol: TCP, port: 5432 }]
+---
+# Agents in Python, and others that use HTTP, connect to the API.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: muster-agents }
+spec:
+  podSelector: { matchLabels: { app.kubernetes.io/component: agents } }
+  policyTypes: [Egress]
+  egress:
+    - to: [{ podSelector: { matchLabels: { app.kubernetes.io/name: muster-api } } }]
+      ports: [{ protocol: TCP, port: 8009 }]

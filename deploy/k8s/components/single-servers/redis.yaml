@@ -40,11 +40,14 @@ spec:
           env:
             - name: REDISCLI_AUTH
               valueFrom: { secretKeyRef: { name: muster-servers, key: REDIS_PASSWORD } }
+            # start.sh derives maxmemory from it.
+            - name: REDIS_MEMORY_MB
+              valueFrom: { resourceFieldRef: { resource: limits.memory, divisor: 1Mi } }
           ports:
             - { name: redis, containerPort: 6379 }
           resources:
             requests: { cpu: 100m, memory: 256Mi }
-            limits: { memory: 1Gi }
+            limits: { memory: 2Gi }
           readinessProbe: { exec: { command: [sh, -c, 'test "$(redis-cli ping)" = PONG'] }, periodSeconds: 10, timeoutSeconds: 5 }
           securityContext:
             allowPrivilegeEscalation: false

@@ -8,6 +8,10 @@ resources:
   - ../../base
 components:
   - ../../components/single-servers
+  - ../../components/single-postgres
+  - ../../components/shared-blobs
+  # Needs the image muster-python and API keys (docs/operations/kubernetes.md).
+  # - ../../components/python-agents
 secretGenerator:
   - name: muster-servers
     envs: [secrets.env]

@@ -1,5 +1,6 @@
-# For a multi-node cluster with the RabbitMQ Cluster Operator, KEDA and the Prometheus Operator, and an external Redis
-# whose address is in the Secret muster-redis. Remove the `components` that you do not use.
+# For a multi-node cluster with the RabbitMQ Cluster Operator, KEDA and the Prometheus Operator, and an external Redis,
+# PostgreSQL and bucket, named in the Secrets muster-redis, muster-postgres and muster-blobs.
+# Remove the `components` that you do not use.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: muster
@@ -8,12 +9,18 @@ resources:
 components:
   - ../../components/rabbitmq-cluster-operator
   - ../../components/external-redis
+  - ../../components/external-postgres
+  - ../../components/external-blobs
   - ../../components/keda
   - ../../components/prometheus-operator
   - ../../components/network-policies
+  - ../../components/blob-egress
+  # Needs API keys (docs/operations/kubernetes.md).
+  # - ../../components/python-agents
 images:
   - { name: muster, newName: registry.example.com/muster, newTag: 0.1.0 }
   - { name: muster-agents, newName: registry.example.com/muster-agents, newTag: 0.1.0 }
+  - { name: muster-python, newName: registry.example.com/muster-python, newTag: 0.1.0 }
 replicas:
   - { name: muster-manager, count: 3 }
   - { name: muster-api, count: 3 }
