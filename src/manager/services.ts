@@ -14,6 +14,7 @@ import type { Instance } from '../features/instance.js';
 import { leftLocks, lockSweeper } from '../features/locks/sweeper.js';
 import { NotificationSender } from '../features/notifications/sender.js';
 import { notificationWatcher } from '../features/notifications/watcher.js';
+import { outputMerger } from '../features/output/merger.js';
 import { outputSweeper } from '../features/output/sweeper.js';
 import { serverWatch } from '../features/overview/server-watch.js';
 import { partitionExtender } from '../features/partitions/extender.js';
@@ -57,6 +58,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     voteCloser(instance),
     threadArchiver(instance),
     outputSweeper(instance),
+    outputMerger(instance),
     graphSweeper(instance),
     blobSweeper(instance),
     workflowKeeper(instance),

@@ -129,12 +129,9 @@ export const settings = z.object({
     .string()
     .optional()
     .meta({ description: 'File that replaces AWS_CONTAINER_AUTHORIZATION_TOKEN.' }),
-  AWS_EC2_METADATA_SERVICE_ENDPOINT: z
-    .string()
-    .optional()
-    .meta({
-      description: 'URL of the instance metadata service. The role of an EC2 instance is used only if this is set.',
-    }),
+  AWS_EC2_METADATA_SERVICE_ENDPOINT: z.string().optional().meta({
+    description: 'URL of the instance metadata service. The role of an EC2 instance is used only if this is set.',
+  }),
   AWS_REGION: z.string().default('us-east-1').meta({ description: 'Region of the bucket.' }),
   AWS_ENDPOINT_URL_S3: z
     .string()

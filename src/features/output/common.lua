@@ -2,9 +2,10 @@
 -- The prelude of the output scripts. ARGV[1] is the prefix of all keys.
 --
 -- A record is '<last> <count> <at> <number> <segment | ->\n<JSON>'. `last` is the position of its last item, and
--- `number` counts the log lines of a task.
+-- `number` counts the log lines of a task. A merged record covers `count` positions, but has fewer items.
 local PREFIX = ARGV[1]
 local DUE = PREFIX .. ':once:#due'
+local UNMERGED = PREFIX .. ':once:#unmerged'
 
 local function digits(number) return string.format('%.0f', number) end
 

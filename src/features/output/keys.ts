@@ -18,6 +18,10 @@ export const outputKeys = {
   ),
   outputPosition: key('once:#position', 'string; the latest position given to a chunk or log line'),
   outputDue: key('once:#due', 'zset; "<chunks or logs> <task id>" -> ms when a manager checks whether to delete them'),
+  outputUnmerged: key(
+    'once:#unmerged',
+    'zset; task id -> ms when one of its steps ended with chunks; until a manager has merged them',
+  ),
   outputChannel: key(
     'instance:#output',
     'channel; "<chunks or logs>:<id>" of the tasks and roots that have new records, separated by spaces',
@@ -33,5 +37,6 @@ export const OUTPUT = defineHash('OUTPUT', {
   live: number('l', 'bytes of the chunks that are not discarded, or number of log lines that are kept'),
   total: number('t', 'bytes of all chunks, or number of all log lines'),
   expired: number('x', 'last position among the chunks that have expired or were lost'),
+  merged: number('m', 'last position among the chunks that a manager has merged or left as they are'),
   tree_expired: number('tx', 'for a root: the same for its whole tree'),
 });

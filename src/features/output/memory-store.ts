@@ -1,20 +1,23 @@
-// The OutputStore in memory. It is the model of write.lua, read.lua and sweep.lua.
+// The OutputStore in memory. It is the model of the scripts in this folder.
 import { StoreUnavailable } from '../../base/errors/errors.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import { pathOf } from '../tasks/lineage.js';
 import type { MemoryTaskWorld } from '../tasks/memory/store.js';
-import { DISCARDED_FACTOR, isUnder, MAX_LOG_LINES, sizeOf } from './rules.js';
+import { DISCARDED_FACTOR, isUnder, MAX_LOG_LINES, runsOf, sizeOf } from './rules.js';
 import {
   type Change,
   type Channel,
   followsOf,
+  type Merged,
   type OutputPage,
   type OutputRecord,
   type OutputStore,
   PAGE_BYTES,
   PAGE_RECORDS,
   type ReadQuery,
+  type Replacement,
   type Segment,
+  type Unmerged,
   type Unreadable,
   type Write,
   type Written,
@@ -27,6 +30,7 @@ interface Stored {
   readonly at: number;
   readonly attempt: number;
   readonly change: Change;
+  readonly merged?: Merged;
 }
 
 interface TaskOutput {
@@ -44,6 +48,8 @@ interface TaskOutput {
   dropped: number;
   /** The last position that has expired. */
   expired: number;
+  /** The last position that a merge has covered. */
+  merged: number;
 }
 
 export class MemoryOutputStore implements OutputStore {
@@ -53,6 +59,8 @@ export class MemoryOutputStore implements OutputStore {
   readonly #outputs = new Map<string, TaskOutput>();
   readonly #trees = new Map<string, { readonly root: string; records: Stored[]; expired: number }>();
   readonly #listeners = new Set<(topic: string) => void>();
+  /** By task: when one of its segments was done. */
+  readonly #unmerged = new Map<string, number>();
   #position = 0;
 
   constructor(tasks: MemoryTaskWorld, clock: Clock) {
@@ -82,6 +90,7 @@ export class MemoryOutputStore implements OutputStore {
             bytes: 0,
             dropped: 0,
             expired: 0,
+            merged: 0,
           };
     const lastBatch = output.token === token ? output.batch : 0;
     if (batch <= lastBatch) return 'stored';
@@ -144,6 +153,7 @@ export class MemoryOutputStore implements OutputStore {
     const bytes = sizeOf(items);
     segments.set(segment!, { segment: segment!, bytes: (before?.bytes ?? 0) + bytes, ...(note && { note }) });
     output.bytes += bytes;
+    if (change.note?.done && !this.#unmerged.has(id)) this.#unmerged.set(id, this.#clock.now());
     if (items.length > 0) append({ items: [...items], segment, step }, items.length);
   }
 
@@ -168,27 +178,53 @@ export class MemoryOutputStore implements OutputStore {
     let [next, end, bytes] = [after, start, 0];
     for (; end < all.length && end - start < PAGE_RECORDS && bytes < PAGE_BYTES; end++) {
       const stored = all[end]!;
-      const { task, last, at, attempt, change } = stored;
+      const { task, last, change } = stored;
       next = last;
       const output = this.#outputs.get(`${channel}:${task}`)!;
       if (root !== undefined && id !== root && !isUnder(id, task, this.#pathOf(task))) continue;
-      if ('discard' in change) records.push({ task, last, at, discard: change.discard });
+      if ('discard' in change) records.push(toRecord(stored));
       else if (channel === 'logs' || output.segments.has(change.segment!)) {
-        const { items, segment, step } = change;
-        bytes += sizeOf(items);
+        bytes += sizeOf(change.items);
         records.push({
-          task,
-          last,
-          at,
-          attempt,
-          items: items.map((item) => JSON.parse(item)),
-          ...(segment !== undefined && { segment }),
-          ...(step !== undefined && { step }),
+          ...toRecord(stored),
           ...(output.dropped > 0 && output.records[0] === stored && { dropped: output.dropped }),
         });
       }
     }
     return { records, next, more: end < all.length };
+  }
+
+  async takeUnmerged(ageMs: number): Promise<readonly Unmerged[]> {
+    this.#checkAvailable();
+    const now = this.#clock.now();
+    return [...this.#unmerged].flatMap(([id, doneAt]) => {
+      if (doneAt > now - ageMs) return [];
+      this.#unmerged.delete(id);
+      const output = this.#outputs.get(`chunks:${id}`);
+      if (output === undefined) return [];
+      const all = output.records.slice(indexAfter(output.records, output.merged));
+      const old = all.filter(({ at }) => at <= now - ageMs);
+      if (old.length < all.length) this.#unmerged.set(id, now);
+      if (old.length === 0) return [];
+      const { records: tree } = this.#treeOf(output);
+      const runs = runsOf(old.map((stored) => ({ record: toRecord(stored), rank: indexAfter(tree, stored.last) })));
+      return [{ id, version: versionOf(output), upTo: old.at(-1)!.last, runs }];
+    });
+  }
+
+  async merge({ id, version, upTo }: Unmerged, replacements: readonly Replacement[]): Promise<void> {
+    this.#checkAvailable();
+    const output = this.#outputs.get(`chunks:${id}`);
+    if (output === undefined || versionOf(output) !== version) return;
+    output.merged = upTo;
+    for (const { first, replaces, record } of replacements) {
+      const { last, at, attempt, segment, step, items, merged } = record;
+      const lists = [output.records, this.#trees.get(`chunks:${output.root}`)?.records ?? []];
+      if (lists.some((list) => indexAfter(list, last) - indexAfter(list, first - 1) !== replaces)) continue;
+      const change = { items: items.map((item) => JSON.stringify(item)), segment, step };
+      const stored = { task: id, first, last, at, attempt, change, merged };
+      for (const list of lists) list.splice(indexAfter(list, first - 1), replaces, stored);
+    }
   }
 
   async sweep(retentionMs: number): Promise<boolean> {
@@ -236,6 +272,23 @@ export class MemoryOutputStore implements OutputStore {
   #checkAvailable(): void {
     if (this.#tasks.outage !== undefined) throw StoreUnavailable(this.#tasks.outage);
   }
+}
+
+const versionOf = ({ born, merged }: TaskOutput): string => `${born} ${merged}`;
+
+function toRecord({ task, last, at, attempt, change, merged }: Stored): OutputRecord {
+  if ('discard' in change) return { task, last, at, discard: change.discard };
+  const { items, segment, step } = change;
+  return {
+    task,
+    last,
+    at,
+    attempt,
+    items: items.map((item) => JSON.parse(item)),
+    ...(segment !== undefined && { segment }),
+    ...(step !== undefined && { step }),
+    ...(merged !== undefined && { merged }),
+  };
 }
 
 function fits({ segments, bytes }: TaskOutput, changes: readonly Change[], maxBytes: number): boolean {

@@ -11,14 +11,15 @@ import type { OnRead } from '../tasks/untrusted/caller.js';
 import type { EndEntry, StreamOptions } from './contract.js';
 import { checkEnd, findSubject, type Subject } from './ending.js';
 import { OutputGone } from './errors.js';
+import { split } from './merged.js';
 import { fromCursor, toCursor } from './rules.js';
-import type { Channel, OutputPage, OutputStore } from './store.js';
+import type { Channel, MergedRecord, OutputPage, OutputRecord } from './store.js';
 import { News, type Wakeups } from './wakeups.js';
 
 /** The part of an Instance that reading needs. */
 export interface OutputSource {
   readonly id: string;
-  readonly ports: Pick<Stores, 'tasks' | 'output' | 'partitions'> & { readonly clock: Clock };
+  readonly ports: Pick<Stores, 'tasks' | 'output' | 'workflows' | 'partitions'> & { readonly clock: Clock };
   readonly emitter: Emitter;
   readonly closed: boolean;
   readonly ending: AbortSignal;
@@ -66,7 +67,7 @@ export async function* readOutput(
   given: string,
   { after, tree = false, signal, follow = true, during }: ReadOptions = {},
 ): AsyncGenerator<readonly OutputEntry[], void> {
-  const { tasks, output, clock, partitions } = instance.ports;
+  const { tasks, clock, partitions } = instance.ports;
   const positions = fromCursor(after, partitions?.count ?? 1);
   const subject = await findSubject(tasks, given, tree);
   const { id } = subject;
@@ -114,7 +115,7 @@ export async function* readOutput(
         if (offNotice !== undefined && (await call(() => tasks.watch(end, instance.id))) !== 'pending') news.add(true);
       }
       for (let more = true; more; checkOpen()) {
-        const page = await call(() => readPage(output, channel, subject, positions));
+        const page = await call(() => readPage(instance.ports, channel, subject, positions));
         more = page.more;
         if (page.entries.length === 0) continue;
         hasRead = true;
@@ -128,24 +129,37 @@ export async function* readOutput(
   }
 }
 
+const isMerged = (record: OutputRecord): record is MergedRecord => 'merged' in record;
+
 /** Reads the next entries, and advances `positions` past them. */
 async function readPage(
-  store: OutputStore,
+  { output: store, workflows }: OutputSource['ports'],
   channel: Channel,
   { id, root, since, partition: home }: Subject,
   positions: number[],
 ): Promise<{ entries: OutputEntry[]; more: boolean }> {
+  const gone = (why: string, partition: number, until: number): Error => {
+    const rest = toCursor(positions.with(partition, until));
+    return OutputGone(id, why, `Read the task's result, or the rest of the stream after the cursor '${rest}'`);
+  };
+  const restore = async (record: OutputRecord, partition: number): Promise<readonly OutputRecord[]> => {
+    if (!isMerged(record)) return [record];
+    const numbers = new Set(Object.values(record.merged.results).map(({ entry }) => entry));
+    const entries = await Promise.all([...numbers].map((number) => workflows.log(record.task, number - 1, 1)));
+    const records = split(record, new Map(entries.flat().map(({ number, text }) => [number, text])));
+    if (records !== undefined) return records;
+    throw gone(`the history of '${record.task}' no longer has a tool result`, partition, record.last);
+  };
   const read = async (partition: number): Promise<OutputPage & { partition: number }> => {
     const after = positions[partition] ?? 0;
     const page = await store.read({ channel, id, root, partition, after, since: partition === home ? since : 0 });
     if (page === 'unknown')
       throw OutputGone(id, 'the cursor is from another stream, or Redis has lost data', 'Read it from the start');
-    if ('goneUntil' in page) {
-      const rest = toCursor(positions.with(partition, page.goneUntil));
-      const instead = `Read the task's result, or the rest of the stream after the cursor '${rest}'`;
-      throw OutputGone(id, 'chunks have expired (MUSTER_STREAM_RETENTION_MS), or Redis has lost them', instead);
-    }
-    return { ...page, partition };
+    if ('goneUntil' in page)
+      throw gone('chunks have expired (MUSTER_STREAM_RETENTION_MS), or Redis has lost them', partition, page.goneUntil);
+    if (!page.records.some(isMerged)) return { ...page, partition };
+    const records = await Promise.all(page.records.map((record) => restore(record, partition)));
+    return { ...page, records: records.flat(), partition };
   };
   const pages = await Promise.all(root === undefined ? [read(home)] : positions.map((_, i) => read(i)));
   const records = pages.flatMap((page) => page.records.map((record) => ({ record, partition: page.partition })));

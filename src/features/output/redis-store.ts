@@ -9,7 +9,7 @@ import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import { TASK } from '../tasks/keys.js';
 import { OUTPUT } from './keys.js';
-import { DISCARDED_FACTOR, MAX_LOG_LINES, RECHECK_MS, sizeOf } from './rules.js';
+import { DISCARDED_FACTOR, MAX_LOG_LINES, RECHECK_MS, runsOf, sizeOf } from './rules.js';
 import {
   type Change,
   followsOf,
@@ -19,14 +19,22 @@ import {
   PAGE_BYTES,
   PAGE_RECORDS,
   type ReadQuery,
+  type Replacement,
   type Segment,
+  type Unmerged,
   type Unreadable,
   type Write,
   type Written,
 } from './store.js';
 
 const script = (name: string) => loadScript('features/output', name, ['common']);
-const scripts = { write: script('write'), read: script('read'), sweep: script('sweep') };
+const scripts = {
+  write: script('write'),
+  read: script('read'),
+  sweep: script('sweep'),
+  unmerged: script('unmerged'),
+  merge: script('merge'),
+};
 /** Tasks per script call. */
 const BATCH_SIZE = 100;
 
@@ -78,6 +86,27 @@ export class RedisOutputStore implements OutputStore {
     return ((await runScript(this.#redis, scripts.read, args)) as string[]).map(toPage);
   });
 
+  async takeUnmerged(ageMs: number): Promise<readonly Unmerged[]> {
+    const replies = await runScript(this.#redis, scripts.unmerged, [this.#keys.prefix, ageMs]);
+    return (replies as [string, string, ...(string | number)[]][]).map(([id, version, ...rest]) => {
+      const records = Array.from({ length: rest.length / 2 }, (_, i) => {
+        const [header, json] = (rest[2 * i + 1] as string).split('\n');
+        return { rank: rest[2 * i] as number, record: toRecord(`${id} 0 ${header}`, json!) };
+      });
+      return { id, version, upTo: records.at(-1)!.record.last, runs: runsOf(records) };
+    });
+  }
+
+  async merge({ id, version, upTo }: Unmerged, replacements: readonly Replacement[]): Promise<void> {
+    const args: Argument[] = [this.#keys.prefix, id, version, upTo];
+    for (const { first, replaces, record } of replacements) {
+      const { last, at, segment, attempt, step, items, merged } = record;
+      const header = `${last} ${last - first + 1} ${at} 0 ${segment}`;
+      args.push(first, last, replaces, `${header}\n${JSON.stringify({ attempt, step, items, merged })}`);
+    }
+    await runScript(this.#redis, scripts.merge, args);
+  }
+
   async sweep(retentionMs: number): Promise<boolean> {
     const { retentionMs: taskRetentionMs = RECHECK_MS } = this.#options;
     const recheckMs = Math.min(RECHECK_MS, taskRetentionMs, retentionMs);
@@ -107,12 +136,15 @@ function toPage(reply: string): OutputPage | Unreadable {
   const lines = reply.split('\n');
   const [next, more] = lines[0]!.split(' ');
   const records: OutputRecord[] = [];
-  for (let i = 1; i < lines.length; i += 2) {
-    const [task, dropped, last, , at, , segment] = lines[i]!.split(' ');
-    const record = Object.assign(JSON.parse(lines[i + 1]!), { task, last: Number(last), at: Number(at) });
-    if (segment !== '-' && segment !== '!') record.segment = segment;
-    if (dropped !== '0') record.dropped = Number(dropped);
-    records.push(record);
-  }
+  for (let i = 1; i < lines.length; i += 2) records.push(toRecord(lines[i]!, lines[i + 1]!));
   return { records, next: Number(next), more: more === '1' };
+}
+
+/** `header`: '<task> <dropped lines> <header of the record>'. */
+function toRecord(header: string, json: string): OutputRecord {
+  const [task, dropped, last, , at, , segment] = header.split(' ');
+  const record = Object.assign(JSON.parse(json), { task, last: Number(last), at: Number(at) });
+  if (segment !== '-' && segment !== '!') record.segment = segment;
+  if (dropped !== '0') record.dropped = Number(dropped);
+  return record;
 }

@@ -2,6 +2,7 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { splitTaskId } from '../../base/names.js';
 import type { ChunkEntry, StreamEntry } from './contract.js';
+import type { ItemsRecord, OutputRecord } from './store.js';
 
 /** The chunks that remain after these entries, in order. `before`: the result for the entries before them. */
 export function applyEntries<Chunk>(
@@ -27,6 +28,19 @@ export const RECHECK_MS = 600_000;
 
 export const sizeOf = (items: readonly string[]): number =>
   items.reduce((sum, item) => sum + Buffer.byteLength(item) + ITEM_OVERHEAD, 0);
+
+/** See Unmerged.runs. `rank`: the index of the record among those of its tree. */
+export function runsOf(records: readonly { readonly record: OutputRecord; readonly rank: number }[]): ItemsRecord[][] {
+  const runs: ItemsRecord[][] = [];
+  for (const [i, { record, rank }] of records.entries()) {
+    if ('discard' in record) continue;
+    const before = records[i - 1];
+    const continues = before?.rank === rank - 1 && 'items' in before.record && before.record.segment === record.segment;
+    if (continues) runs.at(-1)!.push(record);
+    else runs.push([record]);
+  }
+  return runs;
+}
 
 /** Whether a task is `top` or descends from it. `top` may be a run. `path`: the tasks above the task. */
 export const isUnder = (top: string, id: string, path: readonly string[]): boolean =>

@@ -92,9 +92,50 @@ export type OutputRecord = {
       readonly step?: string;
       /** On the oldest log line that a task still has: how many lines before it were dropped. */
       readonly dropped?: number;
+      /** It replaces several records; see merged.ts. */
+      readonly merged?: Merged;
     }
   | { readonly discard: readonly string[] }
 );
+
+export type ItemsRecord = Extract<OutputRecord, { readonly items: unknown }>;
+export type MergedRecord = ItemsRecord & { readonly merged: Merged };
+
+/** Where the JSON of a tool result is in the history of its task: the number of an entry, and a part of its text. */
+export interface ResultRef {
+  readonly entry: number;
+  readonly start: number;
+  readonly length: number;
+  readonly crc: number;
+}
+
+export interface Merged {
+  /** Three numbers for each record: by how much its position and time are below the next one's, and its items. */
+  readonly parts: readonly number[];
+  /** By the index of an item: the lengths of the pieces that were joined into its text. */
+  readonly pieces: Readonly<Record<number, readonly number[]>>;
+  /** By the index of an item: where its `output` is. */
+  readonly results: Readonly<Record<number, ResultRef>>;
+}
+
+/** Chunks of a task that no merge has covered. */
+export interface Unmerged {
+  readonly id: string;
+  /** Changes with each merge. */
+  readonly version: string;
+  /** The last position that was read. */
+  readonly upTo: number;
+  /** Each has records of one segment with no other record of the tree between them, so a merge keeps the order. */
+  readonly runs: readonly (readonly ItemsRecord[])[];
+}
+
+export interface Replacement {
+  /** The position of its first item. */
+  readonly first: number;
+  /** The number of records. */
+  readonly replaces: number;
+  readonly record: MergedRecord;
+}
 
 export interface OutputPage {
   /** The first may begin with items up to `after`. Records of discarded segments are left out. */
@@ -129,6 +170,13 @@ export interface OutputStore {
   /** The segments of a task that are not discarded, in no particular order. */
   segments(id: string): Promise<readonly Segment[]>;
   read(query: ReadQuery): Promise<OutputPage | Unreadable>;
+  /**
+   * Takes some tasks in which a segment was done at least `ageMs` ago, with some of their records of that age. A task
+   * with further records is returned again.
+   */
+  takeUnmerged(ageMs: number): Promise<readonly Unmerged[]>;
+  /** Does nothing if the version has changed. Skips a replacement whose records are no longer all stored. */
+  merge(unmerged: Unmerged, replacements: readonly Replacement[]): Promise<void>;
   /**
    * Deletes some of the output that is due, and resolves to whether more may be. Log lines go with their task. Chunks
    * go with their task, or `retentionMs` after both the task and its root have ended, unless one of them has failed and

@@ -57,6 +57,7 @@ for _, member in ipairs(due) do
   else
     redis.call('UNLINK', key)
     redis.call('ZREM', DUE, member)
+    redis.call('ZREM', UNMERGED, id)
   end
 end
 return #due == MAX_TASKS and 1 or 0

@@ -82,6 +82,7 @@ local function write(from, to, channel, id, token, batch, follows, max)
       live, total = 0, total + skipped
     end
     if note ~= '' and sizes[segment] then set('n' .. segment, note) end
+    if string.find(note, '"done":true', 1, true) then redis.call('ZADD', UNMERGED, 'NX', NOW, id) end
     if count ~= '0' then
       position = position + count
       local last = digits(position)

@@ -150,6 +150,8 @@ function joinOutputStores(stores: readonly OutputStore[]): OutputStore {
     write: async (write) => router.of(write.id).write(write),
     segments: async (id) => router.of(id).segments(id),
     read: async (query) => (stores[query.partition] ?? router.first).read(query),
+    takeUnmerged: async (ageMs) => (await router.available((store) => store.takeUnmerged(ageMs))).flat(),
+    merge: async (unmerged, replacements) => router.of(unmerged.id).merge(unmerged, replacements),
     sweep: async (retentionMs) => (await router.available((store) => store.sweep(retentionMs))).includes(true),
     async onChange(listener) {
       // Readers poll a partition that is unavailable now.
