@@ -71,6 +71,7 @@ const FEATURES = [
   'executions',
   'details',
   'partitions',
+  'archive',
   'composition',
 ];
 
@@ -82,7 +83,7 @@ const FEATURE_EXCEPTIONS = {
 
 /** A feature receives the process's services and stores as an argument, so it may import these types. */
 const COMPOSITION_TYPES = ['features/instance.ts', 'features/stores.ts'];
-const DECLARATION = /^features\/(.+\/(contract|errors|events|metrics|keys)|catalog|emitter|spans)\.ts$/;
+const DECLARATION = /^features\/(.+\/(contract|errors|events|metrics|keys)|archive\/refusal|catalog|emitter|spans)\.ts$/;
 const MEMORY_IMPLEMENTATION = /^testing\/|^features\/(tasks|admission)\/memory\/|\/memory-stores?\.ts$/;
 
 /** Holds the source of a sample repository in strings. */

@@ -17,8 +17,8 @@ import { keysFor } from '../features/catalog.js';
 import type { Emitter } from '../features/emitter.js';
 import { RedisFeedStore } from '../features/events/redis-store.js';
 import { Instance, type Ports } from '../features/instance.js';
-import { tracedEvents, traceEvents } from '../features/spans.js';
 import { policyOf } from '../features/retention/rules.js';
+import { tracedEvents, traceEvents } from '../features/spans.js';
 import { redisStores } from '../features/stores.js';
 import { OfferWatch } from '../features/tasks/dispatch/unoffered-warnings.js';
 import type { Manager } from '../manager/manager.js';
@@ -227,6 +227,7 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
     const redis = await openRedis({ url: config.REDIS_URL, tls, prefix, name, ...more });
     return redis.on(UNSUBSCRIBED, (error) => emitToAll('loop.failed', { loop: 'notices', error: errorMessage(error) }));
   };
+  const postgres = openPostgres(config, connection);
   const first = redisAs('', { onState: onStore, signal });
   const opening = [
     config.AMQP_URL === undefined
@@ -247,6 +248,7 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
       openPartitions({
         config,
         redis,
+        postgres,
         open: redisAs,
         onState: onStore,
         signal,
@@ -267,7 +269,6 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
   });
   const offState = bus.onState((state, why) => emitToAll('bus.state', { role: 'broker', state, why }));
   const keys = keysFor(keyPrefix(redis, prefix));
-  const postgres = openPostgres(config, connection);
   const feed = new RedisFeedStore(redis, keys, {
     length: config.MUSTER_FEED_LENGTH,
     connect: () => redisAs('-feed'),

@@ -5,6 +5,7 @@ import type { Redis } from 'ioredis';
 import { waitForAll } from '../base/async/wait-for-all.js';
 import { InvalidConfig } from '../base/errors/errors.js';
 import { readCapabilities } from '../base/names.js';
+import type { Postgres } from '../base/postgres/client.js';
 import type { Config } from '../base/process/config.js';
 import { keyPrefix, type RedisOptions, type Shard, shardOf } from '../base/redis/client.js';
 import { hidesShards } from '../base/redis/cluster.js';
@@ -26,6 +27,7 @@ export interface PartitionsDeps {
   readonly config: Config;
   /** The connection to the first partition. */
   readonly redis: Redis;
+  readonly postgres?: Postgres | undefined;
   readonly open: (role: string, options: Partial<RedisOptions>) => Promise<Redis>;
   readonly onState?: RedisOptions['onState'];
   /** Called when a partition is unavailable. */
@@ -38,7 +40,7 @@ const SINGLE_PARTITION: Partitions = { prefixes: [], shards: [], join: (first) =
 
 /** With `onlyReads`, opens no subscriber connections. CLI commands do not need them. */
 export async function openPartitions(
-  { config, redis, open, onState, report, signal }: PartitionsDeps,
+  { config, redis, postgres, open, onState, report, signal }: PartitionsDeps,
   { onlyReads = false } = {},
 ): Promise<Partitions> {
   const { MUSTER_PREFIX: installation, MUSTER_PARTITIONS: wanted } = config;
@@ -84,7 +86,7 @@ export async function openPartitions(
     const [commands, subscriber = commands] = (await waitForAll(both)) as [Redis, Redis?];
     const shard = shardOf(commands, prefix);
     if (shard !== undefined) shards[i] = shard;
-    return { redis: commands, subscriber, keys: keysFor(keyPrefix(commands, prefix)) };
+    return { redis: commands, subscriber, keys: keysFor(keyPrefix(commands, prefix)), postgres, partition };
   };
   const opened = await waitForAll(prefixes.map(openBoth)).catch((error) => {
     close();

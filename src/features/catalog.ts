@@ -11,6 +11,9 @@ import { generalEvents } from '../base/telemetry/events.js';
 import type * as generalMetrics from '../base/telemetry/metrics.js';
 import * as accessErrors from './access/errors.js';
 import { accessKeys } from './access/keys.js';
+import * as archiveErrors from './archive/errors.js';
+import { archiveEvents } from './archive/events.js';
+import { archiveKeys } from './archive/keys.js';
 import * as artifactErrors from './artifacts/errors.js';
 import { auditEvents } from './audit/events.js';
 import { autonomyEvents } from './autonomy/events.js';
@@ -133,6 +136,7 @@ const errors = [
   triggerErrors,
   notificationErrors,
   outputErrors,
+  archiveErrors,
 ];
 
 /** Every error code with its traits: the source of docs/errors.md and of the API's problem types. */
@@ -172,6 +176,7 @@ export const KEYS = {
   ...triggerKeys,
   ...notificationKeys,
   ...outputKeys,
+  ...archiveKeys,
 };
 
 /** The key names under `prefix`, which is MUSTER_PREFIX. */
@@ -210,6 +215,7 @@ export const EVENTS = {
   ...modelEvents,
   ...budgetEvents,
   ...blobEvents,
+  ...archiveEvents,
   ...overviewEvents,
   ...generalEvents,
 };
@@ -250,6 +256,7 @@ export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readon
     require('./events/metrics.js'),
     require('./votes/metrics.js'),
     require('./blobs/metrics.js'),
+    require('./archive/metrics.js'),
     require('./threads/metrics.js'),
     require('./handoffs/metrics.js'),
     require('./autonomy/metrics.js'),

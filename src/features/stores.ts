@@ -6,6 +6,8 @@ import type { Bus } from '../base/bus/port.js';
 import type { Postgres } from '../base/postgres/client.js';
 import type { Config } from '../base/process/config.js';
 import type { StreamTokenStore } from './access/store.js';
+import type { Archive } from './archive/store.js';
+import { refusingArchived } from './archive/without-postgres.js';
 import type { AuditStore } from './audit/store.js';
 import type { RiskStore } from './autonomy/risk/store.js';
 import type { RoutingStore } from './autonomy/routing/store.js';
@@ -62,6 +64,8 @@ export interface Stores {
   /** undefined: the installation has one partition. */
   readonly partitions?: Partitioning;
   readonly retention: RetentionStore;
+  /** With PostgreSQL: the archive of each partition. */
+  readonly archives?: readonly Archive[];
   readonly tasks: TaskStore;
   readonly schedules: ScheduleStore;
   readonly limits: LimitStore;
@@ -138,6 +142,8 @@ export interface StoreConnections {
   readonly ownPolicy?: RetentionPolicy;
   /** For partitions other than the first, which has the policy. */
   readonly retention?: RetentionStore;
+  /** Default: 0. */
+  readonly partition?: number;
   /** A thread is archived after this long without a message. */
   readonly threadIdleMs?: number;
 }
@@ -158,6 +164,14 @@ function atFirstUse<Store extends object>(load: () => Store): Store {
 
 /** @internal Excluded from the published types, so that a program compiles without the ioredis types. */
 export function redisStores(connections: StoreConnections): Stores {
+  const { redis, keys, postgres, partition = 0 } = connections;
+  const stores = storesOn(connections);
+  if (postgres === undefined) return { ...stores, tasks: refusingArchived(stores.tasks, redis, keys) };
+  const { withArchive } = require('./archive/read-through.js') as typeof import('./archive/read-through.js');
+  return withArchive(stores, { redis, keys, postgres, partition });
+}
+
+function storesOn(connections: StoreConnections): Stores {
   const { redis, subscriber, keys, postgres, ownPolicy = DEFAULT_POLICY, threadIdleMs } = connections;
   const retention = connections.retention ?? new RedisRetentionStore(redis, keys, ownPolicy);
   const options = following(retention, { idleMs: threadIdleMs });

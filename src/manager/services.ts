@@ -1,6 +1,7 @@
 // The background services of a manager. All managers run them concurrently, so each service must be safe under that.
 
 import { repeat, type Service } from '../base/async/service.js';
+import { archiveServices } from '../features/archive/archiver.js';
 import { riskApprover } from '../features/autonomy/risk/approver.js';
 import { routingTuner } from '../features/autonomy/routing/tuner.js';
 import { blobSweeper } from '../features/blobs/sweeper.js';
@@ -62,6 +63,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     graphSweeper(instance),
     blobSweeper(instance),
     workflowKeeper(instance),
+    ...archiveServices(instance),
     reaper(instance, (holder, cause) => rescueAll(settling, holder, cause)),
     lockSweeper(instance),
     leftLocks(instance),

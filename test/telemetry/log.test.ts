@@ -74,6 +74,7 @@ const everything = {
   next: 'muster doctor',
   checkpoint: 'c1',
   blobs: 2,
+  trees: 3,
   root: 'r1',
   top: 'r1',
   previous: 'P1',
@@ -190,6 +191,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
     debug: [
       'agent.collab.ended',
       'agent.message.sent',
+      'archive.stored',
       'autonomy.learned',
       'callback.delivered',
       'coordination.join.created',
@@ -231,6 +233,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'agent.schema_unenforced',
       'agent.stale',
       'agent.stalled',
+      'archive.skipped',
       'audit.mended',
       'breaker.opened',
       'budget.asked',

@@ -186,6 +186,10 @@ export const settings = z.object({
   MUSTER_DEAD_LETTER_RETENTION_MS: number(0, 0, 31_536_000_000).meta({
     description: 'Managers discard dead letters of this age. 0: keep them until they are replayed or discarded.',
   }),
+  MUSTER_ARCHIVE_AFTER_MS: number(300_000, 1000, 31_536_000_000).meta({
+    description:
+      'With PostgreSQL: how long a finished tree stays in Redis before managers archive it. At or above the retention period, nothing is archived.',
+  }),
   MUSTER_STREAM_MAX_BYTES: number(8_388_608, 1024, 1_073_741_824).meta({
     description: 'Maximum size of the chunks of one task. Each chunk counts as its JSON plus 32 bytes.',
   }),

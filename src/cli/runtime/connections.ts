@@ -7,7 +7,7 @@ import { reason } from '../../base/bus/amqp-errors.js';
 import { BrokerUnavailable, StoreUnreachable } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { clientTls } from '../../base/net/tls.js';
-import { openPostgres } from '../../base/postgres/client.js';
+import { openPostgres, type Postgres } from '../../base/postgres/client.js';
 import { type Config, loadConfig } from '../../base/process/config.js';
 import { parseRedisUrl, redactUrl } from '../../base/redis/address.js';
 import { keyPrefix, openRedis, type RedisOptions } from '../../base/redis/client.js';
@@ -68,7 +68,7 @@ export async function withRedis<T>(work: (store: Store) => Promise<T>): Promise<
 export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): Promise<T> {
   return withRedis(async ({ config, redis, keys }) => {
     const postgres = openPostgres(config, 'muster-cli');
-    const partitions = await readPartitions(config, redis);
+    const partitions = await readPartitions(config, redis, postgres);
     const joined = partitions.join(redisStores({ redis, subscriber: redis, keys, postgres }));
     const blobs = new Blobs(joined, config);
     const stores: StoreReader = {
@@ -95,10 +95,10 @@ export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): 
 }
 
 /** Opens the remaining partitions for a read-only command. `redis` is the connection to the first. */
-export function readPartitions(config: Config, redis: Redis): Promise<Partitions> {
+export function readPartitions(config: Config, redis: Redis, postgres?: Postgres): Promise<Partitions> {
   const common = { url: config.REDIS_URL!, tls: clientTls(config), name: 'muster-cli' };
   const open = (_role: string, options: Partial<RedisOptions>): Promise<Redis> => openRedis({ ...common, ...options });
-  return openPartitions({ config, redis, open }, { onlyReads: true });
+  return openPartitions({ config, redis, postgres, open }, { onlyReads: true });
 }
 
 /**

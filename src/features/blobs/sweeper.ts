@@ -5,7 +5,7 @@ import { Memoized } from '../../base/async/memoized.js';
 import { repeat, reportFailure, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import { splitTaskId } from '../../base/names.js';
-import { isKnown } from '../../base/partitions.js';
+import { isKnown, partitionOf } from '../../base/partitions.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Instance } from '../instance.js';
 import { BLOB_KEY, rootOfBlob } from './contract.js';
@@ -83,6 +83,7 @@ async function useOf(
 ): Promise<TreeUse> {
   const { root, usedAt } = tree;
   if (!isKnown(root, ports.partitions)) return 'unknown';
+  if (await ports.archives?.[partitionOf(root)]?.holds(root)) return 'used';
   // A run whose results a waiting handler reads is retained, and so is found here.
   if ((await ports.tasks.treeTasks(root, { limit: 1 })).tasks.length > 0) return 'used';
   // A message without `root` may belong to a tree, but an edit of its dead letter stores the input under its own run.

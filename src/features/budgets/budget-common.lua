@@ -3,6 +3,7 @@
 -- ARGV[1..2], in every script: key prefix, root
 local IDLE_MS = 30 * 24 * 3600 * 1000
 local prefix, root = ARGV[1], ARGV[2]
+if is_archived(root) then return { 'archived', root } end
 local key = prefix .. ':budget:{' .. root .. '}'
 local reservations = prefix .. ':budget:reserved:{' .. root .. '}'
 

@@ -2,6 +2,7 @@
 import type { Redis } from 'ioredis';
 import { type Argument, loadScript, runScript, type Script } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
+import { unlessArchived } from '../archive/refusal.js';
 import type { Keys } from '../catalog.js';
 import { chargeForLua } from '../costs/redis-store.js';
 import { type Charge, REPEAT_WINDOW_MS } from '../costs/rules.js';
@@ -16,9 +17,10 @@ import type {
   StoredReservation,
 } from './store.js';
 
-const terms = loadScript('features/budgets', 'budget', ['open-budget', 'budget-common']);
-const usage = loadScript('features/budgets', 'usage', ['../costs/record-cost', 'budget-common']);
-const descend = loadScript('features/budgets', 'descend', ['descendants']);
+const ARCHIVE_MARKS = '../archive/lua/marks';
+const terms = loadScript('features/budgets', 'budget', [ARCHIVE_MARKS, 'open-budget', 'budget-common']);
+const usage = loadScript('features/budgets', 'usage', [ARCHIVE_MARKS, '../costs/record-cost', 'budget-common']);
+const descend = loadScript('features/budgets', 'descend', [ARCHIVE_MARKS, 'descendants']);
 
 export class RedisBudgetStore implements BudgetStore {
   readonly #redis: Redis;
@@ -30,13 +32,13 @@ export class RedisBudgetStore implements BudgetStore {
   }
 
   async descend(...descent: Parameters<BudgetStore['descend']>): Promise<boolean> {
-    return (await runScript(this.#redis, descend, [this.#keys.prefix, ...descent])) === 1;
+    return unlessArchived(await runScript(this.#redis, descend, [this.#keys.prefix, ...descent])) === 1;
   }
 
   async #run(script: Script, root: string, ...args: readonly Argument[]): Promise<[string, StoredBudget]> {
     const reply = await runScript(this.#redis, script, [this.#keys.prefix, root, ...args]);
-    const [outcome, flat] = reply as [string, string[]];
-    return [outcome, toStored(new Map(flat.flatMap((field, i) => (i % 2 === 0 ? [[field, flat[i + 1]!]] : []))))];
+    const [outcome, flat] = unlessArchived(reply) as [string, string[]];
+    return [outcome, toStoredBudget(new Map(flat.flatMap((field, i) => (i % 2 === 0 ? [[field, flat[i + 1]!]] : []))))];
   }
 
   async #change(root: string, ...args: readonly Argument[]): Promise<ChangedBudget> {
@@ -96,11 +98,11 @@ export class RedisBudgetStore implements BudgetStore {
 
   async find(root: string): Promise<StoredBudget | undefined> {
     const fields = Object.entries(await withStoreErrors(() => this.#redis.hgetall(this.#keys.budget(root))));
-    return fields.length === 0 ? undefined : toStored(new Map(fields));
+    return fields.length === 0 ? undefined : toStoredBudget(new Map(fields));
   }
 }
 
-function toStored(fields: ReadonlyMap<string, string>): StoredBudget {
+export function toStoredBudget(fields: ReadonlyMap<string, string>): StoredBudget {
   const amounts = (prefix: string): Amounts =>
     Object.fromEntries(
       [...fields].flatMap(([name, value]) =>

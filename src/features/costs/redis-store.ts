@@ -56,10 +56,7 @@ export class RedisCostStore implements CostStore {
   }
 
   async ofSteps(root: string): Promise<readonly StepCostRow[]> {
-    return (await this.#listed(root, this.#keys.spendingSteps(root))).map((row) => {
-      const space = row.task.indexOf(' ');
-      return { ...row, task: row.task.slice(0, space), innerStep: row.task.slice(space + 1) };
-    });
+    return (await this.#listed(root, this.#keys.spendingSteps(root))).map(toStepRow);
   }
 
   /** The rows of the hash fields that a list names. Their `task` is the field. */
@@ -86,16 +83,22 @@ export class RedisCostStore implements CostStore {
         return [];
       }),
     );
-    const found: TaskCostRow[][] = [];
-    for (const [i, json] of stored.entries()) {
-      if (json === null) continue;
-      const sums = JSON.parse(json) as Record<string, StoredSums>;
-      const rowOf = (dated: string): TaskCostRow =>
-        Object.assign(toRow(dated.slice(0, DAY_LENGTH), dated.slice(DAY_LENGTH), sums[dated]!), { task: tasks[i]! });
-      found.push(Object.keys(sums).map(rowOf));
-    }
-    return found;
+    return stored.flatMap((json, i) => (json === null ? [] : [rowsOfTask(tasks[i]!, json)]));
   }
+}
+
+/** Converts one field of the hash of a root's costs. */
+export function rowsOfTask(task: string, json: string): TaskCostRow[] {
+  const sums = JSON.parse(json) as Record<string, StoredSums>;
+  const rowOf = (dated: string): TaskCostRow =>
+    Object.assign(toRow(dated.slice(0, DAY_LENGTH), dated.slice(DAY_LENGTH), sums[dated]!), { task });
+  return Object.keys(sums).map(rowOf);
+}
+
+/** The field of a step is '<task> <step>'. */
+export function toStepRow(row: TaskCostRow): StepCostRow {
+  const space = row.task.indexOf(' ');
+  return { ...row, task: row.task.slice(0, space), innerStep: row.task.slice(space + 1) };
 }
 
 function toRow(day: string, name: string, sums: StoredSums): CostRow {

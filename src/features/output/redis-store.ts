@@ -130,7 +130,8 @@ function toArguments({ channel, attempt }: Write, change: Change): Argument[][] 
   return [[segment!, items.length, sizeOf(items), note === undefined ? '' : JSON.stringify(note), json(items)]];
 }
 
-function toPage(reply: string): OutputPage | Unreadable {
+/** Converts one item of the reply of read.lua. */
+export function toPage(reply: string): OutputPage | Unreadable {
   if (reply === 'unknown') return reply;
   if (reply.startsWith('gone ')) return { goneUntil: Number(reply.slice('gone '.length)) };
   const lines = reply.split('\n');

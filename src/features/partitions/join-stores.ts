@@ -33,6 +33,7 @@ export function joinStores(
     budgets: joinBudgetStores(each('budgets')),
     costs: joinCostStores(each('costs')),
     output: joinOutputStores(each('output')),
+    ...(first.archives && { archives: partitions.flatMap(({ archives = [] }) => archives) }),
   };
   return copyingGates(joined, partitions, report);
 }

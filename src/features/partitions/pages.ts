@@ -1,5 +1,11 @@
 // Merges one sorted page from each partition into a single page.
 
+import { splitTaskId } from '../../base/names.js';
+import type { Task } from '../tasks/contract.js';
+import { isNewer } from '../tasks/records.js';
+import type { TaskStore } from '../tasks/store.js';
+import type { ListedRun, RunCursor, RunPage, TaskCursor, TaskPage } from '../tasks/store-types.js';
+
 /** `next` is the partition's cursor, unset at the end of its list. */
 export interface PartitionPage<Item, Place> {
   readonly items: readonly Item[];
@@ -28,7 +34,10 @@ export function mergePages<Item, Place>(
     for (const [partition, part] of parts.entries()) {
       const item = part.items[taken[partition]!];
       const place = item === undefined ? part.next : placeOf(item, partition);
-      if (place === undefined || (first !== undefined && !isBefore(place, first.place))) continue;
+      if (place === undefined) continue;
+      // A cursor at the place of an item would skip it.
+      const winsTie = item !== undefined && first?.item === undefined;
+      if (first !== undefined && (winsTie ? isBefore(first.place, place) : !isBefore(place, first.place))) continue;
       first = item === undefined ? { partition, place } : { partition, place, item };
     }
     if (first === undefined) return { items, isFull: false };
@@ -37,4 +46,49 @@ export function mergePages<Item, Place>(
     items.push(first.item);
     taken[first.partition]! += 1;
   }
+}
+
+const runPlace = ({ run }: ListedRun): RunCursor => ({ run: run.id, at: String(Date.parse(run.submitted_at)) });
+
+export function joinRunPages(pages: readonly RunPage[], limit: number): RunPage {
+  const parts = pages.map(({ runs, next }) => ({ items: runs, next }));
+  const { items, next, isFull } = mergePages(parts, limit, runPlace, isNewer);
+  const place = isFull ? runPlace(items.at(-1)!) : next;
+  return { runs: items, ...(place === undefined ? {} : { next: place }) };
+}
+
+const isEarlier = (one: TaskCursor, other: TaskCursor): boolean =>
+  one.run === other.run ? one.offset < other.offset : isNewer(one, other);
+
+/** The store that has a run. */
+type StoreOf = (run: string) => Pick<TaskStore, 'findRun' | 'runTasks'>;
+
+export async function joinTaskPages(pages: readonly TaskPage[], limit: number, storeOf: StoreOf): Promise<TaskPage> {
+  const places = await placesOf(
+    storeOf,
+    pages.flatMap(({ tasks }) => tasks),
+  );
+  const parts = pages.map(({ tasks, next }) => ({ items: tasks, next }));
+  const placeOf = ({ id }: Task): TaskCursor => places.get(splitTaskId(id).run)!;
+  const { items, next, isFull } = mergePages(parts, limit, placeOf, isEarlier);
+  if (!isFull) return { tasks: items, ...(next === undefined ? {} : { next }) };
+  const last = items.at(-1)!;
+  const { run } = splitTaskId(last.id);
+  // Use the partition's cursor if its page ended at the same task. Otherwise look up the position.
+  const known = pages.find((page) => page.tasks.at(-1) === last)?.next;
+  if (known?.run === run) return { tasks: items, next: known };
+  const offset = (await storeOf(run).runTasks(run)).indexOf(last.id) + 1;
+  return { tasks: items, next: { ...placeOf(last), offset } };
+}
+
+/** The list positions of the runs that these tasks belong to. */
+async function placesOf(storeOf: StoreOf, tasks: readonly Task[]): Promise<ReadonlyMap<string, TaskCursor>> {
+  const submitted = new Map(tasks.map(({ id, submitted_at }) => [splitTaskId(id).run, submitted_at]));
+  // A task may have been added to its run later.
+  const runs = [
+    ...new Set(tasks.map(({ id }) => splitTaskId(id)).flatMap(({ run, key }) => (key === '' ? [] : [run]))),
+  ];
+  for (const run of await Promise.all(runs.map((id) => storeOf(id).findRun(id))))
+    if (run !== undefined) submitted.set(run.id, run.submitted_at);
+  return new Map([...submitted].map(([run, time]) => [run, { run, at: String(Date.parse(time)), offset: 0 }]));
 }

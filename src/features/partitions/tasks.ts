@@ -1,15 +1,11 @@
 // The task store of a partitioned installation. A run and all of its tasks live in one partition.
 
-import { splitTaskId } from '../../base/names.js';
 import { partitionOf } from '../../base/partitions.js';
 import type { Task } from '../tasks/contract.js';
-import { isNewer } from '../tasks/records.js';
 import type { TaskStore } from '../tasks/store.js';
 import type {
-  ListedRun,
   Openings,
   PageFilter,
-  RunCursor,
   Settlement,
   TaskCursor,
   TaskFilter,
@@ -21,7 +17,7 @@ import type {
   WaitingForApproval,
 } from '../tasks/store-types.js';
 import { withExemptions } from './exemptions.js';
-import { mergePages } from './pages.js';
+import { joinRunPages, joinTaskPages, mergePages } from './pages.js';
 import { PartitionRouter, type Report } from './router.js';
 
 /** The interval at which a handler that waits for something in another partition is resumed to check on it. */
@@ -186,15 +182,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       const place = isFull ? approvalPlace(items.at(-1)!) : next;
       return { tasks: items, ...(place === undefined ? {} : { next: place }) };
     },
-    async runs(filter, from) {
-      const parts = (await router.all((store) => store.runs(filter, from))).map(({ runs, next }) => ({
-        items: runs,
-        next,
-      }));
-      const { items, next, isFull } = mergePages(parts, filter.limit, runPlace, isNewer);
-      const place = isFull ? runPlace(items.at(-1)!) : next;
-      return { runs: items, ...(place === undefined ? {} : { next: place }) };
-    },
+    runs: async (filter, from) => joinRunPages(await router.all((store) => store.runs(filter, from)), filter.limit),
     async readyTasks(limit) {
       const found = (await router.all((store) => store.readyTasks(limit))).flat();
       return found.sort((a, b) => a.priority - b.priority || a.readyAt - b.readyAt).slice(0, limit);
@@ -295,8 +283,6 @@ function withoutOthers(settlement: Settlement): Settlement {
 
 const approvalPlace = ({ id, since }: WaitingForApproval): string => `${String(since).padStart(13, '0')} ${id}`;
 
-const runPlace = ({ run }: ListedRun): RunCursor => ({ run: run.id, at: String(Date.parse(run.submitted_at)) });
-
 /** Reads one partition after the other. */
 async function treePageOf(
   stores: readonly TaskStore[],
@@ -316,35 +302,5 @@ async function treePageOf(
 
 async function pageOf(router: PartitionRouter<TaskStore>, filter: PageFilter, from?: TaskCursor): Promise<TaskPage> {
   if (filter.run !== undefined) return router.of(filter.run).page(filter, from);
-  const pages = await router.all((store) => store.page(filter, from));
-  const places = await placesOf(
-    router,
-    pages.flatMap(({ tasks }) => tasks),
-  );
-  const parts = pages.map(({ tasks, next }) => ({ items: tasks, next }));
-  const placeOf = ({ id }: Task): TaskCursor => places.get(splitTaskId(id).run)!;
-  const { items, next, isFull } = mergePages(parts, filter.limit, placeOf, isNewer);
-  if (!isFull) return { tasks: items, ...(next === undefined ? {} : { next }) };
-  const last = items.at(-1)!;
-  const { run } = splitTaskId(last.id);
-  // Use the partition's cursor if its page ended at the same task. Otherwise look up the position.
-  const known = pages.find((page) => page.tasks.at(-1) === last)?.next;
-  if (known?.run === run) return { tasks: items, next: known };
-  const offset = (await router.of(run).runTasks(run)).indexOf(last.id) + 1;
-  return { tasks: items, next: { ...placeOf(last), offset } };
-}
-
-/** The list positions of the runs that these tasks belong to. */
-async function placesOf(
-  router: PartitionRouter<TaskStore>,
-  tasks: readonly Task[],
-): Promise<ReadonlyMap<string, TaskCursor>> {
-  const submitted = new Map(tasks.map(({ id, submitted_at }) => [splitTaskId(id).run, submitted_at]));
-  // A task may have been added to its run later.
-  const runs = [
-    ...new Set(tasks.map(({ id }) => splitTaskId(id)).flatMap(({ run, key }) => (key === '' ? [] : [run]))),
-  ];
-  for (const run of await Promise.all(runs.map((id) => router.of(id).findRun(id))))
-    if (run !== undefined) submitted.set(run.id, run.submitted_at);
-  return new Map([...submitted].map(([run, time]) => [run, { run, at: String(Date.parse(time)), offset: 0 }]));
+  return joinTaskPages(await router.all((store) => store.page(filter, from)), filter.limit, (run) => router.of(run));
 }

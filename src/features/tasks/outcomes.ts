@@ -8,6 +8,7 @@ import { Cache, stringBytes } from '../../base/cache.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { propertyOf } from '../../base/errors/record.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
+import { refusedId } from '../archive/refusal.js';
 import type { Emitter } from '../emitter.js';
 import type { Values } from '../values/values.js';
 import type { TaskOutcome } from './contract.js';
@@ -167,7 +168,16 @@ export class Outcomes {
       else if ('run' in answer) fail(this.#waiters, id, NotATask(id));
       else this.#settle(id, answer);
     };
-    inBackground(this.#emitter, 'outcomes', ask());
+    this.#inBackground(ask(), (error) => fail(this.#waiters, id, error));
+  }
+
+  /** No later poll would find a task that this process cannot read. */
+  #inBackground(asking: Promise<void>, refuse: (error: Error) => void): void {
+    const unlessRefused = (error: Error): void => {
+      if (refusedId(error) === undefined) throw error;
+      refuse(error);
+    };
+    inBackground(this.#emitter, 'outcomes', asking.catch(unlessRefused));
   }
 
   #askOfRun(run: string): void {
@@ -184,7 +194,7 @@ export class Outcomes {
         if (status === 'completed' || status === 'failed') settle(this.#runWaiters, run, { run, status });
       }
     };
-    inBackground(this.#emitter, 'outcomes', ask());
+    this.#inBackground(ask(), (error) => fail(this.#runWaiters, run, error));
   }
 
   #handle(notice: StoreNotice): void {

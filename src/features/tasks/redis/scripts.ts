@@ -23,7 +23,8 @@ const FREE_AGENTS: LuaModule = { loads: 'load_free_agents', files: [`${FOLDER}/f
 const ORDER: LuaModule = { loads: 'load_order', files: [`${FOLDER}/order`] };
 const GATES: LuaModule = { loads: 'load_gates', files: ['features/admission/gates'] };
 const UNTRUSTED: LuaModule = { loads: 'load_untrusted', files: [`${FOLDER}/untrusted`] };
-const MERGES: LuaModule = { loads: 'load_merges', files: [`${FOLDER}/merges`] };
+const ARCHIVE_MARKS = '../../../archive/lua/marks';
+const MERGES = [ARCHIVE_MARKS, { loads: 'load_merges', files: [`${FOLDER}/merges`] }] as const;
 /** Loaded by scripts that include accept.lua. */
 export const DEBOUNCE: LuaModule = { loads: 'load_debounce', files: [`${FOLDER}/debounce`] };
 
@@ -52,11 +53,11 @@ export const scripts = {
     '../../../budgets/descendants',
     FREE_AGENTS,
     DEBOUNCE,
-    MERGES,
+    ...MERGES,
     'run-indexes',
     'accept',
   ),
-  submitRun: taskScript('submit-run', 'run-indexes', MERGES, SUSPENDED, ...FINISHING, ...ASSIGNING),
+  submitRun: taskScript('submit-run', 'run-indexes', ...MERGES, SUSPENDED, ...FINISHING, ...ASSIGNING),
   claim: taskScript('claim', ...STARTING),
   settle: taskScript('settle', SUSPENDED, WAIT_CYCLES, ...FINISHING, ...ASSIGNING),
   cancel: taskScript('cancel', SUSPENDED, ...FINISHING),
@@ -80,12 +81,12 @@ export const scripts = {
   dispatched: taskScript('dispatched'),
   due: taskScript('due'),
   rescue: taskScript('rescue', SUSPENDED, ...FINISHING),
-  expire: taskScript('expire', 'run-indexes', MERGES),
+  expire: taskScript('expire', 'run-indexes', ...MERGES),
   watch: taskReader('watch'),
   waitOf: taskReader('read-wait', 'blockers'),
   uniqueHolder: taskReader('read-unique-holder'),
-  survivorOf: taskReader('read-survivor', MERGES),
-  redrive: taskScript('redrive', ...CANCEL_GATE),
+  survivorOf: taskReader('read-survivor', ...MERGES),
+  redrive: taskScript('redrive', ARCHIVE_MARKS, ...CANCEL_GATE),
   retire: taskScript('retire'),
   reserveDeadLetters: taskScript('reserve-dead-letters'),
   markDeadLettersPublished: taskScript('dead-letters-published'),

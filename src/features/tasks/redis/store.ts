@@ -8,6 +8,7 @@ import { Channels } from '../../../base/redis/channels.js';
 import { type Argument, jsonForLua, type Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Cancel } from '../../../base/time/clock.js';
+import { unlessArchived } from '../../archive/refusal.js';
 import type { Keys } from '../../catalog.js';
 import { answerFields, requestFields, requestList } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';
@@ -37,7 +38,6 @@ import type {
   SettleAnswer,
   Settlement,
   StoreNotice,
-  SubmitAnswer,
   SubmitContext,
   SubmitRunAnswer,
   TaskDeath,
@@ -88,8 +88,9 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
   constructor(redis: Redis, subscriber: Redis, keys: Keys, options: TaskStoreOptions = {}) {
     super(redis, keys, options);
     this.#notices = new Channels(subscriber, noticesOf);
-    const submit = batched<Submission, SubmitAnswer>(BATCH, (items) => this.#submitBatch(items));
-    this.submit = (task, context, digest, assigns) => submit({ task, context, digest, assigns });
+    const submit = batched<Submission, Reply>(BATCH, (items) => this.#submitBatch(items));
+    this.submit = (task, context, digest, assigns) =>
+      submit({ task, context, digest, assigns }).then((reply) => submitAnswer(unlessArchived(reply), task, context));
     this.claim = batched<ClaimRequest, ClaimAnswer>(BATCH, (items) => this.#claimBatch(items));
     this.settle = batched<Settlement, SettleAnswer>(BATCH, (items) => this.#settleBatch(items));
   }
@@ -98,18 +99,14 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
     return this.execute(scripts[name], args);
   }
 
-  async #submitBatch(items: readonly Submission[]): Promise<SubmitAnswer[]> {
+  async #submitBatch(items: readonly Submission[]): Promise<Reply[]> {
     const args: Argument[] = [];
     for (const { task, context, digest, assigns } of items) {
       const { maxDescendants: max, root } = context;
       args.push(max === undefined ? '' : `${max} ${root}`, lineageArgument(task, context, digest));
       args.push(...acceptedTask(task, context, digest, assigns));
     }
-    const replies = (await this.#run('submit', args)) as Reply[];
-    return replies.map((reply, i) => {
-      const { task, context } = items[i]!;
-      return submitAnswer(reply, task, context);
-    });
+    return (await this.#run('submit', args)) as Reply[];
   }
 
   async submitRun(run: NewRun, context: SubmitContext): Promise<SubmitRunAnswer> {
@@ -118,7 +115,7 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
     const send = async (i: number): Promise<Reply[]> => {
       const mode = run.append ? 'append' : i === 0 ? 'new' : 'more';
       const head = runHead(run, context, { mode, last: i === chunks.length - 1, total: run.tasks.length });
-      return (await this.#run('submitRun', head.concat(chunks[i]!))) as Reply[];
+      return unlessArchived(await this.#run('submitRun', head.concat(chunks[i]!))) as Reply[];
     };
     // The first call checks that the run can be stored, and the middle calls run concurrently. The last call starts the
     // run, so it waits for all others: if Redis refused one (out of memory), its tasks would be missing.
@@ -336,9 +333,8 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
   async redrive({ id, death, body, capability, assignedTo, unique }: Redrive): Promise<RedriveAnswer> {
     const agent = assignedTo === null ? '-' : (assignedTo ?? '');
     const key = unique === undefined ? ['', ''] : [unique.digest, span(unique)];
-    return redriveAnswer(
-      (await this.#run('redrive', [id, death ?? '', body ?? '', capability ?? '', agent, ...key])) as Reply[],
-    );
+    const reply = await this.#run('redrive', [id, death ?? '', body ?? '', capability ?? '', agent, ...key]);
+    return redriveAnswer(unlessArchived(reply) as Reply[]);
   }
 
   async setPriority(id: string, priority: PriorityClass): ReturnType<TaskStore['setPriority']> {

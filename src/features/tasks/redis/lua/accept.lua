@@ -5,6 +5,9 @@ local UNIQUES, WINDOWS = PREFIX .. ':uniques', PREFIX .. ':windows'
 -- -> the index in ARGV after the task that starts at ARGV[i]
 local function skip(i) return i + 6 + ARGV[i + 4] + ARGV[i + 5] end
 
+-- -> the indexes of the task that starts at ARGV[i]
+local function indexes_at(i) return ARGV[i + 4] == '0' and '' or ARGV[i + 16] end
+
 local into_sorted_sets, batch = {}, { held = {} }
 local function write_accepted()
   write_index('ZADD', into_sorted_sets)

@@ -319,12 +319,21 @@ local function mark_run_running(run)
   redis.pcall('HSET', PREFIX .. ':underway', run, workflow_type(redis.call('HGET', key, RUN.labels)))
 end
 
+-- Whether a manager archives finished trees, and so wants each run that ends in ARCHIVE_DUE (archive/lua/watch-ends.lua).
+local ARCHIVE_DUE = PREFIX .. ':once:#archive-due'
+local archives_until
+local function is_archiving()
+  archives_until = archives_until or tonumber(redis.call('HGET', PREFIX .. ':once:#archived', '#until')) or 0
+  return archives_until >= now
+end
+
 local function finish_run(id)
   local key = key_of('run', id)
   local run = HMGET(key, RUN.failed, RUN.owner, RUN.watched, RUN.submitted_at, RUN.labels, RUN.awaited)
   local state = (tonumber(run.failed) or 0) > 0 and 'failed' or 'completed'
   redis.call('HSET', key, RUN.state, state, RUN.finished_at, now)
   redis.call('ZADD', PREFIX .. ':retention', now + RETENTION, id)
+  if is_archiving() then redis.call('ZADD', ARCHIVE_DUE, NOW, id) end
   redis.pcall('HDEL', PREFIX .. ':underway', id)
   if run.awaited then awaited_ends[#awaited_ends + 1] = '#run:' .. id end
   local ms = now - (tonumber(run.submitted_at) or now)

@@ -99,8 +99,10 @@ local function end_task(id, state, reason, output, err, parents, task, field)
     local retention = PREFIX .. ':retention'
     if collected_ends then
       collect(collected_ends.retention, retention, digits(now + RETENTION), id)
+      if is_archiving() then collect(collected_ends.retention, ARCHIVE_DUE, NOW, id) end
     else
       redis.call('ZADD', retention, now + RETENTION, id)
+      if is_archiving() then redis.call('ZADD', ARCHIVE_DUE, NOW, id) end
     end
   end
 end

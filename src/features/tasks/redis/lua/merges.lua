@@ -3,6 +3,8 @@
 local MERGES, CHECKS = PREFIX .. ':waiters:#merged', PREFIX .. ':waiters:#merged-checks'
 -- The minimum interval between two checks of an alias.
 local RECHECK_MS = 60000
+-- Stands for the submission time of a survivor that was archived when the alias was recorded.
+local ARCHIVED_AT = '-'
 local merges = {}
 
 -- -> the survivor, the digest of the merged submission, and when the survivor ended | nil: the id is no alias
@@ -11,11 +13,15 @@ function merges.find(id)
   if not survivor then return nil end
   local task = HMGET(key_of('task', survivor), TASK.submitted_at, TASK.finished_at)
   -- The survivor may have been deleted, and its id used again.
-  if task.submitted_at == submitted_at then return survivor, digest, task.finished_at end
+  if task.submitted_at == submitted_at or task.submitted_at and submitted_at == ARCHIVED_AT then
+    return survivor, digest, task.finished_at
+  end
+  if not task.submitted_at and is_archived(survivor) then return survivor, digest end
 end
 
 function merges.record(id, survivor, digest)
   local submitted_at = redis.call('HGET', key_of('task', survivor), TASK.submitted_at)
+    or is_archived(survivor) and ARCHIVED_AT
   -- A key that is held for a fixed window can outlast its task.
   if not submitted_at then return end
   redis.call('HSET', MERGES, id, survivor .. ' ' .. submitted_at .. ' ' .. digest)

@@ -17,8 +17,10 @@
 --   {"deduplicated", id of the task that holds the unique key}
 --   {"order_full"}: its order key has too many unfinished tasks
 --   {"not_dead", state}
+--   {"archived", id}
 --   {"unknown"}
 local id, death, body, capability, agent, unique, span = unpack(ARGV, 4, 10)
+if is_archived(id) then return { 'archived', id } end
 local key = key_of('task', id)
 local task = HMGET(key, TASK.state, TASK.deaths, TASK.reason, TASK.deadline_at, TASK.in_run, TASK.unique,
   TASK.failed_dependencies, TASK.finished_at, TASK.approval, TASK.root, TASK.retired_by, TASK.order_key,

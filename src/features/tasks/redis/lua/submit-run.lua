@@ -24,6 +24,7 @@
 --
 -- Reply:
 --   {"accepted", {tasks that are now ready}, {tasks that ended}, 1 if more dependents must be released | 0}
+--   {"archived", id}: the run or its root must be restored first
 --   {"duplicate"}: the same run was already submitted
 --   {"conflict"}: a different task or run has this id
 --   {"busy"}: another client is submitting the run, or it is being deleted
@@ -34,6 +35,8 @@
 --   {"unknown_dependency", key, key of the dependency}
 local run, mode, last, total, digest, owner, labels, assigns, indexes, budgeted, lineage, ordered, shared =
   unpack(ARGV, 4, 16)
+local archived = archived_among(run, indexes)
+if archived then return { 'archived', archived } end
 local FIRST_RECORD = 17 + shared
 local run_key = key_of('run', run)
 local members = PREFIX .. ':members:{' .. run .. '}'

@@ -4,7 +4,7 @@
 --   '<max> <root>': the descendant limit of its root | '' if the task is not a descendant
 --   its ancestors, as cancel-gate.lua reads them
 --   then the arguments of accept.lua
--- Reply, per task: {"too_many"}, {"tree_cancelled", top}, or the result of accept.lua
+-- Reply, per task: {"archived", id}, {"too_many"}, {"tree_cancelled", top}, or the result of accept.lua
 local answers = {}
 local i = 4
 write_after(function()
@@ -12,8 +12,11 @@ write_after(function()
     local max, root = string.match(ARGV[i], '^(%S+) (.*)$')
     local top = cancelled_above(ARGV[i + 1])
     i = i + 1
+    local archived = archived_among(ARGV[i + 1], indexes_at(i + 1))
+    if archived then
+      answers[#answers + 1], i = { 'archived', archived }, skip(i + 1)
     -- A task that is already stored is a duplicate, even if its parent was cancelled since.
-    if top and redis.call('EXISTS', key_of('task', ARGV[i + 1])) == 0 then
+    elseif top and redis.call('EXISTS', key_of('task', ARGV[i + 1])) == 0 then
       answers[#answers + 1], i = { 'tree_cancelled', top }, skip(i + 1)
     elseif max and not count_descendants(PREFIX, root, 1, max) then
       answers[#answers + 1], i = { 'too_many' }, skip(i + 1)

@@ -1,0 +1,155 @@
+// Moves finished trees from Redis to PostgreSQL, and deletes them there when their time has come.
+
+import type { Redis } from 'ioredis';
+import type { Postgres } from '../../base/postgres/client.js';
+import { withStoreErrors } from '../../base/redis/store-errors.js';
+import type { Keys } from '../catalog.js';
+import type { TaskStore } from '../tasks/store.js';
+import { Marks } from './marks.js';
+import { ArchiveTables, type ExpiredTree } from './postgres-store.js';
+import { ArchiveReader } from './reader.js';
+import { MAX_RECORD_BYTES } from './record.js';
+import { type Claim, RedisTrees, type WholeTree } from './redis-trees.js';
+import { toRow } from './rows.js';
+import type { Archive, Archiving, Expiry, ExpiryOptions } from './store.js';
+
+export interface ArchiveDeps {
+  readonly redis: Redis;
+  readonly keys: Keys;
+  readonly postgres: Postgres;
+  readonly partition: number;
+  /** The tasks in Redis. */
+  readonly tasks: Pick<TaskStore, 'covered' | 'unpublishedDeadLetters'>;
+  /** The retention period in ms, as this process knows it. */
+  readonly retentionMs: () => number;
+}
+
+/** Trees are written together until they have this size. */
+const BATCH_BYTES = 8 * 1024 * 1024;
+const PAGE = 500;
+
+export class PostgresArchive implements Archive {
+  readonly marks: Marks;
+  readonly tables: ArchiveTables;
+  readonly reader: ArchiveReader;
+  readonly #trees: RedisTrees;
+  readonly #deps: ArchiveDeps;
+
+  constructor(deps: ArchiveDeps) {
+    const { redis, keys, postgres, partition, retentionMs } = deps;
+    this.#deps = deps;
+    this.marks = new Marks(redis, keys);
+    this.tables = new ArchiveTables(postgres, partition);
+    this.#trees = new RedisTrees(redis, keys, retentionMs);
+    this.reader = new ArchiveReader(this.tables, this.marks, this.#trees);
+  }
+
+  async holds(id: string): Promise<boolean> {
+    return (await this.marks.locate(id)).place === 'archive';
+  }
+
+  watchEnds(ms: number): Promise<boolean> {
+    return this.marks.watchEnds(ms);
+  }
+
+  checkMarks(): Promise<boolean> {
+    return this.marks.check((after) => this.tables.runsAfter(after, 2 * PAGE));
+  }
+
+  async overdue(afterMs: number): Promise<number> {
+    const { redis, keys } = this.#deps;
+    const { now } = await this.marks.locate('');
+    return withStoreErrors(() => redis.zcount(keys.archiveDue, '-inf', now - afterMs));
+  }
+
+  async moveDue(afterMs: number): Promise<Archiving> {
+    const { now, more, trees: claims, interrupted, shared } = await this.#trees.claim(afterMs);
+    const skipped = shared.map((root) => ({ root, why: 'one of its runs also has tasks of another tree' }));
+    let batch: { claim: Claim; tree: WholeTree }[] = [];
+    let [trees, tasks, size] = [0, 0, 0];
+    const flush = async (): Promise<void> => {
+      const stored = await this.tables.put(await Promise.all(batch.map(({ claim, tree }) => toRow(claim, tree, now))));
+      for (const { tree } of await this.#trees.delete(batch.filter(({ claim }) => stored.has(claim.root)))) {
+        trees += 1;
+        tasks += tree.tasks.length;
+      }
+      [batch, size] = [[], 0];
+    };
+    for await (const { claim, tree, bytes } of this.#trees.read(claims)) {
+      if (tree === undefined) {
+        await this.#trees.skip(claim);
+        skipped.push({ root: claim.root, why: `it has more than ${MAX_RECORD_BYTES / 2 ** 20} MiB` });
+      } else if (await this.#isSettled(claim, tree)) {
+        batch.push({ claim, tree: await this.#withCancellations(tree) });
+        size += bytes;
+        if (size >= BATCH_BYTES) await flush();
+      }
+    }
+    await flush();
+    // Such a tree is marked, but a part of it is in Redis. It is archived again from the start.
+    for (const root of interrupted) await this.reader.restore(root);
+    return { trees, tasks, skipped, more };
+  }
+
+  /** False while a manager still has work to do on the tree. It is due again once its claim has ended. */
+  async #isSettled({ root }: Claim, { tasks }: WholeTree): Promise<boolean> {
+    // A run of the first release that is not yet in the index of its tree.
+    if (tasks.every(({ id, fields }) => (fields.root ?? root) !== root && id.split('.', 1)[0] !== fields.root))
+      return false;
+    // A dead letter is built from its task in Redis.
+    const dead = tasks.flatMap(({ id, fields }) => (fields.state === 'dead' ? [id] : []));
+    return dead.length === 0 || (await this.#deps.tasks.unpublishedDeadLetters(dead)).length === 0;
+  }
+
+  async #withCancellations(whole: WholeTree): Promise<WholeTree> {
+    if (whole.tree.cancelled === undefined) return whole;
+    const tasks = [];
+    for (let from = 0; from < whole.tasks.length; from += PAGE) {
+      const some = whole.tasks.slice(from, from + PAGE);
+      const found = await this.#deps.tasks.covered(
+        whole.tree.root,
+        some.map(({ id }) => id),
+      );
+      const covered = new Map(found.map((task) => [task.id, task]));
+      tasks.push(...some.map((task) => ({ ...task, covered: covered.get(task.id) })));
+    }
+    return { ...whole, tasks };
+  }
+
+  async expire(before: number, { isDryRun = false, signal }: ExpiryOptions = {}): Promise<Expiry> {
+    let [trees, tasks, kept] = [0, 0, 0];
+    for (let last: ExpiredTree | undefined; !signal?.aborted; ) {
+      const page = await this.tables.expired(before, last, PAGE);
+      const needed = await Promise.all(page.map(({ letters }) => this.#hasLetter(letters)));
+      const free = new Map(page.flatMap((tree, i) => (needed[i] ? [] : [[tree.root, tree.tasks] as const])));
+      const roots = [...free.keys()];
+      const isDeleting = !isDryRun && roots.length > 0;
+      for (const root of isDeleting
+        ? await this.tables.delete(roots, before, (names) => this.marks.remove(names))
+        : roots) {
+        trees += 1;
+        tasks += free.get(root)!;
+      }
+      kept += page.length - free.size;
+      if (page.length < PAGE) break;
+      last = page.at(-1);
+    }
+    return { trees, tasks, kept };
+  }
+
+  async #hasLetter(ids: readonly string[]): Promise<boolean> {
+    const { redis, keys } = this.#deps;
+    for (let from = 0; from < ids.length; from += PAGE) {
+      const scores = await withStoreErrors(() => redis.zmscore(keys.letters, ...ids.slice(from, from + PAGE)));
+      if (scores.some((score) => score !== null)) return true;
+    }
+    return false;
+  }
+
+  async expireChunks(before: number): Promise<void> {
+    for (let deleted = PAGE; deleted === PAGE; ) {
+      deleted = await this.tables.deleteChunks(before, PAGE);
+      if (deleted > 0) await this.marks.remove([]);
+    }
+  }
+}

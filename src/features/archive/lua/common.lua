@@ -1,0 +1,44 @@
+-- The prelude of the scripts of the archive. Included after marks.lua. docs/internals/adr/0023-the-archive.md describes
+-- the protocol.
+local PREFIX = ARGV[1]
+local DUE, RUNS = PREFIX .. ':once:#archive-due', PREFIX .. ':runs'
+local seconds, micros = unpack(redis.call('TIME'))
+local now = seconds * 1000 + math.floor(micros / 1000)
+
+-- The process that moves a tree holds a token, which is the tree's score in DUE: the end of its lease, plus a fraction
+-- that tells the direction. Replacing the score stops that process at its next step.
+local LEASE_MS, TO_ARCHIVE, TO_REDIS = 5000, '.5', '.25'
+local function take(root, direction, extra_ms)
+  local token = string.format('%.0f', now + LEASE_MS + extra_ms) .. direction
+  redis.call('ZADD', DUE, token, root)
+  return token
+end
+
+local function tree_key(root) return PREFIX .. ':tree:{' .. root .. '}' end
+local function is_in_redis(root) return redis.call('ZSCORE', RUNS, root) or redis.call('EXISTS', tree_key(root)) == 1 end
+
+local function mark(name)
+  if is_marked(name) then return end
+  if not has_archive then redis.call('HSET', ARCHIVED, '#used', 1) end
+  has_archive = true
+  local field, new = mark_of(name)
+  redis.call('HSET', ARCHIVED, field, (redis.call('HGET', ARCHIVED, field) or '') .. new)
+end
+
+local function unmark(name)
+  local field, old = mark_of(name)
+  local marks = redis.call('HGET', ARCHIVED, field) or ''
+  local from, to = string.find(marks, old, 1, true)
+  if not from then return end
+  marks = string.sub(marks, 1, from - 1) .. string.sub(marks, to + 1)
+  if marks == '' then redis.call('HDEL', ARCHIVED, field) else redis.call('HSET', ARCHIVED, field, marks) end
+end
+
+-- After Redis may have lost data, managers restore the marks from PostgreSQL. '#checked' is the time of that loss,
+-- followed by the last run that was checked, or by '*' once all were.
+-- -> the time of the last loss, and the progress since then
+local function mark_check()
+  local loss = redis.call('HGET', PREFIX .. ':epoch', EPOCH.noticed_at) or '0'
+  local checked, progress = string.match(redis.call('HGET', ARCHIVED, '#checked') or '', '^(%S+) (.*)$')
+  return loss, checked == loss and progress or ''
+end

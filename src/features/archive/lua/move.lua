@@ -1,0 +1,36 @@
+#!lua flags=allow-oom
+-- Runs steps of moving trees out of Redis or into it. A step runs only while its process holds the tree's token.
+--
+-- ARGV[2]: JSON, a list of {root, token, commands}, optionally with
+--   seals: the digest of survey(). Unless the tree has changed since, this step marks it as archived
+--   opens: the marks to remove, after which the tree is in Redis again
+--   ends: true in the last step of either direction
+-- Reply, per step: 1 if it has run | 0
+local function run(step)
+  local root = step.root
+  if tonumber(redis.call('ZSCORE', DUE, root)) ~= tonumber(step.token) then return 0 end
+  if step.seals then
+    local tree = survey(root)
+    if type(tree) == 'string' or tree.digest ~= step.seals then
+      redis.call('ZADD', DUE, now, root)
+      return 0
+    end
+    mark(root)
+    for _, each in ipairs(tree.runs) do
+      if each[1] ~= root then mark(each[1]) end
+    end
+  end
+  for _, command in ipairs(step.commands) do redis.call(unpack(command)) end
+  if step.opens then
+    for _, name in ipairs(step.opens) do unmark(name) end
+    redis.call('HINCRBY', ARCHIVED, '#restores', 1)
+    redis.call('ZADD', DUE, now, root)
+  elseif step.ends then
+    redis.call('ZREM', DUE, root)
+  end
+  return 1
+end
+
+local answers = {}
+for i, step in ipairs(cjson.decode(ARGV[2])) do answers[i] = run(step) end
+return answers

@@ -1,0 +1,17 @@
+#!lua flags=allow-oom
+-- Reserves an archived tree for restoring it. This stops a process that is still deleting it.
+--
+-- ARGV[2..3]: its root, and the id by which it was found
+-- Reply: the token | '': the tree is in Redis
+local root, id = ARGV[2], ARGV[3]
+-- A manager completes an interrupted restore after this time. Any process that needs the tree does so earlier.
+local RESTORE_MS = 60000
+if not is_marked(root) and is_in_redis(root) then
+  -- Redis has gone back to a time before this run was submitted.
+  unmark(id)
+  return ''
+end
+mark(root)
+-- Processes that restore a tree at the same time share the token, since they write the same.
+local score = redis.call('ZSCORE', DUE, root)
+return score and string.sub(score, -#TO_REDIS) == TO_REDIS and score or take(root, TO_REDIS, RESTORE_MS)

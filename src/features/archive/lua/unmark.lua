@@ -1,0 +1,6 @@
+#!lua flags=allow-oom
+-- Records that something was deleted from the archive, so that processes drop their copies.
+--
+-- ARGV[2..]: the runs that were deleted
+for i = 2, #ARGV do unmark(ARGV[i]) end
+return redis.call('HINCRBY', ARCHIVED, '#deletions', 1)

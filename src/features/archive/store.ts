@@ -1,0 +1,47 @@
+// The interface of the archive. Invariant: a finished tree is in Redis or, once it is marked there, whole in PostgreSQL.
+// The other stores read it from either place, and restore it before they change it (read-through.ts).
+
+export interface Archiving {
+  readonly trees: number;
+  readonly tasks: number;
+  /** The trees that cannot be archived. */
+  readonly skipped: readonly { readonly root: string; readonly why: string }[];
+  /** Whether more trees may be due. */
+  readonly more: boolean;
+}
+
+export interface Expiry {
+  readonly trees: number;
+  readonly tasks: number;
+  /** The trees that were kept, because the replay of a dead letter needs them. */
+  readonly kept: number;
+}
+
+export interface ExpiryOptions {
+  readonly isDryRun?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * The archive of one partition. Any number of processes may call these methods concurrently, and may die at any time.
+ * They reject with STORE_UNAVAILABLE.
+ */
+export interface Archive {
+  /** Whether a run or task is archived. Does not need PostgreSQL. */
+  holds(id: string): Promise<boolean>;
+  /**
+   * For the next `ms`, trees become due when they end. 0 stops that. Resolves to whether trees that ended earlier remain
+   * to be found by further calls.
+   */
+  watchEnds(ms: number): Promise<boolean>;
+  /** Restores some of the marks that Redis may have lost. Resolves to whether all are there. */
+  checkMarks(): Promise<boolean>;
+  /** Archives some of the trees that ended at least `afterMs` ago. */
+  moveDue(afterMs: number): Promise<Archiving>;
+  /** The number of runs that ended at least `afterMs` ago and are still to be archived. Does not need PostgreSQL. */
+  overdue(afterMs: number): Promise<number>;
+  /** Deletes the trees that ended before a time, in Unix ms. */
+  expire(before: number, options?: ExpiryOptions): Promise<Expiry>;
+  /** Deletes the chunks of the trees that ended before a time, unless a replay may continue them. */
+  expireChunks(before: number): Promise<void>;
+}
