@@ -70,6 +70,7 @@ const FEATURES = [
   'notifications',
   'executions',
   'details',
+  'configuration',
   'partitions',
   'archive',
   'composition',

@@ -281,9 +281,16 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
     ownPolicy: policyOf(config),
     threadIdleMs: config.MUSTER_THREAD_IDLE_MS,
   });
+  let joined = partitions.join(stores);
+  if (postgres !== undefined) {
+    const { withConfiguration } =
+      require('../features/configuration/stores.js') as typeof import('../features/configuration/stores.js');
+    const report = (error: string): void => emitToAll('loop.failed', { loop: 'configuration', error });
+    joined = withConfiguration(joined, { redis, keys, postgres, report });
+  }
   return {
     bus,
-    ...partitions.join(stores),
+    ...joined,
     feed,
     clock: systemClock,
     random: systemRandom,

@@ -34,6 +34,7 @@ import type * as breakerMetrics from './breakers/metrics.js';
 import * as budgetErrors from './budgets/errors.js';
 import { budgetEvents } from './budgets/events.js';
 import { budgetKeys } from './budgets/keys.js';
+import { configurationKeys } from './configuration/keys.js';
 import { coordinationEvents } from './coordination/events.js';
 import { syncKeys } from './coordination/keys.js';
 import { costEvents } from './costs/events.js';
@@ -151,6 +152,7 @@ export const KEYS = {
   ...scheduleKeys,
   ...registryKeys,
   ...formatKeys,
+  ...configurationKeys,
   ...breakerKeys,
   ...lockKeys,
   ...letterKeys,

@@ -17,6 +17,7 @@ import { RedisBreakerStore } from './breakers/redis-store.js';
 import type { BreakerStore } from './breakers/store.js';
 import type { BudgetStore } from './budgets/store.js';
 import type { Keys } from './catalog.js';
+import type { ConfigurationStore } from './configuration/store.js';
 import type { SyncStore } from './coordination/store.js';
 import type { CostStore } from './costs/store.js';
 import type { ReplayStore } from './dead-letters/replays/store.js';
@@ -63,6 +64,10 @@ export interface Partitioning {
 export interface Stores {
   /** undefined: the installation has one partition. */
   readonly partitions?: Partitioning;
+  /** With partitions: copies the pauses and breakers of the first to the others. */
+  readonly copyGates?: () => Promise<void>;
+  /** Set only with PostgreSQL. */
+  readonly configuration?: ConfigurationStore;
   readonly retention: RetentionStore;
   /** With PostgreSQL: the archive of each partition. */
   readonly archives?: readonly Archive[];

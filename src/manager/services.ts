@@ -5,6 +5,7 @@ import { archiveServices } from '../features/archive/archiver.js';
 import { riskApprover } from '../features/autonomy/risk/approver.js';
 import { routingTuner } from '../features/autonomy/routing/tuner.js';
 import { blobSweeper } from '../features/blobs/sweeper.js';
+import { configurationKeeper } from '../features/configuration/keeper.js';
 import { indexSyncOf } from '../features/dead-letters/dead-letters.js';
 import { letterIndexer } from '../features/dead-letters/indexer.js';
 import { successRecorder } from '../features/dead-letters/last-success.js';
@@ -48,6 +49,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
   return [
     retentionProposer(instance),
     lease(instance),
+    ...configurationKeeper(instance),
     letterIndexer(instance),
     instance.dispatcher.relay(),
     rewindWatch(instance),

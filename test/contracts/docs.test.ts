@@ -93,6 +93,8 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     held: 'reviewer-k3j9x2',
     instanceChannel: 'reviewer-k3j9x2',
     formatChannel: ['3', 'reviewer-k3j9x2'],
+    configurationBases: 'schedule',
+    configurationChange: 'x7k2p9',
     reserved: 'reviewer',
     unplaced: [2, 'deploy'],
     beat: 'reviewer',

@@ -47,27 +47,29 @@ export interface Store {
   readonly config: LiveConfig;
   readonly redis: Redis;
   readonly keys: Keys;
+  readonly postgres: Postgres | undefined;
   readonly journal: RedisJournal;
 }
 
-/** Connects to Redis only, for the journal, API keys and Redis users. */
+/** Connects to Redis, and to PostgreSQL on first use, but not to RabbitMQ: for the journal, API keys and Redis users. */
 export async function withRedis<T>(work: (store: Store) => Promise<T>): Promise<T> {
   const config = liveConfig();
   await checkStore(config.REDIS_URL);
   const { REDIS_URL: url, MUSTER_PREFIX: prefix } = config;
   const redis = await openRedis({ url, tls: clientTls(config), prefix, name: 'muster-cli' });
+  const postgres = openPostgres(config, 'muster-cli');
   try {
     const keys = keysFor(keyPrefix(redis, prefix));
-    return await work({ config, redis, keys, journal: new RedisJournal(redis, keys) });
+    return await work({ config, redis, keys, postgres, journal: new RedisJournal(redis, keys) });
   } finally {
     redis.disconnect();
+    await postgres?.close();
   }
 }
 
 /** Opens the Redis stores for read-only commands, which therefore work while RabbitMQ is unavailable. */
 export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): Promise<T> {
-  return withRedis(async ({ config, redis, keys }) => {
-    const postgres = openPostgres(config, 'muster-cli');
+  return withRedis(async ({ config, redis, keys, postgres }) => {
     const partitions = await readPartitions(config, redis, postgres);
     const joined = partitions.join(redisStores({ redis, subscriber: redis, keys, postgres }));
     const blobs = new Blobs(joined, config);
@@ -89,7 +91,6 @@ export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): 
       return await work(stores);
     } finally {
       partitions.close();
-      await postgres?.close();
     }
   });
 }

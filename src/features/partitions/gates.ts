@@ -43,6 +43,7 @@ export function copyingGates(joined: Stores, partitions: readonly Stores[], repo
   let isCopying = false;
   return {
     ...joined,
+    copyGates: tryToCopy,
     agents: {
       ...agents,
       async setPaused(...args) {

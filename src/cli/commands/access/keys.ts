@@ -6,6 +6,8 @@ import { systemClock, systemNames } from '../../../base/time/clock.js';
 import { ApiKeys, type KeyView } from '../../../features/access/api-keys.js';
 import { ROLES, type Role } from '../../../features/access/contract.js';
 import { RedisKeyStore } from '../../../features/access/redis-store.js';
+import { Configuration } from '../../../features/configuration/configuration.js';
+import { keysWithConfiguration } from '../../../features/configuration/stores.js';
 import { currentActor } from '../../../features/journal/actor.js';
 import { quote, readDuration } from '../../input/option-values.js';
 import { type Output, paint, table } from '../../output/output.js';
@@ -17,7 +19,7 @@ const DEFAULT_GRACE = '24h';
 
 export async function keysCreate(output: Output, _: readonly unknown[], options: Options): Promise<undefined> {
   const expires = text(options, 'expires') ?? DEFAULT_EXPIRES;
-  const created = await withKeys((keys) =>
+  const created = await withKeys(output, (keys) =>
     keys.create({
       role: readRole(text(options, 'role') ?? ''),
       label: text(options, 'label') ?? '',
@@ -36,7 +38,7 @@ export async function keysRotate(
   options: Options,
 ): Promise<undefined> {
   const graceMs = readDuration(text(options, 'grace') ?? DEFAULT_GRACE, '--grace');
-  printKey(output, await withKeys((keys) => keys.rotate(id, graceMs)));
+  printKey(output, await withKeys(output, (keys) => keys.rotate(id, graceMs)));
   return undefined;
 }
 
@@ -45,13 +47,13 @@ export async function keysRevoke(
   [id = '']: readonly (string | undefined)[],
   options: Options,
 ): Promise<undefined> {
-  const record = await withKeys((keys) => keys.revoke(id, text(options, 'reason') ?? ''));
+  const record = await withKeys(output, (keys) => keys.revoke(id, text(options, 'reason') ?? ''));
   output.result(record, () => `Revoked '${id}' (${record.label}). All API processes reject it within 5 s.`);
   return undefined;
 }
 
 export async function keysList(output: Output): Promise<undefined> {
-  const all = await withKeys((keys) => keys.list());
+  const all = await withKeys(output, (keys) => keys.list());
   output.result(all, () =>
     all.length === 0
       ? "No API keys. Create one with 'muster access keys create'."
@@ -84,9 +86,11 @@ function readRole(given: string): Role {
   return found;
 }
 
-function withKeys<T>(work: (keys: ApiKeys) => Promise<T>): Promise<T> {
-  return withRedis(({ config, redis, keys, journal }) => {
-    const store = new RedisKeyStore(redis, keys);
+function withKeys<T>(output: Output, work: (keys: ApiKeys) => Promise<T>): Promise<T> {
+  return withRedis(({ config, redis, keys, postgres, journal }) => {
+    const report = (problem: string): void => output.note(problem);
+    const configuration = postgres && new Configuration({ redis, keys, postgres, report });
+    const store = keysWithConfiguration(new RedisKeyStore(redis, keys), configuration);
     return work(new ApiKeys({ store, journal, clock: systemClock, names: systemNames, actor: currentActor(config) }));
   });
 }

@@ -1,0 +1,40 @@
+// The kinds of configuration. To add one, declare it here, and name the store methods that read and change it in
+// stores.ts.
+import { type LuaModule, loadScript, type Script } from '../../base/redis/script.js';
+import type { Keys } from '../catalog.js';
+import { LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
+
+export interface KindDeclaration {
+  /** The Redis keys that hold it. A kind without a script of its own is one hash from names to values. */
+  readonly keys: readonly [keyof Keys, ...(keyof Keys)[]];
+  /** Defines `kind`, as sync.lua describes it. */
+  readonly script: Script;
+  /** Whether a value can never be taken back, so that it prevails over any other. */
+  readonly isFinal?: (value: string) => boolean;
+}
+
+const script = (...files: (string | LuaModule)[]): Script => loadScript('features/configuration', 'sync', files);
+const TASKS = '../tasks/redis/lua/common';
+const hash = script('kinds/hash');
+
+export const KINDS = {
+  key: { keys: ['accessKeys'], script: hash, isFinal: (value) => 'revoked_at' in JSON.parse(value) },
+  trigger: { keys: ['triggers'], script: hash },
+  notification: { keys: ['notifications'], script: hash },
+  'risk-rule': { keys: ['riskRules'], script: hash },
+  'routing-mode': { keys: ['routingModes'], script: hash },
+  schedule: {
+    keys: ['schedule', 'schedules'],
+    script: script(TASKS, '../schedules/schedule-common', 'kinds/schedule'),
+  },
+  limit: { keys: ['limit', 'limits'], script: script(TASKS, ...LIMITS_AND_LOCKS, 'kinds/limit') },
+  'limit-pause': { keys: ['limit', 'limits'], script: script(TASKS, ...LIMITS_AND_LOCKS, 'kinds/limit-pause') },
+  pause: { keys: ['paused', 'pauses'], script: script(TASKS, 'kinds/pause') },
+  breaker: { keys: ['breakers', 'openBreakers'], script: script('../breakers/common', 'kinds/breaker') },
+} as const satisfies Record<string, KindDeclaration>;
+
+export type Kind = keyof typeof KINDS;
+
+export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];
+/** The kinds that keep tasks from starting. */
+export const CONTROLS: readonly Kind[] = ['limit', 'limit-pause', 'pause', 'breaker'];

@@ -1,0 +1,20 @@
+-- The pause of a limit. The value is the time in ms at which it ends.
+local kind = {}
+
+function kind.names() return redis.call('SMEMBERS', limits().LIMITS) end
+
+function kind.read(name)
+  local ends = redis.call('HGET', limits().limit_key(name), LIMIT.paused_until)
+  return ends and tonumber(ends) > now and ends
+end
+
+function kind.write(name, ends)
+  local key = limits().limit_key(name)
+  if ends and tonumber(ends) > now then
+    redis.call('HSET', key, LIMIT.paused_until, ends)
+    redis.call('SADD', limits().LIMITS, name)
+    limits().check_limit_at(name, tonumber(ends))
+  elseif redis.call('HDEL', key, LIMIT.paused_until) == 1 then
+    limits().apply_change(name)
+  end
+end

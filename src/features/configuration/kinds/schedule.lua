@@ -1,0 +1,20 @@
+-- A schedule, with its next occurrence and counters. The value is the JSON list of the fields and values of its hash.
+local kind = {}
+
+function kind.names() return redis.call('ZRANGE', SCHEDULES, 0, -1) end
+
+function kind.read(name)
+  local stored, fields, values, sorted = redis.call('HGETALL', schedule_key(name)), {}, {}, {}
+  for i = 1, #stored, 2 do fields[#fields + 1], values[stored[i]] = stored[i], stored[i + 1] end
+  -- The order of a hash changes when Redis restarts.
+  table.sort(fields)
+  for i, field in ipairs(fields) do sorted[2 * i - 1], sorted[2 * i] = field, values[field] end
+  return #sorted > 0 and cjson.encode(sorted)
+end
+
+function kind.write(name, value)
+  redis.call('DEL', schedule_key(name))
+  if not value then return redis.call('ZREM', SCHEDULES, name) end
+  redis.call('HSET', schedule_key(name), unpack(cjson.decode(value)))
+  schedule_check(name)
+end

@@ -1,0 +1,25 @@
+#!lua flags=allow-oom
+-- Marks the beginning and end of a change, or of a turn. An end fails if Redis has lost the mark of the beginning.
+--
+-- ARGV[2..], one of:
+--   "begin change", key of the change
+--   "end change", key of the change, key of the bases, name -> µs | 0
+--   "begin turn", key of the checks, turn -> µs
+--   "end turn", key of the checks, turn, then per kind: its name, "<revision> <run_id>" -> µs | 0
+local command, key = ARGV[2], ARGV[3]
+local seconds, micros = unpack(redis.call('TIME'))
+local now_us = seconds * 1000000 + micros
+if command == 'begin change' then
+  redis.call('SET', key, 1, 'PX', 60000)
+elseif command == 'end change' then
+  if redis.call('DEL', key) == 0 then return 0 end
+  redis.call('HSET', ARGV[4], '!' .. ARGV[5], string.format('%.0f', now_us))
+elseif command == 'begin turn' then
+  redis.call('HSET', key, '#turn', ARGV[4])
+else
+  if redis.call('HGET', key, '#turn') ~= ARGV[4] then return 0 end
+  redis.call('HDEL', key, '#turn')
+  local now = string.format('%.0f ', math.floor(now_us / 1000))
+  for i = 5, #ARGV, 2 do redis.call('HSET', key, ARGV[i], now .. ARGV[i + 1]) end
+end
+return now_us
