@@ -137,7 +137,13 @@ describeWithPostgres('configuration', () => {
 
   it('does not fire an occurrence again after the restore of an older backup', async () => {
     const manager = await w.manager();
-    await w.client.schedules.add({ name: 'tick', every_ms: 1000, catch_up: 'all', overlap: 'allow', task: { capability: 'report' } });
+    await w.client.schedules.add({
+      name: 'tick',
+      every_ms: 1000,
+      catch_up: 'all',
+      overlap: 'allow',
+      task: { capability: 'report' },
+    });
     w.note('nobody', ['report']);
     const backup = await backUp();
     const fired = () => w.seen('schedule.fired').map(({ task }) => task);
