@@ -7,7 +7,7 @@ import { isDenied } from '../../base/redis/store-errors.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import { type Compared, Comparer } from './comparer.js';
-import { ALL_KINDS, type Kind } from './kinds.js';
+import { ALL_KINDS, CONTROLS, type Kind } from './kinds.js';
 import type { ConfigurationStore } from './store.js';
 import { lostData, WorkingCopy } from './working-copy.js';
 
@@ -46,6 +46,11 @@ export class Configuration implements ConfigurationStore {
   readonly #comparer: Comparer;
   /** The latest check of each kind that this process has seen, in ms by the Redis clock. */
   readonly #seen = new Map<Kind, number>();
+  /**
+   * The kinds for which this process relies on the checks of others: those that it has compared once, and the controls,
+   * since thousands of agents cannot all connect to PostgreSQL.
+   */
+  readonly #trusted = new Set<Kind>(CONTROLS);
   /** The turn that has not begun. Callers join it, so a process has one connection to PostgreSQL for this. */
   #next: { readonly wanted: Map<Kind, Set<string>>; readonly done: Promise<Compared> } | undefined;
   #last: Promise<unknown> = Promise.resolve();
@@ -89,7 +94,9 @@ export class Configuration implements ConfigurationStore {
     const seen = kinds.map((kind) => this.#seen.get(kind) ?? 0);
     const { now, process, checks } = await this.#copy.checks(kinds);
     const isLost = checks.some((check, i) => seen[i]! - (check?.at ?? 0) > REWOUND_MS);
-    const isSuspect = checks.some((check, i) => check?.process !== process || check.at < seen[i]!);
+    const isSuspect =
+      kinds.some((kind) => !this.#trusted.has(kind)) ||
+      checks.some((check, i) => check?.process !== process || check.at < seen[i]!);
     if (!isLost) for (const [i, kind] of kinds.entries()) this.#seen.set(kind, Math.max(seen[i]!, checks[i]?.at ?? 0));
     if (!isSuspect && checks.every((check) => now - check!.at < FRESH_MS)) return;
     const failure = this.#failure;
@@ -167,7 +174,10 @@ export class Configuration implements ConfigurationStore {
     try {
       const compared = await this.#comparer.compare(wanted);
       if (compared.hasRestored) await this.#deps.onRestored?.();
-      for (const kind of wanted.keys()) this.#seen.set(kind, compared.at);
+      for (const kind of wanted.keys()) {
+        this.#seen.set(kind, compared.at);
+        this.#trusted.add(kind);
+      }
       this.#failure = undefined;
       return compared;
     } catch (error) {

@@ -184,7 +184,7 @@ describeWithPostgres('configuration', () => {
 
   it('claims while PostgreSQL is down, until Redis has lost the controls', async () => {
     const { tasks } = (await operator(POSTGRES_DOWN)).client.instance.ports;
-    const claim = () => tasks.claim({ id: 'unknown', holder: 'ann-abc123' });
+    const claim = () => tasks.claim({ id: 'unknown', holder: 'ann-abc123', redelivered: false });
     expect(await claim()).toMatchObject({ outcome: 'unknown' });
     const { configuration } = w.client.instance.ports;
     await configuration!.restore();
@@ -208,7 +208,8 @@ describeWithPostgres('configuration', () => {
     const url = Object.assign(new URL(sharedRedisUrl()), { username: user!.name, password: 'secret' });
     const { client } = await operator({ REDIS_URL: url.href });
     try {
-      const claim = () => client.instance.ports.tasks.claim({ id: 'unknown', holder: 'ann-abc123' });
+      const claim = () =>
+        client.instance.ports.tasks.claim({ id: 'unknown', holder: 'ann-abc123', redelivered: false });
       await client.limits.set('provider', { concurrency: 2 });
       await restore();
       await claim();
