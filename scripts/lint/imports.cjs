@@ -70,9 +70,9 @@ const FEATURES = [
   'notifications',
   'executions',
   'details',
-  'configuration',
   'partitions',
   'archive',
+  'configuration',
   'composition',
 ];
 

@@ -1,23 +1,13 @@
 // Connects the stores of the features to the configuration in PostgreSQL: their reads verify it first, and their changes
 // are saved before they resolve.
 import type { KeyStore } from '../access/redis-store.js';
+import { overlay } from '../archive/overlay.js';
 import type { StoredRule } from '../notifications/contract.js';
 import type { Stores } from '../stores.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { StoredTrigger } from '../triggers/store.js';
 import { Configuration, type ConfigurationDeps } from './configuration.js';
 import { CONTROLS, type Kind } from './kinds.js';
-
-/** `store` with some methods replaced. */
-function overriding<Store extends object>(store: Store, methods: Partial<Store>): Store {
-  return new Proxy(methods as Store, {
-    get(own, name) {
-      if (Object.hasOwn(own, name)) return Reflect.get(own, name);
-      const member = Reflect.get(store, name, store);
-      return typeof member === 'function' ? member.bind(store) : member;
-    },
-  });
-}
 
 type Method = (...args: unknown[]) => Promise<unknown>;
 
@@ -50,30 +40,30 @@ export function withConfiguration(stores: Stores, deps: ConfigurationDeps): Stor
     ...stores,
     configuration,
     tasks: guardedTasks(stores, configuration, deps),
-    agents: overriding(agents, {
+    agents: overlay(agents, {
       ...reading(['pause'], agents, 'paused', 'pauses'),
       setPaused: (name, ...rest) => change('pause', name, () => agents.setPaused(name, ...rest)),
     }),
-    breakers: overriding(breakers, {
+    breakers: overlay(breakers, {
       ...reading(['breaker'], breakers, 'list'),
       open: (name, order) => change('breaker', name, () => breakers.open(name, order)),
       close: (name, order) => change('breaker', name, () => breakers.close(name, order)),
     }),
-    limits: overriding(limits, {
+    limits: overlay(limits, {
       ...reading(['limit', 'limit-pause'], limits, 'find', 'list'),
       set: (key, definition) => change('limit', key, () => limits.set(key, definition)),
       clear: (key) => change('limit', key, () => limits.clear(key), isTrue),
       pause: (key, ms) => change('limit-pause', key, () => limits.pause(key, ms)),
       resume: (key) => change('limit-pause', key, () => limits.resume(key), isTrue),
     }),
-    notifications: overriding(notifications, {
+    notifications: overlay(notifications, {
       ...reading(['notification'], notifications, 'find', 'list'),
       swap(name, from, to, marks) {
         const swap = () => notifications.swap(name, from, to, marks);
         return settingOf(from) === settingOf(to) ? swap() : change('notification', name, swap, isTrue);
       },
     }),
-    risks: overriding(risks, {
+    risks: overlay(risks, {
       ...reading(['risk-rule'], risks, 'rule', 'rules'),
       async change(step) {
         const isDone = await risks.change(step);
@@ -90,11 +80,11 @@ export function withConfiguration(stores: Stores, deps: ConfigurationDeps): Stor
           (existed) => existed || rule !== undefined,
         ),
     }),
-    routing: overriding(routing, {
+    routing: overlay(routing, {
       ...reading(['routing-mode'], routing, 'modes'),
       setMode: (name, mode) => change('routing-mode', name, () => routing.setMode(name, mode)),
     }),
-    schedules: overriding(schedules, {
+    schedules: overlay(schedules, {
       ...reading(['schedule'], schedules, 'find', 'list'),
       ...after(() => configuration.verify(['schedule'], { strict: true }), schedules, ['due']),
       put: (spec, ...rest) =>
@@ -115,7 +105,7 @@ export function withConfiguration(stores: Stores, deps: ConfigurationDeps): Stor
         return answer;
       },
     }),
-    triggers: overriding(triggers, {
+    triggers: overlay(triggers, {
       ...reading(['trigger'], triggers, 'find', 'list'),
       swap(name, from, to) {
         const swap = () => triggers.swap(name, from, to);
@@ -157,7 +147,7 @@ function guardedTasks({ tasks, partitions }: Stores, configuration: Configuratio
       });
     return reconnecting;
   };
-  return overriding<TaskStore>(tasks, {
+  return overlay<TaskStore>(tasks, {
     ...after(beforeClaim, tasks, ['claim', 'setOpenings']),
     ...after(beforeAssigning, tasks, ['submit', 'submitRun', 'settle', 'release']),
   });
@@ -166,7 +156,7 @@ function guardedTasks({ tasks, partitions }: Stores, configuration: Configuratio
 /** API keys are not among the stores, since only the API, the MCP server and the CLI use them. */
 export function keysWithConfiguration(keys: KeyStore, configuration: Stores['configuration']): KeyStore {
   if (!(configuration instanceof Configuration)) return keys;
-  return overriding(keys, {
+  return overlay(keys, {
     ...after(() => configuration.verify(['key'], { strict: true }), keys, ['find', 'list']),
     replace: (before, next) => configuration.change('key', next.id, () => keys.replace(before, next), isTrue),
   });
