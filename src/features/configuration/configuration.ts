@@ -1,6 +1,6 @@
 // Decides when a process compares the configuration with PostgreSQL, and how long its callers wait for that.
 import type { Redis } from 'ioredis';
-import { StoreUnreachable } from '../../base/errors/errors.js';
+import { PostgresUnavailable, StoreUnreachable } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import type { Postgres } from '../../base/postgres/client.js';
 import { isDenied } from '../../base/redis/store-errors.js';
@@ -200,7 +200,7 @@ export class Configuration implements ConfigurationStore {
     const fail = this.#failing();
     return new Promise((resolve, reject) => {
       const cancel = this.#clock.after(ms, () => {
-        const error = new Error(`PostgreSQL at ${this.#deps.postgres.where} did not respond within ${ms} ms`);
+        const error = PostgresUnavailable(this.#deps.postgres.where, `no response within ${ms} ms`);
         fail(error, ms === WAIT_MS);
         reject(error);
       });
