@@ -48,18 +48,16 @@ export class PostgresArchive implements Archive {
     return (await this.marks.locate(id)).place === 'archive';
   }
 
-  watchEnds(ms: number): Promise<boolean> {
-    return this.marks.watchEnds(ms);
+  watchEnds(ms: number, afterMs: number): Promise<boolean> {
+    return this.marks.watchEnds(ms, afterMs);
   }
 
   checkMarks(): Promise<boolean> {
     return this.marks.check((after) => this.tables.runsAfter(after, 2 * PAGE));
   }
 
-  async overdue(afterMs: number): Promise<number> {
-    const { redis, keys } = this.#deps;
-    const { now } = await this.marks.locate('');
-    return withStoreErrors(() => redis.zcount(keys.archiveDue, '-inf', now - afterMs));
+  overdue(byMs: number): Promise<number> {
+    return this.marks.overdue(byMs);
   }
 
   async moveDue(afterMs: number): Promise<Archiving> {

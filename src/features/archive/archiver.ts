@@ -27,7 +27,7 @@ function archiver({ ports, config, emitter }: Instance, archive: Archive): Servi
     const [{ tasksMs }, behind] = await Promise.all([ports.retention.policy(), ports.formats.behind(ARCHIVE_FORMAT)]);
     // Earlier versions do not report the end of a run, so the runs are found again once they have left.
     const isOn = afterMs < tasksMs && behind.length === 0;
-    const isBehind = await archive.watchEnds(isOn ? WATCH_MS : 0);
+    const isBehind = await archive.watchEnds(isOn ? WATCH_MS : 0, afterMs);
     if (!(await archive.checkMarks())) return 0;
     if (!isOn) return INTERVAL_MS;
     // A claim delays its trees by `afterMs`, so none is made until PostgreSQL responds again.

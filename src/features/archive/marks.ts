@@ -64,7 +64,11 @@ export class Marks {
   }
 
   /** For `ms`, runs become due when they end. Resolves to whether runs that ended earlier remain to be added. */
-  async watchEnds(ms: number): Promise<boolean> {
-    return (await this.#run(scripts.watchEnds, ms)) === 1;
+  async watchEnds(ms: number, afterMs: number): Promise<boolean> {
+    return (await this.#run(scripts.watchEnds, ms, afterMs)) === 1;
+  }
+
+  async overdue(byMs: number): Promise<number> {
+    return (await this.#run(scripts.overdue, byMs)) as number;
   }
 }

@@ -11,6 +11,7 @@ export const scripts = {
   reserve: script('reserve'),
   locate: script('locate'),
   checkMarks: script('check-marks'),
+  overdue: script('overdue'),
   unmark: script('unmark'),
   watchEnds: script('watch-ends'),
 };

@@ -30,16 +30,16 @@ export interface Archive {
   /** Whether a run or task is archived. Does not need PostgreSQL. */
   holds(id: string): Promise<boolean>;
   /**
-   * For the next `ms`, trees become due when they end. 0 stops that. Resolves to whether trees that ended earlier remain
+   * For the next `ms`, trees become due `afterMs` after they end. 0 stops that. Resolves to whether trees that ended earlier remain
    * to be found by further calls.
    */
-  watchEnds(ms: number): Promise<boolean>;
+  watchEnds(ms: number, afterMs: number): Promise<boolean>;
   /** Restores some of the marks that Redis may have lost. Resolves to whether all are there. */
   checkMarks(): Promise<boolean>;
   /** Archives some of the trees that ended at least `afterMs` ago. */
   moveDue(afterMs: number): Promise<Archiving>;
-  /** The number of runs that ended at least `afterMs` ago and are still to be archived. Does not need PostgreSQL. */
-  overdue(afterMs: number): Promise<number>;
+  /** The number of runs that have been due for at least `byMs`. Does not need PostgreSQL. */
+  overdue(byMs: number): Promise<number>;
   /** Deletes the trees that ended before a time, in Unix ms. */
   expire(before: number, options?: ExpiryOptions): Promise<Expiry>;
   /** Deletes the chunks of the trees that ended before a time, unless a replay may continue them. */

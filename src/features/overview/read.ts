@@ -8,6 +8,7 @@ import type { StoreReader } from '../stores.js';
 import { withPaths } from '../tasks/tree-view/paths.js';
 import { MINUTE_MS } from '../throughput/store.js';
 import { isWatched } from '../triggers/rules.js';
+import { archiveProblems } from './archive.js';
 import { Failures } from './failures.js';
 import { keyLabelsOf } from './key-labels.js';
 import { ReadyCount } from './ready-count.js';
@@ -60,6 +61,7 @@ export class FleetReader {
       notificationRules,
       limited,
       readers,
+      ofArchive,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -79,6 +81,7 @@ export class FleetReader {
       stores.notifications.list(),
       stores.limits.backlog(),
       stores.formats.readers(),
+      archiveProblems(stores),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -101,7 +104,7 @@ export class FleetReader {
         ...states.map(({ state }) => state?.by),
       ]),
       ...failures,
-      servers: [...servers, ...formatProblems(readers, stores.config.MUSTER_POSTGRES_URL !== undefined)],
+      servers: [...servers, ...ofArchive, ...formatProblems(readers, stores.config.MUSTER_POSTGRES_URL !== undefined)],
       reserved: await readReserved(overviews, waiting, nowMs),
       successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
       approvals: await withPaths(tasks, asking.tasks, ({ id }) => id),

@@ -40,7 +40,7 @@ describeWithPostgres('the archiver', () => {
     );
     const { id } = await other.submit('leaf', { text: 'kept' });
     expect(await other.result(id)).toEqual({ text: 'kept' });
-    expect(await w.client.instance.ports.archives![0]!.overdue(0)).toBe(0);
+    expect(await w.redis.exists(`${w.keyPrefix}:once:#archive-due`)).toBe(0);
     await other.close();
     await haveLeft([id]);
     expect(await w.client.result(id)).toEqual({ text: 'kept' });

@@ -2,6 +2,7 @@
 import { Postgres } from '../../../src/base/postgres/client.js';
 import { openRedis } from '../../../src/base/redis/client.js';
 import { keysFor } from '../../../src/features/catalog.js';
+import { archiveProblems } from '../../../src/features/overview/archive.js';
 import { redisStores } from '../../../src/features/stores.js';
 import { Chance } from '../../../src/testing/index.js';
 import { describeWithPostgres } from '../../support/postgres.js';
@@ -31,7 +32,6 @@ describeWithPostgres('the archive', () => {
   });
   afterAll(() => w.close());
 
-  const archive = () => w.client.instance.ports.archives![0]!;
   /** A change that changes nothing. */
   const restore = (some = roots) =>
     Promise.all(some.map((root) => w.client.instance.ports.tasks.forget(root, ['none'])));
@@ -176,10 +176,11 @@ describeWithPostgres('the archive', () => {
     expect(await answers(w.client, roots)).toEqual(expected);
   }, 120_000);
 
-  it('reports how many runs are overdue', async () => {
+  it('tells an operator how many runs are overdue', async () => {
+    const problems = () => archiveProblems(w.client.instance.ports);
     await restore().then(endLeases);
-    expect(await archive().overdue(0)).toBe(roots.length);
+    expect(await problems()).toMatchObject([{ cause: `${roots.length} finished runs are overdue for the archive` }]);
     await archiveAll(w);
-    expect(await archive().overdue(0)).toBe(0);
+    expect(await problems()).toEqual([]);
   });
 });

@@ -133,7 +133,7 @@ export async function settled(client: Client): Promise<void> {
 export async function archiveAll({ client }: World): Promise<number> {
   let count = 0;
   for (const archive of client.instance.ports.archives!) {
-    while (await archive.watchEnds(600_000));
+    while (await archive.watchEnds(600_000, 0));
     while (!(await archive.checkMarks()));
     for (let more = true; more; ) {
       const moved = await archive.moveDue(0);

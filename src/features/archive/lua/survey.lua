@@ -54,7 +54,7 @@ local function survey(root)
     end
   end
   if #tree.runs == 0 then return 'gone' end
-  local budget = redis.call('HVALS', PREFIX .. ':budget:{' .. root .. '}')
+  local budget = redis.call('HGETALL', PREFIX .. ':budget:{' .. root .. '}')
   table.sort(budget)
   facts[#facts + 1] = table.concat(budget, ' ')
   facts[#facts + 1] = redis.call('ZRANGE', PREFIX .. ':once:#tree:logs:' .. root, -1, -1)[1] or ''

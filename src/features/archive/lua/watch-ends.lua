@@ -1,17 +1,17 @@
 #!lua flags=allow-oom
--- Makes the scripts that end runs add them to DUE (report_end in the tasks' common.lua), and adds a page of the runs
+-- Makes the scripts that end runs add them to DUE (is_archiving in the tasks' common.lua), and adds a page of the runs
 -- that have ended while they did not. The request expires, so that DUE does not grow if no manager archives.
 --
--- ARGV[2]: for how long, in ms | 0: stop
+-- ARGV[2..3]: for how long, in ms | 0: stop; how long after its end a tree is archived, in ms
 -- Reply: 1 if more runs remain to be added | 0
 local ms = tonumber(ARGV[2])
 if ms == 0 then
-  redis.call('HDEL', ARCHIVED, '#until', '#scan')
+  redis.call('HDEL', ARCHIVED, '#until', '#after', '#scan')
   return 0
 end
 local expires, cursor = unpack(redis.call('HMGET', ARCHIVED, '#until', '#scan'))
 if (tonumber(expires) or 0) < now then cursor = '0' end
-redis.call('HSET', ARCHIVED, '#until', string.format('%.0f', now + ms))
+redis.call('HSET', ARCHIVED, '#until', string.format('%.0f', now + ms), '#after', ARGV[3])
 if not cursor then return 0 end
 local following, found = unpack(redis.call('ZSCAN', PREFIX .. ':retention', cursor, 'COUNT', 2000))
 for i = 1, #found, 2 do redis.call('ZADD', DUE, 'NX', 0, found[i]) end

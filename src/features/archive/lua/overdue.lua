@@ -1,0 +1,6 @@
+#!lua flags=no-writes
+-- Counts the runs that managers should have archived.
+--
+-- ARGV[2]: at least this long ago, in ms
+local after_ms = redis.call('HGET', ARCHIVED, '#after')
+return after_ms and redis.call('ZCOUNT', DUE, '-inf', now - after_ms - ARGV[2]) or 0
