@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Client, Task, WorkflowState, WorkflowStep } from 'muster';
+import { rootOfTask } from '../../src/features/tasks/records.js';
+import { answers, archiveAll } from '../features/archive/work.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
@@ -127,6 +129,17 @@ function testRecording(release: string, suite: Suite): void {
       );
       if (checked.size === names.length) expect(await limitResidue(w)).toEqual([]);
     });
+
+    if (suite === 'postgres')
+      it('and shows the same of them after they are archived', async () => {
+        const all = await client.tasks({ limit: 10_000 });
+        const unfinished = new Set(all.filter((task) => task.finished_at === undefined).map(rootOfTask));
+        const roots = [...new Set(all.map(rootOfTask))].filter((root) => !unfinished.has(root));
+        const expected = await answers(client, roots);
+        expect(await archiveAll(w)).toBeGreaterThanOrEqual(0.9 * roots.length);
+        expect(await answers(client, roots)).toEqual(expected);
+        expect((await http.ask('GET /api/v1/audit')).body.findings).toEqual([]);
+      });
   });
 }
 
