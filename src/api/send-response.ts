@@ -45,10 +45,10 @@ export function sendProblem(
     allowed?: readonly string[];
     retry_after_seconds?: number;
   };
-  if (retry_after_seconds !== undefined) reply.header('retry-after', retry_after_seconds);
+  const retryAfter = retry_after_seconds ?? (problem.status === 503 && error.retryable ? 1 : undefined);
+  if (retryAfter !== undefined) reply.header('retry-after', retryAfter);
   if (problem.status === 401) reply.header('www-authenticate', 'Bearer realm="muster"');
   if (allowed !== undefined) reply.header('allow', allowed.join(', '));
-  if (problem.status === 503 && error.retryable) reply.header('retry-after', '1');
   return reply.code(problem.status).type(PROBLEM_TYPE).send(JSON.stringify(problem));
 }
 

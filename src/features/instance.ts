@@ -38,6 +38,7 @@ import { Dispatcher } from './tasks/dispatch/dispatcher.js';
 import { Unpacker } from './tasks/dispatch/packs/unpacker.js';
 import type { OfferWatch } from './tasks/dispatch/unoffered-warnings.js';
 import { Outcomes } from './tasks/outcomes.js';
+import { Watermark } from './tasks/watermark.js';
 import { Values } from './values/values.js';
 import type { WorkflowBackup } from './workflows/backup.js';
 import { historyRecorder } from './workflows/outside.js';
@@ -98,6 +99,7 @@ export class Instance {
   readonly outcomes: Outcomes;
   readonly values: Values;
   readonly taskCommands: TaskCommands;
+  readonly watermark: Watermark;
   /** Set with PostgreSQL. */
   readonly backup: WorkflowBackup | undefined;
   readonly mailbox: Mailbox;
@@ -172,7 +174,9 @@ export class Instance {
       emitter,
       onEnded: (task) => this.dispatcher.ended(task),
     });
+    this.watermark = new Watermark(ports.clock, ports.redis && ((partition) => ports.overviews.memory(partition)));
     this.taskCommands = new TaskCommands({
+      watermark: this.watermark,
       bus,
       budgets: ports.budgets,
       values: this.values,

@@ -13,6 +13,7 @@ import { Malformed } from '../base/errors/errors.js';
 import type { MusterError } from '../base/errors/muster-error.js';
 import { errorRecord } from '../base/errors/record.js';
 import { toClass } from '../base/priority.js';
+import { isStoreFull } from '../base/redis/memory.js';
 import { newTraceparent } from '../base/telemetry/tracing.js';
 import { type Names, sleep } from '../base/time/clock.js';
 import type { Instance } from '../features/instance.js';
@@ -129,8 +130,10 @@ class Gateway implements Service {
   async #submit(delivery: Delivery): Promise<void> {
     const { taskCommands, random } = this.#deps;
     const { message } = delivery;
+    let isOrdered = false;
     try {
       const spec = validateRunSpec(parseBody(message));
+      isOrdered = spec.tasks.some(({ order_key }) => order_key !== undefined);
       const header = message.headers.traceparent;
       const traceparent = spec.traceparent ?? (typeof header === 'string' ? header : newTraceparent(random, true));
       // The message id serves as the idempotency key, so that a message that is published twice makes one run.
@@ -140,10 +143,19 @@ class Gateway implements Service {
       });
       this.#replyAccepted(delivery, accepted);
     } catch (error) {
+      if (isStoreFull(error) && !isOrdered) return this.#defer(delivery);
       if ((error as Partial<MusterError>).retryable !== true)
         this.#reply(delivery, { status: 'refused', error: withoutStack(error) });
       throw error;
     }
+  }
+
+  /** Moves a new run to the end of the queue while Redis is full, so that it does not block the children of accepted tasks. */
+  async #defer(delivery: Delivery): Promise<void> {
+    const { bus, clock, prefix } = this.#deps;
+    await sleep(clock, RETRY_DELAY_MS);
+    if (!delivery.lost)
+      await bus.publish(copyOf(delivery, exchangeName(prefix, 'submit'), delivery.message.routingKey));
   }
 
   #replyAccepted(delivery: Delivery, { run, tasks }: { run: string; tasks: readonly string[] }): void {

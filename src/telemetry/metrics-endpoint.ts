@@ -113,6 +113,7 @@ export async function metricsOf(
           limits: () => ports.limits.list(),
           autonomy: async () => readAutonomy(ports.autonomy, ports.clock.now(), 2),
           ...(ports.storageUse !== undefined && { storage: ports.storageUse }),
+          memory: () => ports.overviews.memory(),
           activeLocks: () => ports.locks.count(),
           openBreakers: async () =>
             (await ports.breakers.list()).filter(({ state }) => state?.state !== 'closed').length,

@@ -157,6 +157,7 @@ async function known(): Promise<Set<string>> {
       lostSpans: nothing,
       activeLocks: nothing,
       storage: () => ({}),
+      memory: () => undefined,
     },
   });
   const names = new Set(['up', ...rules.flatMap(({ record }) => record ?? [])]);

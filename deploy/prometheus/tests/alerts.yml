@@ -125,6 +125,40 @@ tests:
             exp_annotations:
               runbook: 'docs/runbooks.md#musterstoreunreachable'
               summary: 'm1:9464 has had no connection to Redis for a minute.'
+  - name: MusterStoreMemoryHigh
+    interval: 1m
+    input_series:
+      - series: 'muster_store_memory_ratio{instance="m1:9464",job="muster"}'
+        values: '0.5x5 0.8x20'
+    alert_rule_test:
+      - alertname: MusterStoreMemoryHigh
+        eval_time: 5m
+        exp_alerts: []
+      - alertname: MusterStoreMemoryHigh
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels:
+              severity: 'warning'
+            exp_annotations:
+              runbook: 'docs/runbooks.md#musterstorememoryhigh'
+              summary: 'Redis uses 80% of maxmemory. From 90%, new submissions are refused.'
+  - name: MusterStoreFull
+    interval: 1m
+    input_series:
+      - series: 'muster_store_memory_ratio{instance="m1:9464",job="muster"}'
+        values: '0.8x5 0.95x20'
+    alert_rule_test:
+      - alertname: MusterStoreFull
+        eval_time: 5m
+        exp_alerts: []
+      - alertname: MusterStoreFull
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels:
+              severity: 'critical'
+            exp_annotations:
+              runbook: 'docs/runbooks.md#musterstorefull'
+              summary: 'Redis uses 95% of maxmemory, and refuses new submissions.'
   - name: MusterLoopsFail
     interval: 1m
     input_series:

@@ -98,6 +98,13 @@ export const StoreReadOnly = defineError(
   { status: 503, retryable: true },
   (why: string, next: string) => `Redis is not accepting writes: ${why}. Nothing was changed. Next: ${next}.`,
 );
+/** Redis is above its watermark (base/redis/memory.ts). */
+export const StoreFull = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (use: string, percent: number, next: string) =>
+    `Redis is out of memory (OOM) for new work: it uses ${use}, and keeps the memory above ${percent}% for accepted work. Nothing was submitted; try again later. Next: ${next}.`,
+);
 export const StoreRefused = defineError(
   'STORE_REFUSED',
   { status: 401, retryable: false },

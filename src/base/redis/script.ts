@@ -7,6 +7,8 @@ import { slotKey } from './slot.js';
 import { rejectsWrites, storeError, withStoreErrors } from './store-errors.js';
 
 const SHEBANG = /^#!lua.*\n/;
+const NO_WRITES = '#!lua flags=no-writes\n';
+const ALLOW_OOM = '#!lua flags=allow-oom\n';
 
 export type Reply = string | number | null | Reply[];
 export type Argument = string | number | Buffer;
@@ -31,11 +33,9 @@ export interface LuaModule {
 type Shared = readonly (string | LuaModule)[];
 
 /**
- * Loads the script `name.lua` from a folder of src/, preceded by the files in `shared`. The script's shebang sets the
- * flags:
- * - `flags=allow-oom`: runs even when Redis is out of memory. Required for every script that frees memory, ends tasks
- *   or renews leases.
- * - `flags=no-writes`: only reads, so it runs even when Redis rejects writes.
+ * Loads the script `name.lua` from a folder of src/, preceded by the files in `shared`. Every script runs even when
+ * Redis is out of memory; memory.ts explains what bounds the memory instead. A script that only reads begins with
+ * `#!lua flags=no-writes`, and then also runs when Redis rejects writes.
  */
 export function loadScript(folder: string, name: string, shared: Shared = []): Script {
   return scriptOf(folder, name, shared);
@@ -47,7 +47,7 @@ export function loadScript(folder: string, name: string, shared: Shared = []): S
  */
 export function loadReader(folder: string, name: string, shared: Shared = []): Script {
   const script = scriptOf(folder, name, shared, 'local MAY_WRITE = true\n');
-  const readOnly = scriptOf(folder, name, shared, 'local MAY_WRITE = false\n', '#!lua flags=no-writes\n');
+  const readOnly = scriptOf(folder, name, shared, 'local MAY_WRITE = false\n', NO_WRITES);
   return Object.assign(script, { readOnly });
 }
 
@@ -73,7 +73,7 @@ function scriptOf(folder: string, name: string, shared: Shared, first = '', sheb
 }
 
 function concatenate(parts: readonly string[], first: string, shebang: string | undefined): string {
-  const flags = shebang ?? SHEBANG.exec(parts.at(-1)!)?.[0] ?? '#!lua\n';
+  const flags = shebang ?? (parts.at(-1)!.startsWith(NO_WRITES) ? NO_WRITES : ALLOW_OOM);
   return `${flags}${first}${parts.map((part) => part.replace(SHEBANG, '')).join('\n')}`;
 }
 

@@ -1,4 +1,5 @@
 // Metrics that belong to no feature: connections, HTTP and the process itself.
+import { fractionOf, type MemoryUse } from '../redis/memory.js';
 import type { Counts } from './define-event.js';
 import { counter, few, gauge, histogram, many, type Now, readingFrom, USUAL } from './define-metric.js';
 import type { generalEvents } from './events.js';
@@ -24,6 +25,8 @@ export interface GeneralSources {
   lostSpans?(): Now<number>;
   /** Bytes in use, by store. */
   storage?(): Now<Readonly<Record<string, number>>>;
+  /** The memory of the fullest Redis node. */
+  memory?(): Now<MemoryUse | undefined>;
 }
 
 const read = readingFrom<GeneralSources>();
@@ -123,6 +126,12 @@ export const stateStorage = gauge(
   "Memory that the Redis server uses, and disk space of Muster's tables in PostgreSQL.",
   { store: ['redis', 'postgres'] },
   read('storage', (sizes) => Object.entries(sizes).map(([store, bytes]) => [{ store }, bytes])),
+);
+export const storeMemory = gauge(
+  'muster_store_memory_ratio',
+  'Used fraction of maxmemory on the fullest Redis node. New work is refused from 0.9. Absent without maxmemory.',
+  {},
+  read('memory', (memory) => (memory === undefined || memory.max === 0 ? [] : [[{}, fractionOf(memory)]])),
 );
 export const scrapeFailures = counter(
   'muster_scrape_failures_total',

@@ -1,5 +1,7 @@
 // The StreamTokenStore on Redis.
+
 import type { Redis } from 'ioredis';
+import { writeAll } from '../../base/redis/commands.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
 import type { StreamGrant } from './contract.js';
@@ -16,7 +18,7 @@ export class RedisStreamTokenStore implements StreamTokenStore {
 
   async put(digest: string, grant: StreamGrant, keepMs: number): Promise<void> {
     const key = this.#keys.streamToken(digest);
-    await withStoreErrors(() => this.#redis.set(key, JSON.stringify(grant), 'PX', keepMs), 'stream tokens');
+    await writeAll(this.#redis, this.#keys.prefix, [['SET', key, JSON.stringify(grant), 'PX', keepMs]]);
   }
 
   async find(digest: string): Promise<StreamGrant | undefined> {

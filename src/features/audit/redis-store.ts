@@ -1,9 +1,11 @@
 // The AuditStore on Redis. It scans all keys and indexes in pages, and reads each task atomically with a script. It
 // never writes, and holds only one page and a few lists of dependents in memory.
+
 import type { Redis } from 'ioredis';
 import { Memoized } from '../../base/async/memoized.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
 import type { PriorityClass } from '../../base/priority.js';
+import { readAll } from '../../base/redis/commands.js';
 import { loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
@@ -155,16 +157,15 @@ export class RedisAuditStore implements AuditStore {
 
   async #runRecord(run: string): Promise<readonly (string | number | null)[]> {
     const keys = this.#keys;
-    const pipeline = this.#redis
-      .multi()
-      .hmget(keys.run(run), RUN.state.stored, RUN.total.stored, RUN.done.stored, RUN.failed.stored)
-      .llen(keys.members(run))
-      .zscore(keys.retention, run)
-      .zscore(keys.runs, run)
-      .exists(keys.task(run))
-      .llen(keys.dependents(run))
-      .zscore(keys.releasing, run);
-    const [record, ...rest] = await this.#exec(pipeline);
+    const [record, ...rest] = await readAll(this.#redis, keys.prefix, [
+      ['HMGET', keys.run(run), RUN.state.stored, RUN.total.stored, RUN.done.stored, RUN.failed.stored],
+      ['LLEN', keys.members(run)],
+      ['ZSCORE', keys.retention, run],
+      ['ZSCORE', keys.runs, run],
+      ['EXISTS', keys.task(run)],
+      ['LLEN', keys.dependents(run)],
+      ['ZSCORE', keys.releasing, run],
+    ]);
     return [...(record as (string | null)[]), ...(rest as (string | number | null)[])];
   }
 

@@ -1,5 +1,7 @@
 // The AutonomyStore on Redis: a hash per day, and a string per task or run that a person acted on.
+
 import type { Redis } from 'ioredis';
+import { type Command, writeAll } from '../../base/redis/commands.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
 import { replies } from '../tasks/redis/reading.js';
@@ -28,13 +30,10 @@ export class RedisAutonomyStore implements AutonomyStore {
   async put({ day, counter, counts }: CountedDay): Promise<void> {
     if (counts.size === 0) return;
     const key = this.#keys.autonomy(String(day));
-    const fields = [...counts].flatMap(([series, of]) => [`${counter} ${series}`, JSON.stringify(of)]);
-    await this.#call((redis) =>
-      redis
-        .multi()
-        .hset(key, ...fields)
-        .pexpire(key, KEPT_MS),
+    const fields = [...counts].map(
+      ([series, of]): Command => ['HSET', key, `${counter} ${series}`, JSON.stringify(of)],
     );
+    await writeAll(this.#redis, this.#keys.prefix, [...fields, ['PEXPIRE', key, KEPT_MS]]);
   }
 
   async read(first: number, last: number): Promise<readonly ReadonlyMap<Series, Counts>[]> {
@@ -65,14 +64,12 @@ export class RedisAutonomyStore implements AutonomyStore {
 
   async mark(marks: ReadonlyMap<string, Marks>): Promise<void> {
     if (marks.size === 0) return;
-    await this.#call((redis) => {
-      const pipeline = redis.pipeline();
-      for (const [id, of] of marks) {
-        if (of.length === 0) pipeline.unlink(this.#keys.helped(id));
-        else pipeline.set(this.#keys.helped(id), of.join(','), 'PX', KEPT_MS);
-      }
-      return pipeline;
-    });
+    const { prefix, helped } = this.#keys;
+    const commands = [...marks].map(
+      ([id, of]): Command =>
+        of.length === 0 ? ['UNLINK', helped(id)] : ['SET', helped(id), of.join(','), 'PX', KEPT_MS],
+    );
+    await writeAll(this.#redis, prefix, commands);
   }
 
   #call(commands: (redis: Redis) => ReturnType<Redis['pipeline']>): Promise<unknown[]> {

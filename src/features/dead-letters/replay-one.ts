@@ -193,6 +193,7 @@ async function resend(
       const key = spec.idempotency_key ?? (spec.id === undefined ? letter.id : undefined);
       const accepted = await taskCommands.submitRun(key === undefined ? spec : { ...spec, idempotency_key: key }, {
         traceparent,
+        isAccepted: true,
       });
       return { outcome: 'done', task: accepted.run };
     }

@@ -1,6 +1,8 @@
 // The event feed in Redis: a stream whose ids are '<seq>-<ms>', assigned by append.lua.
+
 import type { Redis } from 'ioredis';
 import { Memoized } from '../../base/async/memoized.js';
+import { readAll } from '../../base/redis/commands.js';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
@@ -83,15 +85,12 @@ export class RedisFeedStore implements FeedStore {
     const key = this.#keys.feed;
     const seq = seen === 'now' ? 0 : seqOf(seen);
     // In one transaction: if the stream is trimmed in between, the oldest entry could be newer than the newest.
-    const answers = await callStore(() =>
-      this.#redis
-        .multi()
-        .xrange(key, '-', '+', 'COUNT', 1)
-        .xrevrange(key, '+', '-', 'COUNT', 1)
-        .xrange(key, `${seq}-0`, `${seq}-${END}`, 'COUNT', 1)
-        .exec(),
-    );
-    const [first, last, there] = (answers ?? []).map(([, found]) => (found as [string][] | null)?.[0]?.[0]);
+    const answers = await readAll(this.#redis, this.#keys.prefix, [
+      ['XRANGE', key, '-', '+', 'COUNT', 1],
+      ['XREVRANGE', key, '+', '-', 'COUNT', 1],
+      ['XRANGE', key, `${seq}-0`, `${seq}-${END}`, 'COUNT', 1],
+    ]);
+    const [first, last, there] = answers.map((found) => (found as [string][])[0]?.[0]);
     return placeOf(seen, {
       first,
       last,

@@ -1,9 +1,11 @@
 // What one outside caller may do over one protocol: start exposed capabilities, and read and cancel its own tasks.
+
 import { InvalidInput } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { digestOf } from '../../base/json/digest.js';
 import { checkAgainst } from '../../base/json/schema.js';
 import { taskId } from '../../base/names.js';
+import { storeFull } from '../../base/redis/memory.js';
 import type { Principal } from '../access/contract.js';
 import type { Instance } from '../instance.js';
 import { guestProjection, type Projection } from '../output/projections.js';
@@ -63,7 +65,12 @@ export class Guest {
     const key = options.idempotencyKey ?? instance.ports.names.name(20);
     const id = idOfKey(key, caller);
     const isRepeat = options.idempotencyKey !== undefined && (await instance.ports.tasks.missing([id])).length === 0;
-    if (!isRepeat) await admit(instance, tenant, id);
+    if (!isRepeat) {
+      // Checked first, so that refused calls do not use up the caller's daily limit.
+      const full = await instance.watermark.full(0);
+      if (full !== undefined) throw storeFull(full);
+      await admit(instance, tenant, id);
+    }
     const origin = { traceparent: this.#traceparent, caller, untrusted: untrustedFrom(caller) };
     try {
       return (await submitTask(instance, spec, origin, { id })).id;

@@ -1,8 +1,9 @@
 #!lua
 -- Stores an answer in the cache, and evicts the answers that expire first until it fits.
 --
--- ARGV: key prefix, key, answer, its size, its lifetime in ms, the capacity of the cache
--- Reply: 1
+-- ARGV: key prefix, key, answer, its size, its lifetime in ms, the capacity of the cache, the watermark of Redis
+-- Reply: 1 | 0: Redis needs its memory for accepted work
+if above_watermark(ARGV[7]) then return 0 end
 local prefix, key, answer = ARGV[1], ARGV[2], ARGV[3]
 local size, ttl_ms, capacity = tonumber(ARGV[4]), tonumber(ARGV[5]), tonumber(ARGV[6])
 local expiries, sizes = prefix .. ':answer-expiries', prefix .. ':answer-sizes'

@@ -1,11 +1,13 @@
 // The AnswerCache on Redis.
+
 import type { Redis } from 'ioredis';
+import { WATERMARK_PERCENT } from '../../base/redis/memory.js';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
 import { type AnswerCache, MAX_ANSWER_BYTES, MAX_CACHE_BYTES, sizeOf } from './store.js';
 
-const put = loadScript('features/models', 'put');
+const put = loadScript('features/models', 'put', ['../../base/redis/watermark']);
 
 export class RedisAnswerCache implements AnswerCache {
   readonly #redis: Redis;
@@ -25,6 +27,6 @@ export class RedisAnswerCache implements AnswerCache {
   async put(key: string, answer: string, ttlMs: number): Promise<void> {
     const size = sizeOf(answer);
     if (size > MAX_ANSWER_BYTES) return;
-    await runScript(this.#redis, put, [this.#keys.prefix, key, answer, size, ttlMs, this.#capacity]);
+    await runScript(this.#redis, put, [this.#keys.prefix, key, answer, size, ttlMs, this.#capacity, WATERMARK_PERCENT]);
   }
 }

@@ -37,5 +37,7 @@ export async function submitNotification(
       labels: { notification: rule.spec.name },
     },
   );
-  return (await submitTask(instance, spec, undefined, { idempotencyKey: `notification ${notification.id}` })).id;
+  // It reports on accepted work, such as an approval that this work needs in order to finish.
+  const how = { idempotencyKey: `notification ${notification.id}`, isAccepted: true };
+  return (await submitTask(instance, spec, undefined, how)).id;
 }

@@ -17,6 +17,10 @@ export class MemoryOverviewStore implements OverviewStore {
     return undefined;
   }
 
+  async memory(): Promise<undefined> {
+    return undefined;
+  }
+
   /** API keys are stored only in Redis. */
   async keyLabel(): Promise<undefined> {
     return undefined;

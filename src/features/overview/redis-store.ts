@@ -1,5 +1,7 @@
 // The OverviewStore on Redis. Scripts do the counting, since fetching each task would take ten times as long.
+
 import type { Redis } from 'ioredis';
+import { type MemoryUse, memoryOf } from '../../base/redis/memory.js';
 import { loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
@@ -34,6 +36,10 @@ export class RedisOverviewStore implements OverviewStore {
       });
       return { info, clusterNodes: clusterNodes as string | undefined };
     }, 'info');
+  }
+
+  memory(): Promise<MemoryUse> {
+    return withStoreErrors(async () => memoryOf(await readInfo(this.#redis, 'memory')), 'info');
   }
 
   keyLabel(id: string): Promise<string | undefined> {
@@ -103,7 +109,7 @@ function toCounts(reply: readonly Reply[]): TaskCounts {
   );
 }
 
-async function readInfo(redis: Redis): Promise<Record<string, string>> {
-  const fields = (await redis.info()).matchAll(/^(\w+):(.*?)\r?$/gm);
+async function readInfo(redis: Redis, ...sections: string[]): Promise<Record<string, string>> {
+  const fields = (await redis.info(...sections)).matchAll(/^(\w+):(.*?)\r?$/gm);
   return Object.fromEntries([...fields].map(([, name, value]) => [name, value]));
 }

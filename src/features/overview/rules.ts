@@ -224,13 +224,13 @@ function serverNeeds({ broker, managers }: Fleet): Need[] {
   return needs;
 }
 
-function degradedNeed({ cause, effect }: ServerProblem): Need {
+function degradedNeed({ cause, effect, next, command }: ServerProblem): Need {
   return {
     kind: 'server_degraded',
     title: cause,
-    note: `${effect[0]!.toUpperCase()}${effect.slice(1)}.`,
+    note: `${effect[0]!.toUpperCase()}${effect.slice(1)}.${command === undefined ? '' : ` Next: ${next}.`}`,
     count: 0,
-    command: 'muster doctor',
+    command: command ?? 'muster doctor',
   };
 }
 

@@ -1,4 +1,12 @@
 // Evaluates the status reported by RabbitMQ, Redis and its Sentinels. Pure functions; servers.ts collects the data.
+import {
+  FREE_MEMORY,
+  type MemoryUse,
+  memoryText,
+  reaches,
+  WARNING_PERCENT,
+  WATERMARK_PERCENT,
+} from '../../base/redis/memory.js';
 import { count, list } from '../tasks/rules/why-snapshot.js';
 
 export type Fields = Readonly<Record<string, string>>;
@@ -9,6 +17,13 @@ export interface ServerProblem {
   readonly cause: string;
   readonly effect: string;
   readonly next: string;
+  /** The command that the overview suggests. Default: `muster doctor`. */
+  readonly command?: string;
+}
+
+export interface NodeMemory extends MemoryUse {
+  /** Set if there are several partitions. */
+  readonly partition?: number;
 }
 
 export interface RedisServer {
@@ -60,6 +75,24 @@ export function redisProblems({ info, clusterNodes = '' }: RedisServer): ServerP
       next: 'start the node, or remove it with CLUSTER FORGET',
     });
   return problems;
+}
+
+/** The figures are not part of the cause, by which a manager recognizes a problem that it has logged. */
+export function memoryProblems(memory: NodeMemory | undefined): ServerProblem[] {
+  if (memory === undefined || !reaches(memory, WARNING_PERCENT)) return [];
+  const redis = memory.partition === undefined ? 'Redis' : `the Redis node of partition ${memory.partition}`;
+  const [cause, effect] = reaches(memory, WATERMARK_PERCENT)
+    ? ['is out of memory for new work', 'new submissions are refused, and accepted work continues']
+    : ['is running out of memory', `from ${WATERMARK_PERCENT}%, new submissions are refused`];
+  return [
+    {
+      check: 'store memory',
+      cause: `${redis} ${cause}`,
+      effect: `it uses ${memoryText(memory)}; ${effect}`,
+      next: FREE_MEMORY,
+      command: 'muster purge --before 1h --dry-run',
+    },
+  ];
 }
 
 /** Assumes that this process can reach the primary. */

@@ -11,7 +11,8 @@ export function serverWatch({ ports, config, emitter }: Instance): Service {
   const turn = async (signal: AbortSignal): Promise<void> => {
     const problems = await serverProblems(ports.overviews, config);
     if (signal.aborted) return;
-    for (const problem of problems) if (!known.has(problem.cause)) emitter.emit('server.degraded', problem);
+    for (const { check, cause, effect, next } of problems)
+      if (!known.has(cause)) emitter.emit('server.degraded', { check, cause, effect, next });
     known = new Set(problems.map(({ cause }) => cause));
   };
   return repeat('servers', turn, { clock: ports.clock, emitter, everyMs: CHECK_MS });

@@ -13,6 +13,7 @@ import {
   type BrokerNode,
   brokerProblems,
   type Fields,
+  memoryProblems,
   redisProblems,
   type SentinelView,
   type ServerProblem,
@@ -30,14 +31,20 @@ export async function serverProblems(overviews: OverviewStore, config: Config): 
   const redis = await overviews.server();
   if (redis === undefined) return [];
   const address = parseRedisUrl(config.REDIS_URL!) as RedisAddress;
-  const [sentinels, addresses, members] = await Promise.all([
+  const [memory, sentinels, addresses, members] = await Promise.all([
+    overviews.memory(),
     address.kind === 'sentinel'
       ? Promise.all(address.sentinels.map((place) => askSentinel(place, address, config)))
       : [],
     tryBrokers(config),
     listBrokers(config),
   ]);
-  return [...redisProblems(redis), ...sentinelProblems(sentinels), ...brokerProblems(members ?? addresses)];
+  return [
+    ...memoryProblems(memory),
+    ...redisProblems(redis),
+    ...sentinelProblems(sentinels),
+    ...brokerProblems(members ?? addresses),
+  ];
 }
 
 async function askSentinel(place: HostPort, address: SentinelAddress, config: Config): Promise<SentinelView> {

@@ -1,5 +1,5 @@
 // The store interface for the counts and ids that the overview needs and that other features' stores do not provide.
-import type { RedisServer } from './server-rules.js';
+import type { NodeMemory, RedisServer } from './server-rules.js';
 
 /** By capability. */
 export type TaskCounts = ReadonlyMap<string, number>;
@@ -24,6 +24,8 @@ export interface ReadyPage {
 export interface OverviewStore {
   /** The status that Redis reports. undefined for the in-memory store. */
   server(): Promise<RedisServer | undefined>;
+  /** The memory of the Redis that holds a partition. Default: the fullest one. undefined for the in-memory store. */
+  memory(partition?: number): Promise<NodeMemory | undefined>;
   /** Counts up to `limit` ready tasks from offset `skip`, P0 first. */
   countReady(skip: number, limit: number): Promise<ReadyPage>;
   /** Counts the tasks that these instances run. */

@@ -1,5 +1,6 @@
 // Combines the stores of all partitions. Task data lives in the task's partition, and everything else in partition 0.
 
+import { fractionOf } from '../../base/redis/memory.js';
 import type { AuditStore } from '../audit/store.js';
 import type { BudgetStore } from '../budgets/store.js';
 import type { CostStore } from '../costs/store.js';
@@ -168,6 +169,14 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
   const router = new PartitionRouter(stores);
   return {
     server: () => router.first.server(),
+    async memory(partition) {
+      if (partition !== undefined) return stores[partition]?.memory();
+      const all = await router.available(async (store) => {
+        const memory = await store.memory();
+        return memory === undefined ? [] : [{ ...memory, partition: stores.indexOf(store) }];
+      });
+      return all.flat().sort((a, b) => fractionOf(b) - fractionOf(a))[0];
+    },
     keyLabel: (id) => router.first.keyLabel(id),
     async countReady(skip, limit) {
       const answers = await router.all((store) => store.countReady(skip, limit));

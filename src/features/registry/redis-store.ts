@@ -1,8 +1,10 @@
 // The AgentStore on Redis: agents, their load, and expired leases. Each method calls a script in this folder.
+
 import type { Redis } from 'ioredis';
 import { batched } from '../../base/async/batch.js';
 import { isAlive, keepsStoreConnection } from '../../base/instances.js';
 import { Channels } from '../../base/redis/channels.js';
+import { type Command, writeAll } from '../../base/redis/commands.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, type Random, systemClock, systemRandom } from '../../base/time/clock.js';
@@ -276,19 +278,18 @@ export class RedisAgentStore implements AgentStore {
     const keys = this.#keys;
     const change: RegistryChange = { kind: paused ? 'paused' : 'resumed', capability };
     const since = await this.#time();
-    await this.#call(async () => {
-      const isKnown = paused && (await this.#redis.sismember(keys.paused, capability)) === 1;
-      const all = this.#redis.multi();
-      if (paused) all.sadd(keys.paused, capability);
-      else
-        all
-          .srem(keys.paused, capability)
-          .hdel(keys.pauses, capability)
-          .zadd(keys.gates, 'XX', since, pauseGate(capability));
-      if (paused && (!isKnown || why.reason !== undefined))
-        all.hset(keys.pauses, capability, JSON.stringify({ ...why, since }));
-      return all.publish(keys.registryChannel, JSON.stringify(change)).exec();
-    });
+    const isKnown = paused && (await this.#call(() => this.#redis.sismember(keys.paused, capability))) === 1;
+    const commands: Command[] = paused
+      ? [['SADD', keys.paused, capability]]
+      : [
+          ['SREM', keys.paused, capability],
+          ['HDEL', keys.pauses, capability],
+          ['ZADD', keys.gates, 'XX', since, pauseGate(capability)],
+        ];
+    if (paused && (!isKnown || why.reason !== undefined))
+      commands.push(['HSET', keys.pauses, capability, JSON.stringify({ ...why, since })]);
+    commands.push(['PUBLISH', keys.registryChannel, JSON.stringify(change)]);
+    await writeAll(this.#redis, keys.prefix, commands);
     await this.#changes.caughtUp();
   }
 

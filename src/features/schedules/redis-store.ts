@@ -1,13 +1,15 @@
 // The ScheduleStore on Redis, with one script for each method. The scripts are beside this file.
+
 import type { Redis } from 'ioredis';
 import { readHash } from '../../base/redis/fields.js';
+import { storeFull, WATERMARK_PERCENT } from '../../base/redis/memory.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import type { Keys } from '../catalog.js';
 import { acceptedTask } from '../tasks/redis/arguments.js';
 import type { TaskStoreOptions } from '../tasks/redis/repairs.js';
-import { submitAnswer } from '../tasks/redis/replies.js';
+import { fullAnswer, submitAnswer } from '../tasks/redis/replies.js';
 import { DEBOUNCE, LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
 import type { NewTask, SubmitContext } from '../tasks/store-types.js';
 import type { ScheduleSpec } from './contract.js';
@@ -30,6 +32,7 @@ const scripts = {
   track: script('schedule-track'),
   fire: script(
     'schedule-fire',
+    '../../base/redis/watermark',
     '../budgets/open-budget',
     '../tasks/redis/lua/run-indexes',
     '../tasks/redis/lua/accept',
@@ -107,6 +110,7 @@ export class RedisScheduleStore implements ScheduleStore {
     const reply = (await this.#run('fire', [
       ...stepArguments(step),
       budget === undefined ? '' : JSON.stringify(budget),
+      WATERMARK_PERCENT,
       ...acceptedTask(task, context, digest),
     ])) as Reply[];
     switch (reply[0]) {
@@ -116,6 +120,8 @@ export class RedisScheduleStore implements ScheduleStore {
           ? { outcome: 'fired', ready: accepted.ready }
           : { outcome: 'fired' };
       }
+      case 'full':
+        throw storeFull(fullAnswer(reply).memory);
       case 'stale':
       case 'fired_before':
       case 'order_full':

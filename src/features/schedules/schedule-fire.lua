@@ -11,16 +11,18 @@
 --   overlap: the policy if an earlier tree is unfinished: "skip" | "allow" | "cancel_previous" | "queue"
 --   busy: an earlier task whose tree the caller found unfinished. The script itself checks only the roots
 -- ARGV[13]: the JSON of the task's budget terms | ''; optional
--- ARGV[14..]: the task, as accept.lua reads it; optional
+-- ARGV[14]: its watermark, as watermark.lua reads it; optional
+-- ARGV[15..]: the task, as accept.lua reads it; optional
 -- Reply:
 --   {"fired", "ready" | "waits"}
 --   {"fired_before"}
 --   {"order_full"}
+--   {"full", used bytes, maxmemory}: Redis has reached the watermark, and the occurrence stays due
 --   {"skipped" | "queued" | "waits" | "overlaps", root of an unfinished tree}
 --   {"skipped", ""}: no task was given
 --   {"stale"}: the schedule has changed since the caller read it
 local name, revision, kind, decided_on, moment, next_at, skipped, overlap, busy = unpack(ARGV, 4, 12)
-local terms, id = ARGV[13], ARGV[14]
+local terms, watermark, id = unpack(ARGV, 13, 15)
 local key = schedule_key(name)
 local schedule = HMGET(key, SCHEDULE.revision, SCHEDULE.paused, SCHEDULE.next_at, SCHEDULE.queued_at,
   SCHEDULE.last_task, SCHEDULE.earlier_tasks)
@@ -59,7 +61,7 @@ if is_exclusive then
   for root in string.gmatch((schedule.earlier_tasks or '') .. ' ' .. (last_task or ''), '%S+') do
     by = by or is_unfinished(root) and root
   end
-  if by and overlap == 'cancel_previous' then return { 'overlaps', by } end
+  if by and overlap == 'cancel_previous' then return above_watermark(watermark) or { 'overlaps', by } end
   if by and kind == 'queued' then
     schedule_check(name, now + RECHECK_MS)
     return { 'waits', by }
@@ -79,7 +81,7 @@ if is_exclusive then
   end
 end
 
-local outcome = accept(14)
+local outcome = accept(15, watermark)
 write_accepted()
 if outcome == 'ready' or outcome == 'waits' then
   if terms ~= '' then open_budget(PREFIX, id, terms) end
@@ -93,6 +95,7 @@ if outcome == 'ready' or outcome == 'waits' then
   advance(skipped)
   return { 'fired', outcome }
 end
+if outcome[1] == 'full' then return outcome end
 if outcome[1] == 'order_full' then
   advance(kind == 'by_hand' and skipped or skipped + 1)
   return outcome

@@ -61,7 +61,7 @@ export type FireAnswer =
 
 /**
  * Each method is atomic. Times are on the store's clock. Methods reject with STORE_UNAVAILABLE if the outcome is
- * unknown.
+ * unknown. fire() also does so while Redis is above its watermark, and the occurrence then stays due.
  */
 export interface ScheduleStore {
   /**

@@ -296,6 +296,8 @@ export async function submitTask(
     readonly idempotencyKey?: string;
     readonly parent?: string;
     readonly id?: string;
+    /** See Origin. */
+    readonly isAccepted?: boolean;
   },
 ): Promise<TaskHandle> {
   const origin = how.parent === undefined ? caller : await originOfParent(ports.tasks, how.parent, caller);
@@ -314,7 +316,7 @@ export async function submitTask(
     joinsParent: how.parent !== undefined,
   };
   return submitSpan(about, ports.random, async (traceparent) => {
-    const from = origin === undefined ? { traceparent } : { ...origin, traceparent };
+    const from = { ...origin, traceparent, ...(how.isAccepted && { isAccepted: true }) };
     if (run === undefined) {
       const { id, deduplicated } = await taskCommands.submit(spec, from, how.idempotencyKey, how.id);
       submittedRun(splitTaskId(id).run);

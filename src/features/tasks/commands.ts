@@ -21,6 +21,7 @@ import {
   spreadId,
 } from '../../base/partitions.js';
 import { PRIORITIES, type Priority, type PriorityInput, toClass } from '../../base/priority.js';
+import { storeFull } from '../../base/redis/memory.js';
 import type { Names } from '../../base/time/clock.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import { TooManyDescendants } from '../budgets/errors.js';
@@ -82,6 +83,7 @@ import type {
 import { withoutDebounce } from './unique.js';
 import type { Untrusted } from './untrusted/contract.js';
 import { UNTRUSTED_APPROVAL } from './untrusted/rules.js';
+import type { Entrance, Watermark } from './watermark.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {
@@ -112,6 +114,8 @@ export interface Origin {
   readonly priority?: PriorityInput | undefined;
   /** Marks the new tasks; see untrustedFrom(). */
   readonly untrusted?: Untrusted | undefined;
+  /** The submission belongs to accepted work although no task makes it, so a full Redis does not refuse it. */
+  readonly isAccepted?: boolean | undefined;
   /** Called before the caller's client returns untrusted data. The client rejects if this does. */
   readonly onUntrusted?: (mark: Untrusted) => Promise<void>;
 }
@@ -162,6 +166,7 @@ export interface TaskCommandsDeps {
   readonly limits: Limits & { readonly maxHops: number; readonly maxDescendants: number };
   readonly budgets: BudgetStore;
   readonly values: Values;
+  readonly watermark: Watermark;
   readonly history: HistoryRecorder;
   /** Closes the threads of a finished task's pending handoffs. Never rejects. */
   readonly closeHandoffs: (task: string) => Promise<void>;
@@ -170,6 +175,13 @@ export interface TaskCommandsDeps {
   readonly partitions?: Partitioning | undefined;
   /** Whether the tasks of a capability may be in any partition. */
   readonly spreads: (capability: string) => boolean;
+}
+
+interface StoreOptions {
+  readonly adopted?: boolean;
+  readonly counts?: boolean;
+  readonly mergeDigest?: string;
+  readonly watermark?: number | undefined;
 }
 
 /** The number of dependents released per store call. */
@@ -211,9 +223,12 @@ export class TaskCommands {
       task = await withInputOffloaded(this.#deps, task, this.#context(id, origin, {}).root);
     const { backup } = this.#deps;
     if (backup !== undefined) await backup.prepare(task, idempotencyKey !== undefined);
-    if (budget !== undefined) await this.#openBudget(id, origin, spec, idempotencyKey !== undefined);
+    const entrance = await this.#deps.watermark.entrance(id, origin, budget !== undefined);
+    if (budget !== undefined && entrance.full === undefined)
+      await this.#openBudget(id, origin, spec, idempotencyKey !== undefined);
     const digest = idempotencyKey === undefined ? '' : digestOf(withoutStep(spec));
-    const answer = await this.#storeCounted(task, origin, digest);
+    const answer = await this.#storeCounted(task, origin, digest, entrance);
+    if (answer.outcome === 'full') throw storeFull(entrance.full ?? answer.memory);
     if (answer.outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
     if (answer.outcome === 'too_many') throw this.#tooMany(origin);
     if (answer.outcome === 'tree_cancelled') throw await this.#refused(origin, answer.top);
@@ -248,10 +263,10 @@ export class TaskCommands {
   }
 
   /** Stores a task and counts it in its root's budget. If both are in the same partition, one script does both. */
-  #storeCounted(task: NewTask, origin: Origin, digest: string): Promise<SubmitAnswer> {
+  #storeCounted(task: NewTask, origin: Origin, digest: string, { watermark }: Entrance): Promise<SubmitAnswer> {
     const { maxDescendants: max, root } = this.#context(task.id, origin, { counts: true });
     if (max === undefined || partitionOf(root) === partitionOf(task.id))
-      return this.#store(task, origin, digest, { counts: true, mergeDigest: digest });
+      return this.#store(task, origin, digest, { counts: true, mergeDigest: digest, watermark });
     return this.#counted(root, 1, max, () => this.#store(task, origin, digest, { mergeDigest: digest }));
   }
 
@@ -276,7 +291,10 @@ export class TaskCommands {
     await this.#deps.backup?.prepare(task, true);
     const mergeDigest = digestOfPublished(task);
     const hasPriorityOfKey = stated.priority === undefined && task.priority !== toClass(undefined);
-    const answer = await this.#store({ ...task, hasPriorityOfKey }, origin, 'adopted', { adopted: true, mergeDigest });
+    const { watermark, full } = await this.#deps.watermark.entrance(task.id, origin, false);
+    const how = { adopted: true, mergeDigest, watermark };
+    const answer = await this.#store({ ...task, hasPriorityOfKey }, origin, 'adopted', how);
+    if (answer.outcome === 'full') throw storeFull(full ?? answer.memory);
     const { outcome } = answer;
     await this.#save(task, origin, { digest: 'adopted' }, outcome);
     if (outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
@@ -317,7 +335,7 @@ export class TaskCommands {
     task: NewTask,
     origin: Origin,
     digest: string,
-    { adopted = false, counts = false, mergeDigest = '' } = {},
+    { adopted = false, counts = false, mergeDigest = '', watermark }: StoreOptions = {},
   ): Promise<SubmitAnswer> {
     const { tasks, outcomes, dispatcher, emitter } = this.#deps;
     if (!adopted) outcomes.expect(task.id);
@@ -328,7 +346,7 @@ export class TaskCommands {
     const context = this.#context(task.id, origin, { adopted, counts });
     const answer = await tasks.submit(
       task,
-      mergeDigest === '' ? context : { ...context, mergeDigest },
+      { ...context, ...(mergeDigest !== '' && { mergeDigest }), ...(watermark !== undefined && { watermark }) },
       digest,
       assigns,
     );
@@ -404,7 +422,9 @@ export class TaskCommands {
       if (oversize(task, this.#deps.limits) !== undefined)
         prepared[i] = await withInputOffloaded(this.#deps, task, context.root);
     if (backup !== undefined) await Promise.all(prepared.map((task) => backup.prepare(task, repeatable)));
-    if (spec.budget !== undefined) await this.#openBudget(run, origin, spec, repeatable && appendTo === undefined);
+    const { watermark, full } = await this.#deps.watermark.entrance(run, origin, spec.budget !== undefined);
+    if (spec.budget !== undefined && full === undefined)
+      await this.#openBudget(run, origin, spec, repeatable && appendTo === undefined);
     const stored = {
       run,
       tasks: prepared,
@@ -415,7 +435,7 @@ export class TaskCommands {
       assigns: this.#deps.dispatcher.assigns,
     };
     const answer = await this.#counted(context.root, prepared.length, context.maxDescendants, () =>
-      this.#deps.tasks.submitRun(stored, context),
+      this.#deps.tasks.submitRun(stored, watermark === undefined ? context : { ...context, watermark }),
     );
     if (answer.outcome === 'too_many') throw this.#tooMany(origin);
     switch (answer.outcome) {
@@ -437,6 +457,8 @@ export class TaskCommands {
         break;
       case 'conflict':
         throw IdempotencyConflict(key ?? run, { details: { id: run } });
+      case 'full':
+        throw storeFull(full ?? answer.memory);
       case 'busy':
         throw SubmissionInProgress(run);
       case 'tree_cancelled':
@@ -567,10 +589,11 @@ export class TaskCommands {
   async resubmit(
     task: NewTask,
     origin: Origin,
-  ): Promise<Exclude<SubmitAnswer['outcome'], 'too_many' | 'tree_cancelled' | 'order_full'>> {
+  ): Promise<Exclude<SubmitAnswer['outcome'], 'too_many' | 'tree_cancelled' | 'order_full' | 'full'>> {
     await this.#deps.dispatcher.waitForCapacity();
     const answer = await this.#store(withoutDebounce(task), origin, 'adopted');
     if (answer.outcome === 'tree_cancelled') throw await this.#refused(origin, answer.top);
+    if (answer.outcome === 'full') throw storeFull(answer.memory);
     const { outcome } = answer;
     if (outcome === 'too_many') throw this.#tooMany(origin);
     if (outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);

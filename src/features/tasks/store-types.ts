@@ -2,6 +2,7 @@
 
 import type { ErrorRecord } from '../../base/errors/record.js';
 import type { PriorityClass } from '../../base/priority.js';
+import type { MemoryUse } from '../../base/redis/memory.js';
 import type { BreakerState } from '../breakers/store.js';
 import type { FailureRule, Run, Task, TaskOutcome, TaskReason, TaskState } from './contract.js';
 import type { Lineage } from './lineage.js';
@@ -83,6 +84,14 @@ export interface SubmitContext {
    * replayed, which may try again.
    */
   readonly mergeDigest?: string;
+  /** Set for new work: the percentage of `maxmemory` from which Redis refuses it. The memory store has no limit. */
+  readonly watermark?: number | undefined;
+}
+
+/** Nothing was stored, because Redis has reached the watermark. */
+export interface AboveWatermark {
+  readonly outcome: 'full';
+  readonly memory: MemoryUse;
 }
 
 /** A ready task, with everything needed to publish its message. */
@@ -136,6 +145,7 @@ export type SubmitAnswer =
   | { readonly outcome: 'too_many' }
   /** Nothing was stored, because its order key has too many unfinished tasks. */
   | { readonly outcome: 'order_full' }
+  | AboveWatermark
   | InCancelledTree
   /**
    * Nothing was stored, because the task with this id holds the same unique key. `isRepeat`: the submission was merged
@@ -166,6 +176,7 @@ export type SubmitRunAnswer =
   | { readonly outcome: 'no_run' }
   /** `key`: the order key that would have too many unfinished tasks. */
   | { readonly outcome: 'order_full'; readonly key: string }
+  | AboveWatermark
   | { readonly outcome: 'task_exists'; readonly key: string }
   | { readonly outcome: 'unknown_dependency'; readonly task: string; readonly dependency: string };
 

@@ -1,5 +1,7 @@
 // The ThroughputStore on Redis: one hash for each minute, and for each period of a chart.
+
 import type { Redis } from 'ioredis';
+import { type Command, writeAll } from '../../base/redis/commands.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { systemClock } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
@@ -21,13 +23,10 @@ export class RedisThroughputStore implements ThroughputStore {
   async put({ minute, counter, counts }: CountedMinute): Promise<void> {
     if (counts.size === 0) return;
     const key = this.#keys.throughput(String(minute));
-    const fields = [...counts].flatMap(([capability, of]) => [`${capability} ${counter}`, toText(of)]);
-    await this.#call((redis) =>
-      redis
-        .multi()
-        .hset(key, ...fields)
-        .pexpire(key, KEPT_MS),
+    const fields = [...counts].map(
+      ([capability, of]): Command => ['HSET', key, `${capability} ${counter}`, toText(of)],
     );
+    await writeAll(this.#redis, this.#keys.prefix, [...fields, ['PEXPIRE', key, KEPT_MS]]);
   }
 
   async read(first: number, last: number): Promise<readonly ReadonlyMap<string, Counts>[]> {
@@ -47,13 +46,13 @@ export class RedisThroughputStore implements ThroughputStore {
   async putPeriod({ range, period, counter, series }: CountedPeriod): Promise<void> {
     if (series.size === 0) return;
     const key = this.#keys.chartPeriod(range, String(period));
-    const fields = [...series].flatMap(([name, measures]) => [`${counter} ${name}`, JSON.stringify(measures)]);
-    await this.#call((redis) =>
-      redis
-        .multi()
-        .hset(key, ...fields)
-        .pexpire(key, expiryOf(range, period) - systemClock.now()),
+    const fields = [...series].map(
+      ([name, measures]): Command => ['HSET', key, `${counter} ${name}`, JSON.stringify(measures)],
     );
+    await writeAll(this.#redis, this.#keys.prefix, [
+      ...fields,
+      ['PEXPIRE', key, expiryOf(range, period) - systemClock.now()],
+    ]);
   }
 
   async readPeriods(range: ChartRange, first: number, last: number): Promise<readonly Period[]> {

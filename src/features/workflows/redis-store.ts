@@ -1,7 +1,9 @@
 // The WorkflowStore on Redis. The scripts are in this folder.
+
 import type { Redis } from 'ioredis';
 import { batched } from '../../base/async/batch.js';
 import { chronologicalKey } from '../../base/paging.js';
+import { writeAll } from '../../base/redis/commands.js';
 import { readHash, recordOf } from '../../base/redis/fields.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
@@ -151,7 +153,7 @@ export class RedisWorkflowStore implements WorkflowStore {
   }
 
   async scheduleCheck(id: string, at: number): Promise<void> {
-    await this.#query(() => this.#redis.zadd(this.#keys.workflowChecks, 'XX', at, id));
+    await writeAll(this.#redis, this.#keys.prefix, [['ZADD', this.#keys.workflowChecks, 'XX', at, id]]);
   }
 
   async delete(id: string, startedAt?: number): Promise<void> {

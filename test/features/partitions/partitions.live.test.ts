@@ -7,6 +7,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { capability } from '../../../src/agent/capability.js';
 import { isSpread, partitionOf } from '../../../src/base/partitions.js';
+import { isStoreFull } from '../../../src/base/redis/memory.js';
+import { partitionPrefix } from '../../../src/base/redis/slot.js';
 import { connect } from '../../../src/client/connect.js';
 import { audit } from '../../../src/features/audit/run.js';
 import { Blobs } from '../../../src/features/blobs/blobs.js';
@@ -341,5 +343,32 @@ it('keeps the blobs of a tree whose only task is in another partition', async ()
     await expect(blobs.read(orphan)).rejects.toMatchObject({ code: 'BLOB_MISSING' });
   } finally {
     rmSync(folder, { recursive: true });
+  }
+});
+
+it('refuses the runs of a full node, and all runs if it holds the first partition', async () => {
+  const [first, other] = [cluster.ports[0]!, cluster.ports[1]!];
+  const limit = (port: number, bytes: number) => cluster.ask(port, (redis) => redis.config('SET', 'maxmemory', bytes));
+  await cluster.move(partitionPrefix(w.prefix, 1), other);
+  await eventually(() => everywhere('nobody', {}).catch(() => undefined), Boolean);
+  /** The partitions that accept a run, and 'refused' if one does not. */
+  const outcomes = async (): Promise<string[]> => {
+    const client = await w.connect();
+    const submit = () =>
+      client.submit('nobody').then(
+        ({ id }) => String(partitionOf(id)),
+        (error) => (isStoreFull(error) ? 'refused' : String(error)),
+      );
+    return [...new Set(await Promise.all(Array.from({ length: 60 }, submit)))].sort();
+  };
+  try {
+    await limit(other, 1);
+    expect(await outcomes()).toEqual(['0', '2', 'refused']);
+    expect((await muster(['status'], environmentOf(w))).out).toMatch(/partition 1 is out of memory/);
+    await Promise.all([limit(other, 0), limit(first, 1)]);
+    expect(await outcomes()).toEqual(['refused']);
+  } finally {
+    await Promise.all([limit(other, 0), limit(first, 0)]);
+    await cluster.move(partitionPrefix(w.prefix, 1), first);
   }
 });

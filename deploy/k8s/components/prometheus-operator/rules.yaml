@@ -97,6 +97,22 @@ spec:
           annotations:
             summary: "{{ $labels.instance }} has had no connection to Redis for a minute."
             runbook: docs/runbooks.md#musterstoreunreachable
+        - alert: MusterStoreMemoryHigh
+          expr: max(muster_store_memory_ratio) >= 0.75
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: Redis uses {{ $value | humanizePercentage }} of maxmemory. From 90%, new submissions are refused.
+            runbook: docs/runbooks.md#musterstorememoryhigh
+        - alert: MusterStoreFull
+          expr: max(muster_store_memory_ratio) >= 0.9
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: Redis uses {{ $value | humanizePercentage }} of maxmemory, and refuses new submissions.
+            runbook: docs/runbooks.md#musterstorefull
         - alert: MusterLoopsFail
           expr: |-
             sum by (loop) (

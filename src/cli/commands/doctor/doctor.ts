@@ -34,6 +34,7 @@ import {
   type CapabilityInfo,
   type Finding,
   fleetFindings,
+  memoryFindings,
   partitionFindings,
   storeFindings,
 } from './findings.js';
@@ -168,16 +169,20 @@ async function inspectStore(url: string, config: Config, findings: Finding[]): P
     const first = shardOf(redis, prefix);
     const shards = first === undefined ? [] : [first, ...(partitions?.shards ?? [])];
     findings.push(...storeFindings({ where: redactUrl(url), info, skewMs, shards }));
-    for (const problem of await serverProblems(stores.overviews, config))
+    const joined = partitions?.join(stores) ?? stores;
+    findings.push(...memoryFindings(await joined.overviews.memory()));
+    for (const { command: _, ...problem } of await serverProblems(joined.overviews, config))
       findings.push({ ...problem, level: 'warning' });
     if (first !== undefined && clusterNodes === undefined) findings.push(NODES_UNCHECKED);
     // A no-op script that Redis rejects whenever it rejects writes. Some clusters reject scripts that name no key.
     const named = [slotKey(keys.prefix) ?? []].flat();
-    await withStoreErrors(() => redis!.eval('#!lua\nreturn 1', named.length, ...named)).catch(({ message }: Error) => {
-      const effect = 'no tasks can be submitted; running ones continue, and their results are stored later';
-      findings.push({ check: 'store changes', level: 'warning', cause: message, effect, next: `${REDIS_CLI} info` });
-    });
-    return { redis, stores: partitions?.join(stores) ?? stores, close };
+    await withStoreErrors(() => redis!.eval('#!lua flags=allow-oom\nreturn 1', named.length, ...named)).catch(
+      ({ message }: Error) => {
+        const effect = 'no tasks can be submitted; running ones continue, and their results are stored later';
+        findings.push({ check: 'store changes', level: 'warning', cause: message, effect, next: `${REDIS_CLI} info` });
+      },
+    );
+    return { redis, stores: joined, close };
   } catch (error) {
     close();
     findings.push(unreachable('store', error, 'check REDIS_URL: host, port, user, password'));

@@ -2,6 +2,7 @@
 // ok and note need no action. A warning causes exit code 1, and unreachable causes 4.
 
 import type { Shard } from '../../../base/redis/client.js';
+import { type MemoryUse, memoryText, reaches, WARNING_PERCENT } from '../../../base/redis/memory.js';
 import type { BreakerChange } from '../../../features/breakers/store.js';
 import { partyText } from '../../../features/locks/rules.js';
 import type { LockState } from '../../../features/locks/store.js';
@@ -107,6 +108,21 @@ export function partitionFindings(count: number, used: number, unaware: readonly
       cause: `${list(unaware)} started without MUSTER_PARTITIONS=${count}`,
       effect: cause,
       next: 'restart them with this setting',
+    },
+  ];
+}
+
+/** Memory above the warning level is a server problem (features/overview/server-rules.ts). */
+export function memoryFindings(memory: MemoryUse | undefined): Finding[] {
+  if (memory === undefined || reaches(memory, WARNING_PERCENT)) return [];
+  if (memory.max > 0) return [{ check: 'store memory', level: 'ok', cause: `Redis uses ${memoryText(memory)}` }];
+  return [
+    {
+      check: 'store memory',
+      level: 'note',
+      cause: 'Redis has no maxmemory',
+      effect: 'Muster cannot warn or refuse new work before the operating system kills Redis for lack of memory',
+      next: 'set maxmemory to about half of the memory that Redis may use',
     },
   ];
 }

@@ -1,5 +1,7 @@
 // The RiskStore on Redis.
+
 import type { Redis } from 'ioredis';
+import { writeAll } from '../../../base/redis/commands.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../catalog.js';
@@ -30,7 +32,10 @@ export class RedisRiskStore implements RiskStore {
   async set(capability: string, rule: RiskRule | undefined): Promise<boolean> {
     const { riskRules } = this.#keys;
     if (rule === undefined) return (await this.#call(() => this.#redis.hdel(riskRules, capability))) === 1;
-    return (await this.#call(() => this.#redis.hset(riskRules, capability, JSON.stringify(rule)))) === 0;
+    const [added] = await writeAll(this.#redis, this.#keys.prefix, [
+      ['HSET', riskRules, capability, JSON.stringify(rule)],
+    ]);
+    return added === 0;
   }
 
   async given(task: string): Promise<readonly GivenApproval[] | undefined> {
@@ -59,7 +64,7 @@ export class RedisRiskStore implements RiskStore {
   }
 
   async postpone(task: string, checkAt: number): Promise<void> {
-    await this.#call(() => this.#redis.zadd(this.#keys.trials, 'XX', checkAt, task));
+    await writeAll(this.#redis, this.#keys.prefix, [['ZADD', this.#keys.trials, 'XX', checkAt, task]]);
   }
 
   #call<T>(command: () => Promise<T>): Promise<T> {

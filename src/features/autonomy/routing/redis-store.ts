@@ -1,5 +1,7 @@
 // The RoutingStore on Redis.
+
 import type { Redis } from 'ioredis';
+import { writeAll } from '../../../base/redis/commands.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../catalog.js';
 import { replies } from '../../tasks/redis/reading.js';
@@ -43,14 +45,10 @@ export class RedisRoutingStore implements RoutingStore {
 
   async saveStats(capability: string, stats: RoutingStats, { share, costs }: Learned): Promise<void> {
     const text = share === 'off' ? share : [share, ...[...costs].flat()].join(' ');
-    await this.#call(async () =>
-      replies(
-        this.#redis
-          .pipeline()
-          .hset(this.#keys.routing, capability, JSON.stringify(stats))
-          .set(this.#keys.learned(capability), text, 'PX', LEARNED_MS),
-      ),
-    );
+    await writeAll(this.#redis, this.#keys.prefix, [
+      ['HSET', this.#keys.routing, capability, JSON.stringify(stats)],
+      ['SET', this.#keys.learned(capability), text, 'PX', LEARNED_MS],
+    ]);
   }
 
   async remove(capability: string): Promise<void> {
@@ -72,9 +70,9 @@ export class RedisRoutingStore implements RoutingStore {
 
   async setMode(capability: string, mode: SetMode | undefined): Promise<void> {
     const { routingModes: key } = this.#keys;
-    await this.#call(() =>
-      mode === undefined ? this.#redis.hdel(key, capability) : this.#redis.hset(key, capability, JSON.stringify(mode)),
-    );
+    await writeAll(this.#redis, this.#keys.prefix, [
+      mode === undefined ? ['HDEL', key, capability] : ['HSET', key, capability, JSON.stringify(mode)],
+    ]);
   }
 
   async #read<T>(key: string): Promise<ReadonlyMap<string, T>> {

@@ -1,10 +1,10 @@
 // The ReplayStore on Redis. The scripts are in this folder.
+
 import type { Redis } from 'ioredis';
+import { readAll } from '../../../base/redis/commands.js';
 import { readHash } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
-import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../catalog.js';
-import { replies } from '../../tasks/redis/reading.js';
 import { REPLAY } from './keys.js';
 import { KEPT_MS, type ReplayCounts, type ReplayEnd, type ReplayStore, type StoredReplay } from './store.js';
 
@@ -32,13 +32,13 @@ export class RedisReplayStore implements ReplayStore {
   }
 
   async find(id: string): Promise<StoredReplay | undefined> {
-    const { replay, replays } = this.#keys;
-    const read = () => replies(this.#redis.multi().hgetall(replay(id)).zscore(replays, id).time());
-    const [hash, dueAt, [seconds, micros]] = (await withStoreErrors(async () => read(), 'replay')) as [
-      Readonly<Record<string, string>>,
-      string | null,
-      [number, number],
-    ];
+    const { prefix, replay, replays } = this.#keys;
+    const [pairs, dueAt, [seconds, micros]] = (await readAll(this.#redis, prefix, [
+      ['HGETALL', replay(id)],
+      ['ZSCORE', replays, id],
+      ['TIME'],
+    ])) as [string[], string | null, [string, string]];
+    const hash = Object.fromEntries(pairs.flatMap((name, i) => (i % 2 === 0 ? [[name, pairs[i + 1]!]] : [])));
     const now = this.#now?.() ?? Number(seconds) * 1000 + Number(micros) / 1000;
     const found = toReplay(id, hash);
     if (found === undefined || found.endedAt !== undefined || Number(dueAt) > now) return found;

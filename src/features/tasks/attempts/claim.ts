@@ -2,7 +2,7 @@
 
 import { RETRY_DELAY_MS, reportAndWait } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
-import { COPY_HEADER, inboxQueue } from '../../../base/bus/names.js';
+import { agentKey, COPY_HEADER, inboxQueue, ladderEntrance, plainKey } from '../../../base/bus/names.js';
 import type { Bus, Delivery, IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
@@ -10,6 +10,7 @@ import { agentOf } from '../../../base/instances.js';
 import { isKnown, PartitionUnknown } from '../../../base/partitions.js';
 import { toClass, toPriority } from '../../../base/priority.js';
 import type { Config } from '../../../base/process/config.js';
+import { isStoreFull } from '../../../base/redis/memory.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { type Clock, type Names, type Random, sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
@@ -17,17 +18,21 @@ import type { AgentStore } from '../../registry/store.js';
 import type { Partitioning } from '../../stores.js';
 import type { TaskCommands } from '../commands.js';
 import type { Task, TaskMessage } from '../contract.js';
-import type { ArrivalOrder } from '../dispatch/arrival-order.js';
+import { type ArrivalOrder, orderedBy } from '../dispatch/arrival-order.js';
 import type { Dispatcher } from '../dispatch/dispatcher.js';
 import { type DecodedTask, decodeTask, parseBody } from '../dispatch/read-message.js';
 import { IdempotencyConflict } from '../errors.js';
 import { attemptFields } from '../events.js';
 import { placeOf } from '../lineage.js';
 import { prepareForeign, type Stated } from '../prepare.js';
+import { copyOf } from '../recovery/left-inboxes.js';
 import type { TaskStore } from '../store.js';
 import type { ClaimAnswer, ClaimRequest, Grant, ReadyTask, SettleAnswer } from '../store-types.js';
 import { withoutDebounce } from '../unique.js';
 import { deadLetterMalformed } from './dead-letter.js';
+
+/** How long a published task waits before it tries a full Redis again: one level of the delay ladder. */
+const DEFERRED_MS = 3200;
 
 /** A task, and the right to run one attempt of it. */
 export interface ClaimedTask {
@@ -384,7 +389,7 @@ export async function storeTask(
     const record = prepareForeign(id, task.message, traceparent, { maxPayload: config.MUSTER_MAX_PAYLOAD });
     const adopted = await taskCommands.adopt(
       isOwn ? withoutDebounce(record) : record,
-      { traceparent, root, hops },
+      { traceparent, root, hops, isAccepted: isOwn },
       stated,
     );
     if (adopted.outcome === 'deduplicated') return undefined;
@@ -410,10 +415,24 @@ async function store(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery): Pr
     else if (stored !== undefined) await announceDropped(deps, stored.task.id);
     delivery.ack();
   } catch (error) {
-    if (isWorthRetrying(error)) throw error;
-    await deadLetter(deps, delivery, error);
+    // A deferred task would lose its position, so one whose position matters is held and retried instead.
+    if (isStoreFull(error) && orderedBy(task.message).length === 0) await defer(deps, delivery);
+    else if (isWorthRetrying(error)) throw error;
+    else await deadLetter(deps, delivery, error);
   }
   return undefined;
+}
+
+/** Lets a published task wait in RabbitMQ while Redis is full. Held here, it would block the accepted tasks behind it. */
+async function defer({ config, ports, dispatcher }: ClaimDeps, delivery: Delivery): Promise<void> {
+  const { MUSTER_PREFIX: prefix } = config;
+  const { queue, routingKey } = delivery.message;
+  const inboxes = inboxQueue(prefix, '');
+  const key = queue.startsWith(inboxes) ? agentKey(queue.slice(inboxes.length)) : plainKey(routingKey);
+  const later = ladderEntrance(prefix, DEFERRED_MS, key);
+  await dispatcher.openLadder();
+  await ports.bus.publish(copyOf(delivery, later.exchange, later.routingKey));
+  delivery.ack();
 }
 
 async function announceDropped({ ports, emitter }: ClaimDeps, id: string): Promise<void> {

@@ -229,7 +229,7 @@ export class Reports {
     const message = JSON.parse(body) as Lineage & { traceparent: string };
     // Drop what would delay the task: the agent has already started, and the task would otherwise run again later.
     const { notBefore: _, orderKey: __, ...begun } = withoutDebounce(record);
-    const origin = { traceparent: message.traceparent, ...placeOf(id, message) };
+    const origin = { traceparent: message.traceparent, ...placeOf(id, message), isAccepted: true };
     const { outcome } = await taskCommands.adopt(begun, origin, statedIn(report));
     if (outcome === 'conflict') throw IdempotencyConflict(id);
     return outcome === 'stored' ? tasks.find(id) : undefined;

@@ -118,6 +118,8 @@ export function runHead(run: NewRun, context: SubmitContext, part: RunPart): Arg
     part.mode === 'new' && hasOwnBudget(run.tasks[0]) ? 1 : 0,
     lineageArgument(run.tasks?.[0], context, run.digest),
     ordered.length === 0 ? '' : JSON.stringify(ordered),
+    // A run that was admitted may use the memory above the watermark, but one run must not exceed maxmemory.
+    context.watermark === undefined ? '' : part.mode === 'more' ? 100 : context.watermark,
     shared.length,
     ...shared,
   ];

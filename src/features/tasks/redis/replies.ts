@@ -3,6 +3,7 @@ import type { PriorityClass } from '../../../base/priority.js';
 import type { Reply } from '../../../base/redis/script.js';
 import type { TaskReason } from '../contract.js';
 import type {
+  AboveWatermark,
   ApprovalAnswered,
   ClaimAnswer,
   Grant,
@@ -181,9 +182,16 @@ export function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {
   }
 }
 
+/** The reply of watermark.lua. */
+export const fullAnswer = ([, used, max]: readonly Reply[]): AboveWatermark => ({
+  outcome: 'full',
+  memory: { used: Number(used), max: Number(max) },
+});
+
 export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext): SubmitAnswer {
   if (typeof reply !== 'string') {
     if (Array.isArray(reply) && reply[0] === 'tree_cancelled') return { outcome: reply[0], top: reply[1] as string };
+    if (Array.isArray(reply) && reply[0] === 'full') return fullAnswer(reply);
     const [outcome, id] = reply as
       | ['deduplicated' | 'merged', string]
       | ['duplicate' | 'conflict' | 'order_full' | 'too_many', undefined];

@@ -28,6 +28,9 @@ const MERGES = [ARCHIVE_MARKS, { loads: 'load_merges', files: [`${FOLDER}/merges
 /** Loaded by scripts that include accept.lua. */
 export const DEBOUNCE: LuaModule = { loads: 'load_debounce', files: [`${FOLDER}/debounce`] };
 
+/** Loaded by scripts that store new work. */
+const WATERMARK = '../../../../base/redis/watermark';
+
 /** Loaded after common.lua by scripts that make tasks ready or end them. */
 export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER, GATES] as const;
 /** Loaded by scripts that store or start tasks, which a cancelled tree prevents. */
@@ -54,10 +57,11 @@ export const scripts = {
     FREE_AGENTS,
     DEBOUNCE,
     ...MERGES,
+    WATERMARK,
     'run-indexes',
     'accept',
   ),
-  submitRun: taskScript('submit-run', 'run-indexes', ...MERGES, SUSPENDED, ...FINISHING, ...ASSIGNING),
+  submitRun: taskScript('submit-run', WATERMARK, 'run-indexes', ...MERGES, SUSPENDED, ...FINISHING, ...ASSIGNING),
   claim: taskScript('claim', ...STARTING),
   settle: taskScript('settle', SUSPENDED, WAIT_CYCLES, ...FINISHING, ...ASSIGNING),
   cancel: taskScript('cancel', SUSPENDED, ...FINISHING),

@@ -54,6 +54,7 @@ import type { TaskStoreOptions } from './repairs.js';
 import {
   approvalAnswered,
   claimAnswer,
+  fullAnswer,
   observed,
   priorityAnswer,
   type Released,
@@ -102,8 +103,8 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
   async #submitBatch(items: readonly Submission[]): Promise<Reply[]> {
     const args: Argument[] = [];
     for (const { task, context, digest, assigns } of items) {
-      const { maxDescendants: max, root } = context;
-      args.push(max === undefined ? '' : `${max} ${root}`, lineageArgument(task, context, digest));
+      const { maxDescendants: max, root, watermark = '' } = context;
+      args.push(watermark, max === undefined ? '' : `${max} ${root}`, lineageArgument(task, context, digest));
       args.push(...acceptedTask(task, context, digest, assigns));
     }
     return (await this.#run('submit', args)) as Reply[];
@@ -141,6 +142,8 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
         }
         return { outcome, ready };
       }
+      case 'full':
+        return fullAnswer(answer);
       case 'tree_cancelled':
         return { outcome, top: rest[0] as string };
       case 'order_full':

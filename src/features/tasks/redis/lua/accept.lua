@@ -73,7 +73,8 @@ local NO_OPTIONS = { '', '', '', '', '', '', '', '', '', '', '', '', '', '' }
 --   {"deduplicated", id of the task that holds the unique key}
 --   {"merged", id of that task}: the same submission was merged earlier
 --   {"order_full"}: its order key has too many unfinished tasks
-local function accept(i)
+--   {"full", used bytes, maxmemory}: Redis has reached `watermark`; see watermark.lua
+local function accept(i, watermark)
   local id, body, class, direct, option_count = unpack(ARGV, i, i + 4)
   local first, following = i + 6 + option_count, skip(i)
   local options = option_count == '0' and NO_OPTIONS or { unpack(ARGV, i + 6, first - 1) }
@@ -96,6 +97,8 @@ local function accept(i)
   if order_key ~= '' and not taken and not order().has_room(order_key, 1) and redis.call('EXISTS', body_key) == 0 then
     return { 'order_full' }, following
   end
+  local full = not taken and above_watermark(watermark)
+  if full and redis.call('EXISTS', body_key) == 0 then return full, following end
   -- NX checks that the id is free and writes the body in one command.
   if taken or not redis.call('SET', body_key, body, 'NX') then
     local known = HMGET(key, TASK.submitted_at, TASK.digest)

@@ -14,6 +14,7 @@
 --   budgeted: 1 if a new run has a budget | 0
 --   lineage: the ancestors of its tasks, as cancel-gate.lua reads them
 --   ordered: JSON, [order key, number of this call's tasks with it] for each key | ''
+--   watermark: as watermark.lua reads it
 --   shared: an argument count, then field, value, field, value ... for the record of every task
 -- Then records, as written by `chunkRun` in arguments.ts; '' where unset. A task:
 --   'T', key, body, deadline, 1 if it needs an approval, order key
@@ -29,15 +30,16 @@
 --   {"conflict"}: a different task or run has this id
 --   {"busy"}: another client is submitting the run, or it is being deleted
 --   {"tree_cancelled", top}: the task that submits it is in a cancelled tree
+--   {"full", used bytes, maxmemory}: Redis has reached the watermark
 --   {"no_run"}: the run to append to does not exist
 --   {"order_full", order key}: it would have too many unfinished tasks
 --   {"task_exists", key}
 --   {"unknown_dependency", key, key of the dependency}
-local run, mode, last, total, digest, owner, labels, assigns, indexes, budgeted, lineage, ordered, shared =
-  unpack(ARGV, 4, 16)
+local run, mode, last, total, digest, owner, labels, assigns, indexes, budgeted, lineage, ordered, watermark,
+  shared = unpack(ARGV, 4, 17)
 local archived = archived_among(run, indexes)
 if archived then return { 'archived', archived } end
-local FIRST_RECORD = 17 + shared
+local FIRST_RECORD = 18 + shared
 local run_key = key_of('run', run)
 local members = PREFIX .. ':members:{' .. run .. '}'
 local status = redis.call('HGET', run_key, RUN.state)
@@ -109,6 +111,9 @@ if ordered ~= '' then
     if not order().has_room(entry[1], entry[2]) then return { 'order_full', entry[1] } end
   end
 end
+
+local full = above_watermark(watermark)
+if full then return full end
 
 if mode == 'new' then
   redis.call('HSET', run_key, RUN.state, 'open', RUN.total, total, RUN.done, 0, RUN.failed, 0, RUN.digest, digest,
@@ -200,7 +205,7 @@ end
 local roots, free = {}, {}
 local keys = {}
 -- The shared fields, followed by those of the current task.
-local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 17, FIRST_RECORD - 1) }
+local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 18, FIRST_RECORD - 1) }
 local SHARED_SIZE = #record
 local i = FIRST_RECORD
 while ARGV[i] do

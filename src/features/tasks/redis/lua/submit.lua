@@ -1,6 +1,7 @@
 -- Stores a batch of standalone tasks.
 --
 -- ARGV[4..], per task:
+--   its watermark, as watermark.lua reads it
 --   '<max> <root>': the descendant limit of its root | '' if the task is not a descendant
 --   its ancestors, as cancel-gate.lua reads them
 --   then the arguments of accept.lua
@@ -9,9 +10,10 @@ local answers = {}
 local i = 4
 write_after(function()
   while ARGV[i] do
-    local max, root = string.match(ARGV[i], '^(%S+) (.*)$')
-    local top = cancelled_above(ARGV[i + 1])
-    i = i + 1
+    local watermark = ARGV[i]
+    local max, root = string.match(ARGV[i + 1], '^(%S+) (.*)$')
+    local top = cancelled_above(ARGV[i + 2])
+    i = i + 2
     local archived = archived_among(ARGV[i + 1], indexes_at(i + 1))
     if archived then
       answers[#answers + 1], i = { 'archived', archived }, skip(i + 1)
@@ -22,7 +24,7 @@ write_after(function()
       answers[#answers + 1], i = { 'too_many' }, skip(i + 1)
     else
       local answer
-      answer, i = accept(i + 1)
+      answer, i = accept(i + 1, watermark)
       admit_later()
       answers[#answers + 1] = answer
       if max and type(answer) == 'table' then count_descendants(PREFIX, root, -1, max) end

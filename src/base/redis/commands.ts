@@ -1,0 +1,23 @@
+// Runs plain commands atomically. A full Redis refuses commands that add data, and every MULTI, even one that only
+// reads. Inside a script it accepts them, so stores send both through these functions.
+import type { Redis } from 'ioredis';
+import { type Argument, loadReader, loadScript, type Reply, runScript, type Script } from './script.js';
+
+/** The name of a command and its arguments. Lua accepts at most 8,000 of them. */
+export type Command = readonly [name: string, ...args: Argument[]];
+
+const reader = loadReader('base/redis', 'commands');
+const writer = loadScript('base/redis', 'commands');
+
+function run(script: Script, redis: Redis, prefix: string, commands: readonly Command[]): Promise<Reply[]> {
+  const args = commands.flatMap((command) => [command.length, ...command]);
+  return runScript(redis, script, [prefix, ...args]) as Promise<Reply[]>;
+}
+
+/** Resolves to the raw reply of each command. Rejects with STORE_UNAVAILABLE. */
+export const writeAll = (redis: Redis, prefix: string, commands: readonly Command[]): Promise<Reply[]> =>
+  run(writer, redis, prefix, commands);
+
+/** Like writeAll(), for commands that only read. Works while Redis rejects writes. */
+export const readAll = (redis: Redis, prefix: string, commands: readonly Command[]): Promise<Reply[]> =>
+  run(reader, redis, prefix, commands);
