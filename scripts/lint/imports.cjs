@@ -33,6 +33,7 @@ const FOLDERS = [
 const FEATURES = [
   'declarations',
   'retention',
+  'ledger',
   'journal',
   'blobs',
   'values',

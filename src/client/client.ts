@@ -512,7 +512,15 @@ export class Client {
    * false if the task was not waiting for it.
    */
   async approve(task: TaskHandle | string, options: ApproveOptions = {}): Promise<boolean> {
-    checkOptions('approve', options, { key: true, note: true, by: true, data: true, question: true, risk: true });
+    checkOptions('approve', options, {
+      key: true,
+      note: true,
+      by: true,
+      byLabel: true,
+      data: true,
+      question: true,
+      risk: true,
+    });
     const { taskCommands: manager, ports } = this.#instance;
     const id = String(task);
     // Untrusted work is not a person, whatever its credentials.
@@ -532,7 +540,7 @@ export class Client {
    * false if the task was not waiting for approval.
    */
   async refuse(task: TaskHandle | string, options: RefuseOptions): Promise<boolean> {
-    checkOptions('refuse', options, { reason: true, key: true, by: true, question: true });
+    checkOptions('refuse', options, { reason: true, key: true, by: true, byLabel: true, question: true });
     const { taskCommands, ports } = this.#instance;
     return orSurvivor(ports.tasks, String(task), (id) => taskCommands.refuse(id, { by: this.identity, ...options }));
   }

@@ -278,6 +278,7 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
     subscriber,
     keys,
     postgres,
+    outboxes: partitions.outboxes,
     ownPolicy: policyOf(config),
     threadIdleMs: config.MUSTER_THREAD_IDLE_MS,
   });

@@ -11,6 +11,8 @@ import { keyPrefix, type RedisOptions, type Shard, shardOf } from '../base/redis
 import { hidesShards } from '../base/redis/cluster.js';
 import { partitionPrefix } from '../base/redis/slot.js';
 import { keysFor } from '../features/catalog.js';
+import type { Outbox } from '../features/ledger/outbox.js';
+import { RedisOutbox } from '../features/ledger/redis-outbox.js';
 import { redisStores, type StoreConnections, type Stores } from '../features/stores.js';
 
 export interface Partitions {
@@ -18,6 +20,7 @@ export interface Partitions {
   readonly prefixes: readonly string[];
   /** The slot and node of each. */
   readonly shards: readonly Shard[];
+  readonly outboxes: readonly Outbox[];
   /** Combines their stores with those of the first partition. */
   join(first: Stores): Stores;
   close(): void;
@@ -36,7 +39,13 @@ export interface PartitionsDeps {
   readonly signal?: AbortSignal;
 }
 
-const SINGLE_PARTITION: Partitions = { prefixes: [], shards: [], join: (first) => first, close: () => undefined };
+const SINGLE_PARTITION: Partitions = {
+  prefixes: [],
+  shards: [],
+  outboxes: [],
+  join: (first) => first,
+  close: () => undefined,
+};
 
 /** With `onlyReads`, opens no subscriber connections. CLI commands do not need them. */
 export async function openPartitions(
@@ -65,6 +74,7 @@ export async function openPartitions(
   const prefixes = Array.from({ length: count - 1 }, (_, i) => partitionPrefix(installation, i + 1));
   const connections: Redis[] = [];
   const shards: Shard[] = [];
+  const outboxes: Outbox[] = [];
   const close = (): void => {
     for (const connection of connections) connection.disconnect();
   };
@@ -86,7 +96,9 @@ export async function openPartitions(
     const [commands, subscriber = commands] = (await waitForAll(both)) as [Redis, Redis?];
     const shard = shardOf(commands, prefix);
     if (shard !== undefined) shards[i] = shard;
-    return { redis: commands, subscriber, keys: keysFor(keyPrefix(commands, prefix)), postgres, partition };
+    const keys = keysFor(keyPrefix(commands, prefix));
+    outboxes[i] = new RedisOutbox(commands, keys);
+    return { redis: commands, subscriber, keys, postgres, partition };
   };
   const opened = await waitForAll(prefixes.map(openBoth)).catch((error) => {
     close();
@@ -95,6 +107,7 @@ export async function openPartitions(
   return {
     prefixes,
     shards,
+    outboxes,
     close,
     join(first) {
       const { joinStores } =

@@ -56,6 +56,7 @@ import { graphKeys } from './graphs/keys.js';
 import * as handoffErrors from './handoffs/errors.js';
 import { handoffEvents } from './handoffs/events.js';
 import { journalKeys } from './journal/keys.js';
+import { ledgerKeys } from './ledger/keys.js';
 import * as limitErrors from './limits/errors.js';
 import { limitEvents } from './limits/events.js';
 import { limitKeys } from './limits/keys.js';
@@ -159,6 +160,7 @@ export const KEYS = {
   ...replayKeys,
   ...sessionKeys,
   ...journalKeys,
+  ...ledgerKeys,
   ...eventKeys,
   ...accessKeys,
   ...voteKeys,

@@ -179,6 +179,8 @@ export class Instance {
       watermark: this.watermark,
       bus,
       budgets: ports.budgets,
+      charges: ports.charges,
+      journal: ports.journal,
       values: this.values,
       history: historyRecorder(this),
       closeHandoffs: (task) =>

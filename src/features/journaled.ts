@@ -16,6 +16,8 @@ export interface Change extends Omit<JournalAction, 'actor'> {
   readonly details?: Details | undefined;
   /** Tells from the action's result whether it did anything. If not, the entry has the detail `no_effect`. */
   readonly hadEffect?: (done: unknown) => boolean;
+  /** The action records itself where it is applied, so it gets an entry here only if it fails or has no effect. */
+  readonly isDecision?: boolean;
 }
 
 /**
@@ -24,7 +26,7 @@ export interface Change extends Omit<JournalAction, 'actor'> {
  */
 export async function journaled<T>(
   { ports }: Instance,
-  { state, details, hadEffect, ...act }: Change & Pick<JournalAction, 'actor'>,
+  { state, details, hadEffect, isDecision = false, ...act }: Change & Pick<JournalAction, 'actor'>,
   work: () => Promise<T>,
   detailsOf?: (done: T) => Details,
 ): Promise<T> {
@@ -34,11 +36,12 @@ export async function journaled<T>(
     if (isStoreUnavailable(error)) throw error;
     return UNKNOWN;
   });
-  return recorded(ports.journal, act, work, async (done) => {
+  const describe = async (done: T): Promise<Details | undefined> => {
     if (hadEffect?.(done) === false) return { ...details, no_effect: true };
     const changed = detailsOf?.(done) ?? changeOf(before, await read().catch((): Seen => UNKNOWN));
     return details === undefined ? changed : { ...details, ...changed };
-  });
+  };
+  return recorded(ports.journal, act, work, describe, (done) => isDecision && hadEffect?.(done) !== false);
 }
 
 const UNKNOWN: unique symbol = Symbol('unknown');

@@ -164,6 +164,7 @@ export class MemoryWorld {
     this.graphs = new MemoryGraphStore(this.clock, retention);
     this.blobIndex = new MemoryBlobIndex(this.clock);
     this.journal = new MemoryJournal(this.clock);
+    for (const store of [this.tasks, this.budgets, this.sessions]) store.recordDecision = this.journal.record;
     this.streamTokens = new MemoryStreamTokenStore(this.clock);
     this.votes = new MemoryVoteStore(this.clock, retention);
     this.syncs = new MemorySyncStore(this.clock, retention);

@@ -19,14 +19,16 @@ import type { BudgetStore } from './budgets/store.js';
 import type { Keys } from './catalog.js';
 import type { ConfigurationStore } from './configuration/store.js';
 import type { SyncStore } from './coordination/store.js';
-import type { CostStore } from './costs/store.js';
+import type { ChargeStore, CostStore } from './costs/store.js';
 import type { ReplayStore } from './dead-letters/replays/store.js';
 import type { DeadLetterStore } from './dead-letters/store.js';
 import type { GuestStore } from './exposure/store.js';
 import { RedisFormatStore } from './formats/redis-store.js';
 import type { FormatStore } from './formats/store.js';
 import type { GraphStore } from './graphs/store.js';
+import type { Chain } from './journal/chain.js';
 import type { Journal } from './journal/store.js';
+import type { Outbox } from './ledger/outbox.js';
 import type { LimitStore } from './limits/store.js';
 import type { LockStore } from './locks/store.js';
 import type { AnswerCache } from './models/store.js';
@@ -95,6 +97,8 @@ export interface Stores {
   readonly workflows: WorkflowStore;
   readonly budgets: BudgetStore;
   readonly costs: CostStore;
+  /** Set only with PostgreSQL. */
+  readonly charges?: ChargeStore;
   /** Answers of language models. */
   readonly answers: AnswerCache;
   /** Chunks and log lines. */
@@ -143,6 +147,8 @@ export interface StoreConnections {
   readonly keys: Keys;
   /** Set if MUSTER_POSTGRES_URL is set: for the stores that have an implementation on it. */
   readonly postgres?: Postgres | undefined;
+  /** For the first partition: the outboxes of the others. */
+  readonly outboxes?: readonly Outbox[];
   /** The retention settings of this process, which apply until a manager publishes a policy. */
   readonly ownPolicy?: RetentionPolicy;
   /** For partitions other than the first, which has the policy. */
@@ -167,6 +173,15 @@ function atFirstUse<Store extends object>(load: () => Store): Store {
   });
 }
 
+/** @internal */
+export function journalOf({ redis, keys, postgres, outboxes }: Omit<StoreConnections, 'subscriber'>): Journal & Chain {
+  const { RedisJournal } = require('./journal/redis-store.js') as typeof import('./journal/redis-store.js');
+  const stream = new RedisJournal(redis, keys, undefined, { outboxes, isCopied: postgres !== undefined });
+  if (postgres === undefined) return stream;
+  const { PostgresJournal } = require('./journal/postgres-store.js') as typeof import('./journal/postgres-store.js');
+  return new PostgresJournal(postgres, stream);
+}
+
 /** @internal Excluded from the published types, so that a program compiles without the ioredis types. */
 export function redisStores(connections: StoreConnections): Stores {
   const { redis, keys, postgres, partition = 0 } = connections;
@@ -178,11 +193,13 @@ export function redisStores(connections: StoreConnections): Stores {
 
 function storesOn(connections: StoreConnections): Stores {
   const { redis, subscriber, keys, postgres, ownPolicy = DEFAULT_POLICY, threadIdleMs } = connections;
+  const { outboxes = [] } = connections;
+  const hasPostgres = postgres !== undefined;
   const retention = connections.retention ?? new RedisRetentionStore(redis, keys, ownPolicy);
   const options = following(retention, { idleMs: threadIdleMs });
   return {
     retention,
-    tasks: new RedisTaskStore(redis, subscriber, keys, options),
+    tasks: new RedisTaskStore(redis, subscriber, keys, following(retention, { hasPostgres })),
     schedules: atFirstUse(() => {
       const { RedisScheduleStore } =
         require('./schedules/redis-store.js') as typeof import('./schedules/redis-store.js');
@@ -228,11 +245,19 @@ function storesOn(connections: StoreConnections): Stores {
     }),
     budgets: atFirstUse(() => {
       const { RedisBudgetStore } = require('./budgets/redis-store.js') as typeof import('./budgets/redis-store.js');
-      return new RedisBudgetStore(redis, keys);
+      return new RedisBudgetStore(redis, keys, { hasPostgres });
     }),
     costs: atFirstUse(() => {
       const { RedisCostStore } = require('./costs/redis-store.js') as typeof import('./costs/redis-store.js');
       return new RedisCostStore(redis, keys);
+    }),
+    ...(postgres && {
+      charges: atFirstUse(() => {
+        const { PostgresChargeStore } =
+          require('./costs/postgres-store.js') as typeof import('./costs/postgres-store.js');
+        const { RedisOutbox } = require('./ledger/redis-outbox.js') as typeof import('./ledger/redis-outbox.js');
+        return new PostgresChargeStore(postgres, [new RedisOutbox(redis, keys), ...outboxes]);
+      }),
     }),
     blobIndex: atFirstUse(() => {
       const { RedisBlobIndex } = require('./blobs/redis-store.js') as typeof import('./blobs/redis-store.js');
@@ -246,10 +271,7 @@ function storesOn(connections: StoreConnections): Stores {
       const { RedisOutputStore } = require('./output/redis-store.js') as typeof import('./output/redis-store.js');
       return new RedisOutputStore(redis, subscriber, keys, options);
     }),
-    journal: atFirstUse(() => {
-      const { RedisJournal } = require('./journal/redis-store.js') as typeof import('./journal/redis-store.js');
-      return new RedisJournal(redis, keys);
-    }),
+    journal: atFirstUse(() => journalOf(connections)),
     streamTokens: atFirstUse(() => {
       const { RedisStreamTokenStore } =
         require('./access/redis-stream-tokens.js') as typeof import('./access/redis-stream-tokens.js');

@@ -13,6 +13,7 @@ import { letterPublisher } from '../features/dead-letters/publisher.js';
 import { replayRunner } from '../features/dead-letters/replays/runner.js';
 import { graphSweeper } from '../features/graphs/sweeper.js';
 import type { Instance } from '../features/instance.js';
+import { ledgerKeeper } from '../features/ledger/keeper.js';
 import { leftLocks, lockSweeper } from '../features/locks/sweeper.js';
 import { NotificationSender } from '../features/notifications/sender.js';
 import { notificationWatcher } from '../features/notifications/watcher.js';
@@ -50,6 +51,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     retentionProposer(instance),
     lease(instance),
     ...configurationKeeper(instance),
+    ...ledgerKeeper(instance),
     letterIndexer(instance),
     instance.dispatcher.relay(),
     rewindWatch(instance),

@@ -34,7 +34,7 @@ export const listDecisions = storeQuery({
   role: 'operator',
   summary: 'List approvals and refusals, newest first',
   description:
-    'The decisions that the journal records: those made over HTTP, with the CLI, or by a rule. A page with `next` may be short or empty.',
+    'The decisions that the journal records, whether a person, a program or a rule made them. A page with `next` may be short or empty.',
   input: z.strictObject(pageQuery),
   output: page('DecisionPage', pastDecision),
   answer: 'A page of decisions.',

@@ -39,8 +39,14 @@ export const raiseBudget = operation({
   output: gives('RaisedBudget', raisedBudget),
   answer: 'The budget, and the number of replayed tasks.',
   errors: ['TASK_NOT_FOUND'],
-  changes: ({ root, limits, replay }) => ({ action: 'budget.raise', object: root, details: { limits, replay } }),
-  run: ({ client, actor: by }, { root, limits, replay }) => client.budgets.raise(root, limits, { replay, by }),
+  changes: ({ root, limits, replay }) => ({
+    action: 'budget.raise',
+    object: root,
+    details: { limits, replay },
+    isDecision: true,
+  }),
+  run: ({ client, actor: by, label: byLabel }, { root, limits, replay }) =>
+    client.budgets.raise(root, limits, { replay, by, byLabel }),
 });
 
 export const operations = [showBudget, raiseBudget];

@@ -1,12 +1,13 @@
 // The operation that reads the journal.
 import { z } from 'zod';
-import { fromCursor, pageQuery, toCursor } from '../base/paging.js';
+import { fromCursor, many, pageQuery, toCursor } from '../base/paging.js';
 import { timestamp } from '../base/time/timestamp.js';
 import { gives, page } from '../base/validation/named-schemas.js';
-import { ENTRY_SOURCES, entriesAfter, lastEntries } from '../features/journal/search.js';
-import type { JournalEntry } from '../features/journal/store.js';
+import { entriesAfter, lastEntries } from '../features/journal/search.js';
+import { ENTRY_SOURCES, type JournalEntry } from '../features/journal/store.js';
 import { keyLabelsOf } from '../features/overview/key-labels.js';
 import type { OverviewStore } from '../features/overview/store.js';
+import { readLabels } from '../features/tasks/labels.js';
 import { storeQuery } from './operation.js';
 
 const entry = gives(
@@ -35,9 +36,16 @@ const journalQuery = {
   action: text.meta({ description: 'Only this action: `letter.replay`, or `limit.*` for all actions on limits.' }),
   object: text.meta({ description: "Only actions on this object. A trailing '*' matches any suffix." }),
   of: z.enum(ENTRY_SOURCES).optional().meta({
-    description: 'agents: only agents joining and leaving. operators: everything else. Default: all.',
+    description:
+      'agents: only agents joining and leaving. operators: everything else. decisions: only approvals, refusals and raises of budgets. Default: all.',
   }),
   since: timestamp.optional().meta({ description: 'Only entries from this time or later.' }),
+  until: timestamp.optional().meta({ description: 'Only entries from before this time.' }),
+  tenant: text.meta({ description: 'Only decisions about the work of this tenant.' }),
+  label: many(z.string().min(1).max(321)).meta({
+    description:
+      'Only decisions about work with this label: `name=value`, or `name` for any value. If repeated, all must match.',
+  }),
 };
 
 export const listJournal = storeQuery({
@@ -52,10 +60,11 @@ export const listJournal = storeQuery({
   output: page('JournalPage', entry),
   answer: 'A page of entries.',
   errors: [],
-  async run({ journal, overviews }, { limit, cursor, since, ...texts }) {
+  async run({ journal, overviews }, { limit, cursor, since, until, label, ...texts }) {
     // More than 19 digits may not fit in 64 bits, and Redis would reject the id.
     const after = fromCursor('journal', z.string().regex(/^\d{1,19}-\d{1,19}$/), cursor);
-    const filter = { ...texts, since: since === undefined ? undefined : Date.parse(since) };
+    const msOf = (time: string | undefined) => (time === undefined ? undefined : Date.parse(time));
+    const filter = { ...texts, since: msOf(since), until: msOf(until), labels: readLabels(label) };
     if (after === undefined) {
       const items = await withLabels(overviews, await lastEntries(journal, filter, limit));
       return { items, next: toCursor('journal', items.at(-1)?.id ?? '0-0') };

@@ -98,6 +98,12 @@ export interface Caller {
 export const isAgent = ({ client, actor, origin }: Caller): boolean =>
   origin?.isAgent !== false && client.identity !== actor;
 
+/** For `changes` of an operation that applications call for each request: records it only if a person calls it. */
+export const unlessAgent =
+  <In>(change: (given: In) => Change) =>
+  (given: In, caller: Caller): Change | undefined =>
+    isAgent(caller) ? undefined : change(given);
+
 type Definition<P, I, Out, Source> = Omit<OperationInfo<Given<P, I>>, 'params' | 'input'> & {
   readonly params?: P;
   readonly input?: I;

@@ -10,7 +10,7 @@ import { rootOptions } from '../features/tasks/client.js';
 import { parentTask, rootFields } from '../features/tasks/contract.js';
 import { ownersOfParent } from '../features/tasks/parent.js';
 import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
-import { operation, storeQuery } from './operation.js';
+import { isAgent, operation, storeQuery } from './operation.js';
 
 const known = gives('Pattern', pattern);
 
@@ -66,10 +66,8 @@ export const runPattern = operation({
   errors: ['PATTERN_NOT_FOUND', 'IDEMPOTENCY_CONFLICT', 'TASK_NOT_FOUND'],
   owners: ownersOfParent,
   capabilities: () => [RUN_PATTERN],
-  changes: ({ pattern: given }) => ({
-    action: 'pattern.run',
-    object: typeof given === 'string' ? given : given.pattern,
-  }),
+  changes: ({ pattern: given }, caller) =>
+    isAgent(caller) ? undefined : { action: 'pattern.run', object: typeof given === 'string' ? given : given.pattern },
   async run({ client, idempotencyKey, origin }, { pattern: given, input, parent, ...root }) {
     const checked = typeof given === 'string' ? patternOf(given) : checkPattern(given, { input });
     const from = origin === undefined ? client : client.onBehalfOf(origin);

@@ -255,6 +255,7 @@ const decided = (verb: string, { session_id, action_id }: z.output<typeof ofActi
   action: `session.${verb}`,
   object: `${session_id}/${action_id}`,
   reason,
+  isDecision: true,
 });
 
 const approveAction = operation({
@@ -269,7 +270,8 @@ const approveAction = operation({
   answer: 'The action.',
   errors: ['SESSION_NOT_FOUND', 'ACTION_NOT_FOUND', 'ACTION_DECIDED'],
   changes: (given) => decided('approve', given, given.note),
-  run: ({ client }, { session_id: id, action_id: number }) => client.sessions.at(id).approve(number),
+  run: ({ client, actor: by, label: byLabel }, { session_id: id, action_id: number, note }) =>
+    client.sessions.at(id).approve(number, { note, by, byLabel }),
 });
 
 const rejectAction = operation({
@@ -284,7 +286,8 @@ const rejectAction = operation({
   answer: 'The action.',
   errors: ['SESSION_NOT_FOUND', 'ACTION_NOT_FOUND', 'ACTION_DECIDED'],
   changes: (given) => decided('reject', given, given.reason),
-  run: ({ client }, { session_id: id, action_id: number, reason }) => client.sessions.at(id).reject(number, reason),
+  run: ({ client, actor: by, label: byLabel }, { session_id: id, action_id: number, reason }) =>
+    client.sessions.at(id).reject(number, reason, { by, byLabel }),
 });
 
 const finishAction = operation({

@@ -94,7 +94,7 @@ const approvalKey = z
 const shownQuestion = z.string().max(MAX_QUESTION).optional().meta({
   description: 'The question that the approver saw. If the question has changed since, the request has no effect.',
 });
-/** The timeline has the whole question. */
+/** For the question of a decision that had no effect. */
 const MAX_IN_JOURNAL = 1000;
 const remark = z.string().min(1).max(1000);
 const readyTasks = gives(
@@ -153,6 +153,7 @@ const decided = (
     details: { key, question: question && clip(redactText(question), MAX_IN_JOURNAL) },
   }),
   hadEffect: (done) => Object(done)[outcome],
+  isDecision: true,
 });
 
 const sendTask = operation({
@@ -399,8 +400,8 @@ export const approveTask = operation({
   answer: 'Whether the task was approved, and its state.',
   errors: ['TASK_NOT_FOUND'],
   changes: (given) => decided('task.approve', 'approved', given, given.note),
-  async run({ client, actor: by }, { task_id: id, ...how }) {
-    return { id, approved: await client.approve(id, { ...how, by }), status: await statusOf(client, id) };
+  async run({ client, actor: by, label: byLabel }, { task_id: id, ...how }) {
+    return { id, approved: await client.approve(id, { ...how, by, byLabel }), status: await statusOf(client, id) };
   },
 });
 
@@ -422,8 +423,8 @@ export const refuseTask = operation({
   answer: 'Whether the approval was refused, and the state of the task.',
   errors: ['TASK_NOT_FOUND'],
   changes: (given) => decided('task.refuse', 'refused', given, given.reason),
-  async run({ client, actor: by }, { task_id: id, ...how }) {
-    return { id, refused: await client.refuse(id, { ...how, by }), status: await statusOf(client, id) };
+  async run({ client, actor: by, label: byLabel }, { task_id: id, ...how }) {
+    return { id, refused: await client.refuse(id, { ...how, by, byLabel }), status: await statusOf(client, id) };
   },
 });
 

@@ -26,7 +26,7 @@ import { EntryNotFound, WorkflowNotFound } from '../features/workflows/errors.js
 import { whichInterrupted } from '../features/workflows/interrupted.js';
 import { ownersOfWorkflow as owners } from '../features/workflows/owners.js';
 import { findWorkflow, readStep, readTimeline, viewWorkflow } from '../features/workflows/view.js';
-import { operation, storeQuery } from './operation.js';
+import { operation, storeQuery, unlessAgent } from './operation.js';
 import { cancelledTree } from './tasks.js';
 
 const stored = gives('Workflow', workflow);
@@ -66,7 +66,7 @@ export const startWorkflow = operation({
   errors: ['IDEMPOTENCY_CONFLICT', 'PAYLOAD_TOO_LARGE', 'TASK_NOT_FOUND'],
   owners: ownersOfParent,
   capabilities: ({ type }) => [type],
-  changes: ({ type }) => ({ action: 'workflow.start', object: type }),
+  changes: unlessAgent(({ type }) => ({ action: 'workflow.start', object: type })),
   async run({ client, idempotencyKey, origin }, { type, input, priority, parent, ...root }) {
     await checkInput(client, type, input);
     const options = {
@@ -263,7 +263,7 @@ export const sendWorkflowEvent = operation({
   answer: 'Whether the event was sent.',
   errors: ended,
   owners,
-  changes: ({ workflow_id: object, event }) => ({ action: 'workflow.send', object, details: { event } }),
+  changes: unlessAgent(({ workflow_id: object, event }) => ({ action: 'workflow.send', object, details: { event } })),
   run: async ({ client }, { workflow_id: id, event, data }) => ({ sent: await client.workflows.send(id, event, data) }),
 });
 
@@ -290,7 +290,7 @@ const postWorkflowMessage = operation({
   idempotency: REPEATED_MESSAGE,
   errors: ended,
   owners,
-  changes: ({ workflow_id: object, inbox }) => ({ action: 'workflow.post', object, details: { inbox } }),
+  changes: unlessAgent(({ workflow_id: object, inbox }) => ({ action: 'workflow.post', object, details: { inbox } })),
   run: async ({ client, idempotencyKey }, { workflow_id: id, inbox, data }) => ({
     posted: await client.workflows.post(id, inbox, data, { idempotencyKey }),
   }),
@@ -318,7 +318,7 @@ const postOrStartWorkflow = operation({
   idempotency: REPEATED_MESSAGE,
   errors: [],
   capabilities: ({ type }) => [type],
-  changes: ({ type, key, inbox }) => ({ action: 'workflow.post', object: type, details: { key, inbox } }),
+  changes: unlessAgent(({ type, key, inbox }) => ({ action: 'workflow.post', object: type, details: { key, inbox } })),
   async run({ client, idempotencyKey, origin }, { type, key, input, inbox, data, ...root }) {
     await checkInput(client, type, input);
     const { workflows } = origin === undefined ? client : client.onBehalfOf(origin);
@@ -364,7 +364,7 @@ const createWorkflow = operation({
   output: stored,
   answer: 'The workflow.',
   errors: ['WORKFLOW_EXISTS'],
-  changes: ({ workflow_id: object, type }) => ({ action: 'workflow.create', object, details: { type } }),
+  changes: unlessAgent(({ workflow_id: object, type }) => ({ action: 'workflow.create', object, details: { type } })),
   run: ({ client }, { workflow_id: id, type, state }) => client.workflows.createWorkflow(type, { id, state }),
 });
 
@@ -390,7 +390,7 @@ const updateWorkflow = operation({
   answer: 'The workflow.',
   errors: changed,
   owners,
-  changes: ({ workflow_id: object }) => ({ action: 'workflow.update', object }),
+  changes: unlessAgent(({ workflow_id: object }) => ({ action: 'workflow.update', object })),
   run: ({ client }, { workflow_id: id, state, ...rest }) => client.workflows.updateState(id, state, rest),
 });
 
@@ -406,7 +406,7 @@ const checkpointWorkflow = operation({
   answer: 'The workflow.',
   errors: changed,
   owners,
-  changes: changeOf('checkpoint'),
+  changes: unlessAgent(changeOf('checkpoint')),
   run: ({ client }, { workflow_id: id, name: checkpoint }) => client.workflows.checkpoint(id, checkpoint),
 });
 

@@ -183,9 +183,9 @@ export class Attempt implements Context, Host {
   }
 
   get spender(): Spender {
-    const { capability, step, labels } = this.#task.message;
+    const { capability, step, labels, tenant } = this.#task.message;
     const innerStep = this.#calls?.stepOrNode;
-    return { root: this.#task.root, task: this.id, capability, step, innerStep, labels };
+    return { root: this.#task.root, task: this.id, capability, step, innerStep, labels, tenant };
   }
 
   get log(): Log {

@@ -193,6 +193,9 @@ export const settings = z.object({
   MUSTER_STREAM_MAX_BYTES: number(8_388_608, 1024, 1_073_741_824).meta({
     description: 'Maximum size of the chunks of one task. Each chunk counts as its JSON plus 32 bytes.',
   }),
+  MUSTER_JOURNAL_RETENTION_MS: number(34_560_000_000, 1000, 3_153_600_000_000).meta({
+    description: 'How long decisions and other journal entries are kept. The longest setting of any manager applies.',
+  }),
   MUSTER_THREAD_IDLE_MS: number(604_800_000, 1000, 31_536_000_000).meta({
     description: 'A thread is archived after this long without a message.',
   }),

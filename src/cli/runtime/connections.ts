@@ -17,8 +17,9 @@ import { connect } from '../../client/connect.js';
 import { openPartitions, type Partitions } from '../../client/partitions.js';
 import { Blobs } from '../../features/blobs/blobs.js';
 import { type Keys, keysFor } from '../../features/catalog.js';
-import { RedisJournal } from '../../features/journal/redis-store.js';
-import { redisStores, type StoreReader } from '../../features/stores.js';
+import type { Chain } from '../../features/journal/chain.js';
+import type { Journal } from '../../features/journal/store.js';
+import { journalOf, redisStores, type StoreReader } from '../../features/stores.js';
 import { loadValues } from '../../features/values/values.js';
 
 const CONNECT_TIMEOUT_MS = 3000;
@@ -48,7 +49,7 @@ export interface Store {
   readonly redis: Redis;
   readonly keys: Keys;
   readonly postgres: Postgres | undefined;
-  readonly journal: RedisJournal;
+  readonly journal: Journal & Chain;
 }
 
 /** Connects to Redis, and to PostgreSQL on first use, but not to RabbitMQ: for the journal, API keys and Redis users. */
@@ -60,7 +61,7 @@ export async function withRedis<T>(work: (store: Store) => Promise<T>): Promise<
   const postgres = openPostgres(config, 'muster-cli');
   try {
     const keys = keysFor(keyPrefix(redis, prefix));
-    return await work({ config, redis, keys, postgres, journal: new RedisJournal(redis, keys) });
+    return await work({ config, redis, keys, postgres, journal: journalOf({ redis, keys, postgres }) });
   } finally {
     redis.disconnect();
     await postgres?.close();
@@ -71,7 +72,8 @@ export async function withRedis<T>(work: (store: Store) => Promise<T>): Promise<
 export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): Promise<T> {
   return withRedis(async ({ config, redis, keys, postgres }) => {
     const partitions = await readPartitions(config, redis, postgres);
-    const joined = partitions.join(redisStores({ redis, subscriber: redis, keys, postgres }));
+    const { outboxes } = partitions;
+    const joined = partitions.join(redisStores({ redis, subscriber: redis, keys, postgres, outboxes }));
     const blobs = new Blobs(joined, config);
     const stores: StoreReader = {
       config,

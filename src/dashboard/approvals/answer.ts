@@ -1,6 +1,6 @@
 // What the inbox shows of a request, and the API calls that decide it. Pure functions.
 import type { ApprovalQuestion, InboxItem } from '../../features/approvals/contract.js';
-import { actionText } from '../../features/approvals/rules.js';
+import { actionText } from '../../features/sessions/rules.js';
 import { quoted } from '../schema-form.js';
 
 /** One thing to approve or refuse. */

@@ -1,24 +1,25 @@
 // The history of decisions: the journal's entries about approvals, with the names of their tasks and sessions.
+import type { Amounts } from '../budgets/contract.js';
+import { costText } from '../costs/report.js';
+import { isDecision } from '../journal/decisions.js';
 import type { JournalEntry } from '../journal/store.js';
+import { actionText } from '../sessions/rules.js';
 import type { Stores } from '../stores.js';
 import { APPROVAL } from '../tasks/rules/reserved-keys.js';
 import { ownName } from '../tasks/tree-view/names.js';
 import { readPaths } from '../tasks/tree-view/paths.js';
 import type { PastDecision } from './contract.js';
-import { actionText } from './rules.js';
 
 const OUTCOMES: Readonly<Record<string, PastDecision['outcome']>> = {
   'task.approve': 'approved',
   'task.refuse': 'refused',
+  'budget.raise': 'approved',
   'session.approve': 'approved',
   'session.reject': 'refused',
 };
 const PAGE = 1000;
 /** One call reads at most this many journal entries. */
 const MAX_READ = 10 * PAGE;
-
-const isDecision = ({ action, outcome, details }: JournalEntry): boolean =>
-  Object.hasOwn(OUTCOMES, action) && outcome === 'done' && details?.no_effect !== true;
 
 /** Newest first. `before` and `next` are ids of journal entries. A page with `next` may be short or empty. */
 export async function readDecisions(
@@ -29,19 +30,19 @@ export async function readDecisions(
   const found: JournalEntry[] = [];
   let next = before;
   for (let read = 0; read < MAX_READ && found.length <= limit; read += PAGE) {
-    const page = await stores.journal.read({ limit: PAGE, before: next });
+    const page = await stores.journal.read({ limit: PAGE, before: next, filter: { of: 'decisions' } });
     found.push(...page.filter(isDecision).reverse());
     next = page.length < PAGE ? undefined : page[0]!.id;
     if (next === undefined) break;
   }
   const entries = found.slice(0, limit);
   if (found.length > limit) next = entries.at(-1)!.id;
-  const ids = [...new Set(entries.flatMap(({ action, object }) => (action.startsWith('task.') ? object : [])))];
+  const ids = [...new Set(entries.flatMap(({ action, object }) => (action.startsWith('session.') ? [] : object)))];
   const [tasks, paths] = await Promise.all([stores.tasks.findTreeTasks(ids), readPaths(stores.tasks, ids)]);
   const names = new Map(tasks.map((task) => [task.id, paths.get(task.id) ?? ownName(task)]));
   const items = entries.map(async (entry): Promise<PastDecision> => {
-    const { id, at, actor: by, action, object, reason, details: { actor_label: label } = {} } = entry;
-    const subject = action.startsWith('task.') ? ofTask(entry, names) : await ofAction(stores, object);
+    const { id, at, actor: by, action, reason, details: { actor_label: label } = {} } = entry;
+    const subject = action.startsWith('session.') ? await ofAction(stores, entry) : ofTask(entry, names);
     return {
       id,
       at,
@@ -55,20 +56,25 @@ export async function readDecisions(
   return { items: await Promise.all(items), ...(next && { next }) };
 }
 
-function ofTask({ object: task, details: { key, question } = {} }: JournalEntry, names: ReadonlyMap<string, string>) {
+function ofTask(
+  { object: task, details: { key, question, limits } = {} }: JournalEntry,
+  names: ReadonlyMap<string, string>,
+) {
   return {
     name: names.get(task) ?? task,
     task,
     ...(typeof key === 'string' && key !== APPROVAL && { key }),
+    ...(limits !== undefined && { question: `Raise the budget to ${costText(limits as Amounts)}` }),
     ...(typeof question === 'string' && { question }),
   };
 }
 
-async function ofAction({ sessions }: Pick<Stores, 'sessions'>, object: string) {
+async function ofAction({ sessions }: Pick<Stores, 'sessions'>, { object, details }: JournalEntry) {
   const [session = '', key = ''] = object.split('/');
   const [stored, [action] = []] = await Promise.all([
     sessions.find(session),
     sessions.actions(session, { after: Number(key) - 1, limit: 1 }),
   ]);
-  return { name: stored?.topic ?? session, session, key, ...(action && { question: actionText(action) }) };
+  const question = action === undefined ? details?.question : actionText(action);
+  return { name: stored?.topic ?? session, session, key, ...(typeof question === 'string' && { question }) };
 }

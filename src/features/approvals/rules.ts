@@ -1,6 +1,5 @@
 // Classifies and words the requests of the inbox. Pure functions, which the dashboard also uses.
 
-import type { Action } from '../sessions/contract.js';
 import { UNTRUSTED_APPROVAL } from '../tasks/untrusted/rules.js';
 import type { ApprovalQuestion } from './contract.js';
 
@@ -10,5 +9,3 @@ export function kindOfKey(key: string): ApprovalQuestion['kind'] {
   if (key.startsWith(UNTRUSTED_APPROVAL)) return 'untrusted';
   return /^approve .*\/\d+$/.test(key) ? 'tool' : 'question';
 }
-
-export const actionText = ({ by, type, target }: Action): string => `${by} proposes to ${type} ${target}`;

@@ -2,7 +2,7 @@
 
 import type { Redis } from 'ioredis';
 import type { Postgres } from '../../base/postgres/client.js';
-import { toStoredBudget } from '../budgets/redis-store.js';
+import { toStoredBudget } from '../budgets/fields.js';
 import type { BudgetStore } from '../budgets/store.js';
 import type { Keys } from '../catalog.js';
 import { rowsOfTask, toStepRow } from '../costs/redis-store.js';

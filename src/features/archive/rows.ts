@@ -1,6 +1,6 @@
 // Turns a tree into what PostgreSQL stores of it.
 
-import { toStoredBudget } from '../budgets/redis-store.js';
+import { toStoredBudget } from '../budgets/fields.js';
 import type { ExecutionState } from '../search/contract.js';
 import { isAlone } from '../tasks/records.js';
 import { divideOutput } from './output.js';

@@ -1,8 +1,8 @@
 -- The prelude of the scripts that change a budget. keys.ts describes the fields, and memory-store.ts is the model.
 --
--- ARGV[1..2], in every script: key prefix, root
+-- ARGV[1..3], in every script: key prefix, root, 1 with PostgreSQL | 0
 local IDLE_MS = 30 * 24 * 3600 * 1000
-local prefix, root = ARGV[1], ARGV[2]
+local prefix, root, has_postgres = ARGV[1], ARGV[2], ARGV[3] == '1'
 if is_archived(root) then return { 'archived', root } end
 local key = prefix .. ':budget:{' .. root .. '}'
 local reservations = prefix .. ':budget:reserved:{' .. root .. '}'
@@ -34,6 +34,19 @@ local function end_reservation(id)
   for field in pairs(budget) do
     if string.sub(field, 1, 9) == 'reserved:' then set(field, nil) end
   end
+end
+
+-- Adds a change to the outbox for PostgreSQL: a charge as JSON, if there is one, and the budget, if it has limits.
+local function record_change(charge)
+  if not has_postgres then return end
+  local fields, has_limits = { asks = budget.asks, round = budget.round, refused = budget.refused, since = budget.since }
+  for field, value in pairs(budget) do
+    local kind = string.match(field, '^(%a+):')
+    if kind == 'most' or kind == 'spent' then fields[field] = value end
+    has_limits = has_limits or kind == 'most'
+  end
+  add_to_outbox(prefix, 'charges', '{"root":' .. cjson.encode(root) .. (charge and ',"charge":' .. charge or '')
+    .. (has_limits and ',"budget":' .. cjson.encode(fields) or '') .. '}')
 end
 
 -- -> {outcome, {all fields and values}}

@@ -1,13 +1,13 @@
 #!lua flags=allow-oom
 -- Changes the limits of a budget, and its question for more.
 --
--- ARGV[3..], one of:
+-- ARGV[4..], one of:
 --   "open", BudgetTerms as JSON, the round of an earlier budget that it replaces | ''
---   "raise", limits as JSON, the round whose question this answers | ''
+--   "raise", limits as JSON, the round whose question this answers | '', the decision as JSON | ''
 --   "refuse", who refused and why, round
 --   "ask", task, round, the finished asker that it replaces | '', offers as JSON | '': unchanged
 -- Reply: "changed" | "unchanged", {all fields and values}
-local change, subject, round = ARGV[3], ARGV[4], ARGV[5]
+local change, subject, round = ARGV[4], ARGV[5], ARGV[6]
 
 if change == 'open' then
   if tonumber(round) == number('round') then
@@ -21,7 +21,7 @@ end
 if round ~= '' and tonumber(round) ~= number('round') then return reply('unchanged') end
 
 if change == 'ask' then
-  local replaced, offers = ARGV[6], ARGV[7]
+  local replaced, offers = ARGV[7], ARGV[8]
   if not budget.asks or budget.refused or budget.asker and budget.asker ~= subject and budget.asker ~= replaced then
     return reply('unchanged')
   end
@@ -45,4 +45,6 @@ set('refused', change == 'refuse' and subject or nil)
 set('asked', budget.asker)
 set('asker', nil)
 set('offers', nil)
+record_change()
+if change == 'raise' then record_decision(prefix, ARGV[7]) end
 return reply('changed')

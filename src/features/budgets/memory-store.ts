@@ -1,6 +1,7 @@
 // The in-memory BudgetStore, and the model of its scripts. It lives only as long as the process, so nothing expires.
 import { MemoryCostStore } from '../costs/memory-store.js';
 import { addAmounts, type Charge } from '../costs/rules.js';
+import type { Decision, RecordDecision } from '../journal/decisions.js';
 import { type Amounts, exact, type OnBudgetSpent } from './contract.js';
 import { amountOf, asks, fitOf } from './rules.js';
 import {
@@ -16,6 +17,7 @@ import {
 
 export class MemoryBudgetStore implements BudgetStore {
   readonly costs = new MemoryCostStore();
+  recordDecision: RecordDecision | undefined;
   readonly #roots = new Map<string, StoredBudget>();
   readonly #reservations = new Map<string, Map<string, StoredReservation>>();
 
@@ -43,13 +45,14 @@ export class MemoryBudgetStore implements BudgetStore {
     this.#change(root, { limits: { ...addAmounts({}, limits), ...before }, ...(isNew && { onSpent }) });
   }
 
-  async raise(root: string, wanted: Amounts, round?: number): Promise<ChangedBudget> {
+  async raise(root: string, wanted: Amounts, round?: number, decision?: Decision): Promise<ChangedBudget> {
     const before = this.read(root);
     const raised = Object.entries(before.limits).flatMap(([unit, limit]) => {
       const amount = exact(amountOf(wanted, unit));
       return amount > limit ? [[unit, amount]] : [];
     });
     if (round === undefined ? raised.length === 0 : round !== before.round) return this.#unchanged(root);
+    if (decision !== undefined) this.recordDecision?.({ decision });
     return this.#endRound(root, { limits: { ...before.limits, ...Object.fromEntries(raised) }, refused: undefined });
   }
 
@@ -82,6 +85,11 @@ export class MemoryBudgetStore implements BudgetStore {
     if (!isRepeated) this.#change(root, { spent: addAmounts(this.read(root).spent, used) });
     if (settles !== undefined) this.#endReservation(root, settles);
     return { ...this.read(root), isRepeated };
+  }
+
+  /** This store has no outbox, so a record never has anything that it lacks. */
+  async restore(): Promise<boolean> {
+    return false;
   }
 
   async closeCharges(_root: string, task: string, ids: readonly string[]): Promise<void> {

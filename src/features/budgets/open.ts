@@ -28,11 +28,11 @@ export async function openKeyedBudget(
   budgets: Pick<BudgetStore, 'open' | 'find'>,
   root: string,
   terms: BudgetTerms,
-  exists: () => Promise<boolean>,
+  exists: (isUsed: boolean) => Promise<boolean>,
 ): Promise<void> {
   // Read first: usage from before the root was found missing cannot be that of a concurrent submission.
   const { spent, round, asker, refused, descendants } = (await budgets.find(root)) ?? NO_BUDGET;
-  if (await exists()) return;
   const isUsed = Object.keys(spent).length + descendants > 0 || (asker ?? refused) !== undefined;
+  if (await exists(isUsed)) return;
   await openBudget(budgets, root, terms, isUsed ? round : undefined);
 }

@@ -6,7 +6,10 @@ import { unlessArchived } from '../archive/refusal.js';
 import type { Keys } from '../catalog.js';
 import { chargeForLua } from '../costs/redis-store.js';
 import { type Charge, REPEAT_WINDOW_MS } from '../costs/rules.js';
+import type { TreeRecord } from '../costs/store.js';
+import type { Decision } from '../journal/decisions.js';
 import type { Amounts, OnBudgetSpent } from './contract.js';
+import { toStoredBudget } from './fields.js';
 import type {
   Asking,
   BudgetStore,
@@ -18,15 +21,20 @@ import type {
 } from './store.js';
 
 const ARCHIVE_MARKS = '../archive/lua/marks';
-const terms = loadScript('features/budgets', 'budget', [ARCHIVE_MARKS, 'open-budget', 'budget-common']);
-const usage = loadScript('features/budgets', 'usage', [ARCHIVE_MARKS, '../costs/record-cost', 'budget-common']);
+const COMMON = [ARCHIVE_MARKS, '../ledger/outbox', 'budget-common'];
+const terms = loadScript('features/budgets', 'budget', ['open-budget', ...COMMON]);
+const restore = loadScript('features/budgets', 'restore', ['../costs/tree-costs', ...COMMON]);
+const usage = loadScript('features/budgets', 'usage', ['../costs/tree-costs', '../costs/record-cost', ...COMMON]);
 const descend = loadScript('features/budgets', 'descend', [ARCHIVE_MARKS, 'descendants']);
 
 export class RedisBudgetStore implements BudgetStore {
   readonly #redis: Redis;
   readonly #keys: Keys;
+  readonly #hasPostgres: boolean;
 
-  constructor(redis: Redis, keys: Keys) {
+  /** With `hasPostgres`, charges and changes of limits are added to the outbox. */
+  constructor(redis: Redis, keys: Keys, { hasPostgres = false } = {}) {
+    this.#hasPostgres = hasPostgres;
     this.#redis = redis;
     this.#keys = keys;
   }
@@ -36,7 +44,7 @@ export class RedisBudgetStore implements BudgetStore {
   }
 
   async #run(script: Script, root: string, ...args: readonly Argument[]): Promise<[string, StoredBudget]> {
-    const reply = await runScript(this.#redis, script, [this.#keys.prefix, root, ...args]);
+    const reply = await runScript(this.#redis, script, [this.#keys.prefix, root, Number(this.#hasPostgres), ...args]);
     const [outcome, flat] = unlessArchived(reply) as [string, string[]];
     return [outcome, toStoredBudget(new Map(flat.flatMap((field, i) => (i % 2 === 0 ? [[field, flat[i + 1]!]] : []))))];
   }
@@ -50,8 +58,8 @@ export class RedisBudgetStore implements BudgetStore {
     await this.#change(root, 'open', JSON.stringify({ budget: limits, on_budget_spent: onSpent }), replaces ?? '');
   }
 
-  raise(root: string, limits: Amounts, round?: number): Promise<ChangedBudget> {
-    return this.#change(root, 'raise', JSON.stringify(limits), round ?? '');
+  raise(root: string, limits: Amounts, round?: number, decision?: Decision): Promise<ChangedBudget> {
+    return this.#change(root, 'raise', JSON.stringify(limits), round ?? '', JSON.stringify(decision) ?? '');
   }
 
   refuse(root: string, round: number, why: string): Promise<ChangedBudget> {
@@ -64,8 +72,14 @@ export class RedisBudgetStore implements BudgetStore {
 
   async spend(charge: Charge, settles = ''): Promise<ChargedBudget> {
     const args = [JSON.stringify(charge.used), chargeForLua(charge), settles];
+    if (this.#hasPostgres) args.push(JSON.stringify(charge));
     const [outcome, budget] = await this.#run(usage, charge.root, 'spend', ...args);
     return { ...budget, isRepeated: outcome === 'repeated' };
+  }
+
+  async restore(root: string, { fields, charges }: TreeRecord): Promise<boolean> {
+    const args = [this.#keys.prefix, root, 1, JSON.stringify(fields), ...charges.map(chargeForLua)];
+    return ((await runScript(this.#redis, restore, args)) as [string])[0] === 'changed';
   }
 
   async closeCharges(_root: string, task: string, ids: readonly string[]): Promise<void> {
@@ -100,27 +114,4 @@ export class RedisBudgetStore implements BudgetStore {
     const fields = Object.entries(await withStoreErrors(() => this.#redis.hgetall(this.#keys.budget(root))));
     return fields.length === 0 ? undefined : toStoredBudget(new Map(fields));
   }
-}
-
-export function toStoredBudget(fields: ReadonlyMap<string, string>): StoredBudget {
-  const amounts = (prefix: string): Amounts =>
-    Object.fromEntries(
-      [...fields].flatMap(([name, value]) =>
-        name.startsWith(prefix) ? [[name.slice(prefix.length), Number(value)]] : [],
-      ),
-    );
-  const count = (name: string): number => Number(fields.get(name) ?? 0);
-  return {
-    descendants: count('tasks'),
-    limits: amounts('most:'),
-    spent: amounts('spent:'),
-    reserved: amounts('reserved:'),
-    ended: count('ended'),
-    onSpent: fields.has('asks') ? 'ask' : 'fail',
-    round: count('round'),
-    asker: fields.get('asker'),
-    offers: JSON.parse(fields.get('offers') ?? '[]'),
-    asked: fields.get('asked'),
-    refused: fields.get('refused'),
-  };
 }

@@ -1,5 +1,7 @@
 // The interface of the budget store.
 import type { Charge } from '../costs/rules.js';
+import type { TreeRecord } from '../costs/store.js';
+import type { Decision } from '../journal/decisions.js';
 import type { Amounts, OnBudgetSpent } from './contract.js';
 
 /** One wording of the question for more, and the limits that approving it sets. */
@@ -90,8 +92,9 @@ export interface BudgetStore {
   /**
    * Raises existing limits to these amounts, and ends the round if one has changed. Lower amounts and other units are
    * ignored. With `round`, the raise answers that round's question: it ends that round in any case, and no other.
+   * `decision` is recorded for the journal if the budget changes.
    */
-  raise(root: string, limits: Amounts, round?: number): Promise<ChangedBudget>;
+  raise(root: string, limits: Amounts, round?: number, decision?: Decision): Promise<ChangedBudget>;
   /** Ends this round, if it is the current one. The budget then counts as spent until it is raised. */
   refuse(root: string, round: number, why: string): Promise<ChangedBudget>;
   /** Makes a task the asker, unless the round has ended or has another asker, or the budget does not ask. */
@@ -103,6 +106,8 @@ export interface BudgetStore {
   descend(root: string, tasks: number, limit: number): Promise<boolean>;
   /** Adds to the usage, even beyond the limit, and to the costs. Ends the reservation `settles` in the same step. */
   spend(charge: Charge, settles?: string): Promise<ChargedBudget>;
+  /** Raises the usage, limits and round to those of the record. If usage was missing, replaces the costs and returns true. */
+  restore(root: string, record: TreeRecord): Promise<boolean>;
   /** These open charges of a task will not be repeated. */
   closeCharges(root: string, task: string, ids: readonly string[]): Promise<void>;
   /** Stores the reservation if it fits or `isForced` is set. */

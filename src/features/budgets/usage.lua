@@ -1,25 +1,30 @@
 #!lua flags=allow-oom
 -- Changes the spent and reserved amounts of a budget.
 --
--- ARGV[3..], one of:
---   "spend", amounts as JSON, the charge for record_cost(), the reservation that it settles | ''
+-- ARGV[4..], one of:
+--   "spend", amounts as JSON, the charge for record_cost(), the reservation that it settles | '',
+--     with PostgreSQL: the charge for the outbox
 --   "reserve", id, reservation as JSON, 1 to grant it even beyond the limit | 0
 --   "release", id, id, ...
 -- Reply: "done" | "repeated" | "granted" | "blocked" | "spent", {all fields and values}
-local change = ARGV[3]
+local change = ARGV[4]
 
 if change == 'release' then
-  for i = 4, #ARGV do end_reservation(ARGV[i]) end
+  for i = 5, #ARGV do end_reservation(ARGV[i]) end
   return reply('done')
 end
 
 if change == 'spend' then
-  local is_new = record_cost(prefix, root, ARGV[5])
+  local is_new = record_cost(prefix, root, ARGV[6], has_postgres)
   if is_new then
-    for unit, amount in pairs(cjson.decode(ARGV[4])) do add('spent:' .. unit, amount) end
+    for unit, amount in pairs(cjson.decode(ARGV[5])) do
+      add('spent:' .. unit, amount)
+      if has_postgres then add('recorded:' .. unit, amount) end
+    end
+    record_change(ARGV[8])
   end
-  if ARGV[6] ~= '' then end_reservation(ARGV[6]) end
-  return reply(is_new and 'done' or 'repeated')
+  if ARGV[7] ~= '' then end_reservation(ARGV[7]) end
+  return reply(is_new == false and 'repeated' or 'done')
 end
 
 -- As fitOf() in rules.ts.
@@ -37,7 +42,7 @@ local function fit_of(wanted)
   return fit
 end
 
-local id, json, is_forced = ARGV[4], ARGV[5], ARGV[6] == '1'
+local id, json, is_forced = ARGV[5], ARGV[6], ARGV[7] == '1'
 if redis.call('HEXISTS', reservations, id) == 1 then return reply('granted') end
 local wanted = cjson.decode(json).amounts
 local fit = is_forced and 'granted' or fit_of(wanted)

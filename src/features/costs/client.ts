@@ -8,11 +8,13 @@ import { dayOf } from './rules.js';
 
 export interface CostQuery {
   /** Default: 'capability'. 'task' needs `root`. */
-  readonly by?: 'task' | 'step' | 'capability' | 'model' | 'day' | `label:${string}`;
+  readonly by?: 'task' | 'step' | 'capability' | 'model' | 'tenant' | 'day' | `label:${string}`;
   /** Only the tree of this task or run. Any member of the tree will do. */
   readonly root?: { readonly id: string } | string;
   /** Only tasks with all these labels. null matches any value. */
   readonly label?: Readonly<Record<string, string | null>>;
+  /** Only tasks of this tenant. */
+  readonly tenant?: string;
   /** The first day in UTC, such as '2026-01-31'. Default: 29 days before `to`; with `root`, the beginning. */
   readonly from?: Date | string;
   /** The last day in UTC. Default: today. */

@@ -27,16 +27,17 @@ const day = z.iso.date({ error: (issue) => `${show(issue.input)} is not a day, s
 export const costQuery = z.strictObject({
   by: z
     .string()
-    .regex(/^(task|step|capability|model|day|label:[\s\S]{1,64})$/, {
+    .regex(/^(task|step|capability|model|day|label:[\s\S]{1,64}|tenant)$/, {
       error: (issue) =>
-        `${show(issue.input)} is not a grouping: use task, step, capability, model, day or label:<name>`,
+        `${show(issue.input)} is not a grouping: use task, step, capability, model, tenant, day or label:<name>`,
     })
     .default('capability')
-    .meta({ description: 'The grouping: task (needs `root`), step, capability, model, day, or label:<name>.' }),
+    .meta({ description: 'The grouping: task (needs `root`), step, capability, model, tenant, day, or label:<name>.' }),
   root: taskId.optional().meta({ description: 'Only the tree of this task or run. Any member of the tree will do.' }),
   label: many(z.string().min(1).max(321)).meta({
     description: 'Only tasks with this label: `name=value`, or `name` for any value. If repeated, all must match.',
   }),
+  tenant: z.string().min(1).max(256).optional().meta({ description: 'Only tasks of this tenant.' }),
   from: day.optional().meta({
     description: 'The first day, in UTC. Default: 29 days before `to`; with `root`, the beginning.',
   }),
@@ -62,7 +63,7 @@ export const costReport = z.strictObject({
       z.strictObject({
         key: z.string().nullable().meta({
           description:
-            'The task id, step, capability, model, label value or day. null: usage without a step, a model or the label.',
+            'The task id, step, capability, model, tenant, label value or day. null: usage without a step, a model, a tenant or the label.',
         }),
         name: z.string().optional().meta({ description: 'For a task: its step, or else its capability.' }),
         cost,
@@ -75,7 +76,8 @@ export const costReport = z.strictObject({
     description: 'Usage whose group is unknown, because its day had too many distinct steps and label values.',
   }),
   uncertain: cost.optional().meta({
-    description: 'Usage that may or may not match `label`, for the same reason. It is not part of `total`.',
+    description:
+      'Usage that may or may not match `label` and `tenant`, for the same reason. It is not part of `total`.',
   }),
 });
 export type CostReport = z.infer<typeof costReport>;

@@ -17,11 +17,19 @@ export const costKeys = {
   ),
   dayCosts: key(
     (day: string) => `budget:day:${day}`,
-    'hash per day; JSON of capability, step, model and labels -> JSON of the usage; expires 91 days after the last charge',
+    'hash per day, without PostgreSQL; JSON of capability, step, model, tenant and labels -> JSON of the usage; expires 91 days after the last charge',
   ),
   dayValues: key(
     (day: string) => `budget:day-values:${day}`,
     'hash per day; the step names, models and label values of the day, and their number by dimension; expires 2 days after the last new row',
+  ),
+  daySplits: key(
+    (day: string) => `budget:day-split:${day}`,
+    'hash per crowded day; digest of a row and the name of a dimension that it omits -> JSON of the usage whose value is in a bucket; expires 91 days after the last charge',
+  ),
+  daySplitBucket: key(
+    (day: string, bucket: number, dimension: string) => `budget:day-split:${day}:${bucket}:${dimension}`,
+    'hash per crowded day, bucket from 0 to 63 and omitted dimension; up to 1,024 values -> JSON of their usage by digest of the row; expires 91 days after the last charge',
   ),
   charge: key(
     (charge: string) => `budget:charge:${charge}`,

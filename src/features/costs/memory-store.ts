@@ -1,5 +1,6 @@
 // The in-memory CostStore. It lives only as long as the process, so costs do not expire.
 import type { Amounts } from '../budgets/contract.js';
+import { valueIn } from './report.js';
 import {
   addAmounts,
   addSavings,
@@ -8,14 +9,17 @@ import {
   type Dimension,
   EVERY_DIMENSION,
   forDay,
+  MAX_SPLIT_DIMENSIONS,
   REPEAT_WINDOW_MS,
   ROWS_PER_STAGE,
   rowOf,
   STAGES,
   taskRowOf,
   totalOf,
+  VALUES_PER_BUCKET,
 } from './rules.js';
-import type { CostStore, StepCostRow, TaskCostRow } from './store.js';
+import { bucketOf, type Usage, withSplits } from './splits.js';
+import type { CostStore, DayQuery, StepCostRow, TaskCostRow } from './store.js';
 
 type Rows = Map<string, CostRow>;
 
@@ -23,6 +27,14 @@ interface Day {
   readonly rows: Rows;
   /** The distinct values of each dimension. */
   readonly values: Map<string, Set<string>>;
+  /** By dimension. */
+  readonly splits: Map<string, Split>;
+}
+
+interface Split {
+  /** By bucket, then by value. */
+  readonly buckets: Map<number, Map<string, Rows>>;
+  readonly covered: Rows;
 }
 
 export class MemoryCostStore implements CostStore {
@@ -58,11 +70,14 @@ export class MemoryCostStore implements CostStore {
         row,
       );
     }
-    const day = entry(this.#days, row.day, () => ({ rows: new Map(), values: new Map() }));
-    const fitted = storedAs(day, rowOf(forDay(charge)));
+    const day = entry(this.#days, row.day, () => ({ rows: new Map(), values: new Map(), splits: new Map() }));
+    const whole = rowOf(forDay(charge));
+    const fitted = storedAs(day, whole);
     for (const [name, value] of fitted.dimensions)
       if (value !== false) entry(day.values, name, () => new Set()).add(value);
     add(day.rows, fitted);
+    for (const [name, value] of whole.dimensions)
+      if (value !== false && valueIn(fitted, name) === false) addToSplit(day, fitted, name, value);
     return true;
   }
 
@@ -94,14 +109,25 @@ export class MemoryCostStore implements CostStore {
     });
   }
 
-  async ofDay(day: string): Promise<readonly CostRow[]> {
-    return [...(this.#days.get(day)?.rows.values() ?? [])];
+  async ofDay(day: string, query?: DayQuery): Promise<readonly CostRow[]> {
+    const stored = this.#days.get(day);
+    if (stored === undefined || query === undefined) return [...(stored?.rows.values() ?? [])];
+    const usageOf = ({ used, saved }: CostRow): Usage => ({ used, ...(saved && { saved }) });
+    return withSplits(stored.rows, query, {
+      covered: async (dimension, rows) => rows.map((row) => stored.splits.get(dimension)?.covered.get(row)),
+      async *parts(dimension, wanted) {
+        for (const values of stored.splits.get(dimension)?.buckets.values() ?? []) {
+          const some = [...values].filter(([value]) => value === (wanted ?? value));
+          yield some.flatMap(([value, rows]) => [...rows].map(([row, sums]) => ({ row, value, ...usageOf(sums) })));
+        }
+      },
+    });
   }
 }
 
 const nameOf = ({ day, capability, dimensions }: CostRow): string => JSON.stringify([day, capability, dimensions]);
 
-function entry<Value>(map: Map<string, Value>, key: string, create: () => NoInfer<Value>): Value {
+function entry<Key, Value>(map: Map<Key, Value>, key: Key, create: () => NoInfer<Value>): Value {
   if (!map.has(key)) map.set(key, create());
   return map.get(key)!;
 }
@@ -110,6 +136,19 @@ function add(rows: Rows, row: CostRow): void {
   const name = nameOf(row);
   const sum = rows.get(name);
   rows.set(name, { ...row, used: addAmounts(sum?.used ?? {}, row.used), ...addSavings(sum, row) });
+}
+
+function addToSplit({ splits }: Day, row: CostRow, dimension: string, value: string): void {
+  const isFull = splits.size - Number(splits.has('tenant')) >= MAX_SPLIT_DIMENSIONS;
+  if (isFull && dimension !== 'tenant' && !splits.has(dimension)) return;
+  const { buckets, covered } = entry(splits, dimension, () => ({ buckets: new Map(), covered: new Map() }));
+  const values = entry(buckets, bucketOf(value), () => new Map());
+  if (!values.has(value) && values.size >= VALUES_PER_BUCKET) return;
+  add(
+    entry(values, value, () => new Map()),
+    row,
+  );
+  add(covered, row);
 }
 
 /** The row under which a day sums `row`. A crowded day omits the dimensions with the most values first. */

@@ -8,12 +8,12 @@ import type { Task } from '../tasks/contract.js';
 import { TaskNotFound } from '../tasks/errors.js';
 import type { CostReport, costQuery } from './contract.js';
 import { CostSums, type LabelFilter } from './report.js';
-import { DAY_MS, dayOf, isInSteps, KEPT_DAYS, spenderOf } from './rules.js';
+import { DAY_MS, dayOf, isInSteps, KEPT_DAYS, rowOf, spenderOf } from './rules.js';
 
 const DEFAULT_DAYS = 30;
 
 type Query = Omit<z.output<typeof costQuery>, 'label'>;
-type CostStores = Pick<Stores, 'costs' | 'tasks'>;
+type CostStores = Pick<Stores, 'costs' | 'charges' | 'tasks'>;
 
 /** Throws INVALID_INPUT, or TASK_NOT_FOUND for an unknown `root`. */
 export async function readCosts(
@@ -25,24 +25,29 @@ export async function readCosts(
   const { by, root, from, to, limit } = query;
   if (from !== undefined && from > (to ?? dayOf(now)))
     throw InvalidInput('The query', `from: ${from} is after ${to ?? 'today'}`);
-  const sums = new CostSums(by, labels);
-  const scope = await (root === undefined ? addDays(stores, query, now, sums) : addTree(stores, root, query, sums));
+  const sums = new CostSums(by, labels, query.tenant);
+  const scope = await (root === undefined
+    ? addDays(stores, query, labels, now, sums)
+    : addTree(stores, root, query, sums));
   return { ...scope, ...sums.report(limit) };
 }
 
-async function addTree({ costs, tasks }: CostStores, member: string, { by, from, to }: Query, sums: CostSums) {
+async function addTree({ costs, charges, tasks }: CostStores, member: string, { by, from, to }: Query, sums: CostSums) {
   const { run, key } = splitTaskId(member);
   const task = (await tasks.find(member)) ?? (key === '' ? (await tasks.list({ run, limit: 1 }))[0] : undefined);
   const root = task?.root ?? run;
   const rows = await costs.ofRoot(root);
-  // Costs outlive their tasks.
-  if (task === undefined && !rows.some((row) => key === '' || row.task === member)) throw TaskNotFound(member);
-  const parts = by === 'step' ? [...rows.filter((row) => !isInSteps(row)), ...(await costs.ofSteps(root))] : rows;
+  // Costs outlive their tasks: in Redis, or else as charges.
+  const record = task === undefined && rows.length === 0 ? await charges?.record(root) : undefined;
+  const parts =
+    record?.charges.map((charge) => ({ ...rowOf(charge), task: charge.task, innerStep: charge.innerStep })) ??
+    (by === 'step' ? [...rows.filter((row) => !isInSteps(row)), ...(await costs.ofSteps(root))] : rows);
+  if (task === undefined && !parts.some((row) => key === '' || row.task === member)) throw TaskNotFound(member);
   sums.add(parts.filter(({ day }) => day >= (from ?? day) && day <= (to ?? day)));
   return { root, ...(from && { from }), ...(to && { to }) };
 }
 
-async function addDays({ costs }: CostStores, query: Query, now: number, sums: CostSums) {
+async function addDays({ costs, charges }: CostStores, query: Query, labels: LabelFilter, now: number, sums: CostSums) {
   if (query.by === 'task') throw InvalidInput('The query', "by: costs by task are kept per tree; also give 'root'");
   const [today, oldest] = [dayOf(now), dayOf(now - KEPT_DAYS * DAY_MS)];
   for (const field of ['from', 'to'] as const) {
@@ -54,7 +59,13 @@ async function addDays({ costs }: CostStores, query: Query, now: number, sums: C
     Date.parse(oldest),
     query.from === undefined ? last - (DEFAULT_DAYS - 1) * DAY_MS : Date.parse(query.from),
   );
-  for (let day = first; day <= last; day += DAY_MS) sums.add(await costs.ofDay(dayOf(day)));
+  const wanted = { by: query.by, tenant: query.tenant, labels };
+  await charges?.drain();
+  // Each charge is in one of the two stores. Redis has those of processes without PostgreSQL.
+  for (let day = first; day <= last; day += DAY_MS) {
+    sums.add(await costs.ofDay(dayOf(day), wanted));
+    sums.add((await charges?.ofDay(dayOf(day), wanted)) ?? [], true);
+  }
   return { from: dayOf(first), to: query.to ?? today };
 }
 

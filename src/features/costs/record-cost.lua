@@ -1,52 +1,47 @@
--- Records a charge by task and by day. Prepended to the script that adds usage to a budget. memory-store.ts has the same
--- rules, and rules.ts explains the constants.
---
--- `charge` is the JSON of chargeForLua() in redis-store.ts.
--- -> true | false if the charge was recorded before, in which case the caller must not add it to the budget either
-local function record_cost(prefix, root, charge_json)
-  local DAY_MS, REPEAT_WINDOW_MS, ROWS_PER_STAGE, STAGES = 86400000, 900000, 5000, 4
-  local ROOT_MS, DAY_TOTALS_MS = 30 * DAY_MS, 91 * DAY_MS
-  local charge = cjson.decode(charge_json)
-  if next(charge.used) == nil then return true end
-  local mark = prefix .. ':budget:charge:' .. charge.task .. ':' .. charge.id
-  if not redis.call('SET', mark, 1, 'NX', 'PX', charge.is_open and ROOT_MS or REPEAT_WINDOW_MS) then return false end
+-- Records a charge by task, and without PostgreSQL also by day. Prepended, after tree-costs.lua, to the script that adds
+-- usage to a budget. memory-store.ts has the same rules, and rules.ts explains the constants.
+local REPEAT_WINDOW_MS, ROWS_PER_STAGE, STAGES = 900000, 5000, 4
+local SPLIT_BUCKETS, VALUES_PER_BUCKET, MAX_SPLIT_DIMENSIONS = 64, 1024, 64
+local DAY_TOTALS_MS = 91 * DAY_MS
 
-  -- Sums are stored as strings, because cjson keeps only 14 digits of a number.
-  local function add_usage(sums)
-    for unit, amount in pairs(charge.used) do sums[unit] = string.format('%.15g', (sums[unit] or 0) + amount) end
-    return sums
+-- Records the value of a dimension that `row` omits, if there is room for it. `values` is the day's hash of values.
+local function add_to_split(prefix, charge, values, row, name, value)
+  if name ~= 'tenant' and redis.call('HEXISTS', values, '#split:' .. name) == 0 then
+    if (tonumber(redis.call('HGET', values, '#splits')) or 0) >= MAX_SPLIT_DIMENSIONS then return end
+    redis.call('HINCRBY', values, '#splits', 1)
+    redis.call('HSET', values, '#split:' .. name, 1)
+    redis.call('PEXPIRE', values, 2 * DAY_MS)
   end
-  local function decoded(json) return json and cjson.decode(json) or {} end
-  local dimensions = charge.dimensions
-  local function row_name() return cjson.encode({ charge.capability, dimensions }) end
+  local splits, row_id = prefix .. ':budget:day-split:' .. charge.day, string.sub(redis.sha1hex(row), 1, 12)
+  local bucket = splits .. ':' .. tonumber(string.sub(redis.sha1hex(value), 1, 2), 16) % SPLIT_BUCKETS .. ':' .. name
+  local stored = redis.call('HGET', bucket, value)
+  if not stored and redis.call('HLEN', bucket) >= VALUES_PER_BUCKET then return end
+  local rows, covered = decoded(stored), row_id .. name
+  rows[row_id] = add_usage(rows[row_id] or {}, charge.used)
+  redis.call('HSET', bucket, value, cjson.encode(rows))
+  redis.call('HSET', splits, covered, cjson.encode(add_usage(decoded(redis.call('HGET', splits, covered)), charge.used)))
+  redis.call('PEXPIRE', bucket, DAY_TOTALS_MS)
+  redis.call('PEXPIRE', splits, DAY_TOTALS_MS)
+end
 
-  local tasks, spenders = prefix .. ':budget:costs:{' .. root .. '}', prefix .. ':budget:spenders:{' .. root .. '}'
-  local steps = prefix .. ':budget:steps:{' .. root .. '}'
-  local function add_to(field, index)
-    local rows, dated = decoded(redis.call('HGET', tasks, field)), charge.day .. row_name()
-    rows[dated] = add_usage(rows[dated] or {})
-    if redis.call('HSET', tasks, field, cjson.encode(rows)) == 1 then redis.call('RPUSH', index, field) end
-  end
-  if charge.inner_step then
-    add_to(charge.task .. ' ' .. charge.inner_step, steps)
-    table.insert(dimensions, { 'in_steps', '' })
-  end
-  add_to(charge.task, spenders)
-  if charge.inner_step then table.remove(dimensions) end
-  for _, key in ipairs({ tasks, spenders, steps }) do redis.call('PEXPIRE', key, ROOT_MS) end
-
+local function add_to_day(prefix, charge)
   local totals, values = prefix .. ':budget:day:' .. charge.day, prefix .. ':budget:day-values:' .. charge.day
+  local dimensions = charge.dimensions
   if charge.step_group then
     if dimensions[1] and dimensions[1][1] == 'step' then table.remove(dimensions, 1) end
     table.insert(dimensions, 1, { 'step', charge.step_group })
   end
-  local row = row_name()
+  local row, omitted = row_name(charge, dimensions), {}
+  local function omit(dimension)
+    if dimension and dimension[2] then omitted[#omitted + 1], dimension[2] = { unpack(dimension) }, false end
+  end
   local sums = redis.call('HGET', totals, row)
   -- A crowded day omits the dimensions with the most values first, so that a label such as a request id does not
   -- displace the others.
-  local stage = sums and 0 or math.floor(redis.call('HLEN', totals) / ROWS_PER_STAGE)
-  for omitted = 1, math.min(stage, STAGES) do
-    if omitted == STAGES then
+  local stages = sums and 0 or math.floor(redis.call('HLEN', totals) / ROWS_PER_STAGE)
+  for stage = 1, math.min(stages, STAGES) do
+    if stage == STAGES then
+      for _, dimension in ipairs(dimensions) do omit(dimension) end
       dimensions = { { '*', false } }
     else
       local widest, most = nil, -1
@@ -54,9 +49,9 @@ local function record_cost(prefix, root, charge_json)
         local count = dimension[2] and tonumber(redis.call('HGET', values, dimension[1]) or 0) or -1
         if count > most then widest, most = dimension, count end
       end
-      if widest then widest[2] = false end
+      omit(widest)
     end
-    row = row_name()
+    row = row_name(charge, dimensions)
     sums = redis.call('HGET', totals, row)
     if sums then break end
   end
@@ -68,7 +63,18 @@ local function record_cost(prefix, root, charge_json)
     end
     redis.call('PEXPIRE', values, 2 * DAY_MS)
   end
-  redis.call('HSET', totals, row, cjson.encode(add_usage(decoded(sums))))
+  redis.call('HSET', totals, row, cjson.encode(add_usage(decoded(sums), charge.used)))
   redis.call('PEXPIRE', totals, DAY_TOTALS_MS)
+  for _, dimension in ipairs(omitted) do add_to_split(prefix, charge, values, row, unpack(dimension)) end
+end
+
+-- -> true if it has recorded the charge | false if it was recorded before | nil if it has no usage
+local function record_cost(prefix, root, charge_json, has_postgres)
+  local charge = cjson.decode(charge_json)
+  if next(charge.used) == nil then return nil end
+  local mark = prefix .. ':budget:charge:' .. charge.task .. ':' .. charge.id
+  if not redis.call('SET', mark, 1, 'NX', 'PX', charge.is_open and ROOT_MS or REPEAT_WINDOW_MS) then return false end
+  add_to_tree(prefix, root, charge)
+  if not has_postgres then add_to_day(prefix, charge) end
   return true
 end

@@ -54,7 +54,7 @@ export async function recordCharge<Result extends Charged>(
   // After a retry, the earlier call that recorded the charge was this function's own.
   const isNew = !result.isRepeated || calls > 1;
   if (!isNew || Object.keys(used).length === 0) return result;
-  const { innerStep: _, ...reporter } = spender;
+  const { innerStep: _step, tenant: _tenant, ...reporter } = spender;
   emitter.emit('cost.recorded', { ...reporter, used, ...(saved && { saved }) });
   const { task, root, capability } = spender;
   for (const units of misspeltUnits(used, result))

@@ -4,11 +4,13 @@ import { jsonForLua } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Amounts } from '../budgets/contract.js';
 import type { Keys } from '../catalog.js';
-import { type Charge, type CostRow, type Dimension, forDay, rowOf, totalOf } from './rules.js';
-import type { CostStore, StepCostRow, TaskCostRow } from './store.js';
+import { type Charge, type CostRow, type Dimension, forDay, rowOf, SPLIT_BUCKETS, totalOf } from './rules.js';
+import { bucketOf, type Splits, sha1, type Usage, withSplits } from './splits.js';
+import type { CostStore, DayQuery, StepCostRow, TaskCostRow } from './store.js';
 
 /** Tasks per command, so that a large tree does not block Redis. */
 const PAGE_SIZE = 1000;
+const ROW_ID_LENGTH = 12;
 const DAY_LENGTH = 'YYYY-MM-DD'.length;
 
 /** Savings are summed like usage, under their unit with this prefix. No unit contains a colon. */
@@ -16,7 +18,7 @@ const SAVED = 'saved:';
 
 type StoredSums = Readonly<Record<string, string>>;
 
-/** The last argument of record_cost(). */
+/** The charge as record_cost() takes it. */
 export function chargeForLua(charge: Charge): string {
   const { saved = {}, ...row } = rowOf(charge);
   const savings = Object.entries(saved).map(([unit, amount]) => [SAVED + unit, amount]);
@@ -69,9 +71,55 @@ export class RedisCostStore implements CostStore {
     }
   }
 
-  async ofDay(day: string): Promise<readonly CostRow[]> {
-    const stored = await withStoreErrors(() => this.#redis.hgetall(this.#keys.dayCosts(day)));
-    return Object.entries(stored).map(([name, sums]) => toRow(day, name, JSON.parse(sums)));
+  async ofDay(day: string, query?: DayQuery): Promise<readonly CostRow[]> {
+    const rows = new Map<string, CostRow>();
+    for (const [name, sums] of await withStoreErrors(() => this.#scan(this.#keys.dayCosts(day))))
+      rows.set(sha1(name).slice(0, ROW_ID_LENGTH), toRow(day, name, JSON.parse(sums)));
+    return query === undefined ? [...rows.values()] : withSplits(rows, query, this.#splits(day));
+  }
+
+  /** The fields of a hash. A field may be returned twice. */
+  async #scan(key: string): Promise<[string, string][]> {
+    const fields: [string, string][] = [];
+    try {
+      let cursor = '0';
+      do {
+        const [next, flat] = await this.#redis.hscan(key, cursor, 'COUNT', PAGE_SIZE);
+        for (let i = 0; i < flat.length; i += 2) fields.push([flat[i]!, flat[i + 1]!]);
+        cursor = next;
+      } while (cursor !== '0');
+      return fields;
+    } catch (error) {
+      // The Redis users of agents and publishers may not scan.
+      if (!(error as Error).message.startsWith('NOPERM')) throw error;
+      return Object.entries(await this.#redis.hgetall(key));
+    }
+  }
+
+  #splits(day: string): Splits {
+    const [redis, keys] = [this.#redis, this.#keys];
+    return {
+      async covered(dimension, rows) {
+        const covered: (Usage | undefined)[] = [];
+        for (let from = 0; from < rows.length; from += PAGE_SIZE) {
+          const fields = rows.slice(from, from + PAGE_SIZE).map((row) => row + dimension);
+          const stored = await withStoreErrors(() => redis.hmget(keys.daySplits(day), ...fields));
+          covered.push(...stored.map((json) => (json === null ? undefined : toUsage(JSON.parse(json)))));
+        }
+        return covered;
+      },
+      async *parts(dimension, wanted) {
+        for (const bucket of wanted === undefined ? Array(SPLIT_BUCKETS).keys() : [bucketOf(wanted)]) {
+          const key = keys.daySplitBucket(day, bucket, dimension);
+          const values = await withStoreErrors(async () =>
+            wanted === undefined ? redis.hgetall(key) : { [wanted]: (await redis.hget(key, wanted)) ?? '{}' },
+          );
+          yield Object.entries(values).flatMap(([value, json]) =>
+            Object.entries<StoredSums>(JSON.parse(json)).map(([row, sums]) => ({ row, value, ...toUsage(sums) })),
+          );
+        }
+      },
+    };
   }
 
   /** The rows of each task that has any. */
@@ -105,12 +153,15 @@ function toRow(day: string, name: string, sums: StoredSums): CostRow {
   const [capability, stored] = JSON.parse(name) as [string, Dimension[] | object];
   // cjson writes an empty list as {}.
   const dimensions = Array.isArray(stored) ? stored : [];
+  return { day, capability, dimensions, ...toUsage(sums) };
+}
+
+function toUsage(sums: StoredSums): Usage {
   const used: [string, number][] = [];
   const saved: [string, number][] = [];
   for (const [unit, sum] of Object.entries(sums)) {
     if (unit.startsWith(SAVED)) saved.push([unit.slice(SAVED.length), Number(sum)]);
     else used.push([unit, Number(sum)]);
   }
-  const row = { day, capability, dimensions, used: Object.fromEntries(used) };
-  return saved.length === 0 ? row : { ...row, saved: Object.fromEntries(saved) };
+  return { used: Object.fromEntries(used), ...(saved.length > 0 && { saved: Object.fromEntries(saved) }) };
 }

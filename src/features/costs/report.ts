@@ -1,17 +1,20 @@
 // Sums cost rows into the groups of a report. Every matching row is in exactly one group, in `rest` or in `omitted`, so
 // all groupings have the same total.
 import type { Amounts } from '../budgets/contract.js';
+import type { LabelFilter } from '../ledger/conditions.js';
 import type { CostReport } from './contract.js';
 import { addAmounts, addSavings, type CostRow, EVERY_DIMENSION, stepPath } from './rules.js';
 
-/** Values by label name. null matches any value. */
-export type LabelFilter = Readonly<Record<string, string | null>>;
+export type { LabelFilter };
 
-type Row = CostRow & { readonly task?: string; readonly innerStep?: string };
+/** Bounds the memory of a report by a label that has a value per request. Further groups count as omitted. */
+const MAX_SUMMED_GROUPS = 250_000;
+
+type Row = CostRow & { readonly task?: string; readonly innerStep?: string | undefined };
 type Group = CostReport['items'][number];
 
 /** null: the row has no such dimension. false: the row does not say. */
-function valueIn({ dimensions }: CostRow, dimension: string): string | null | false {
+export function valueIn({ dimensions }: CostRow, dimension: string): string | null | false {
   return dimensions.find(([name]) => name === dimension || name === EVERY_DIMENSION)?.[1] ?? null;
 }
 
@@ -21,16 +24,14 @@ function keyOf(row: Row, by: string): string | null | false {
   return by === 'step' && value !== false ? (stepPath(value ?? undefined, row.innerStep) ?? null) : value;
 }
 
-/** undefined: the row omits a label that decides it. */
-function matches(row: CostRow, filter: LabelFilter): boolean | undefined {
-  if (row.dimensions[0]?.[0] === EVERY_DIMENSION) return Object.keys(filter).length === 0 ? true : undefined;
+/** `filter`: values by dimension. undefined: the row omits a dimension that decides it. */
+function matches(row: CostRow, filter: readonly (readonly [string, string | null])[]): boolean | undefined {
   let isCertain = true;
-  for (const [name, wanted] of Object.entries(filter)) {
-    const value = valueIn(row, `label:${name}`);
+  for (const [dimension, wanted] of filter) {
+    const value = valueIn(row, dimension);
     if (value === null) return false;
-    if (wanted === null) continue;
-    if (value === false) isCertain = false;
-    else if (value !== wanted) return false;
+    if (value === false) isCertain &&= wanted === null && row.dimensions.some(([name]) => name === dimension);
+    else if (value !== (wanted ?? value)) return false;
   }
   return isCertain ? true : undefined;
 }
@@ -38,27 +39,30 @@ function matches(row: CostRow, filter: LabelFilter): boolean | undefined {
 /** Receives rows in batches, so that a long period is never in memory as a whole. */
 export class CostSums {
   readonly #by: string;
-  readonly #filter: LabelFilter;
+  readonly #filter: (readonly [string, string | null])[];
   readonly #groups = new Map<string | null, Group>();
   #total: Amounts = {};
   #savings: Pick<CostRow, 'saved'> = {};
   #omitted: Amounts | undefined;
   #uncertain: Amounts | undefined;
 
-  constructor(by: string, filter: LabelFilter) {
+  constructor(by: string, labels: LabelFilter, tenant?: string) {
     this.#by = by;
-    this.#filter = filter;
+    this.#filter = Object.entries(labels).map(([name, value]) => [`label:${name}`, value]);
+    if (tenant !== undefined) this.#filter.push(['tenant', tenant]);
   }
 
-  add(rows: readonly Row[]): void {
+  /** `isFiltered`: the store has applied the filters. */
+  add(rows: readonly Row[], isFiltered = false): void {
     for (const row of rows) {
-      const isMatch = matches(row, this.#filter);
+      const isMatch = isFiltered || matches(row, this.#filter);
       if (isMatch === undefined) this.#uncertain = addAmounts(this.#uncertain ?? {}, row.used);
       if (isMatch !== true) continue;
       this.#total = addAmounts(this.#total, row.used);
       this.#savings = addSavings(this.#savings, row);
       const key = keyOf(row, this.#by);
-      if (key === false) this.#omitted = addAmounts(this.#omitted ?? {}, row.used);
+      if (key === false || (this.#groups.size >= MAX_SUMMED_GROUPS && !this.#groups.has(key)))
+        this.#omitted = addAmounts(this.#omitted ?? {}, row.used);
       else this.#addToGroup(key, row);
     }
   }

@@ -10,6 +10,14 @@ export const REPEAT_WINDOW_MS = 15 * 60_000;
 export const ROWS_PER_STAGE = 5000;
 /** After this many stages, new rows keep only their capability. */
 export const STAGES = 4;
+/**
+ * The values of an omitted dimension are summed apart from the rows, in a split. Each dimension has its own room, so none
+ * displaces another. A split consists of buckets, so that no command reads much of it, and holds over 55,000 values.
+ */
+export const SPLIT_BUCKETS = 64;
+export const VALUES_PER_BUCKET = 1024;
+/** The splits of a day, besides that of the tenant. */
+export const MAX_SPLIT_DIMENSIONS = 64;
 
 /** The task that reports usage, and the model that it has paid. */
 export interface Spender {
@@ -20,15 +28,20 @@ export interface Spender {
   /** The step of its handler whose code reports the usage. */
   readonly innerStep?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
+  readonly tenant?: string | undefined;
   readonly model?: string | undefined;
 }
 
 /** The spender for a stored task. */
 export function spenderOf(
-  task: Pick<Spender, 'capability' | 'step' | 'labels'> & { id: string; run: string; root?: string | undefined },
+  task: Pick<Spender, 'capability' | 'step' | 'labels' | 'tenant'> & {
+    id: string;
+    run: string;
+    root?: string | undefined;
+  },
 ): Spender {
-  const { id, run, root = run, capability, step, labels } = task;
-  return { root, task: id, capability, step, labels };
+  const { id, run, root = run, capability, step, labels, tenant } = task;
+  return { root, task: id, capability, step, labels, tenant };
 }
 
 /** One report of usage. */
@@ -44,7 +57,7 @@ export interface Charge extends Spender {
   readonly saved?: Amounts | undefined;
 }
 
-/** A dimension ('step', 'model' or 'label:<name>') and its value. false: omitted, because the day had too many rows. */
+/** A dimension ('step', 'model', 'tenant' or 'label:<name>') and its value. false: omitted, because the day had too many rows. */
 export type Dimension = readonly [name: string, value: string | false];
 /** The name of the dimension that stands for all of them. */
 export const EVERY_DIMENSION = '*';
@@ -89,10 +102,11 @@ export function taskRowOf(charge: Charge): CostRow {
   return charge.innerStep === undefined ? row : { ...row, dimensions: [...row.dimensions, IN_STEPS] };
 }
 
-export function rowOf({ at, capability, step, model, labels = {}, used, saved }: Charge): CostRow {
+export function rowOf({ at, capability, step, model, tenant, labels = {}, used, saved }: Charge): CostRow {
   const dimensions: Dimension[] = Object.keys(labels)
     .sort()
     .map((name) => [`label:${name}`, labels[name]!]);
+  if (tenant !== undefined) dimensions.unshift(['tenant', tenant]);
   if (model !== undefined) dimensions.unshift(['model', model]);
   // record-cost.lua expects the step first.
   if (step !== undefined) dimensions.unshift(['step', step]);

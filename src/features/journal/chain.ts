@@ -2,7 +2,8 @@
 // an entry breaks the chain. Anyone with write access to Redis can forge an entire chain; anchors stored elsewhere
 // reveal that.
 import { createHash } from 'node:crypto';
-import type { NewJournalEntry } from './store.js';
+import { z } from 'zod';
+import type { JournalEntry, NewJournalEntry } from './store.js';
 
 /** The previous hash in the first entry. */
 export const GENESIS = '0'.repeat(64);
@@ -13,6 +14,10 @@ export interface Link {
   readonly id: string;
   readonly text: string;
   readonly hash: string | undefined;
+  /** For a decision: the JSON of its reason and details. `text` contains its SHA-256 as `digest`. */
+  readonly content?: string | undefined;
+  /** A decision whose neighbours were trimmed, so that it can be checked only against its own hash and an anchor. */
+  readonly isKept?: boolean;
 }
 export interface Head {
   readonly n: number;
@@ -22,11 +27,81 @@ export interface Head {
 export interface Sealed {
   readonly text: string;
   readonly hash: string;
+  readonly content?: string | undefined;
 }
 
-export function seal(head: Head | undefined, at: string, entry: NewJournalEntry): Sealed {
-  const text = JSON.stringify({ n: (head?.n ?? 0) + 1, prev: head?.hash ?? GENESIS, at, entry });
+/** Receives the number of entries read so far, and the total at the start. */
+export type OnProgress = (read: number, of: number) => void;
+
+/** A journal whose entries are stored as a chain. */
+export interface Chain {
+  head(): Promise<Head | undefined>;
+  /** The stored entries, oldest first. */
+  links(onProgress?: OnProgress): AsyncIterable<Link>;
+  /** Verifies the chain, and reports the first invalid entry. `anchors`: heads that were stored elsewhere. */
+  verify(anchors?: readonly Head[], onProgress?: OnProgress): Promise<Verdict>;
+}
+
+export function seal(head: Head | undefined, at: string, entry: NewJournalEntry, digest?: string): Sealed {
+  const text = JSON.stringify({ n: (head?.n ?? 0) + 1, prev: head?.hash ?? GENESIS, at, entry, digest });
   return { text, hash: hashOf(text) };
+}
+
+/**
+ * Seals an entry that contains a customer's data. The chain covers only a digest of that content, so no hash changes if
+ * the content is erased. `salt` is unique and secret, so that the digest does not confirm a guess.
+ */
+export function sealErasable(head: Head | undefined, at: string, entry: NewJournalEntry, salt: string): Sealed {
+  const { reason, details, ...rest } = entry;
+  const content = JSON.stringify({ salt, reason, details });
+  return { ...seal(head, at, rest, hashOf(content)), content };
+}
+
+/** Seals an entry of another chain. One that does not match its hash becomes a placeholder. */
+export function reseal(head: Head | undefined, link: Link): Sealed {
+  const isIntact = problemOf(link) === undefined;
+  const { id: _, at, ...entry } = toEntry(isIntact ? link : { ...link, text: '' });
+  const salt = isIntact ? saltOf(link) : undefined;
+  return salt === undefined ? seal(head, at, entry) : sealErasable(head, at, entry, salt);
+}
+
+export const saltOf = ({ content = '' }: Link): string | undefined => /^\{"salt":"(\w{1,64})"/.exec(content)?.[1];
+
+const erasable = z.object({
+  reason: z.string().exactOptional(),
+  details: z.record(z.string(), z.unknown()).exactOptional(),
+});
+const stored = z.object({
+  at: z.string(),
+  entry: erasable.extend({ actor: z.string(), action: z.string(), object: z.string(), outcome: z.string() }),
+});
+const DAMAGED = "the entry is damaged; 'muster audit verify' finds the first damaged entry";
+
+/** A damaged entry is returned as a placeholder, so that it does not hide the others. */
+export function toEntry({ id, text, content = '{}' }: Link): JournalEntry {
+  try {
+    const { at, entry } = stored.parse(JSON.parse(text));
+    return { id, at, ...entry, ...erasable.parse(JSON.parse(content)) };
+  } catch {
+    const at = new Date(Number(id.split('-', 1)[0])).toISOString();
+    return { id, at, actor: '?', action: 'journal.damaged', object: id, outcome: DAMAGED };
+  }
+}
+
+/** Orders the ids of entries, which have the form '<ms>-<sequence>'. */
+export function compareIds(id: string, other: string): number {
+  const [ms = 0, sequence = 0] = id.split('-').map(Number);
+  const [otherMs = 0, otherSequence = 0] = other.split('-').map(Number);
+  return ms - otherMs || sequence - otherSequence;
+}
+
+/** Checks an entry without regard to its neighbours. */
+function problemOf({ text, hash, content }: Link, place = readPlace(text)): string | undefined {
+  if (hash === undefined || hashOf(text) !== hash) return 'its content does not match its hash';
+  if (place === undefined) return 'it cannot be read';
+  if (place.digest !== (content === undefined ? undefined : hashOf(content)))
+    return 'its details do not match their digest';
+  return undefined;
 }
 
 export function hashOf(text: string): string {
@@ -56,6 +131,7 @@ export class ChainWalk {
   #first: number | undefined;
   #last: Head | undefined;
   #anchored = 0;
+  #keptAnchored = 0;
   #broken: Broken | undefined;
 
   /** `head`: the last entry when verification started. Later entries may follow it. */
@@ -64,12 +140,14 @@ export class ChainWalk {
     this.#anchors = new Map(anchors.map(({ n, hash }) => [n, hash]));
   }
 
-  get isBroken(): boolean {
-    return this.#broken !== undefined;
+  async follow(links: AsyncIterable<Link>): Promise<void> {
+    for await (const link of links) {
+      this.#step(link);
+      if (this.#broken !== undefined) return;
+    }
   }
 
-  step(link: Link): void {
-    if (this.#broken !== undefined) return;
+  #step(link: Link): void {
     this.#entries += 1;
     const place = readPlace(link.text);
     const expected = (this.#last?.n ?? (place?.n ?? 1) - 1) + 1;
@@ -78,14 +156,19 @@ export class ChainWalk {
       this.#broken = { n: expected, id: link.id, why };
       return;
     }
+    if (this.#anchors.has(expected)) this.#anchored += 1;
+    if (link.isKept && this.#last === undefined) {
+      this.#keptAnchored = this.#anchored;
+      return;
+    }
     this.#first ??= expected;
     this.#last = { n: expected, hash: link.hash! };
-    if (this.#anchors.has(expected)) this.#anchored += 1;
   }
 
-  #problemWith({ text, hash }: Link, place: Place | undefined, expected: number): string | undefined {
-    if (hash === undefined || hashOf(text) !== hash) return 'its content does not match its hash';
-    if (place === undefined) return 'it cannot be read';
+  #problemWith(link: Link, place: Place | undefined, expected: number): string | undefined {
+    const problem = problemOf(link, place);
+    if (problem !== undefined || place === undefined) return problem;
+    const { hash } = link;
     const { n, prev } = place;
     if (n > expected) return `it is missing: entry ${n} is in its place`;
     if (n < expected) return `entry ${n} is in its place`;
@@ -96,24 +179,24 @@ export class ChainWalk {
     return undefined;
   }
 
-  /** `isFull`: old entries are being trimmed, so the first need not be number 1. */
-  end(isFull: boolean): Verdict {
-    const last = this.#last?.n ?? 0;
+  /** `trimmed`: the entries up to this number are not expected. */
+  end(trimmed: number): Verdict {
+    const last = this.#last?.n ?? trimmed;
     const anchors = [...this.#anchors.keys()];
-    this.#broken ??= this.#checkEnds(last, isFull, Math.max(0, ...anchors));
+    this.#broken ??= this.#checkEnds(last, trimmed, Math.max(0, ...anchors));
     return {
       whole: this.#broken === undefined,
       entries: this.#entries,
       first: this.#first,
       ...(this.#last === undefined ? {} : { last, head: this.#last }),
       anchored: this.#anchored,
-      forgotten: anchors.filter((n) => n < (this.#first ?? 0)).length,
+      forgotten: anchors.filter((n) => n < (this.#first ?? trimmed + 1)).length - this.#keptAnchored,
       broken: this.#broken,
     };
   }
 
-  #checkEnds(last: number, isFull: boolean, anchored: number): Broken | undefined {
-    if ((this.#first ?? 1) > 1 && !isFull)
+  #checkEnds(last: number, trimmed: number, anchored: number): Broken | undefined {
+    if ((this.#first ?? 1) > trimmed + 1)
       return {
         n: this.#first! - 1,
         why: `it and all earlier entries are missing: the oldest entry is ${this.#first}, but the journal is not full`,
@@ -130,13 +213,16 @@ export class ChainWalk {
 interface Place {
   readonly n: number;
   readonly prev: string;
+  readonly digest?: string | undefined;
 }
 
 /** undefined: the entry is damaged. */
 export function readPlace(text: string): Place | undefined {
   try {
-    const { n, prev } = JSON.parse(text) as Partial<Place>;
-    return typeof n === 'number' && Number.isSafeInteger(n) && typeof prev === 'string' ? { n, prev } : undefined;
+    const { n, prev, digest } = JSON.parse(text) as Partial<Place>;
+    return typeof n === 'number' && Number.isSafeInteger(n) && typeof prev === 'string'
+      ? { n, prev, digest }
+      : undefined;
   } catch {
     return undefined;
   }

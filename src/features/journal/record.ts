@@ -5,12 +5,16 @@ import type { Journal, NewJournalEntry } from './store.js';
 export type JournalAction = Omit<NewJournalEntry, 'outcome' | 'details'>;
 export type Details = NonNullable<NewJournalEntry['details']>;
 
-/** Rejects if `work` rejects. If the work succeeds but cannot be recorded, rejects with the journal's error. */
+/**
+ * Rejects if `work` rejects. If the work succeeds but cannot be recorded, rejects with the journal's error.
+ * `isRecorded`: whether the work has written its own entry.
+ */
 export async function recorded<T>(
   journal: Journal,
   act: JournalAction,
   work: () => Promise<T>,
   detailsOf: (done: T) => Details | undefined | Promise<Details | undefined>,
+  isRecorded: (done: T) => boolean = () => false,
 ): Promise<T> {
   let done: T;
   try {
@@ -21,6 +25,7 @@ export async function recorded<T>(
     if (!isStoreUnavailable(error)) await appended;
     throw error;
   }
+  if (isRecorded(done)) return done;
   const details = await detailsOf(done);
   await journal.append({ ...act, outcome: 'done', details });
   return done;

@@ -1,31 +1,26 @@
-// Searches the journal page by page, without loading all of its up to 100,000 entries.
-import type { Journal, JournalEntry } from './store.js';
+// Searches the journal page by page, without loading all of its entries.
+import { isDecision, ownerOf } from './decisions.js';
+import type { Journal, JournalEntry, JournalFilter } from './store.js';
+
+export type { JournalFilter };
 
 /** Actions performed by agents, as opposed to operators. */
-const OF_AGENTS: ReadonlySet<string> = new Set(['agent.join', 'agent.leave']);
-
-export const ENTRY_SOURCES = ['operators', 'agents', 'all'] as const;
-
-/** An entry must match all given fields. A string matches exactly, or as a prefix if it ends in '*'. */
-export interface JournalFilter {
-  readonly actor?: string | undefined;
-  readonly action?: string | undefined;
-  readonly object?: string | undefined;
-  /** agents: only agents joining and leaving. operators: everything else. Default: all. */
-  readonly of?: (typeof ENTRY_SOURCES)[number] | undefined;
-  /** Only entries from this time or later, in ms since 1970 on the Redis clock. */
-  readonly since?: number | undefined;
-}
+export const OF_AGENTS: ReadonlySet<string> = new Set(['agent.join', 'agent.leave']);
 
 const PAGE = 1000;
 
-export function matches(entry: JournalEntry, { actor, action, object, of = 'all', since }: JournalFilter): boolean {
+export function matches(entry: JournalEntry, filter: JournalFilter): boolean {
+  const { actor, action, object, of = 'all', since, until, tenant, labels = {} } = filter;
+  const { tenant: own, labels: has = {} } = ownerOf(entry);
   return (
     fits(entry.actor, actor) &&
     fits(entry.action, action) &&
     fits(entry.object, object) &&
-    (of === 'all' || OF_AGENTS.has(entry.action) === (of === 'agents')) &&
-    (since === undefined || msOf(entry) >= since)
+    (of === 'decisions' ? isDecision(entry) : of === 'all' || OF_AGENTS.has(entry.action) === (of === 'agents')) &&
+    (since === undefined || msOf(entry) >= since) &&
+    (until === undefined || msOf(entry) < until) &&
+    (tenant === undefined || own === tenant) &&
+    Object.entries(labels).every(([name, value]) => Object.hasOwn(has, name) && has[name] === (value ?? has[name]))
   );
 }
 
@@ -46,7 +41,7 @@ export async function lastEntries(
   const found: JournalEntry[] = [];
   let before: string | undefined;
   for (let read = 0; found.length < limit; ) {
-    const page = await journal.read({ limit: PAGE, before });
+    const page = await journal.read({ limit: PAGE, before, filter });
     read += page.length;
     onProgress(read);
     const oldest = page[0];
@@ -67,7 +62,7 @@ export async function entriesAfter(
 ): Promise<{ readonly entries: readonly JournalEntry[]; readonly upTo: string }> {
   const found: JournalEntry[] = [];
   for (let upTo = after; ; ) {
-    const page = await journal.read({ after: upTo, limit: PAGE });
+    const page = await journal.read({ after: upTo, limit: PAGE, filter });
     for (const entry of page) {
       upTo = entry.id;
       if (matches(entry, filter)) found.push(entry);

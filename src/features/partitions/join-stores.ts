@@ -130,6 +130,7 @@ function joinBudgetStores(stores: readonly BudgetStore[]): BudgetStore {
     reservations: async (root, ...args) => router.of(root).reservations(root, ...args),
     descend: async (root, ...args) => router.of(root).descend(root, ...args),
     spend: async (charge, settles) => router.of(charge.root).spend(charge, settles),
+    restore: async (root, record) => router.of(root).restore(root, record),
     closeCharges: async (root, ...args) => router.of(root).closeCharges(root, ...args),
     find: async (root) => router.of(root).find(root),
   };
@@ -142,7 +143,7 @@ function joinCostStores(stores: readonly CostStore[]): CostStore {
     ofTasks: async (root, tasks) => router.of(root).ofTasks(root, tasks),
     ofSteps: async (root) => router.of(root).ofSteps(root),
     ofRoot: async (root) => router.of(root).ofRoot(root),
-    ofDay: async (day) => (await router.all((store) => store.ofDay(day))).flat(),
+    ofDay: async (...args) => (await router.all((store) => store.ofDay(...args))).flat(),
   };
 }
 

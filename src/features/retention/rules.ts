@@ -2,12 +2,18 @@
 import type { Config } from '../../base/process/config.js';
 import type { RetentionPolicy, RetentionStore } from './store.js';
 
-export const DEFAULT_POLICY: RetentionPolicy = { tasksMs: 86_400_000, streamsMs: 3_600_000, lettersMs: 0 };
+export const DEFAULT_POLICY: RetentionPolicy = {
+  tasksMs: 86_400_000,
+  streamsMs: 3_600_000,
+  lettersMs: 0,
+  journalMs: 34_560_000_000,
+};
 
 export const policyOf = (config: Config): RetentionPolicy => ({
   tasksMs: config.MUSTER_RETENTION_MS,
   streamsMs: config.MUSTER_STREAM_RETENTION_MS,
   lettersMs: config.MUSTER_DEAD_LETTER_RETENTION_MS,
+  journalMs: config.MUSTER_JOURNAL_RETENTION_MS,
 });
 
 /** The policy that deletes nothing earlier than any of these would. undefined: there are none. */
@@ -18,11 +24,15 @@ export function longest(policies: readonly RetentionPolicy[]): RetentionPolicy |
     tasksMs: max('tasksMs'),
     streamsMs: max('streamsMs'),
     lettersMs: policies.some(({ lettersMs }) => lettersMs === 0) ? 0 : max('lettersMs'),
+    journalMs: max('journalMs'),
   };
 }
 
 export const isSamePolicy = (one: RetentionPolicy, other: RetentionPolicy): boolean =>
-  one.tasksMs === other.tasksMs && one.streamsMs === other.streamsMs && one.lettersMs === other.lettersMs;
+  one.tasksMs === other.tasksMs &&
+  one.streamsMs === other.streamsMs &&
+  one.lettersMs === other.lettersMs &&
+  one.journalMs === other.journalMs;
 
 /** Options for a store, whose `retentionMs` follows the policy. The store must read it on each use. */
 export function following<Options extends object>(

@@ -8,6 +8,8 @@ export interface RetentionPolicy {
   readonly streamsMs: number;
   /** Dead letters. 0: until they are replayed or discarded. */
   readonly lettersMs: number;
+  /** Decisions and other journal entries. */
+  readonly journalMs: number;
 }
 
 /** The settings of one manager. */

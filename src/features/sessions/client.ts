@@ -11,6 +11,8 @@ import { isoTime, sleep } from '../../base/time/clock.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
+import { type Decider, type Decision, recordable } from '../journal/decisions.js';
+import { decisionAbout } from '../tasks/approvals/decision.js';
 import type {
   Action,
   ActionType,
@@ -34,7 +36,7 @@ import {
   SessionFull,
   SessionNotFound,
 } from './errors.js';
-import { confidenceOf, sameQuestion } from './rules.js';
+import { actionText, confidenceOf, sameQuestion } from './rules.js';
 import type { ActionStep, Claim, PostedFinding, Refusal, StoredSession, StoredSummary } from './store.js';
 
 export type SessionContext = Record<string, unknown>;
@@ -61,6 +63,9 @@ export interface ReadOptions {
 const MAX_UPDATE_TRIES = 200;
 const MAX_WAIT_MS = 100;
 const DEFAULT_CLAIM_MS = 600_000;
+
+/** The actor that the journal records for a decision. Default: this client. */
+type JournalOptions = Partial<Decider>;
 
 export class Sessions {
   readonly #instance: Instance;
@@ -346,14 +351,32 @@ export class Session {
    * Approves a proposed action. Rejects with ACTION_NOT_FOUND or ACTION_DECIDED, and with OWN_ACTION if the calling
    * agent or task proposed it.
    */
-  approve(action: string): Promise<Action> {
-    return this.#move(action, { from: 'proposed', to: 'approved', details: {} }, 'decided_by');
+  approve(action: string, entry: JournalOptions & { readonly note?: string | undefined } = {}): Promise<Action> {
+    return this.#decide(action, 'approved', entry.note, entry);
   }
 
   /** Rejects a proposed action. It must not be carried out, and every later action on its target needs approval. */
-  reject(action: string, reason: string): Promise<Action> {
-    const checked = validate(contract.reason, reason, 'The reason');
-    return this.#move(action, { from: 'proposed', to: 'rejected', details: { reason: checked } }, 'decided_by');
+  reject(action: string, reason: string, entry: JournalOptions = {}): Promise<Action> {
+    return this.#decide(action, 'rejected', validate(contract.reason, reason, 'The reason'), entry);
+  }
+
+  #decide(
+    action: string,
+    to: 'approved' | 'rejected',
+    reason: string | undefined,
+    entry: JournalOptions,
+  ): Promise<Action> {
+    const details = to === 'rejected' && reason !== undefined ? { reason } : {};
+    const describe = (proposed: Action, by: string) =>
+      decisionAbout(this.#instance.ports, proposed.task, {
+        by: entry.by ?? by,
+        byLabel: entry.byLabel,
+        action: to === 'approved' ? 'session.approve' : 'session.reject',
+        object: `${this.id}/${proposed.id}`,
+        reason,
+        details: { question: actionText(proposed), input: recordable(proposed.parameters) },
+      });
+    return this.#move(action, { from: 'proposed', to, details }, 'decided_by', describe);
   }
 
   /** Reports the result of an approved action, or its failure if `error` is set. */
@@ -420,7 +443,12 @@ export class Session {
   }
 
   /** `authorField` is the field that records the caller. */
-  async #move(action: string, step: ActionStep, authorField: 'decided_by' | 'ended_by'): Promise<Action> {
+  async #move(
+    action: string,
+    step: ActionStep,
+    authorField: 'decided_by' | 'ended_by',
+    describe?: (action: Action, by: string) => Promise<Decision>,
+  ): Promise<Action> {
     const id = validate(contract.entryId, action, 'The action');
     const { ports, emitter } = this.#instance;
     const { to } = step;
@@ -432,6 +460,7 @@ export class Session {
       const answer = await ports.sessions.move(this.id, id, {
         ...step,
         ...(to === 'rejected' && { guards: before.target }),
+        decision: await describe?.(before, by),
         details: { [authorField]: by, ...step.details },
       });
       if (answer.outcome === 'unknown') throw SessionNotFound(this.id);
@@ -441,6 +470,7 @@ export class Session {
         throw ActionDecided(id, status, status === to ? `${status} again, with other details` : to);
       }
       if (!answer.moved) return;
+      if (describe !== undefined) await ports.journal.flush();
       if (to === 'completed' || to === 'failed')
         emitter.emit('agent.action.completed', {
           session: this.id,

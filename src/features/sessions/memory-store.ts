@@ -1,5 +1,7 @@
 // The SessionStore in memory. Passes the same conformance tests as the Redis store.
+
 import { type Clock, isoTime } from '../../base/time/clock.js';
+import type { RecordDecision } from '../journal/decisions.js';
 import type { MemoryRegistryWorld } from '../registry/memory-world.js';
 import {
   type Action,
@@ -51,6 +53,7 @@ interface Session {
 }
 
 export class MemorySessionStore implements SessionStore {
+  recordDecision: RecordDecision | undefined;
   readonly #clock: Clock;
   readonly #registry: MemoryRegistryWorld;
   readonly #options: { readonly retentionMs?: number | undefined };
@@ -215,7 +218,7 @@ export class MemorySessionStore implements SessionStore {
     return session.users.get(action) === user;
   }
 
-  async move(...[id, number, { from, to, details, guards }]: Parameters<SessionStore['move']>) {
+  async move(...[id, number, { from, to, details, guards, decision }]: Parameters<SessionStore['move']>) {
     const session = this.#at(id);
     if (session === undefined) return { outcome: 'unknown' as const };
     const action = session.actions[Number(number) - 1];
@@ -228,6 +231,7 @@ export class MemorySessionStore implements SessionStore {
     if (status !== from) return { outcome: 'conflict' as const, status };
     Object.assign(action, structuredClone(details), { status: to });
     if (guards !== undefined) session.rejectedTargets.add(guards);
+    if (decision !== undefined) this.recordDecision?.({ decision });
     this.#keep(session);
     return { outcome: 'done' as const, moved: true };
   }

@@ -38,7 +38,7 @@ const scripts = {
   post: script('post'),
   propose: script('propose'),
   use: script('use'),
-  move: script('move'),
+  move: loadScript('features/sessions', 'move', ['common', '../ledger/outbox']),
   complete: script('complete'),
 };
 
@@ -150,7 +150,7 @@ export class RedisSessionStore implements SessionStore {
     return (await this.#run('use', id, '', [action, user])) === 1;
   }
 
-  async move(...[id, action, { from, to, details, guards = '' }]: Parameters<SessionStore['move']>) {
+  async move(...[id, action, { from, to, details, guards = '', decision }]: Parameters<SessionStore['move']>) {
     const part = to === 'approved' || to === 'rejected' ? 'p' : 'e';
     const reply = (await this.#run('move', id, '', [
       action,
@@ -159,6 +159,7 @@ export class RedisSessionStore implements SessionStore {
       part,
       JSON.stringify(details),
       guards,
+      JSON.stringify(decision) ?? '',
     ])) as Reply[];
     const [outcome, value] = reply;
     if (outcome === 'done') return { outcome, moved: value === 1 } as const;

@@ -1,5 +1,5 @@
 // Computes a session's confidence, and normalizes questions. Pure functions.
-import type { Category } from './contract.js';
+import type { Action, Category } from './contract.js';
 import type { Expertise, StoredSummary, Weight } from './store.js';
 
 /** The smoothed share of an agent's correct findings in a category; 0.5 for an agent without graded findings. */
@@ -41,3 +41,5 @@ export const isBefore = (
   { changedAt, id }: Pick<StoredSummary, 'changedAt' | 'id'>,
   before: { readonly at: number; readonly id: string },
 ): boolean => changedAt < before.at || (changedAt === before.at && id < before.id);
+
+export const actionText = ({ by, type, target }: Action): string => `${by} proposes to ${type} ${target}`;

@@ -1,4 +1,5 @@
 // The interface of the store of sessions.
+import type { Decision } from '../journal/decisions.js';
 import type { Action, ActionStatus, ActionType, Category, Finding } from './contract.js';
 
 /** The capacity of a session. Must match `common.lua`. */
@@ -66,6 +67,8 @@ export interface ActionStep {
   readonly to: ActionStatus;
   /** The target of an action that is rejected. Later actions on it need approval. */
   readonly guards?: string;
+  /** Recorded for the journal if the action moves. */
+  readonly decision?: Decision | undefined;
   readonly details: Partial<Pick<Action, 'decided_by' | 'reason' | 'ended_by' | 'result' | 'error'>>;
 }
 

@@ -199,6 +199,8 @@ export interface ApproveOptions {
   readonly risk?: number;
   /** The approver. Default: the name of this client. */
   readonly by?: string;
+  /** A display name that the journal records beside `by`. */
+  readonly byLabel?: string | undefined;
 }
 
 export interface RefuseOptions {
@@ -210,6 +212,8 @@ export interface RefuseOptions {
   readonly question?: string;
   /** The person who refuses. Default: the name of this client. */
   readonly by?: string;
+  /** A display name that the journal records beside `by`. */
+  readonly byLabel?: string | undefined;
 }
 
 export interface RunHandle {

@@ -28,10 +28,14 @@ import { TooManyDescendants } from '../budgets/errors.js';
 import { checkBudgetTerms, openBudget, openKeyedBudget } from '../budgets/open.js';
 import { roundOfApproval } from '../budgets/rules.js';
 import type { BudgetStore } from '../budgets/store.js';
+import type { ChargeStore } from '../costs/store.js';
 import type { Emitter } from '../emitter.js';
+import { type Decider, type Decision, recordable } from '../journal/decisions.js';
+import type { Journal } from '../journal/store.js';
 import type { Partitioning } from '../stores.js';
 import type { Values } from '../values/values.js';
 import { checkApprovalData } from './approvals/data.js';
+import { decisionAbout } from './approvals/decision.js';
 import { applyAnswer } from './budget/answer.js';
 import { cancelledText } from './cancellation/rules.js';
 import { TreeCanceller } from './cancellation/sweep.js';
@@ -143,8 +147,9 @@ export type Adoption =
 export type LostTask = Pick<ReadyTask, 'id' | 'body' | 'traceparent' | 'root' | 'hops'>;
 
 /** The person who decides an approval. `key` selects an approval that a handler is waiting for. */
-export interface Approver extends Pick<ApprovalAnswer, 'key' | 'question' | 'risk' | 'isByAgent'> {
-  readonly by: string;
+export interface Approver extends Decider, Pick<ApprovalAnswer, 'key' | 'question' | 'risk' | 'isByAgent'> {
+  /** Further details for the journal. */
+  readonly details?: Decision['details'];
 }
 
 /** Copies decisions from the task store to the task's history, so that they survive the loss of the task store. */
@@ -165,6 +170,8 @@ export interface TaskCommandsDeps {
   readonly instance: string;
   readonly limits: Limits & { readonly maxHops: number; readonly maxDescendants: number };
   readonly budgets: BudgetStore;
+  readonly charges?: ChargeStore | undefined;
+  readonly journal: Journal;
   readonly values: Values;
   readonly watermark: Watermark;
   readonly history: HistoryRecorder;
@@ -630,23 +637,45 @@ export class TaskCommands {
     if (question !== undefined) return false;
     if ((key ?? APPROVAL) !== APPROVAL) return false;
     const note = `${by} refused it: ${reason}`;
-    const ended = await tasks.cancel(id, { state: 'cancelled', reason: 'refused', note, onlyUnapproved: true });
+    const decision = await this.#decision(id, refusal);
+    const ended = await tasks.cancel(id, {
+      state: 'cancelled',
+      reason: 'refused',
+      note,
+      onlyUnapproved: true,
+      decision,
+    });
     if (ended.outcome !== 'cancelled') return false;
     const about = { task: id, capability: ended.capability ?? '' };
     emitter.emit('task.refused', { ...about, by, reason });
     emitter.emit('task.cancelled', { ...about, reason: 'refused' });
-    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(ended.released)]);
+    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(ended.released), this.#deps.journal.flush()]);
     return true;
+  }
+
+  #decision(id: string, { refuse, note, data, details, ...decider }: Approver & ApprovalAnswer): Promise<Decision> {
+    return decisionAbout(this.#deps, id, {
+      ...decider,
+      action: refuse === true ? 'task.refuse' : 'task.approve',
+      object: id,
+      reason: note,
+      details: { ...details, data: recordable(data) },
+    });
   }
 
   async #answerApproval(
     id: string,
-    how: ApprovalAnswer,
+    given: Approver & ApprovalAnswer,
     announce: (about: { task: string; capability: string; approval?: string }) => void,
   ): Promise<boolean> {
     const { tasks, backup } = this.#deps;
+    const described = async () => ({ ...given, decision: await this.#decision(id, given) });
+    let how = await described();
     let answered = await tasks.approve(id, how);
-    if (answered.outcome === 'unknown' && (await backup?.recover(id))) answered = await tasks.approve(id, how);
+    if (answered.outcome === 'unknown' && (await backup?.recover(id))) {
+      how = await described();
+      answered = await tasks.approve(id, how);
+    }
     const { outcome, ready, capability, answers } = answered;
     if (outcome === 'unknown') throw TaskNotFound(id);
     this.release(ready);
@@ -660,6 +689,7 @@ export class TaskCommands {
       const root = (await tasks.find(id))?.root ?? splitTaskId(id).run;
       this.release(await applyAnswer(this.#deps, root, { round, text, isRefusal }));
     }
+    await this.#deps.journal.flush();
     if (answers !== undefined)
       await this.#deps.history.answers(
         id,
@@ -771,7 +801,11 @@ export class TaskCommands {
     const owner = root ?? splitTaskId(id).run;
     if (!mayBeKnown) return openBudget(budgets, owner, terms);
     const isKnown = async (each: string) => ((await tasks.find(each)) ?? (await tasks.findRun(each))) !== undefined;
-    await openKeyedBudget(budgets, owner, terms, async () => (await isKnown(id)) || (owner !== id && isKnown(owner)));
+    await openKeyedBudget(budgets, owner, terms, async (isUsed) => {
+      if ((await isKnown(id)) || (owner !== id && (await isKnown(owner)))) return true;
+      // A recovery restores the budget before it stores the task.
+      return isUsed && (await this.#deps.backup?.recover(owner)) === true;
+    });
   }
 
   async #refused({ root = '', parent = '' }: Origin, top: string): Promise<Error> {

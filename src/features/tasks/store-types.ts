@@ -4,6 +4,7 @@ import type { ErrorRecord } from '../../base/errors/record.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { MemoryUse } from '../../base/redis/memory.js';
 import type { BreakerState } from '../breakers/store.js';
+import type { Decision } from '../journal/decisions.js';
 import type { FailureRule, Run, Task, TaskOutcome, TaskReason, TaskState } from './contract.js';
 import type { Lineage } from './lineage.js';
 import type { Untrusted } from './untrusted/contract.js';
@@ -480,6 +481,8 @@ export type CancelOptions = {
   readonly onlyLimited?: boolean;
   /** Unless the task needs an approval in order to start, it is unchanged and the result is 'already_final'. */
   readonly onlyUnapproved?: boolean;
+  /** Recorded for the journal if this call ends the task. */
+  readonly decision?: Decision | undefined;
 };
 export type CancelAnswer = {
   readonly outcome: 'cancelled' | 'already_final' | 'unknown';
@@ -585,6 +588,8 @@ export interface ApprovalAnswer {
   /** What the approver was shown. An approval with a different question or risk is left unanswered. */
   readonly question?: string | undefined;
   readonly risk?: number | undefined;
+  /** Recorded for the journal, once for each approval that this call answers. */
+  readonly decision?: Decision | undefined;
 }
 export interface ApprovalAnswered {
   /** The handler's approvals that were answered, each with its stored JSON. */

@@ -4,6 +4,7 @@
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import { StoreUnavailable } from '../../base/errors/errors.js';
 import { errorMessage, errorRecord } from '../../base/errors/record.js';
+import { splitTaskId } from '../../base/names.js';
 import type { Instance } from '../instance.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import { placeOf } from '../tasks/lineage.js';
@@ -15,7 +16,7 @@ import { WorkflowNotSaved } from './errors.js';
 import { recordEnd } from './outside.js';
 import { writeOwn } from './ownership.js';
 import { answerInHistory } from './recovered-approvals.js';
-import { recover, type Submission, submissionOf } from './recovery.js';
+import { recover, recoverBudget, type Submission, submissionOf } from './recovery.js';
 import type { Change, SubmissionStore } from './store.js';
 import { WorkflowTypes } from './workflow-types.js';
 
@@ -103,12 +104,19 @@ export class WorkflowBackup implements TaskBackup {
     for await (const ids of this.unfinished(run)) {
       if (signal?.aborted) return;
       const missing = await this.#instance.ports.tasks.missing(ids);
-      const recovered = missing.map((id) => recover(this.#instance, id, { onlyUnfinished: true }));
+      const recovered = missing.map((id): Promise<unknown> => recover(this.#instance, id, { onlyUnfinished: true }));
+      recovered.push(this.#recoverBudgets(ids.filter((id) => !missing.includes(id))));
       // A workflow that cannot be recovered does not block the others.
       for (const each of await Promise.allSettled(recovered))
         if (each.status === 'rejected') failures.push(each.reason);
     }
     if (failures.length > 0) throw failures[0];
+  }
+
+  /** After a failover or a restore from a backup, Redis may have a workflow, but not its latest charges. */
+  async #recoverBudgets(ids: readonly string[]): Promise<void> {
+    const roots = await this.#instance.ports.charges?.budgeted(ids.map((id) => splitTaskId(id).run));
+    for (const root of roots ?? []) await recoverBudget(this.#instance, root);
   }
 
   /** Pages of ids, see SubmissionStore.unfinished. */

@@ -28,7 +28,7 @@ export async function answerInHistory(instance: Instance, id: string, how: Appro
     const task = await ports.tasks.observe({ id, keys: [`${APPROVAL}:${key}`, `${REFUSAL}:${key}`] });
     if (task.outcome !== 'seen' || task.values.some((value) => value !== undefined)) continue;
     if (task.now > (wait.until ?? task.now)) continue;
-    const { by, note, data, refuse = false } = how;
+    const { by, note, data, refuse = false, decision } = how;
     const asked = { question: questionOf(wait.asked) ?? null, risk: wait.asked?.risk ?? null };
     const text = JSON.stringify({ at: task.now, by, note, data, asked } satisfies StoredAnswer);
     const { outcome } = await writeOwn(instance, id, task, {
@@ -39,6 +39,7 @@ export async function answerInHistory(instance: Instance, id: string, how: Appro
       checkInMs: WAKE_MS,
     });
     isAnswered ||= outcome === 'written';
+    if (outcome === 'written' && decision !== undefined) await ports.journal.decide({ decision, key, asked });
     taskCommands.release(await ports.tasks.wake(id, `${APPROVAL}:${key}`));
   }
   return isAnswered;

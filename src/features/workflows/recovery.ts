@@ -4,6 +4,7 @@
 import { joinTaskId, splitTaskId } from '../../base/names.js';
 import { isoTime } from '../../base/time/clock.js';
 import { openBudget } from '../budgets/open.js';
+import { restoreBudget } from '../budgets/restore.js';
 import type { Instance } from '../instance.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import { inherit, originBelow } from '../tasks/lineage.js';
@@ -66,6 +67,7 @@ export async function recover(instance: Instance, id: string, { onlyUnfinished =
   const found = isWaiting
     ? await Promise.all(dependencies.map((on) => recover(instance, joinTaskId(run, on.key))))
     : [];
+  await recoverBudget(instance, submission.root || run);
   if (budget !== undefined && (await ports.tasks.findRun(run)) === undefined)
     await openBudget(ports.budgets, run, submission);
   // The submission lacks a mark that the workflow acquired later. One that runs again gets it from its history.
@@ -87,6 +89,12 @@ export async function recover(instance: Instance, id: string, { onlyUnfinished =
   const as = history.ended?.as ?? (isHeld ? 'held' : 'running');
   emitter.emit('workflow.recovered', { workflow: id, workflow_type: history.type, as });
   return true;
+}
+
+/** Call before the tasks of the root can run again. */
+export async function recoverBudget({ ports }: Instance, root: string): Promise<void> {
+  const history = await ports.workflows.find(root);
+  await restoreBudget(ports, root, history?.firstOwner ?? history?.owner);
 }
 
 /**

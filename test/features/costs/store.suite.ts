@@ -12,7 +12,7 @@ import {
   ROWS_PER_STAGE,
   STAGES,
 } from '../../../src/features/costs/rules.js';
-import type { CostStore } from '../../../src/features/costs/store.js';
+import type { CostStore, DayQuery } from '../../../src/features/costs/store.js';
 
 export interface CostWorld {
   readonly budgets: BudgetStore;
@@ -40,7 +40,7 @@ function report(rows: readonly CostRow[], by: string, filter: LabelFilter = {}, 
 }
 
 /** The model. The generated amounts are multiples of 1/4, so their sums are exact in any order. */
-function sumOf(charges: readonly Charge[]): Amounts {
+export function sumOf(charges: readonly Charge[]): Amounts {
   const sums = new Map<string, number>();
   for (const [unit, amount] of charges.flatMap(({ used }) => Object.entries(used)))
     sums.set(unit, (sums.get(unit) ?? 0) + amount);
@@ -50,7 +50,7 @@ function sumOf(charges: readonly Charge[]): Amounts {
 const savedBy = (charges: readonly Charge[]): Amounts =>
   sumOf(charges.map((one) => ({ ...one, used: one.saved ?? {} })));
 
-const KEYS: Readonly<Record<string, (charge: Charge) => string | null>> = {
+export const KEYS: Readonly<Record<string, (charge: Charge) => string | null>> = {
   task: ({ task }) => task,
   capability: ({ capability }) => capability,
   day: ({ at }) => new Date(at).toISOString().slice(0, 10),
@@ -59,11 +59,12 @@ const KEYS: Readonly<Record<string, (charge: Charge) => string | null>> = {
     return names.filter((name) => name !== undefined).join(' / ') || null;
   },
   model: ({ model }) => model ?? null,
+  tenant: ({ tenant }) => tenant ?? null,
   'label:customer': ({ labels }) => labels?.customer ?? null,
 };
 
 const optional = <T>(...values: T[]) => fc.constantFrom(undefined, ...values);
-const anyCharge = fc.record({
+export const anyCharge = fc.record({
   root: fc.constantFrom('a', 'b'),
   key: fc.constantFrom('x', 'y', 'z'),
   capability: fc.constantFrom('ask', 'plan'),
@@ -71,6 +72,7 @@ const anyCharge = fc.record({
   innerStep: optional('model 1', 'model 1.2', 'load "ü"'),
   labels: optional<Record<string, string>>({ customer: 'Acme' }, { plan: 'a=b', customer: '' }, { step: 'x' }, {}),
   model: optional('gpt-5', 'a/b:c'),
+  tenant: optional('acme', 'globex'),
   saved: optional<Amounts>({ usd: 0.25 }, { constructor: 2, tokens: 7 }),
   at: fc.constantFrom(0, DAY_MS - 1, DAY_MS),
   used: fc.dictionary(
@@ -94,6 +96,36 @@ export function testCostStore(make: () => Promise<CostWorld>): void {
       await Promise.all(numbers.map((n) => world.budgets.spend(aCharge({ id: `${n}`, ...charge(n) }))));
     }
   };
+
+  const query = async (by: string, labels: LabelFilter = {}, tenant?: string) => {
+    const sums = new CostSums(by, labels, tenant);
+    sums.add(await world.costs.ofDay(DAY, { by, labels, tenant } satisfies DayQuery));
+    return sums.report(100_000);
+  };
+
+  it('a crowded day is exact by customer and by tenant, beside a label with a value per request', async () => {
+    const customers = 4000;
+    await spendAll(3 * customers, (n) => ({
+      task: `r.${n}`,
+      tenant: `t${n % customers}`,
+      model: n < 2 * customers ? 'small' : 'large',
+      labels: { customer: `c${n % customers}`, request: `${n}` },
+      used: { usd: 0.1 },
+      saved: { usd: 1 },
+    }));
+    for (const by of ['label:customer', 'tenant']) {
+      const { items, ...rest } = await query(by);
+      expect(rest).toEqual({ by, total: { usd: 1200 }, saved: { usd: 3 * customers } });
+      expect(items.filter(({ cost, saved }) => cost.usd === 0.3 && saved?.usd === 3)).toHaveLength(customers);
+    }
+    for (const last of [await query('model', { customer: 'c3999' }), await query('model', {}, 't3999')]) {
+      expect(last.items).toMatchObject([
+        { key: 'small', cost: { usd: 0.2 } },
+        { key: 'large', cost: { usd: 0.1 } },
+      ]);
+      expect(last.uncertain).toBeUndefined();
+    }
+  }, 60_000);
 
   it('counts an open charge once, also hours later and just after it was closed', async () => {
     const charge = aCharge({ isOpen: true });

@@ -2,8 +2,8 @@
 
 import type { PastDecision } from '../../../features/approvals/contract.js';
 import { readDecisions } from '../../../features/approvals/decisions.js';
-import { actionText } from '../../../features/approvals/rules.js';
 import { type PendingAction, pendingActions } from '../../../features/sessions/pending.js';
+import { actionText } from '../../../features/sessions/rules.js';
 import { labelsText } from '../../../features/tasks/labels.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { shorten } from '../../../features/tasks/rules/why-snapshot.js';

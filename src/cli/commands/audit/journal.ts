@@ -41,12 +41,12 @@ export async function auditExport(output: Output): Promise<number> {
   return withRedis(async ({ journal }) => {
     let head: Head | undefined;
     let damaged = 0;
-    for await (const { id, text: entry, hash } of journal.links(progressOf(output))) {
+    for await (const { id, text: entry, hash, content } of journal.links(progressOf(output))) {
       const n = readPlace(entry)?.n;
       const isWhole = n !== undefined && hash !== undefined;
       if (isWhole) head = { n, hash };
       else damaged += 1;
-      const line = isWhole ? { n, hash, id, text: entry } : { damaged: true, hash, id, text: entry };
+      const line = isWhole ? { n, hash, id, text: entry, content } : { damaged: true, hash, id, text: entry, content };
       output.item(line, () => JSON.stringify(line));
     }
     if (head !== undefined) output.item({ head }, () => JSON.stringify({ head }));

@@ -14,15 +14,15 @@ import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
 
 export async function cost(output: Output, _words: unknown, options: Options): Promise<number> {
-  const { by, root, label, limit } = options;
-  const typed = { by, root, label, limit, from: readDay(options, 'from'), to: readDay(options, 'to') };
+  const { by, root, label, tenant, limit } = options;
+  const typed = { by, root, label, tenant, limit, from: readDay(options, 'from'), to: readDay(options, 'to') };
   // Validate before connecting, so that invalid options fail immediately.
   const query = checked(showCosts, typed, 'The input');
   const report = await withStores((stores) => showCosts.run(stores, query));
   output.result(report, () => linesOf(report));
   if (report.uncertain !== undefined) {
     output.note(
-      `Another ${costText(report.uncertain)} may match --label. Those days had too many label values to record them all.`,
+      `Another ${costText(report.uncertain)} may match the filter. Those days had too many label values to record them all.`,
     );
   }
   return EXITS.ok.code;

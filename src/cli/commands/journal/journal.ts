@@ -1,8 +1,10 @@
 // `muster journal`: shows manual changes with their actor, time and reason.
 
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { ENTRY_SOURCES, entriesAfter, type JournalFilter, lastEntries } from '../../../features/journal/search.js';
-import type { JournalEntry } from '../../../features/journal/store.js';
+import { isDecision, ownerOf } from '../../../features/journal/decisions.js';
+import { entriesAfter, lastEntries } from '../../../features/journal/search.js';
+import { ENTRY_SOURCES, type JournalEntry, type JournalFilter } from '../../../features/journal/store.js';
+import { labelsText, readLabels } from '../../../features/tasks/labels.js';
 import { readCount, readPastTime } from '../../input/option-values.js';
 import { type Output, paint, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -46,24 +48,47 @@ function filterOf(options: Options): JournalFilter {
   const given = text(options, 'of') ?? 'operators';
   const of = ENTRY_SOURCES.find((source) => source === given);
   if (of === undefined) throw InvalidInput('--of', `'${given}' is not valid; use one of ${ENTRY_SOURCES.join(', ')}`);
-  const since = text(options, 'since');
+  const msOf = (option: string): number | undefined => {
+    const time = text(options, option);
+    return time === undefined ? undefined : readPastTime(time, `--${option}`, Date.now()).getTime();
+  };
   return {
     actor: text(options, 'actor'),
     action: text(options, 'action'),
     object: text(options, 'object'),
     of,
-    since: since === undefined ? undefined : readPastTime(since, '--since', Date.now()).getTime(),
+    since: msOf('since'),
+    until: msOf('until'),
+    tenant: text(options, 'tenant'),
+    labels: readLabels(options.label as string[] | undefined),
   };
 }
 
 function row(entry: JournalEntry & { readonly actor_label?: string }): string[] {
   const { at, actor, actor_label: label, action, object, outcome, details, reason } = entry;
   const who = label === undefined ? actor : `${label} (${actor})`;
-  return [paint.dim(at), who, action, object, outcome, changeText(details ?? {}), reason ?? ''];
+  return [
+    paint.dim(at),
+    who,
+    action,
+    object,
+    outcome,
+    changeText(isDecision(entry) ? summaryOf(entry) : (details ?? {})),
+    reason ?? '',
+  ];
 }
 
 type Details = NonNullable<JournalEntry['details']>;
 const MAX_CHANGE_LENGTH = 100;
+
+/** What was decided, and for whom. */
+function summaryOf(decision: JournalEntry): Details {
+  const { question, key, capability, input, limits } = decision.details ?? {};
+  const { tenant, labels } = ownerOf(decision);
+  const subject = question === undefined ? { key, capability, input, limits } : { question };
+  const fields = Object.entries({ ...subject, tenant, labels: labels && labelsText(labels) });
+  return Object.fromEntries(fields.filter(([, value]) => value !== undefined));
+}
 
 /** The changed fields, such as 'concurrency 5 -> 10', or other details. May be truncated; --json prints everything. */
 function changeText({ before, after, changes, actor_label: _, ...rest }: Details): string {

@@ -68,7 +68,7 @@ async function approve(
   { id, capability }: WaitingForApproval,
   risks: Readonly<Record<string, number>>,
 ): Promise<void> {
-  const { risks: store, journal } = ports;
+  const { risks: store } = ports;
   for (const [key, risk] of Object.entries(risks)) {
     // Reread the rule each time: the outcomes of other tasks may have lowered the threshold.
     const [rule, before, now] = await Promise.all([store.rule(capability), store.given(id), ports.schedules.now()]);
@@ -91,15 +91,13 @@ async function approve(
     if (!(await store.change({ ...step, given: { from: before, to: after } }))) continue;
     const by = RULE + capability;
     const note = approvalReason(one);
-    const isGiven = await taskCommands.approve(id, { by, note, key: key || APPROVAL, risk }).catch((error) => {
+    const answer = { by, note, key: key || APPROVAL, risk, details: { threshold } };
+    const isGiven = await taskCommands.approve(id, answer).catch((error) => {
       // The approval requires data, which only a person can supply.
       if (errorRecord(error).code === 'INVALID_INPUT') return false;
       throw error;
     });
-    if (isGiven) {
-      const details = { risk, threshold, ...(key !== '' && { key }) };
-      await journal.append({ actor: by, action: 'task.approve', object: id, reason: note, outcome: 'done', details });
-    } else {
+    if (!isGiven) {
       // The approval was not granted, usually because it was decided in the meantime. Undo the record.
       const checkAt = before === undefined ? undefined : step.checkAt;
       await store.change({ ...step, given: { from: after, to: before }, checkAt });

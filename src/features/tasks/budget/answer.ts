@@ -3,6 +3,7 @@
 import type { Amounts } from '../../budgets/contract.js';
 import { budgetTarget } from '../../budgets/rules.js';
 import type { BudgetStore } from '../../budgets/store.js';
+import type { ChargeStore } from '../../costs/store.js';
 import type { Emitter } from '../../emitter.js';
 import type { StoredAnswer } from '../rules/approvals.js';
 import type { TaskStore } from '../store.js';
@@ -15,9 +16,16 @@ export interface BudgetAnswer {
   readonly isRefusal: boolean;
 }
 
+interface AnswerDeps {
+  readonly budgets: BudgetStore;
+  readonly charges?: ChargeStore | undefined;
+  readonly tasks: TaskStore;
+  readonly emitter: Emitter;
+}
+
 /** Resolves to the tasks that resume, which the caller must dispatch. */
 export async function applyAnswer(
-  { budgets, tasks, emitter }: { readonly budgets: BudgetStore; readonly tasks: TaskStore; readonly emitter: Emitter },
+  { budgets, charges, tasks, emitter }: AnswerDeps,
   root: string,
   { round, text, isRefusal }: BudgetAnswer,
 ): Promise<readonly ReadyTask[]> {
@@ -30,5 +38,6 @@ export async function applyAnswer(
     const { isChanged, limits } = await budgets.raise(root, (data as Amounts | undefined) ?? offered ?? {}, round);
     if (isChanged) emitter.emit('budget.raised', { root, limits, by });
   }
+  await charges?.flush(root);
   return tasks.resumeFor(budgetTarget(root, round));
 }

@@ -5,11 +5,13 @@ import { splitTaskId, taskId } from '../../../base/names.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import { type Amounts, amounts, type Budget, type RaisedBudget } from '../../budgets/contract.js';
+import { toStoredBudget } from '../../budgets/fields.js';
 import { releaseAbandoned } from '../../budgets/reservations.js';
 import { approvalKeyOf, budgetTarget, toBudget } from '../../budgets/rules.js';
 import { NO_BUDGET } from '../../budgets/store.js';
 import type { Instance } from '../../instance.js';
 import type { Stores } from '../../stores.js';
+import { decisionAbout } from '../approvals/decision.js';
 import { membersOf } from '../cancellation/members.js';
 import { isFinal } from '../contract.js';
 import { TaskNotFound } from '../errors.js';
@@ -19,6 +21,8 @@ export interface RaiseOptions {
   readonly replay?: boolean | undefined;
   /** Who raises the budget. Default: the name of this client. */
   readonly by?: string | undefined;
+  /** A display name that the journal records beside `by`. */
+  readonly byLabel?: string | undefined;
 }
 
 /** A task or run, or its id. */
@@ -46,14 +50,22 @@ export class Budgets {
    * INVALID_INPUT for an amount below the current limit, or a unit that the budget does not limit.
    */
   async raise(member: Member, limits: Amounts, options: RaiseOptions = {}): Promise<RaisedBudget> {
-    checkOptions('budgets.raise', options, { replay: true, by: true });
+    checkOptions('budgets.raise', options, { replay: true, by: true, byLabel: true });
     const { ports, emitter, taskCommands } = this.#instance;
-    const { by = this.#identity, replay = false } = options;
+    const { by = this.#identity, byLabel, replay = false } = options;
     const wanted = validate(amounts, limits, 'The new budget');
     const before = await this.get(member);
     const { root } = before;
     checkRaise(before, wanted);
-    const budget = await ports.budgets.raise(root, wanted);
+    const decision = await decisionAbout(ports, root, {
+      by,
+      byLabel,
+      action: 'budget.raise',
+      object: root,
+      details: { limits: wanted, previous_limits: before.limits, spent: before.spent, replay },
+    });
+    const budget = await ports.budgets.raise(root, wanted, undefined, decision);
+    await Promise.all([ports.charges?.flush(root), ports.journal.flush()]);
     if (budget.isChanged) emitter.emit('budget.raised', { root, limits: budget.limits, by });
     // Also if nothing has changed, since an earlier call may have stopped here.
     const round = budget.round - 1;
@@ -100,7 +112,9 @@ export async function readBudget(stores: Stores, id: string): Promise<Budget> {
     (await tasks.find(id)) ?? (id.includes('.') ? undefined : (await tasks.outlines({ run: id, limit: 1 }))[0]);
   const root = task?.root ?? splitTaskId(id).run;
   let budget = await budgets.find(root);
-  // A budget outlives its tasks.
+  // A budget outlives its tasks: in Redis, or else in PostgreSQL.
+  const record = task === undefined && budget === undefined ? await stores.charges?.record(root) : undefined;
+  if (record !== undefined) budget = toStoredBudget(new Map(Object.entries(record.fields)));
   if (task === undefined && (budget === undefined || id !== root)) throw TaskNotFound(id);
   if (Object.keys(budget?.reserved ?? {}).length > 0) {
     await releaseAbandoned(stores, root);

@@ -88,7 +88,7 @@ async function ask(
   const [approval, refusal] = await observe([`${APPROVAL}:${key}`, `${REFUSAL}:${key}`]);
   if (approval !== undefined || refusal !== undefined) {
     const answer = { round, text: (approval ?? refusal)!, isRefusal: approval === undefined };
-    taskCommands.release(await applyAnswer({ budgets, tasks, emitter }, root, answer));
+    taskCommands.release(await applyAnswer({ ...ports, emitter }, root, answer));
     return undefined;
   }
   const { isMoving, ...progress } = await progressOf(tasks, root, id);

@@ -6,6 +6,7 @@ import { StoreUnavailable } from '../../../base/errors/errors.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import { declareLimits } from '../../admission/memory/declared.js';
 import type { BudgetStore } from '../../budgets/store.js';
+import type { RecordDecision } from '../../journal/decisions.js';
 import { mergeUses, readUses, writeUses } from '../../limits/uses.js';
 import type { MemoryRegistryWorld, Waiting } from '../../registry/memory-world.js';
 import type { Run, Task } from '../contract.js';
@@ -70,6 +71,7 @@ export class MemoryTaskWorld {
   registry: Pick<MemoryRegistryWorld, 'alive' | 'watch'> = { alive: () => false, watch: () => undefined };
   /** Counts the tasks that handlers submit. */
   budgets: Pick<BudgetStore, 'descend' | 'open'> = { descend: async () => true, open: async () => undefined };
+  recordDecision: RecordDecision | undefined;
   readonly #clock: Clock;
   readonly #listeners = new Map<string, Set<(notice: StoreNotice) => void>>();
   readonly #slotFreed: ((taskId: string) => void)[] = [];
@@ -287,8 +289,10 @@ class MemoryTaskStore implements TaskStore {
     return handoffsOf(this.#model, id);
   }
 
-  async cancel(...[id, how]: Parameters<TaskStore['cancel']>): ReturnType<TaskStore['cancel']> {
-    return this.#world.carryOut({ do: 'cancel', id, how });
+  async cancel(...[id, { decision, ...how }]: Parameters<TaskStore['cancel']>): ReturnType<TaskStore['cancel']> {
+    const ended = this.#world.carryOut({ do: 'cancel', id, how });
+    if (decision !== undefined && ended.outcome === 'cancelled') this.#world.recordDecision?.({ decision });
+    return ended;
   }
 
   markCancelled: TaskStore['markCancelled'] = async (request) =>
@@ -307,8 +311,14 @@ class MemoryTaskStore implements TaskStore {
   finishSweep: TaskStore['finishSweep'] = async (sweep, keepsMarks) =>
     this.#world.carryOut({ do: 'finishSweep', ...sweep, keepsMarks });
 
-  async approve(id: string, answer: ApprovalAnswer = {}): ReturnType<TaskStore['approve']> {
-    return this.#world.carryOut({ do: 'approve', id, ...answer });
+  async approve(id: string, { decision, ...answer }: ApprovalAnswer = {}): ReturnType<TaskStore['approve']> {
+    const answered = this.#world.carryOut({ do: 'approve', id, ...answer });
+    if (decision === undefined) return answered;
+    const { outcome, answers } = answered;
+    if (answers === undefined && outcome === 'approved') this.#world.recordDecision?.({ decision });
+    for (const { key, text } of answers ?? [])
+      this.#world.recordDecision?.({ decision, key, asked: JSON.parse(text).asked });
+    return answered;
   }
 
   async approvals(limit: number, from?: string): ReturnType<TaskStore['approvals']> {

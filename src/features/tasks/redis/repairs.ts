@@ -35,6 +35,8 @@ const COUNT_BATCH_SIZE = 1000;
 export interface TaskStoreOptions {
   /** How long finished runs are retained, in ms. Default: 24 h. */
   readonly retentionMs?: number;
+  /** Charges are stored in PostgreSQL, so a budget can be deleted with its tree. */
+  readonly hasPostgres?: boolean;
   /** For tests: the time in ms that scripts use instead of the Redis clock. */
   readonly now?: () => number;
 }

@@ -25,6 +25,7 @@ const GATES: LuaModule = { loads: 'load_gates', files: ['features/admission/gate
 const UNTRUSTED: LuaModule = { loads: 'load_untrusted', files: [`${FOLDER}/untrusted`] };
 const ARCHIVE_MARKS = '../../../archive/lua/marks';
 const MERGES = [ARCHIVE_MARKS, { loads: 'load_merges', files: [`${FOLDER}/merges`] }] as const;
+const OUTBOX = '../../../ledger/outbox';
 /** Loaded by scripts that include accept.lua. */
 export const DEBOUNCE: LuaModule = { loads: 'load_debounce', files: [`${FOLDER}/debounce`] };
 
@@ -64,8 +65,8 @@ export const scripts = {
   submitRun: taskScript('submit-run', WATERMARK, 'run-indexes', ...MERGES, SUSPENDED, ...FINISHING, ...ASSIGNING),
   claim: taskScript('claim', ...STARTING),
   settle: taskScript('settle', SUSPENDED, WAIT_CYCLES, ...FINISHING, ...ASSIGNING),
-  cancel: taskScript('cancel', SUSPENDED, ...FINISHING),
-  approve: taskScript('approve', SUSPENDED, 'open-approvals'),
+  cancel: taskScript('cancel', OUTBOX, SUSPENDED, ...FINISHING),
+  approve: taskScript('approve', OUTBOX, SUSPENDED, 'open-approvals'),
   setPriority: taskScript('set-priority'),
   progress: taskScript('progress'),
   markUntrusted: taskScript('mark-untrusted', UNTRUSTED),
@@ -85,7 +86,7 @@ export const scripts = {
   dispatched: taskScript('dispatched'),
   due: taskScript('due'),
   rescue: taskScript('rescue', SUSPENDED, ...FINISHING),
-  expire: taskScript('expire', 'run-indexes', ...MERGES),
+  expire: taskScript('expire', 'run-indexes', '../../../budgets/forget-budget', ...MERGES),
   watch: taskReader('watch'),
   waitOf: taskReader('read-wait', 'blockers'),
   uniqueHolder: taskReader('read-unique-holder'),

@@ -84,10 +84,12 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
   readonly claim: TaskStore['claim'];
   readonly settle: TaskStore['settle'];
   readonly #notices: Channels<StoreNotice>;
+  readonly #hasPostgres: boolean;
 
   /** `redis` runs commands, `subscriber` is a second connection in subscribe mode. */
   constructor(redis: Redis, subscriber: Redis, keys: Keys, options: TaskStoreOptions = {}) {
     super(redis, keys, options);
+    this.#hasPostgres = options.hasPostgres ?? false;
     this.#notices = new Channels(subscriber, noticesOf);
     const submit = batched<Submission, Reply>(BATCH, (items) => this.#submitBatch(items));
     this.submit = (task, context, digest, assigns) =>
@@ -263,7 +265,7 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
     const error = JSON.stringify(cancelError(id, how));
     const onlyIn = how.onlyReady === true ? 'ready' : how.onlyLimited === true ? 'limited' : '';
     const only = how.onlyUnapproved === true ? 'approval' : onlyIn;
-    const args = [id, how.state, how.reason, error, only];
+    const args = [id, how.state, how.reason, error, only, JSON.stringify(how.decision) ?? ''];
     const [outcome, state, holder, capability, ...released] = (await this.#run('cancel', args)) as [
       ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],
       ...Released,
@@ -273,7 +275,7 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
   }
 
   async approve(id: string, given: ApprovalAnswer = {}): Promise<ApprovalAnswered> {
-    const shown = [given.question, given.risk].map((value) => JSON.stringify(value) ?? '');
+    const shown = [given.question, given.risk, given.decision].map((value) => JSON.stringify(value) ?? '');
     const args = [id, given.key ?? '', given.refuse === true ? 1 : 0, answerFields(given), ...shown];
     if (given.isByAgent === true) args.push(1);
     return approvalAnswered(await this.#run('approve', args));
@@ -370,7 +372,7 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
   }
 
   async expire(limit: number): Promise<number> {
-    return (await this.#run('expire', [limit])) as number;
+    return (await this.#run('expire', [limit, Number(this.#hasPostgres)])) as number;
   }
 
   async watch(id: string, watcher: string): ReturnType<TaskStore['watch']> {

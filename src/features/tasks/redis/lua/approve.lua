@@ -6,10 +6,11 @@
 --   refuses: 1 to refuse (handler approvals only) | 0
 --   fields: further fields of the stored answer, as a JSON fragment with a leading comma | ''
 --   question, risk: JSON. Only an approval with this question and risk is answered | '': any
+--   decision: JSON for the journal | ''
 --   by_agent: 1 if the caller is an agent, which cannot admit an untrusted task | absent
 -- Reply: "approved" | "refused" | "not_waiting" | "unknown", {the task, if it is now ready}, capability,
 --   {key and JSON of each answer to the handler}
-local id, asked_key, refuses, fields, shown_question, shown_risk, by_agent = unpack(ARGV, 4, 10)
+local id, asked_key, refuses, fields, shown_question, shown_risk, decision, by_agent = unpack(ARGV, 4, 11)
 local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval)
 if not task.state or is_open(id) then return { 'unknown', {}, '', {} } end
 local ready = {}
@@ -19,8 +20,9 @@ if task.state ~= 'blocked' then
     local question, risk = unpack(redis.call('HMGET', effects, '#question:' .. key, '#risk:' .. key))
     if (asked_key == '' or key == asked_key) and (shown_question == '' or shown_question == question)
       and (shown_risk == '' or shown_risk == risk) and not (by_agent and string.find(key, '^#untrusted:')) then
-      local answer = '{"at":' .. NOW .. fields
-        .. ',"asked":{"question":' .. (question or 'null') .. ',"risk":' .. (risk or 'null') .. '}}'
+      local asked = ',"asked":{"question":' .. (question or 'null') .. ',"risk":' .. (risk or 'null') .. '}'
+      local answer = '{"at":' .. NOW .. fields .. asked .. '}'
+      record_decision(PREFIX, decision, ',"key":' .. cjson.encode(key) .. asked)
       -- Refusals use a separate key, because format 1 agents treat any value under '#approval:' as an approval.
       redis.call('HSET', effects, (refuses == '1' and '#refusal:' or '#approval:') .. key, answer)
       redis.call('HDEL', effects, '#question:' .. key, '#risk:' .. key, '#schema:' .. key)
@@ -40,6 +42,7 @@ if refuses == '1' or shown_question ~= '' or (asked_key ~= '' and asked_key ~= '
   or redis.call('SREM', open, '#approval') == 0 then
   return { 'not_waiting', {}, task.capability, {} }
 end
+record_decision(PREFIX, decision)
 stop_asking(id, task.approval)
 if redis.call('SCARD', open) == 0 then unblock(id, ready) end
 return { 'approved', ready, task.capability, {} }

@@ -7,11 +7,12 @@
 --   reason
 --   err: JSON
 --   only: "ready" | "limited": only in that state | "approval": only if it needs approval to start | ''
+--   decision: JSON for the journal | ''
 -- Reply:
 --   {"cancelled" | "already_final", previous state, instance that runs it | "", capability,
 --     {tasks that are now ready}, {dependents that ended}, 1 if more dependents must be released | 0}
 --   {"unknown"}
-local id, ends_as, reason, err, only = unpack(ARGV, 4, 8)
+local id, ends_as, reason, err, only, decision = unpack(ARGV, 4, 9)
 local task = read_task(id)
 local state = task.state
 if not state or is_open(id) then return { 'unknown' } end
@@ -23,6 +24,7 @@ end
 if state == 'completed' or state == 'dead' or state == 'cancelled' or not is_eligible then
   return { 'already_final', state, '', capability, {}, {}, 0 }
 end
+record_decision(PREFIX, decision)
 local ready, ended, parents = {}, {}, {}
 end_task(id, ends_as, reason, nil, err, parents, task)
 local holder = ''

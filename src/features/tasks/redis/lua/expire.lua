@@ -1,9 +1,9 @@
 #!lua flags=allow-oom
 -- Deletes finished runs past their retention period, abandoned submissions, expired unique keys, and aliases.
 --
--- ARGV[4]: the maximum number of tasks to delete
+-- ARGV[4..]: the maximum number of tasks to delete, 1 with PostgreSQL | 0
 -- Reply: the number of deleted tasks, or that maximum if more may remain
-local max = tonumber(ARGV[4])
+local max, has_postgres = tonumber(ARGV[4]), ARGV[5] == '1'
 local visited, deleted = 0, 0
 local retention, burying = PREFIX .. ':retention', PREFIX .. ':burying'
 local windows = PREFIX .. ':windows'
@@ -80,6 +80,19 @@ local function delete(id)
   deleted = deleted + 1
 end
 
+-- Call when a run's tasks are deleted. With PostgreSQL, the budget of a tree is deleted with its last run.
+local function forget_run(id)
+  local indexes = has_postgres and redis.call('HGET', INDEXED, id)
+  unindex_run(id)
+  if not has_postgres then return end
+  local function forget_if_empty(root)
+    local tree = PREFIX .. ':tree:{' .. root .. '}'
+    if redis.call('EXISTS', tree, key_of('task', root), key_of('run', root)) == 0 then forget_budget(PREFIX, root) end
+  end
+  forget_if_empty(id)
+  for root in string.gmatch(indexes or '', 'tree:{(.-)}') do forget_if_empty(root) end
+end
+
 for _, id in ipairs(redis.call('ZRANGEBYSCORE', retention, '-inf', now, 'LIMIT', 0, max)) do
   if visited >= max or checked >= MAX_CHECKED then break end
   local run_key = key_of('run', id)
@@ -114,7 +127,7 @@ for _, id in ipairs(redis.call('ZRANGEBYSCORE', retention, '-inf', now, 'LIMIT',
       redis.call('DEL', run_key, PREFIX .. ':kept:' .. id, PREFIX .. ':waiters:#run:' .. id, key_of('watchers', id), key_of('dependents', id), key_of('reviving', id))
       redis.call('ZREM', retention, id)
       redis.call('ZREM', PREFIX .. ':runs', id)
-      unindex_run(id)
+      forget_run(id)
       redis.call('ZREM', PREFIX .. ':releasing', id)
       -- The entry remains if an earlier version ended the run.
       redis.call('HDEL', PREFIX .. ':underway', id)
@@ -124,7 +137,7 @@ for _, id in ipairs(redis.call('ZRANGEBYSCORE', retention, '-inf', now, 'LIMIT',
     delete(id)
     redis.call('ZREM', retention, id)
     redis.call('ZREM', PREFIX .. ':runs', id)
-    unindex_run(id)
+    forget_run(id)
   end
 end
 local aliases = module(load_merges).expire(max)
