@@ -32,7 +32,6 @@ const FOLDERS = [
 /** The same rule within src/features/. */
 const FEATURES = [
   'declarations',
-  'retention',
   'ledger',
   'journal',
   'blobs',
@@ -74,6 +73,7 @@ const FEATURES = [
   'partitions',
   'archive',
   'configuration',
+  'retention',
   'composition',
 ];
 
@@ -85,7 +85,8 @@ const FEATURE_EXCEPTIONS = {
 
 /** A feature receives the process's services and stores as an argument, so it may import these types. */
 const COMPOSITION_TYPES = ['features/instance.ts', 'features/stores.ts'];
-const DECLARATION = /^features\/(.+\/(contract|errors|events|metrics|keys)|archive\/refusal|catalog|emitter|spans)\.ts$/;
+const DECLARATION =
+  /^features\/(.+\/(contract|errors|events|metrics|keys)|archive\/refusal|catalog|emitter|spans)\.ts$/;
 const MEMORY_IMPLEMENTATION = /^testing\/|^features\/(tasks|admission)\/memory\/|\/memory-stores?\.ts$/;
 
 /** Holds the source of a sample repository in strings. */

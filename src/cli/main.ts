@@ -1,5 +1,6 @@
 // The `muster` program. Each folder in commands/ has a definition.ts, which is loaded at startup, and implementations,
 // which are loaded when their command runs. Results go to stdout, everything else to stderr.
+
 import { Command, CommanderError } from 'commander';
 import { MusterError } from '../base/errors/muster-error.js';
 import { errorRecord } from '../base/errors/record.js';
@@ -26,6 +27,7 @@ import { registerMcp } from './commands/mcp/definition.js';
 import { registerNotifications } from './commands/notification/definition.js';
 import { registerOpen } from './commands/open/definition.js';
 import { registerPatterns } from './commands/pattern/definition.js';
+import { registerPurge } from './commands/purge/definition.js';
 import { registerQueues } from './commands/queue/definition.js';
 import { registerRequest } from './commands/request/definition.js';
 import { registerRun } from './commands/run/definition.js';
@@ -86,6 +88,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerTopology,
     registerDoctor,
     registerAudit,
+    registerPurge,
     registerAccess,
   ],
 };

@@ -142,7 +142,7 @@ export class Instance {
       prefix,
       emitter,
       instance: id,
-      retentionMs: config.MUSTER_RETENTION_MS,
+      retentionMs: async () => (await ports.retention.policy()).tasksMs,
       dispatch: (ready) => this.dispatcher.dispatch(ready),
       resubmit: (task) => this.taskCommands.storeAgain(task),
     });

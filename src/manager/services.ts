@@ -25,6 +25,7 @@ import { healthPoller } from '../features/registry/health-poller.js';
 import { registryJournal } from '../features/registry/journal.js';
 import { reaper } from '../features/registry/reaper.js';
 import { retentionProposer } from '../features/retention/proposer.js';
+import { retentionSweepers } from '../features/retention/sweeper.js';
 import { scheduler } from '../features/schedules/scheduler.js';
 import { settleForDeps } from '../features/tasks/attempts/settle-on-behalf.js';
 import { treeSweeper } from '../features/tasks/cancellation/sweeper.js';
@@ -56,6 +57,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     instance.dispatcher.relay(),
     rewindWatch(instance),
     ...rescuer(settling),
+    ...retentionSweepers(instance),
     treeSweeper(instance),
     scheduler(instance),
     triggerWatcher(instance),

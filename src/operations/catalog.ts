@@ -160,8 +160,8 @@ export const FEATURES: readonly Feature[] = [
   },
   {
     tag: 'records',
-    about: 'The journal of changes that people made, and the audit of stored tasks.',
-    files: () => [require('./journal.js'), require('./audit.js')],
+    about: 'The journal of changes that people made, the audit of stored tasks, and their deletion.',
+    files: () => [require('./journal.js'), require('./audit.js'), require('./purge.js')],
   },
 ];
 

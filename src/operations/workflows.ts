@@ -24,6 +24,7 @@ import {
 } from '../features/workflows/contract.js';
 import { EntryNotFound, WorkflowNotFound } from '../features/workflows/errors.js';
 import { whichInterrupted } from '../features/workflows/interrupted.js';
+import { pageOfWorkflows, viewIf } from '../features/workflows/list.js';
 import { ownersOfWorkflow as owners } from '../features/workflows/owners.js';
 import { findWorkflow, readStep, readTimeline, viewWorkflow } from '../features/workflows/view.js';
 import { operation, storeQuery, unlessAgent } from './operation.js';
@@ -89,7 +90,8 @@ export const listWorkflows = storeQuery({
   input: z.strictObject({
     type: name.optional(),
     status: stored.shape.status.optional().meta({
-      description: 'Only workflows with this status. A page may then be short or empty; continue while `next` is set.',
+      description:
+        'Only workflows with this status. Among more than 100,000 workflows, a page may be short or empty; continue while `next` is set.',
     }),
     id: taskId.optional().meta({ description: 'Only the workflow with this id: the page is empty if there is none.' }),
     ...pageQuery,
@@ -97,20 +99,18 @@ export const listWorkflows = storeQuery({
   output: page('WorkflowPage', stored),
   answer: 'A page of workflows.',
   errors: [],
-  async run({ workflows, tasks }, { type, status, id, limit, cursor }) {
+  async run(stores, { type, status, id, limit, cursor }) {
     const after = fromCursor('workflows', chronologicalCursor, cursor);
-    const { found, next } =
-      id === undefined
-        ? await workflows.list({ ...(type && { type }), ...(after && { after }), limit })
-        : {
-            found: [await findWorkflow(workflows, id)].flatMap((one) =>
-              one && (type ?? one.type) === one.type ? [one] : [],
-            ),
-          };
-    const all = await Promise.all(
-      found.map(async (each) => viewWorkflow(each, each.hasTask ? await tasks.find(each.id) : undefined)),
+    if (id !== undefined) {
+      const one = await findWorkflow(stores.workflows, id);
+      const view = one && (type ?? one.type) === one.type ? await viewIf(stores, one, status) : undefined;
+      return { items: view === undefined ? [] : [view] };
+    }
+    const { items, next } = await pageOfWorkflows(
+      stores,
+      { ...(type && { type }), ...(after && { after }), limit },
+      status,
     );
-    const items = all.filter((each) => (status ?? each.status) === each.status);
     return { items, ...(next && { next: toCursor('workflows', next) }) };
   },
 });

@@ -863,6 +863,8 @@ describe('every operation', () => {
     await call('resumeQueue', { path: { capability: 'nobody' } });
     expect((await call('audit')).body.drift).toBe(0);
     expect((await call('repairAudit', { body: {} })).body.conserved).toBe(true);
+    const forecast = await call('purge', { body: { before: '1h', dry_run: true } });
+    expect(forecast.body).toMatchObject({ dry_run: true, deleted: { tasks: 0 } });
   });
 });
 

@@ -7,6 +7,7 @@ import { type Reply, runScript } from '../../src/base/redis/script.js';
 import type { Keys } from '../../src/features/catalog.js';
 import { MemoryLockStore, MemoryLockWorld } from '../../src/features/locks/memory-store.js';
 import { MemoryRegistryWorld } from '../../src/features/registry/memory-world.js';
+import type { Reviewed } from '../../src/features/retention/contract.js';
 import type { StoredSchedule } from '../../src/features/schedules/store.js';
 import { handoffsOf } from '../../src/features/tasks/memory/handoffs.js';
 import { locksOf, useLocks } from '../../src/features/tasks/memory/locks.js';
@@ -157,6 +158,17 @@ async function carryOut(
       return store.rescue(command.holder, command.maxLost, command.limit);
     case 'expire':
       return store.expire(command.limit);
+    case 'review': {
+      const sums = { deleted: {}, kept: {} } as Record<keyof Reviewed, Record<string, number>>;
+      for await (const step of store.review(command.purge))
+        for (const part of ['deleted', 'kept'] as const)
+          for (const [name, count] of Object.entries(step[part] ?? {}))
+            sums[part][name] = (sums[part][name] ?? 0) + count;
+      return {
+        deleted: { runs: 0, tasks: 0, ...sums.deleted },
+        kept: { needed: 0, replayable: 0, queued: 0, ...sums.kept },
+      };
+    }
     case 'popFinishedRuns':
       return store.popFinishedRuns(command.limit);
     case 'redrive':

@@ -184,12 +184,19 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.967) return commands(() => ({ do: 'reserveDeadLetters', limit: chance.one([1, 3, 100]) }));
   if (draw < 0.97) return commands(() => ({ do: 'markDeadLettersPublished', deaths: randomDeaths(chance, model) }));
   if (draw < 0.985) return commands(() => randomRedrive(chance, model), 2);
+  if (draw < 0.9865) return commands(() => randomReview(chance, model));
   if (draw < 0.988) return commands(() => ({ do: 'expire', limit: chance.one([1, 3, 100]) }));
   if (draw < 0.991) return commands(() => randomMend(chance, model));
   if (draw < 0.996) return commands(() => randomSchedule(chance, model));
   if (draw < 0.998) return commands(() => randomPulse(chance, model));
   const id = chance.hit(0.3) ? chance.one(RUNS) : anyTask(chance, model);
   return commands(() => ({ do: 'watch', id, watcher: chance.one(WATCHERS) }));
+}
+
+function randomReview(chance: Chance, model: TaskModel): Command {
+  if (chance.hit(0.2)) return { do: 'review' };
+  const drained = chance.hit(0.5) ? [...model.leftovers.keys()] : [];
+  return { do: 'review', purge: { before: model.now - chance.one([-1, 0, 1000]), dryRun: chance.hit(0.3), drained } };
 }
 
 /** Usually a task in one of these states; otherwise any task, or a nonexistent one. */

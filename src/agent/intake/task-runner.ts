@@ -274,11 +274,12 @@ export class TaskRunner {
    * exited, and an assigned task has no message in a queue. false: the agent stopped before the task was stored.
    */
   async #storeAgain({ grant: { id }, message, ...origin }: ClaimedTask, durationMs: number): Promise<boolean> {
-    const { taskCommands, config, emitter, ports } = this.#deps.instance;
-    // It was cancelled or replaced so long ago that Redis has deleted it.
-    if (durationMs >= config.MUSTER_RETENTION_MS) return true;
+    const { taskCommands, emitter, ports } = this.#deps.instance;
     const options = { what: 'store again', clock: ports.clock, emitter, isOver: () => this.#isStopped };
     try {
+      const { tasksMs } = await untilStored(options, () => ports.retention.policy());
+      // It was cancelled or replaced so long ago that Redis has deleted it.
+      if (durationMs >= tasksMs) return true;
       await untilStored(options, () => taskCommands.storeAgain({ id, body: JSON.stringify(message), ...origin }));
       return true;
     } catch (error) {

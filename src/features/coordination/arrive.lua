@@ -46,12 +46,20 @@ local is_new = number > rounds
 if is_new then round = { closes_at = now + tonumber(timeout_ms), arrived = '[]' } end
 
 local round_key, completes = key_of('sync-round', number), nil
-local kept_ms = ms(round.closes_at - now + tonumber(retention_ms))
+retention_ms = retention_or(retention_ms)
+local function keep(name, closes_at)
+  redis.call('PEXPIRE', name, ms(closes_at - now + retention_ms))
+  redis.call('ZADD', KEPT, ms(closes_at), string.sub(name, #PREFIX + 2))
+end
+local function remember(name, value)
+  redis.call('SET', name, value)
+  keep(name, round.closes_at)
+end
 if not round.passed and number ~= last then
   local arrived = cjson.decode(round.arrived)
   arrived[#arrived + 1] = party
   redis.call('HSET', round_key, ROUND.closes_at, ms(round.closes_at), ROUND.arrived, cjson.encode(arrived))
-  redis.call('PEXPIRE', round_key, kept_ms)
+  keep(round_key, round.closes_at)
   if #arrived >= tonumber(at_least) then
     completes = cjson.encode(arrived)
     redis.call('HSET', round_key, ROUND.passed, 1)
@@ -61,7 +69,7 @@ end
 all_close_at = math.max(all_close_at, round.closes_at)
 redis.call('HSET', key, SYNC.terms, terms, SYNC.rounds, math.max(rounds, number), SYNC.first, first,
   SYNC.closes_at, ms(all_close_at), 'p:' .. party, number)
-redis.call('PEXPIRE', key, ms(all_close_at - now + tonumber(retention_ms)))
-if call ~= '' then redis.call('SET', key_of('sync-call', call), number, 'PX', kept_ms) end
-if task ~= '' then redis.call('SET', key_of('sync-party', task), party, 'PX', kept_ms) end
+keep(key, all_close_at)
+if call ~= '' then remember(key_of('sync-call', call), number) end
+if task ~= '' then remember(key_of('sync-party', task), party) end
 return { 'arrived', number, round.closes_at, is_new and 1 or 0, completes }

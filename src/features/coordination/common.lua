@@ -13,6 +13,12 @@ if not now then
   now = seconds * 1000 + math.floor(micros / 1000)
 end
 
+-- Redis itself expires these keys, so the period must be right when it is set. `own`: the caller's setting.
+local function retention_or(own)
+  return tonumber(redis.pcall('HGET', PREFIX .. ':epoch', EPOCH.retention_ms) or '') or tonumber(own)
+end
+local KEPT = PREFIX .. ':sync:#kept'
+
 local function key_of(kind, part) return PREFIX .. ':' .. kind .. ':' .. id .. ':' .. part end
 local function read_round(number)
   local round = HMGET(key_of('sync-round', number), ROUND.closes_at, ROUND.arrived, ROUND.passed)

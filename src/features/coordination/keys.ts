@@ -19,6 +19,10 @@ export const syncKeys = {
     (id: string, task: string) => `sync-party:${id}:${task}`,
     'string per sync point and task; the party as which the task arrives; expires with its last round',
   ),
+  syncKept: key(
+    'sync:#kept',
+    'zset; a key of a sync point -> ms from which its retention period runs; until a manager finds the key expired',
+  ),
   syncChannel: key(
     (id: string) => `sync-passed:${id}`,
     'channel per sync point; the number of a round that has passed',

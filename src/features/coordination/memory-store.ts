@@ -93,6 +93,10 @@ export class MemorySyncStore implements SyncStore {
     return () => this.#listeners.delete(entry);
   }
 
+  async review(): Promise<void> {
+    this.#deleteOld();
+  }
+
   #isOld({ closesAt }: RoundRef): boolean {
     return closesAt + this.#retentionMs <= this.#clock.now();
   }

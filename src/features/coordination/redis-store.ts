@@ -1,14 +1,16 @@
 // The SyncStore on Redis. The scripts are in this folder.
+
 import type { Redis } from 'ioredis';
 import { digestOf } from '../../base/json/digest.js';
 import { Channels } from '../../base/redis/channels.js';
+import { scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import type { Arrival, Arrived, RoundRef, RoundState, SyncStore } from './store.js';
 
 const script = (name: string) => loadScript('features/coordination', name, ['common']);
-const scripts = { arrive: script('arrive'), read: script('read') };
+const scripts = { arrive: script('arrive'), read: script('read'), review: script('review') };
 
 export interface SyncStoreOptions {
   /** How long a round is kept after it has closed, in ms. Default: a day. */
@@ -49,6 +51,11 @@ export class RedisSyncStore implements SyncStore {
     const [status, value] = await this.#run('read', id, [number, closesAt]);
     if (status === 'passed') return { status, arrived: JSON.parse(String(value)) as string[] };
     return status === 'waiting' ? { status, leftMs: Number(value) } : { status: 'expired' };
+  }
+
+  async review(): Promise<void> {
+    for await (const names of scanMembers(this.#redis, this.#keys.syncKept))
+      await this.#run('review', '', [this.#options.retentionMs ?? 86_400_000, ...names]);
   }
 
   onPassed(id: string, listener: () => void): Promise<Cancel> {

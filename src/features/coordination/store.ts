@@ -55,4 +55,6 @@ export interface SyncStore {
   read(id: string, round: RoundRef): Promise<RoundState>;
   /** Calls the listener whenever a round passes. Notifications can be lost when a connection drops. */
   onPassed(id: string, listener: () => void): Promise<Cancel>;
+  /** Applies the retention policy to every sync point. */
+  review(): Promise<void>;
 }

@@ -2,7 +2,10 @@
 import { key } from '../../base/redis/keys.js';
 
 export const eventKeys = {
-  feed: key('feed', 'stream; "<seq>-<ms>" -> an event; the last MUSTER_FEED_LENGTH, so that readers can resume'),
+  feed: key(
+    'feed',
+    'stream; "<seq>-<ms>" -> an event; the last MUSTER_FEED_LENGTH within the retention period, so that readers can resume',
+  ),
   feedNumbers: key(
     'feed-numbers',
     'hash; "<user> <instance>" -> number of its last stored event, for each of up to four series',

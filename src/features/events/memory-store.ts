@@ -1,7 +1,7 @@
 // The event feed in memory: a list with the same numbers and ids as the stream in Redis.
 
 import type { Clock } from '../../base/time/clock.js';
-import { followNumber, GAP, instanceOf, placeOf } from './rules.js';
+import { followNumber, GAP, instanceOf, placeOf, trimmedText } from './rules.js';
 import type { FeedEntry, FeedPlace, FeedStore, NewFeedEvent } from './store.js';
 
 const WAIT_MS = 2000;
@@ -93,6 +93,17 @@ export class MemoryFeed implements FeedStore {
       ...(last === undefined ? {} : { last: last.id }),
       ...(there === undefined ? {} : { there: there.id }),
     });
+  }
+
+  async trim(before: number, dryRun = false): Promise<number> {
+    const kept = this.#entries.findIndex(({ id }) => Number(id.split('-')[1]) >= before);
+    const old = kept < 0 ? [...this.#entries] : this.#entries.slice(0, kept);
+    const newest = old.at(-1);
+    if (!dryRun && newest !== undefined) {
+      this.#entries.splice(0, old.length);
+      if (kept < 0) this.#entries.push({ ...newest, event: GAP, text: trimmedText(newest.seq) });
+    }
+    return old.filter(({ seq, text }) => text !== trimmedText(seq)).length;
   }
 
   /** Wakes all waiting readers. */

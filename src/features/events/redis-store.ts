@@ -10,6 +10,7 @@ import { placeOf, seqOf } from './rules.js';
 import type { FeedEntry, FeedPlace, FeedStore, NewFeedEvent } from './store.js';
 
 const APPEND = loadScript('features/events', 'append');
+const TRIM = loadScript('features/events', 'trim');
 /** Shorter than the time after which a silent connection counts as dead. */
 const WAIT_MS = 2000;
 /** The largest second part of an id: a position after every entry with that seq. */
@@ -96,6 +97,10 @@ export class RedisFeedStore implements FeedStore {
       last,
       there,
     });
+  }
+
+  async trim(before: number, dryRun = false): Promise<number> {
+    return (await runScript(this.#redis, TRIM, [this.#keys.prefix, before, dryRun ? 1 : 0])) as number;
   }
 
   async close(): Promise<void> {

@@ -123,3 +123,7 @@ export function placeOf(seen: string, { first, last, there }: FeedSeen): FeedPla
   // A different id with the same seq also indicates a rollback.
   return seen.includes('-') && seen !== there ? rewound : { after: there };
 }
+
+/** What remains of the newest event after its retention period. */
+export const trimmedText = (seq: number): string =>
+  JSON.stringify({ event: GAP, reason: 'trimmed', from: seq, to: seq });

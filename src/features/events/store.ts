@@ -50,5 +50,10 @@ export interface FeedStore {
   wait(after: string, signal: AbortSignal): Promise<void>;
   /** Where a reader continues after an entry's id, a seq alone (0: from the beginning), or 'now' (only new events). */
   place(seen: string): Promise<FeedPlace>;
+  /**
+   * Deletes the events stored before a time in ms, and resolves to their number. If that includes the newest, a 'gap'
+   * event takes its place. `dryRun`: only counts them.
+   */
+  trim(before: number, dryRun?: boolean): Promise<number>;
   close(): Promise<void>;
 }

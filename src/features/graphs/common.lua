@@ -20,7 +20,11 @@ local function state_key(name) return PREFIX .. ':graph:' .. name end
 local function names_key(name) return PREFIX .. ':graph-names:' .. name end
 local STATE, NAMES = state_key(thread), names_key(thread)
 
-local function keep(name, ms) redis.call('ZADD', THREADS, string.format('%.0f', now + ms), name) end
+-- Records the period too, so that the time of the last write can be derived. `from`: by default, now.
+local function keep(name, ms, from)
+  redis.call('ZADD', THREADS, string.format('%.0f', (from or now) + ms), name)
+  redis.call('HSET', state_key(name), '#kept', string.format('%.0f', ms))
+end
 local function delete(name)
   redis.call('UNLINK', state_key(name), names_key(name))
   redis.call('ZREM', THREADS, name)

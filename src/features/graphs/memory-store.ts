@@ -26,6 +26,7 @@ class Thread {
   token = 0;
   /** When the thread is deleted or its task is checked, as Unix time in ms. */
   until = 0;
+  writtenAt = 0;
   readonly checkpoints = new Map<string, Namespace>();
   readonly values = new Map<string, string>();
   readonly writes = new Map<string, Map<string, Write>>();
@@ -53,7 +54,8 @@ export class MemoryGraphStore implements GraphStore {
     const thread = this.#threads.get(name) ?? new Thread();
     if (token !== undefined && thread.token > token) return undefined;
     this.#threads.set(name, thread);
-    thread.until = this.#clock.now() + this.#retentionMs;
+    thread.writtenAt = this.#clock.now();
+    thread.until = thread.writtenAt + this.#retentionMs;
     return thread;
   }
 
@@ -137,9 +139,21 @@ export class MemoryGraphStore implements GraphStore {
   async sweep(limit: number) {
     const now = this.#clock.now();
     const due = [...this.#threads].filter(([, { until }]) => until <= now).slice(0, limit);
-    const ofTasks = due.flatMap(([name, { graph }]) => (graph === undefined ? [] : [name]));
-    for (const [name, { graph }] of due) if (graph === undefined) this.#threads.delete(name);
-    return { examined: due.length, ofTasks };
+    return { examined: due.length, ofTasks: this.#ofTasks(due, false) };
+  }
+
+  async *review(onlyLists: boolean): AsyncGenerator<readonly string[]> {
+    yield this.#ofTasks([...this.#threads], onlyLists);
+  }
+
+  /** Returns the threads of tasks. Unless `onlyLists`, applies the policy to the others. */
+  #ofTasks(threads: readonly [string, Thread][], onlyLists: boolean): string[] {
+    for (const [name, thread] of threads) {
+      if (onlyLists || thread.graph !== undefined) continue;
+      thread.until = thread.writtenAt + this.#retentionMs;
+      if (thread.until <= this.#clock.now()) this.#threads.delete(name);
+    }
+    return threads.flatMap(([name, { graph }]) => (graph === undefined ? [] : [name]));
   }
 
   async keep(name: string, ms: number): Promise<void> {

@@ -46,7 +46,16 @@ const VERSIONS: readonly Version[] = [
       text text NOT NULL,
       PRIMARY KEY (thread, namespace, checkpoint, task, number)
     )`,
+  // The retention period at the last write, from which the time of that write follows.
+  (schema) => `ALTER TABLE ${schema}.graph_threads ADD COLUMN kept_ms bigint`,
 ];
+
+const REVIEW_PAGE = 500;
+
+type Checked = { readonly thread: string; readonly graph: string | null };
+
+const ofTasks = (threads: readonly Checked[]): string[] =>
+  threads.flatMap(({ thread, graph }) => (graph === null ? [] : [thread]));
 
 export class PostgresGraphStore implements GraphStore {
   readonly #tables: Tables;
@@ -61,16 +70,22 @@ export class PostgresGraphStore implements GraphStore {
     return timeOf(this.#options.now);
   }
 
-  get #until(): string {
-    return `${this.#now} + ${Math.round(this.#options.retentionMs ?? 86_400_000)}`;
+  get #retentionMs(): number {
+    return Math.round(this.#options.retentionMs ?? 86_400_000);
+  }
+
+  /** The values of `until` and `kept_ms` for a write. */
+  get #kept(): string {
+    return `${this.#now} + ${this.#retentionMs}, ${this.#retentionMs}`;
   }
 
   /** A CTE that renews the retention of thread $1, and returns no row if an attempt newer than $2 owns it. */
   get #thread(): string {
     return `
       WITH thread AS (
-        INSERT INTO ${this.#tables.schema}.graph_threads AS known (thread, until) VALUES ($1, ${this.#until})
-        ON CONFLICT (thread) DO UPDATE SET until = excluded.until WHERE $2::bigint IS NULL OR known.token <= $2
+        INSERT INTO ${this.#tables.schema}.graph_threads AS known (thread, until, kept_ms) VALUES ($1, ${this.#kept})
+        ON CONFLICT (thread) DO UPDATE SET until = excluded.until, kept_ms = excluded.kept_ms
+        WHERE $2::bigint IS NULL OR known.token <= $2
         RETURNING thread
       )`;
   }
@@ -78,7 +93,7 @@ export class PostgresGraphStore implements GraphStore {
   async open(thread: string, graph: string, token: number): ReturnType<GraphStore['open']> {
     const { schema } = this.#tables;
     const [opened] = await this.#tables.query(
-      `INSERT INTO ${schema}.graph_threads AS known VALUES ($1, $2, $3, ${this.#until})
+      `INSERT INTO ${schema}.graph_threads AS known VALUES ($1, $2, $3, ${this.#kept})
       ON CONFLICT (thread) DO UPDATE SET graph = excluded.graph, token = excluded.token, until = excluded.until
       WHERE known.token <= excluded.token AND coalesce(known.graph, excluded.graph) = excluded.graph
       RETURNING thread`,
@@ -195,17 +210,37 @@ export class PostgresGraphStore implements GraphStore {
   }
 
   async sweep(limit: number) {
+    const due = await this.#check(`until <= ${this.#now} ORDER BY until LIMIT $1`, [limit], false);
+    return { examined: due.length, ofTasks: ofTasks(due) };
+  }
+
+  async *review(onlyLists: boolean): AsyncGenerator<readonly string[]> {
+    for (let after: string | undefined = ''; after !== undefined; ) {
+      const page = await this.#check('thread > $1 ORDER BY thread LIMIT $2', [after, REVIEW_PAGE], onlyLists);
+      yield ofTasks(page);
+      after = page.at(-1)?.thread;
+    }
+  }
+
+  /** Returns the selected threads. Unless `onlyLists`, applies the policy to those that belong to no task. */
+  #check(selection: string, values: readonly unknown[], onlyLists: boolean): Promise<Checked[]> {
     const threads = `${this.#tables.schema}.graph_threads`;
-    const due = await this.#tables.query<{ thread: string; graph: string | null }>(
+    const ms = this.#retentionMs;
+    const isOwn = `one.thread = due.thread AND due.graph IS NULL AND ${!onlyLists}`;
+    return this.#tables.query<Checked>(
       `WITH due AS (
-        SELECT thread, graph FROM ${threads} WHERE until <= ${this.#now} ORDER BY until LIMIT $1 FOR UPDATE SKIP LOCKED
+        SELECT thread, graph, least(at, until - coalesce(kept_ms, ${ms})) + ${ms} AS ends, at
+        FROM ${threads} AS known, (SELECT ${this.#now} AS at) AS clock
+        WHERE ${selection} FOR UPDATE OF known SKIP LOCKED
       ), deleted AS (
-        DELETE FROM ${threads} AS one USING due WHERE one.thread = due.thread AND due.graph IS NULL
+        DELETE FROM ${threads} AS one USING due WHERE ${isOwn} AND ends <= at
+      ), moved AS (
+        UPDATE ${threads} AS one SET until = ends, kept_ms = ${ms} FROM due
+        WHERE ${isOwn} AND ends > at AND one.kept_ms IS DISTINCT FROM ${ms}
       )
-      SELECT * FROM due`,
-      [limit],
+      SELECT thread, graph FROM due ORDER BY thread`,
+      values,
     );
-    return { examined: due.length, ofTasks: due.flatMap(({ thread, graph }) => (graph === null ? [] : [thread])) };
   }
 
   async keep(thread: string, ms: number): Promise<void> {

@@ -1,5 +1,7 @@
 // The GraphStore on Redis. A thread is stored in two keys, so that deleting it is one command whatever its size.
+
 import type { Redis } from 'ioredis';
+import { scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
@@ -114,6 +116,11 @@ export class RedisGraphStore implements GraphStore {
   async sweep(limit: number) {
     const [examined, ofTasks] = (await this.#run('sweep', '', limit)) as [number, string[]];
     return { examined, ofTasks };
+  }
+
+  async *review(onlyLists: boolean): AsyncGenerator<readonly string[]> {
+    for await (const names of scanMembers(this.#redis, this.#keys.graphs))
+      yield ((await this.#run('sweep', '', '', onlyLists ? 1 : 0, ...names)) as [number, string[]])[1];
   }
 
   async keep(thread: string, ms: number): Promise<void> {

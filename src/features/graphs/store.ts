@@ -77,6 +77,8 @@ export interface GraphStore {
    * Deletes expired threads that belong to no task. Returns the expired threads of tasks, which the caller must check.
    */
   sweep(limit: number): Promise<{ readonly examined: number; readonly ofTasks: readonly string[] }>;
+  /** Yields all threads of tasks, in pages. Unless `onlyLists`, applies the retention policy to all others. */
+  review(onlyLists: boolean): AsyncIterable<readonly string[]>;
   /** Keeps a thread for `ms` from now. */
   keep(thread: string, ms: number): Promise<void>;
 }

@@ -1,15 +1,24 @@
 #!lua flags=allow-oom
 -- Deletes expired threads, unless they belong to a task.
 --
--- ARGV[5]: maximum number of threads
+-- ARGV[5]: maximum number of due threads | '' for a review
+-- ARGV[6..], for a review: 1 to change nothing | 0, the threads
 -- Reply: {number of threads examined, {threads of tasks}}
+local function apply_policy(name)
+  local due_at = redis.call('ZSCORE', THREADS, name)
+  if not due_at then return end
+  -- Earlier versions did not record their period.
+  local written_at = math.min(now, due_at - (redis.call('HGET', state_key(name), '#kept') or retention_ms))
+  if written_at + retention_ms > now then keep(name, retention_ms, written_at) else delete(name) end
+end
+
 local of_tasks = {}
-local due = redis.call('ZRANGEBYSCORE', THREADS, '-inf', now, 'LIMIT', 0, tonumber(ARGV[5]))
+local due = ARGV[6] and { unpack(ARGV, 7) } or redis.call('ZRANGEBYSCORE', THREADS, '-inf', now, 'LIMIT', 0, ARGV[5])
 for _, name in ipairs(due) do
   if redis.call('HEXISTS', state_key(name), '#graph') == 1 then
     of_tasks[#of_tasks + 1] = name
-  else
-    delete(name)
+  elseif ARGV[6] ~= '1' then
+    apply_policy(name)
   end
 end
 return { #due, of_tasks }

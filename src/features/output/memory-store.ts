@@ -251,6 +251,11 @@ export class MemoryOutputStore implements OutputStore {
     return false;
   }
 
+  async *review(retentionMs = Number.POSITIVE_INFINITY): AsyncGenerator<void> {
+    await this.sweep(retentionMs);
+    yield;
+  }
+
   async onChange(listener: (topic: string) => void): Promise<Cancel> {
     const entry = (topic: string): void => listener(topic);
     this.#listeners.add(entry);

@@ -3,6 +3,7 @@
 import type { Redis } from 'ioredis';
 import { batched } from '../../base/async/batch.js';
 import { Channels } from '../../base/redis/channels.js';
+import { scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
@@ -107,10 +108,24 @@ export class RedisOutputStore implements OutputStore {
     await runScript(this.#redis, scripts.merge, args);
   }
 
-  async sweep(retentionMs: number): Promise<boolean> {
+  sweep(retentionMs: number): Promise<boolean> {
+    return this.#sweep(retentionMs, []);
+  }
+
+  async *review(retentionMs?: number): AsyncGenerator<void> {
+    const onlyDeleted = retentionMs === undefined;
+    // Deleting chunks leaves a record at their root, which the second pass removes.
+    for (let pass = 0; pass < (onlyDeleted ? 2 : 1); pass++)
+      for await (const entries of scanMembers(this.#redis, this.#keys.outputDue)) {
+        while (await this.#sweep(retentionMs ?? RECHECK_MS, [onlyDeleted ? 1 : 0, ...entries])) yield;
+        yield;
+      }
+  }
+
+  async #sweep(retentionMs: number, review: readonly Argument[]): Promise<boolean> {
     const { retentionMs: taskRetentionMs = RECHECK_MS } = this.#options;
     const recheckMs = Math.min(RECHECK_MS, taskRetentionMs, retentionMs);
-    const args = [this.#keys.prefix, retentionMs, taskRetentionMs, recheckMs];
+    const args = [this.#keys.prefix, retentionMs, taskRetentionMs, recheckMs, ...review];
     return (await runScript(this.#redis, scripts.sweep, args)) === 1;
   }
 

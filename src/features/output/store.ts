@@ -183,6 +183,11 @@ export interface OutputStore {
    * may be replayed.
    */
   sweep(retentionMs: number): Promise<boolean>;
+  /**
+   * The same for all output, whether or not its check is due. Without `retentionMs`, deletes only the output of deleted
+   * tasks. Yields after each step.
+   */
+  review(retentionMs?: number): AsyncIterable<void>;
   /** Reports '<channel>:<id>' for each task and root with new records. Notices may be lost, so readers also poll. */
   onChange(listener: (topic: string) => void): Promise<Cancel>;
 }

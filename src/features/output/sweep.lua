@@ -2,7 +2,8 @@
 -- Deletes chunks and log lines whose time has come, and schedules the next check of the others.
 --
 -- ARGV[2..4]: how long chunks and tasks are kept after the end, and the time between two checks, all in ms
--- Reply: 1 if more may be due | 0
+-- ARGV[5..], for a review: 1 to delete only the output of deleted tasks | 0, then the entries to check, due or not
+-- Reply: 1 if more may remain | 0
 local RETENTION, TASK_RETENTION, RECHECK_MS = tonumber(ARGV[2]), tonumber(ARGV[3]), tonumber(ARGV[4])
 local MAX_TASKS, STEP = 250, 100
 local seconds, micros = unpack(redis.call('TIME'))
@@ -34,17 +35,18 @@ local function delete_records(channel, id, root)
   return false
 end
 
-local due = redis.call('ZRANGEBYSCORE', DUE, '-inf', digits(now), 'LIMIT', 0, MAX_TASKS)
-for _, member in ipairs(due) do
+-- -> false if records remain
+local function check(member, only_deleted)
   local channel, id = string.match(member, '^(%S+) (.*)$')
   local key = state_key(channel, id)
   local root = redis.call('HGET', key, OUTPUT.root) or id
   local task = HMGET(task_key(id), TASK.state, TASK.finished_at)
+  if task.state and only_deleted then return true end
   local expires = task.state and math.huge or 0
   if task.state and channel == 'chunks' then
     expires = math.max(expires_at(task.state, task.finished_at), expires_at(run_or_task(root)))
   end
-  if expires <= now and not delete_records(channel, id, root) then return 1 end
+  if expires <= now and not delete_records(channel, id, root) then return false end
   if task.state or run_or_task(id) then
     local check_at = now + RECHECK_MS
     if channel == 'chunks' and expires > now then
@@ -53,11 +55,18 @@ for _, member in ipairs(due) do
       -- Most output belongs to finished tasks, and stays as long as they do.
       check_at = math.max(check_at, task.finished_at + TASK_RETENTION)
     end
-    redis.call('ZADD', DUE, digits(check_at), member)
+    redis.call('ZADD', DUE, 'XX', digits(check_at), member)
   else
     redis.call('UNLINK', key)
     redis.call('ZREM', DUE, member)
     redis.call('ZREM', UNMERGED, id)
   end
+  return true
 end
-return #due == MAX_TASKS and 1 or 0
+
+local is_review = ARGV[5]
+local due = is_review and { unpack(ARGV, 6) } or redis.call('ZRANGEBYSCORE', DUE, '-inf', digits(now), 'LIMIT', 0, MAX_TASKS)
+for _, member in ipairs(due) do
+  if not check(member, ARGV[5] == '1') then return 1 end
+end
+return not is_review and #due == MAX_TASKS and 1 or 0

@@ -5,10 +5,11 @@ import type { Instance } from '../instance.js';
 const SWEEP_MS = 10_000;
 
 export function outputSweeper({ ports, config, emitter }: Instance): Service {
-  const retentionMs = config.MUSTER_STREAM_RETENTION_MS;
-  const sweep = async (signal: AbortSignal): Promise<void> => {
-    while (await ports.output.sweep(retentionMs)) if (signal.aborted) return;
+  const sweep = async (signal: AbortSignal): Promise<number> => {
+    const { streamsMs } = await ports.retention.policy();
+    while (await ports.output.sweep(streamsMs)) if (signal.aborted) break;
+    return Math.min(SWEEP_MS, streamsMs);
   };
-  const everyMs = Math.min(SWEEP_MS, retentionMs);
+  const everyMs = Math.min(SWEEP_MS, config.MUSTER_STREAM_RETENTION_MS);
   return repeat('output', sweep, { clock: ports.clock, emitter, everyMs, startsWithWait: true });
 }

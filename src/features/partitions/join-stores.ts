@@ -156,6 +156,7 @@ function joinOutputStores(stores: readonly OutputStore[]): OutputStore {
     takeUnmerged: async (ageMs) => (await router.available((store) => store.takeUnmerged(ageMs))).flat(),
     merge: async (unmerged, replacements) => router.of(unmerged.id).merge(unmerged, replacements),
     sweep: async (retentionMs) => (await router.available((store) => store.sweep(retentionMs))).includes(true),
+    review: (retentionMs) => concatenate(stores, (store) => store.review(retentionMs)),
     async onChange(listener) {
       // Readers poll a partition that is unavailable now.
       const offs = await router.available((store) => store.onChange(listener));

@@ -163,6 +163,9 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     async expire(limit) {
       return Math.min(limit, sum(await router.available((store) => store.expire(limit))));
     },
+    async *review(purge) {
+      for (const store of stores) yield* store.review(purge);
+    },
 
     async held(holder) {
       return (await router.all((store) => store.held(holder))).flat();

@@ -1,4 +1,4 @@
-// The store of the installation's retention policy, and the terms on which every other store applies it.
+// The store of the installation's retention policy.
 
 /** How long things are kept after they end, in ms. */
 export interface RetentionPolicy {

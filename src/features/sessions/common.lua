@@ -4,12 +4,13 @@
 -- ARGV[1..5], in every script:
 --   prefix of all keys
 --   the time in ms (set only by tests) | '': use Redis's clock
---   retention_ms: how long a session is kept after its last change
+--   retention_ms: how long a session is kept after its last change, unless managers have published a policy
 --   session
 --   who: the calling agent or client
 -- Script-specific arguments start at ARGV[6]. KEYS is always empty (docs/adr/0001).
 local PREFIX, id, who = ARGV[1], ARGV[4], ARGV[5]
-local retention_ms = tonumber(ARGV[3])
+-- Redis itself expires a session, so the period must be right when it is set.
+local retention_ms = tonumber(redis.pcall('HGET', PREFIX .. ':epoch', EPOCH.retention_ms) or '') or tonumber(ARGV[3])
 local now = tonumber(ARGV[2])
 if not now then
   local seconds, micros = unpack(redis.call('TIME'))

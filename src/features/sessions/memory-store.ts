@@ -3,6 +3,7 @@
 import { type Clock, isoTime } from '../../base/time/clock.js';
 import type { RecordDecision } from '../journal/decisions.js';
 import type { MemoryRegistryWorld } from '../registry/memory-world.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
 import {
   type Action,
   type ActionStatus,
@@ -294,6 +295,18 @@ export class MemorySessionStore implements SessionStore {
 
   async actions(id: string, { after, limit }: SessionRead): Promise<readonly Action[] | undefined> {
     return structuredClone(this.#at(id)?.actions.slice(after, after + limit));
+  }
+
+  async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+    for (const id of this.#sessions.keys()) {
+      const session = this.#at(id);
+      if (session === undefined || purge === undefined) continue;
+      if (session.end === undefined) yield { kept: { unfinished: 1 } };
+      else if (session.changedAt < purge.before) {
+        if (!purge.dryRun) this.#sessions.delete(id);
+        yield { deleted: { sessions: 1 } };
+      }
+    }
   }
 
   /** Returns the session unless it has expired. */

@@ -1,11 +1,15 @@
 // The SessionStore on Redis. Each write is a script. Reads need none, since findings and actions are numbered
 // consecutively.
+
 import type { ChainableCommander, Redis } from 'ioredis';
 import { readHash } from '../../base/redis/fields.js';
+import { scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import { isoTime } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
+import { EPOCH } from '../tasks/keys.js';
 import {
   type Action,
   type ActionStatus,
@@ -40,6 +44,7 @@ const scripts = {
   use: script('use'),
   move: loadScript('features/sessions', 'move', ['common', '../ledger/outbox']),
   complete: script('complete'),
+  review: script('review'),
 };
 
 const DAY_MS = 86_400_000;
@@ -51,7 +56,7 @@ type Hash = Readonly<Record<string, string>>;
 export class RedisSessionStore implements SessionStore {
   readonly #redis: Redis;
   readonly #keys: Keys;
-  readonly #retentionMs: number;
+  readonly #options: { readonly retentionMs?: number };
   readonly #now: (() => number) | undefined;
 
   /** `now`, for tests only: the time for the scripts, in ms. */
@@ -62,8 +67,12 @@ export class RedisSessionStore implements SessionStore {
   ) {
     this.#redis = redis;
     this.#keys = keys;
-    this.#retentionMs = options.retentionMs ?? DAY_MS;
+    this.#options = options;
     this.#now = options.now;
+  }
+
+  get #retentionMs(): number {
+    return this.#options.retentionMs ?? DAY_MS;
   }
 
   #run(name: keyof typeof scripts, id: string, by: string, args: readonly Argument[]): Promise<Reply> {
@@ -216,7 +225,8 @@ export class RedisSessionStore implements SessionStore {
   async list(...[limit, before]: Parameters<SessionStore['list']>): Promise<readonly StoredSummary[]> {
     const key = this.#keys.sessions;
     const found: StoredSummary[] = [];
-    const oldest = (await this.#time()) - this.#retentionMs;
+    const published = await this.#read(() => this.#redis.hget(this.#keys.epoch, EPOCH.retention_ms.stored));
+    const oldest = (await this.#time()) - Number(published ?? this.#retentionMs);
     const upTo = before?.at ?? '+inf';
     for (let offset = 0; found.length < limit; ) {
       const page = await this.#read(() => this.#redis.zrevrangebyscore(key, upTo, oldest, 'LIMIT', offset, limit));
@@ -229,6 +239,15 @@ export class RedisSessionStore implements SessionStore {
       found.push(...sessions.filter((session) => before === undefined || isBefore(session, before)));
     }
     return found.slice(0, limit);
+  }
+
+  async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+    const terms = [purge?.before ?? '', purge?.dryRun ? 1 : 0];
+    for await (const ids of scanMembers(this.#redis, this.#keys.sessions)) {
+      const outcomes = await Promise.all(ids.map((id) => this.#run('review', id, '', terms)));
+      const count = (outcome: string): number => outcomes.filter((each) => each === outcome).length;
+      yield { deleted: { sessions: count('deleted') }, kept: { unfinished: count('open') } };
+    }
   }
 
   async findings(...[id, { after, limit, category }]: Parameters<SessionStore['findings']>) {

@@ -1,5 +1,6 @@
 // The interface of the store of sessions.
 import type { Decision } from '../journal/decisions.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
 import type { Action, ActionStatus, ActionType, Category, Finding } from './contract.js';
 
 /** The capacity of a session. Must match `common.lua`. */
@@ -221,4 +222,6 @@ export interface SessionStore {
     read: SessionRead & { readonly category?: Category | undefined },
   ): Promise<readonly Finding[] | undefined>;
   actions(id: string, read: SessionRead): Promise<readonly Action[] | undefined>;
+  /** Applies the policy, or a purge, to every session. A purge deletes only completed ones. */
+  review(purge?: Purge): AsyncIterable<Reviewed>;
 }

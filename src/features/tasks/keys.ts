@@ -130,7 +130,7 @@ export const taskKeys = {
   ),
   retention: key(
     'retention',
-    'zset; run id -> ms when to delete it; finished runs, and runs whose submission was not finished',
+    'zset; run id -> ms when a manager checks whether to delete it; finished runs, and runs whose submission was not finished',
   ),
   cancelled: key(
     (root: string) => `cancelled:{${root}}`,

@@ -2,6 +2,7 @@
 
 import type { PriorityClass } from '../../base/priority.js';
 import type { Cancel } from '../../base/time/clock.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
 import type { CancellationStore } from './cancellation/store.js';
 import type { PastAttempt, Run, Task, TaskOutcome } from './contract.js';
 import type { TaskRepair } from './recovery/repair-store.js';
@@ -202,6 +203,12 @@ export interface TaskStore extends CancellationStore, TaskRepair {
    * number of deleted tasks, or to `limit` if more may remain.
    */
   expire(limit: number): Promise<number>;
+  /**
+   * Makes every finished run due when the policy says, for expire(). With `purge`, deletes the runs that ended before
+   * that time instead, unless a dead letter, a waiting handler or an unfinished ancestor needs them, or a message of
+   * theirs may still be queued.
+   */
+  review(purge?: Purge): AsyncIterable<Reviewed>;
 
   find(id: string): Promise<Task | undefined>;
   /** The stored task into which the submission with this id was merged. See SubmitContext.mergeDigest. */

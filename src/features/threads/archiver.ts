@@ -8,6 +8,7 @@ const SWEEP_BATCH_SIZE = 100;
 
 export function threadArchiver({ ports, emitter, config }: Instance): Service {
   const sweep = async (signal: AbortSignal): Promise<void> => {
+    await ports.retention.policy();
     for (let examined = SWEEP_BATCH_SIZE; examined === SWEEP_BATCH_SIZE && !signal.aborted; ) {
       const swept = await ports.threads.sweep(SWEEP_BATCH_SIZE);
       for (const { id, messages } of swept.archived)

@@ -32,7 +32,10 @@ export const threadKeys = {
     (thread: string, who: string) => `unread:${thread}:${who}`,
     'zset per thread and participant; numbers of unread messages; deleted with the thread',
   ),
-  threadTimes: key('thread-times', 'zset; thread -> ms when it is archived; once it has ended, when it is deleted'),
+  threadTimes: key(
+    'thread-times',
+    'zset; thread -> ms when it is archived; once it has ended, when a manager checks whether to delete it',
+  ),
   messageChannel: key((who: string) => `message:${who}`, 'channel per participant; ids of new messages'),
 };
 

@@ -5,6 +5,7 @@ import { digestOf } from '../../base/json/digest.js';
 import { MAX_PARTICIPANTS } from '../../base/names.js';
 import { chronologicalKey } from '../../base/paging.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
 import { IDLE_MS, MAX_BYTES, MAX_MESSAGES, matchesQuery } from './rules.js';
 import type {
   MessageContent,
@@ -173,6 +174,17 @@ export class MemoryThreadStore implements ThreadStore {
       } else this.#threads.delete(kept.thread.id);
     }
     return { examined: some.length, archived };
+  }
+
+  async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+    const cutoff = purge === undefined ? this.#clock.now() - this.#retentionMs : purge.before - 1;
+    for (const [id, { thread }] of this.#threads) {
+      if (thread.endedAt === undefined) yield { kept: { unfinished: 1 } };
+      else if (thread.endedAt <= cutoff) {
+        if (!purge?.dryRun) this.#threads.delete(id);
+        yield { deleted: { threads: 1 } };
+      }
+    }
   }
 
   async onMessage(who: string, listener: Listener): Promise<Cancel> {

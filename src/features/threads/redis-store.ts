@@ -1,14 +1,17 @@
 // The ThreadStore on Redis. The scripts are in this folder.
+
 import type { Redis } from 'ioredis';
 import { digestOf } from '../../base/json/digest.js';
 import { MAX_PARTICIPANTS, readMessageId } from '../../base/names.js';
 import { chronologicalKey } from '../../base/paging.js';
 import { Channels } from '../../base/redis/channels.js';
 import { readHash } from '../../base/redis/fields.js';
+import { scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
 import type { ThreadState } from './contract.js';
 import { THREAD } from './keys.js';
 import { IDLE_MS, MAX_BYTES, MAX_MESSAGES, matchesQuery } from './rules.js';
@@ -155,6 +158,14 @@ export class RedisThreadStore implements ThreadStore {
   async sweep(limit: number): ReturnType<ThreadStore['sweep']> {
     const [examined, ids] = (await this.#run('sweep', [limit])) as [number, string[]];
     return { examined, archived: await this.#load(ids) };
+  }
+
+  async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+    for await (const ids of scanMembers(this.#redis, this.#keys.threadTimes)) {
+      const reply = await this.#run('sweep', ['', purge?.before ?? '', purge?.dryRun ? 1 : 0, ...ids]);
+      const [, , threads, unfinished] = reply as [number, Reply, number, number];
+      yield { deleted: { threads }, kept: { unfinished } };
+    }
   }
 
   onMessage(who: string, listener: (thread: string, number: number) => void): Promise<Cancel> {

@@ -2,6 +2,7 @@
 
 import type { Json } from '../../base/json/value.js';
 import type { Cancel } from '../../base/time/clock.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
 import type { ThreadState } from './contract.js';
 
 export interface NewThread {
@@ -121,4 +122,6 @@ export interface ThreadStore {
    * connection drops.
    */
   onMessage(who: string, listener: (thread: string, number: number) => void): Promise<Cancel>;
+  /** Applies the policy, or a purge, to every thread that has ended. */
+  review(purge?: Purge): AsyncIterable<Reviewed>;
 }

@@ -1,31 +1,47 @@
 #!lua flags=allow-oom
 -- Archives idle threads, and deletes threads whose retention period has ended.
 --
--- ARGV[5]: maximum number of threads
--- Reply: number of threads archived or deleted, ids of the archived threads
-local archived = {}
-local ids = redis.call('ZRANGEBYSCORE', TIMES, '-inf', now, 'LIMIT', 0, tonumber(ARGV[5]))
+-- ARGV[5]: maximum number of due threads | '' for a review
+-- ARGV[6..], for a review: purge what ended before this ms | '', 1 for a dry run | 0, the threads
+-- Reply: number of threads examined, ids of the archived threads, numbers of deleted and open threads
+local before, is_dry = tonumber(ARGV[6] or ''), ARGV[7] == '1'
+local is_review = ARGV[8]
+local ids = is_review and { unpack(ARGV, 8) } or redis.call('ZRANGEBYSCORE', TIMES, '-inf', now, 'LIMIT', 0, ARGV[5])
+local cutoff = before and before - 1 or now - RETENTION
+
+local function delete(id, thread)
+  if thread.status then
+    local place = place_of(id, thread.opened_at)
+    for _, who in ipairs(cjson.decode(thread.participants)) do
+      redis.call('ZREM', by_key('agent', who), place)
+      redis.call('ZREM', unread_threads_key(who), place)
+      redis.call('UNLINK', unread_key(id, who))
+    end
+    if thread.task then redis.call('ZREM', by_key('task', thread.task), place) end
+    if thread.ticket then redis.call('ZREM', by_key('ticket', thread.ticket), place) end
+    redis.call('ZREM', THREADS, place)
+  end
+  redis.call('UNLINK', thread_key(id), log_key(id), reads_key(id), PREFIX .. ':thread-sends:' .. id)
+  redis.call('ZREM', TIMES, id)
+end
+
+local archived, deleted, open = {}, 0, 0
 for _, id in ipairs(ids) do
   local key = thread_key(id)
-  local thread = HMGET(key, THREAD.status, THREAD.participants, THREAD.task, THREAD.ticket, THREAD.opened_at)
+  local thread = HMGET(key, THREAD.status, THREAD.participants, THREAD.task, THREAD.ticket, THREAD.opened_at,
+    THREAD.ended_at)
   if thread.status == 'open' then
-    redis.call('HSET', key, THREAD.status, 'archived', THREAD.ended_at, now)
-    redis.call('ZADD', TIMES, now + RETENTION, id)
-    archived[#archived + 1] = id
-  else
-    if thread.status then
-      local place = place_of(id, thread.opened_at)
-      for _, who in ipairs(cjson.decode(thread.participants)) do
-        redis.call('ZREM', by_key('agent', who), place)
-        redis.call('ZREM', unread_threads_key(who), place)
-        redis.call('UNLINK', unread_key(id, who))
-      end
-      if thread.task then redis.call('ZREM', by_key('task', thread.task), place) end
-      if thread.ticket then redis.call('ZREM', by_key('ticket', thread.ticket), place) end
-      redis.call('ZREM', THREADS, place)
+    open = open + 1
+    if not is_review then
+      redis.call('HSET', key, THREAD.status, 'archived', THREAD.ended_at, now)
+      redis.call('ZADD', TIMES, now + RETENTION, id)
+      archived[#archived + 1] = id
     end
-    redis.call('UNLINK', key, log_key(id), reads_key(id), PREFIX .. ':thread-sends:' .. id)
-    redis.call('ZREM', TIMES, id)
+  elseif thread.ended_at and tonumber(thread.ended_at) > cutoff then
+    if not before then redis.call('ZADD', TIMES, thread.ended_at + RETENTION, id) end
+  else
+    if thread.status then deleted = deleted + 1 end
+    if not is_dry then delete(id, thread) end
   end
 end
-return { #ids, archived }
+return { #ids, archived, deleted, open }

@@ -17,7 +17,10 @@ export const voteKeys = {
     (voter: string) => `votes-due:${voter}`,
     'zset per voter; open votes that await a ballot, with members as in the vote index',
   ),
-  voteTimes: key('vote-times', 'zset; vote -> ms when it ends; once it has ended, when it is deleted'),
+  voteTimes: key(
+    'vote-times',
+    'zset; vote -> ms when it ends; once it has ended, when a manager checks whether to delete it',
+  ),
   votesDueChannel: key((voter: string) => `vote-opened:${voter}`, 'channel per voter; ids of new votes'),
   voteChannel: key('vote-ended', 'channel; ids of votes that have ended'),
 };

@@ -3,6 +3,7 @@
 import { notifyLater } from '../../base/async/notify-later.js';
 import { chronologicalKey } from '../../base/paging.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
 import type { BallotSpec, Decision } from './contract.js';
 import { type Counts, decide } from './rules.js';
 import {
@@ -112,6 +113,19 @@ export class MemoryVoteStore implements VoteStore {
       else this.#votes.delete(kept.vote.id);
     }
     return { examined: some.length, expired };
+  }
+
+  async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+    const cutoff = purge === undefined ? this.#clock.now() - this.#retentionMs : purge.before - 1;
+    for (const [id, { vote, readers }] of this.#votes) {
+      if (vote.result === undefined) yield { kept: { unfinished: 1 } };
+      else if (vote.result.endedAt > cutoff) continue;
+      else if (readers.size > 0 && vote.result.endedAt + KEPT_MS > this.#clock.now()) yield { kept: { needed: 1 } };
+      else {
+        if (!purge?.dryRun) this.#votes.delete(id);
+        yield { deleted: { votes: 1 } };
+      }
+    }
   }
 
   async onOpened(voter: string, listener: () => void): Promise<Cancel> {

@@ -1,12 +1,15 @@
 // The VoteStore on Redis. The scripts are in this folder.
+
 import type { Redis } from 'ioredis';
 import { chronologicalKey } from '../../base/paging.js';
 import { Channels } from '../../base/redis/channels.js';
 import { readHash, recordOf } from '../../base/redis/fields.js';
+import { scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
 import type { BallotSpec, Decision, Quorum } from './contract.js';
 import { VOTE } from './keys.js';
 import type { CastResult, NewVote, StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
@@ -87,6 +90,14 @@ export class RedisVoteStore implements VoteStore {
     for (let i = 0; i < found.length; i += 2)
       expired.push(toVote(found[i] as string, recordOf(found[i + 1] as string[])));
     return { examined, expired };
+  }
+
+  async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+    for await (const ids of scanMembers(this.#redis, this.#keys.voteTimes)) {
+      const reply = await this.#run('sweep', ['', purge?.before ?? '', purge?.dryRun ? 1 : 0, ...ids]);
+      const [, , votes, unfinished, needed] = reply as [number, Reply, number, number, number];
+      yield { deleted: { votes }, kept: { unfinished, needed } };
+    }
   }
 
   onOpened(voter: string, listener: () => void): Promise<Cancel> {

@@ -1,5 +1,7 @@
 // The interface of the vote store.
+
 import type { Cancel } from '../../base/time/clock.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
 import type { BallotSpec, Decision } from './contract.js';
 import type { Counts, Terms } from './rules.js';
 
@@ -84,4 +86,6 @@ export interface VoteStore {
   onOpened(voter: string, listener: () => void): Promise<Cancel>;
   /** Calls the listener with the id of every vote that ends. Notifications can be lost when a connection drops. */
   onEnded(listener: (id: string) => void): Promise<Cancel>;
+  /** Applies the policy, or a purge, to every vote that has ended. */
+  review(purge?: Purge): AsyncIterable<Reviewed>;
 }

@@ -4,13 +4,12 @@
 import { inBackground, repeat, type Service } from '../../base/async/service.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Instance } from '../instance.js';
-import { deadLetterIdOf } from '../tasks/attempts/dead-letter.js';
 import type { Task } from '../tasks/contract.js';
 import { APPROVAL, EVENT, INBOX } from '../tasks/rules/reserved-keys.js';
 import { isFinalState } from '../tasks/rules/states.js';
+import { expiresAt, hasDeadLetter, hasReceiver } from './expiry.js';
 import { recordEnd, recordEndOf } from './outside.js';
 import { canOutliveTask } from './ownership.js';
-import { workflowOfReceipt } from './receipts.js';
 import { completeRecovery, isUnfinished, recover } from './recovery.js';
 import { isOver } from './rules.js';
 import type { StoredWorkflow } from './store.js';
@@ -23,8 +22,6 @@ const BATCH = 100;
  */
 const MIN_CHECK_MS = 60_000;
 const MAX_CHECK_MS = 600_000;
-/** An unfinished workflow without a task is kept for at least this long after its last change. */
-const UNFINISHED_MS = 30 * 86_400_000;
 
 export function workflowKeeper(instance: Instance): Service {
   const { ports, emitter, backup } = instance;
@@ -50,7 +47,9 @@ export function workflowKeeper(instance: Instance): Service {
   const checkDue = async (signal: AbortSignal): Promise<void> => {
     for (let checked = BATCH; checked === BATCH && !signal.aborted; ) {
       const due = await ports.workflows.due(BATCH);
-      await Promise.all(due.map((workflow) => check(instance, workflow)));
+      if (due.length === 0) return;
+      const { tasksMs } = await ports.retention.policy();
+      await Promise.all(due.map((workflow) => check(instance, workflow, tasksMs)));
       checked = due.length;
     }
   };
@@ -79,39 +78,31 @@ export function workflowKeeper(instance: Instance): Service {
   };
 }
 
-async function check(instance: Instance, workflow: StoredWorkflow): Promise<void> {
-  const { ports, config, emitter, backup } = instance;
-  const { id, hasTask, status, startedAt, updatedAt } = workflow;
+async function check(instance: Instance, workflow: StoredWorkflow, retention: number): Promise<void> {
+  const { ports, emitter, backup } = instance;
+  const { id, hasTask, status, startedAt } = workflow;
   const now = ports.clock.now();
   const keep = (ms: number): Promise<void> => ports.workflows.scheduleCheck(id, now + ms);
-  const retention = config.MUSTER_RETENTION_MS;
-  const receiver = workflowOfReceipt(workflow);
-  if (receiver !== undefined && (await ports.workflows.find(receiver)) !== undefined)
-    return keep(Math.max(MIN_CHECK_MS, retention));
+  if (await hasReceiver(instance, workflow)) return keep(Math.max(MIN_CHECK_MS, retention));
   const task = hasTask ? await ports.tasks.find(id) : undefined;
   if (task === undefined) {
     if (isUnfinished(workflow) && (await recover(instance, id, { onlyUnfinished: true }))) return keep(MIN_CHECK_MS);
     if (hasTask && !isOver(status) && workflow.isHidden !== true && canOutliveTask(instance, id))
       emitter.emit('workflow.stranded', { workflow: id, workflow_type: workflow.type });
     if (await hasDeadLetter(instance, workflow)) return keep(Math.max(MIN_CHECK_MS, retention));
-    const keptMs = isOver(status) ? retention : Math.max(retention, UNFINISHED_MS);
-    const left = hasTask && !canOutliveTask(instance, id) ? 0 : updatedAt + keptMs - now;
+    const left = hasTask && !canOutliveTask(instance, id) ? 0 : expiresAt(workflow, retention) - now;
     return left > 0 ? keep(left) : ports.workflows.delete(id, startedAt);
   }
   if (workflow.isSaved === true) await completeRecovery(instance, workflow, task);
   if (isFinalState(task.status)) {
     await recordEndOf(instance, workflow, task);
-    return keep(retention + 1000);
+    const left = Date.parse(task.finished_at!) + retention - now;
+    // The task may outlive its retention period, and is then checked at growing intervals.
+    return keep((left > 0 ? left : Math.min(-left, retention)) + 1000);
   }
   if (workflow.isSaved !== true && workflow.isHidden !== true) await backup?.saveLate(task);
   if (workflow.isUnread === true) await wakeForMessages(instance, task);
   return keep(Math.min(MAX_CHECK_MS, Math.max(MIN_CHECK_MS, (now - startedAt) / 10)));
-}
-
-/** A dead letter outlives its task, and its replay must not repeat the steps that have ended. */
-async function hasDeadLetter({ ports }: Instance, { id, hasTask, status, ended }: StoredWorkflow): Promise<boolean> {
-  if (!hasTask || status !== 'failed') return false;
-  return (await ports.letters.find(deadLetterIdOf(id, ended?.death ?? 1))) !== undefined;
 }
 
 /** A running attempt polls its history, and a task in any other state reads it when it starts. */

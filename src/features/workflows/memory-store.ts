@@ -82,6 +82,14 @@ export class MemoryWorkflowStore implements WorkflowStore {
     });
   }
 
+  async *scan(): ReturnType<WorkflowStore['scan']> {
+    const all = [...this.#checkTimes].map(([id, checkAt]) => ({
+      workflow: this.#workflows.get(id)!.workflow,
+      checkAt,
+    }));
+    yield structuredClone(all);
+  }
+
   async scheduleCheck(id: string, at: number): Promise<void> {
     if (this.#checkTimes.has(id)) this.#checkTimes.set(id, at);
   }

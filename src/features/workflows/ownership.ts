@@ -17,7 +17,7 @@ export async function writeOwn(instance: Instance, id: string, task: ObservedTas
     if (found === undefined || found.owner === task.submittedAt) continue;
     // The caller has read a task that was replaced since.
     if ((await instance.ports.tasks.taskTimes([id]))[0]?.submittedAt !== task.submittedAt) return { outcome: 'stale' };
-    if (isContinuedBy(instance, found, task)) await changeOwner(instance, found, task.submittedAt);
+    if (await isContinuedBy(instance, found, task)) await changeOwner(instance, found, task.submittedAt);
     else await workflows.delete(id, found.startedAt);
   }
 }
@@ -26,7 +26,8 @@ export async function writeOwn(instance: Instance, id: string, task: ObservedTas
 export async function adopt(instance: Instance, history: StoredWorkflow, task: Task): Promise<boolean> {
   const submittedAt = Date.parse(task.submitted_at);
   if (history.owner === undefined || history.owner === submittedAt) return true;
-  if (!isContinuedBy(instance, history, { submittedAt, attempt: task.attempt, state: task.status })) return false;
+  if (!(await isContinuedBy(instance, history, { submittedAt, attempt: task.attempt, state: task.status })))
+    return false;
   await changeOwner(instance, history, submittedAt);
   return true;
 }
@@ -40,15 +41,16 @@ async function changeOwner({ ports }: Instance, history: StoredWorkflow, owner: 
 export const canOutliveTask = ({ ports }: Instance, id: string): boolean =>
   ports.postgres !== undefined || partitionOf(id) > 0;
 
-function isContinuedBy(
+async function isContinuedBy(
   instance: Instance,
   history: StoredWorkflow,
   task: Pick<ObservedTask, 'submittedAt' | 'attempt' | 'state'>,
-): boolean {
+): Promise<boolean> {
   if (history.isReplayed === true) return true;
   // Format 1 has no owner. If the history has ended and the task has not started, the id was reused.
   if (history.owner === undefined) return !isOver(history.status) || task.attempt > (task.state === 'running' ? 1 : 0);
   if (!canOutliveTask(instance, history.id)) return false;
+  if (history.ended === undefined) return true;
   // The earlier task cannot have expired yet, so it was lost.
-  return history.ended === undefined || task.submittedAt < history.ended.at + instance.config.MUSTER_RETENTION_MS;
+  return task.submittedAt < history.ended.at + (await instance.ports.retention.policy()).tasksMs;
 }

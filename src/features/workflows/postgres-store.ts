@@ -137,6 +137,17 @@ export class PostgresWorkflowStore implements WorkflowStore {
     return rows.map(({ workflow }) => JSON.parse(workflow) as StoredWorkflow);
   }
 
+  async *scan(): ReturnType<WorkflowStore['scan']> {
+    for (let after: string | undefined = ''; after !== undefined; ) {
+      const rows: { id: string; workflow: string; look_at: string }[] = await this.#tables.query(
+        `SELECT id, workflow, look_at FROM ${this.#tables.schema}.workflows WHERE id > $1 ORDER BY id LIMIT 200`,
+        [after],
+      );
+      yield rows.map(({ workflow, look_at }) => ({ workflow: JSON.parse(workflow), checkAt: Number(look_at) }));
+      after = rows.at(-1)?.id;
+    }
+  }
+
   async scheduleCheck(id: string, at: number): Promise<void> {
     await this.#tables.query(`UPDATE ${this.#tables.schema}.workflows SET look_at = $2 WHERE id = $1`, [
       id,

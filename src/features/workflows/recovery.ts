@@ -38,10 +38,10 @@ export const isUnfinished = ({ hasTask, status, undo }: StoredWorkflow): boolean
 /**
  * Whether the missing task of a history can be recreated. After the retention period, the id is free for a new task.
  */
-export async function isRecoverable({ backup, ports, config }: Instance, history: StoredWorkflow): Promise<boolean> {
+export async function isRecoverable({ backup, ports }: Instance, history: StoredWorkflow): Promise<boolean> {
   const { isSaved, isHidden, ended, type } = history;
   if (backup === undefined || isSaved !== true) return false;
-  if (ended !== undefined && ended.at + config.MUSTER_RETENTION_MS <= ports.clock.now()) return false;
+  if (ended !== undefined && ended.at + (await ports.retention.policy()).tasksMs <= ports.clock.now()) return false;
   // It was saved while no agent offered its capability, and may have turned out to be a plain task.
   return isHidden !== true || (ended?.as !== 'completed' && (await backup.types.isWorkflow(type)) !== false);
 }

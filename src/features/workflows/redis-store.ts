@@ -5,6 +5,7 @@ import { batched } from '../../base/async/batch.js';
 import { chronologicalKey } from '../../base/paging.js';
 import { writeAll } from '../../base/redis/commands.js';
 import { readHash, recordOf } from '../../base/redis/fields.js';
+import { scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
@@ -25,7 +26,7 @@ import {
 } from './store.js';
 
 const script = (name: string) => loadScript('features/workflows', name, ['common']);
-const scripts = { write: script('write'), due: script('due'), delete: script('delete') };
+const scripts = { write: script('write'), due: script('due'), delete: script('delete'), list: script('list') };
 
 /** The approximate size limit of one page of a history. */
 const PAGE_BYTES = 1024 * 1024;
@@ -126,13 +127,9 @@ export class RedisWorkflowStore implements WorkflowStore {
 
   async list({ type, after, limit }: WorkflowQuery): ReturnType<WorkflowStore['list']> {
     const from = after === undefined ? '+' : `(${chronologicalKey(after)}`;
-    const places = await this.#query(() =>
-      this.#redis.zrange(this.#keys.workflows, from, '-', 'BYLEX', 'REV', 'LIMIT', 0, limit),
-    );
-    const found = await this.#load(places.map((place) => place.slice(place.indexOf(' ') + 1)));
-    const last = places.length < limit ? undefined : places.at(-1)!;
-    const next = last && { id: last.slice(last.indexOf(' ') + 1), openedAt: Number(last.slice(0, last.indexOf(' '))) };
-    return { found: found.filter((each) => type === undefined || each.type === type), ...(next && { next }) };
+    const [ids, last] = (await this.#run('list', [from, limit, type ?? ''])) as [string[], string];
+    const next = { id: last.slice(last.indexOf(' ') + 1), openedAt: Number(last.slice(0, last.indexOf(' '))) };
+    return { found: await this.#load(ids), ...(last !== '' && { next }) };
   }
 
   async underway(): Promise<ReadonlyMap<string, number>> {
@@ -150,6 +147,14 @@ export class RedisWorkflowStore implements WorkflowStore {
 
   async due(limit: number): Promise<readonly StoredWorkflow[]> {
     return this.#load((await this.#run('due', [limit])) as string[]);
+  }
+
+  async *scan(): ReturnType<WorkflowStore['scan']> {
+    const checks = this.#keys.workflowChecks;
+    for await (const ids of scanMembers(this.#redis, checks)) {
+      const [found, times] = await Promise.all([this.#load(ids), this.#query(() => this.#redis.zmscore(checks, ids))]);
+      yield found.map((workflow) => ({ workflow, checkAt: Number(times[ids.indexOf(workflow.id)]) }));
+    }
   }
 
   async scheduleCheck(id: string, at: number): Promise<void> {

@@ -171,6 +171,12 @@ export const MAX_HISTORY = `${MAX_ENTRIES} entries, or ${MAX_BYTES / 1024 / 1024
 /** When a manager first checks a new workflow. */
 export const FIRST_CHECK_MS = 60_000;
 
+export interface Scheduled {
+  readonly workflow: StoredWorkflow;
+  /** When a manager next checks it. */
+  readonly checkAt: number;
+}
+
 /** Reads what is needed after Redis has lost the tasks of workflows. */
 export interface SubmissionStore {
   /** The text of `Change.submission`. */
@@ -194,7 +200,7 @@ export interface WorkflowStore {
    * at the end of the history.
    */
   log(id: string, after: number, limit: number): Promise<readonly StoredEntry[]>;
-  /** Newest first. A page may have fewer than `limit` items, since the type is filtered after reading. */
+  /** Newest first. A page may have fewer than `limit` items, since the search for a type is bounded. */
   list(
     query: WorkflowQuery,
   ): Promise<{ readonly found: readonly StoredWorkflow[]; readonly next?: WorkflowQuery['after'] }>;
@@ -202,6 +208,8 @@ export interface WorkflowStore {
   underway(): Promise<ReadonlyMap<string, number>>;
   /** Claims the workflows that are due for a manager's check. A claimed workflow is not returned again for a minute. */
   due(limit: number): Promise<readonly StoredWorkflow[]>;
+  /** All workflows, including hidden ones, in pages and in no order. */
+  scan(): AsyncIterable<readonly Scheduled[]>;
   /** Schedules the next check of a workflow. */
   scheduleCheck(id: string, at: number): Promise<void>;
   /** With `startedAt`: only if the workflow has that value, and is not a newer one with the same id. */

@@ -62,7 +62,7 @@ async function* unfinished({ backup, ports }: Instance): AsyncIterable<readonly 
 }
 
 async function check(instance: Instance, id: string): Promise<Finding | undefined> {
-  const { ports, config } = instance;
+  const { ports } = instance;
   // Read the task first, so that the history includes everything that the task has reacted to.
   const task = await ports.tasks.find(id);
   if (task !== undefined && task.status !== 'suspended') return undefined;
@@ -88,8 +88,8 @@ async function check(instance: Instance, id: string): Promise<Finding | undefine
       what: `workflow '${history.type}' is unfinished, and has no task`,
     } as const;
     if (await isRecoverable(instance, history)) return { ...lost, repair: { do: 'recover', id } };
-    const hasExpired =
-      (history.ended?.at ?? Number.POSITIVE_INFINITY) + config.MUSTER_RETENTION_MS <= ports.clock.now();
+    const { tasksMs } = await ports.retention.policy();
+    const hasExpired = (history.ended?.at ?? Number.POSITIVE_INFINITY) + tasksMs <= ports.clock.now();
     if (history.isHidden === true || hasExpired) return undefined;
     const again = canOutliveTask(instance, id) ? 'under the same id or idempotency key continues' : 'repeats';
     return { ...lost, next: `'muster workflow show ${id}' lists its steps. Submitting it again ${again} them.` };

@@ -17,6 +17,7 @@ testFeedStore(async (length) => {
       read: (after, limit) => feed.read(after, limit),
       wait: (after, signal) => feed.wait(after, signal),
       place: (seen) => feed.place(seen),
+      trim: (before, dryRun) => feed.trim(before, dryRun),
       close: () => feed.close(),
     },
     async rewind(seq) {

@@ -44,6 +44,19 @@ export function testFeedStore(make: (length: number) => Promise<FeedWorld>): voi
     const numbers = (entries: readonly FeedEntry[]) =>
       said(entries).map((event) => (event as { number?: unknown }).number);
 
+    it('deletes old events without disturbing the numbering or a reader at the end', async () => {
+      await open();
+      await feed.append([from('a', 1), from('a', 2), from('a', 3)]);
+      const { id } = (await all()).at(-1)!;
+      const storedAt = Number(id.split('-')[1]);
+      expect([await feed.trim(storedAt), await feed.trim(storedAt + 1, true)]).toEqual([0, 3]);
+      expect([await feed.trim(storedAt + 1), await feed.trim(storedAt + 1)]).toEqual([3, 0]);
+      expect(said(await all())).toEqual([{ event: 'gap', reason: 'trimmed', from: 3, to: 3 }]);
+      expect(await feed.place('0')).toEqual({ after: '2', gap: { reason: 'trimmed', from: 1, to: 2 } });
+      await feed.append([from('a', 4)]);
+      expect(await feed.read(id, 10)).toMatchObject([{ seq: 4 }]);
+    });
+
     it('returns events in order with gapless sequence numbers', async () => {
       await open();
       await feed.append([from('a', 1), from('b', 7, { event: 'x.y', text: '{"ü":"\\n\\u2028"}' })]);

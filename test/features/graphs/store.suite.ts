@@ -100,6 +100,23 @@ export function testGraphStore(make: () => Promise<GraphStoreWorld>): void {
     expect(await world.stored()).toEqual([]);
   });
 
+  it('reviews threads that are not due, and keeps the time of their last write', async () => {
+    await put(at('1'));
+    await store.open('task', 'review 1', 100);
+    await world.pass(RETENTION_MS - 1000);
+    const review = async (onlyLists: boolean): Promise<string[]> => {
+      const ofTasks: string[] = [];
+      for await (const page of store.review(onlyLists)) ofTasks.push(...page);
+      return ofTasks;
+    };
+    expect(await review(false)).toEqual(['task']);
+    await world.pass(2000);
+    await review(true);
+    expect(await store.threads(0, 10)).toHaveLength(2);
+    await review(false);
+    expect(await store.threads(0, 10)).toEqual(['task']);
+  });
+
   it('leaves the deletion of task threads to the caller', async () => {
     await store.open('talk', 'review 1', 100);
     await put(at('1'), 100);

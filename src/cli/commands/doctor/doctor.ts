@@ -41,6 +41,7 @@ import {
 import { checkBrokerSettings, loginFindings } from './management.js';
 import { messageSizeFindings } from './message-size.js';
 import { notificationFindings } from './notifications.js';
+import { retentionFindings } from './retention.js';
 
 const TIMEOUT_MS = 4000;
 const MAX_LOCKS = 1000;
@@ -68,6 +69,7 @@ export async function doctor(output: Output): Promise<number> {
           ...(await inspectFormats(config, store)),
           ...(await inspectFleet(config, store, bus)),
           ...(await notificationFindings(store.stores)),
+          ...(await retentionFindings(store.stores)),
         );
     } finally {
       store?.close();

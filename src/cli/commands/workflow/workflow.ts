@@ -91,17 +91,25 @@ export async function follow(output: Output, client: Client, id: string, timeout
 }
 
 export async function workflowList(output: Output, _: Args, options: Options): Promise<number> {
-  const given = checked(listWorkflows, { ...pageOf(options, 1000), type: text(options, 'type') }, 'The query');
+  const filter = { type: text(options, 'type'), status: text(options, 'status') };
+  const given = checked(listWorkflows, { ...pageOf(options, 1000), ...filter }, 'The query');
   return withStores(async (stores) => {
-    const page = await listWorkflows.run(stores, given);
+    let page = await listWorkflows.run(stores, given);
+    while (page.next !== undefined && page.items.length < given.limit) {
+      const more = await listWorkflows.run(stores, {
+        ...given,
+        cursor: page.next,
+        limit: given.limit - page.items.length,
+      });
+      page = { ...more, items: [...page.items, ...more.items] };
+    }
     const nowMs = await stores.now();
-    const { type } = given;
+    const { type, status } = given;
     const isEmpty = page.items.length === 0;
-    const agents = isEmpty && type === undefined ? await stores.agents.all() : [];
-    const none =
-      type === undefined
-        ? startable(agents)
-        : [`No workflows of type '${type}'. 'muster workflow list' shows all types.`];
+    const isFiltered = (type ?? status) !== undefined;
+    const agents = isEmpty && !isFiltered ? await stores.agents.all() : [];
+    const which = `${status === undefined ? '' : `${status} `}workflows${type === undefined ? '' : ` of type '${type}'`}`;
+    const none = isFiltered ? [`No ${which}. 'muster workflow list' shows all types.`] : startable(agents);
     const paths = await readPaths(stores.tasks, output.json ? [] : page.items.map(({ workflow_id: id }) => id));
     output.redactedResult(page, ({ items }) =>
       isEmpty

@@ -6,13 +6,16 @@ import type { Instance } from '../../instance.js';
 const INTERVAL_MS = 1000;
 const BATCH = 10;
 
-export function treeSweeper({ ports, emitter, taskCommands }: Instance): Service {
-  const sweep = async (signal: AbortSignal): Promise<void> => {
-    for (let count = BATCH; count === BATCH && !signal.aborted; ) {
-      const due = await ports.tasks.dueSweeps(BATCH);
-      await waitForAll(due.map((each) => taskCommands.trees.finish(each)));
-      count = due.length;
-    }
-  };
+export function treeSweeper(instance: Instance): Service {
+  const { ports, emitter } = instance;
+  const sweep = (signal: AbortSignal): Promise<void> => sweepTrees(instance, signal);
   return repeat('cancelled trees', sweep, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
+}
+
+export async function sweepTrees({ ports, taskCommands }: Instance, signal?: AbortSignal): Promise<void> {
+  for (let count = BATCH; count === BATCH && !signal?.aborted; ) {
+    const due = await ports.tasks.dueSweeps(BATCH);
+    await waitForAll(due.map((each) => taskCommands.trees.finish(each)));
+    count = due.length;
+  }
 }

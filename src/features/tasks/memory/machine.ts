@@ -3,7 +3,6 @@
 // test/features/tasks/scripts-and-model.live.test.ts runs random commands on both the model and the scripts, and
 // compares the results.
 
-import { joinTaskId } from '../../../base/names.js';
 import { declareLimits } from '../../admission/memory/declared.js';
 import { mayPublish, setGates, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, changeLoan, clearLimit, pauseLimit, setLimit } from '../../admission/memory/limits.js';
@@ -32,15 +31,14 @@ import { extend, forgetEffects, once, progress, resetFailureCount } from './atte
 import { claim, overdue, rescue, settle } from './attempts.js';
 import { copyMarks, covered, dueSweeps, finishSweep, markCancelled, postponeSweep } from './cancel-marks.js';
 import { release, releaseDependents } from './dependents.js';
+import { expire, review } from './expiry.js';
 import { answerHandoff, handOff } from './handoffs.js';
 import { locksOf } from './locks.js';
-import { expireMerges } from './merges.js';
 import { addTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel } from './model.js';
 import { accepted, describe, endTask, newChanges, notify } from './moves.js';
 import { observe, taskTimes } from './observe.js';
 import { markDeadLettersPublished, redrive, reserveDeadLetters, retire } from './redrive.js';
 import { recount, repair } from './repair.js';
-import { isRetainedByLetter, neededUntil, nextNeededCheck } from './retained.js';
 import { detectDataLoss, reconcile } from './rewind.js';
 import {
   changeSchedule,
@@ -100,6 +98,7 @@ const commands = {
     markDeadLettersPublished(model, c.deaths),
   popFinishedRuns: (model: TaskModel, c: { limit: number }): readonly EndedRun[] => model.endings.splice(0, c.limit),
   expire: (model: TaskModel, c: { limit: number }) => expire(model, c.limit),
+  review,
   watch: (model: TaskModel, c: { id: string; watcher: string }) => watch(model, c.id, c.watcher),
   repair: (model: TaskModel, c: RepairRequest) => repair(model, c),
   recount: (model: TaskModel, c: RecountRequest) => recount(model, c),
@@ -200,67 +199,6 @@ function due(model: TaskModel, limit: number): Answer<'due'> {
     }
   }
   return found;
-}
-
-/** The delay before rechecking a run that has an unpublished dead letter. */
-const LATER_MS = 60_000;
-/** How many tasks one call checks for dead letters. */
-const MAX_CHECKED = 5000;
-
-function expire(model: TaskModel, limit: number): number {
-  let deleted = 0;
-  for (const digest of earliest(model.windows, model.now, limit)) {
-    model.windows.delete(digest);
-    model.uniques.delete(digest);
-  }
-  let visited = 0;
-  let checked = 0;
-  for (const id of earliest(model.retention, model.now, limit)) {
-    if (visited >= limit || checked >= MAX_CHECKED) break;
-    const run = model.runs.get(id);
-    // All tasks of the run are checked before any is deleted. For a long run this takes several calls.
-    const mayHaveLetter = (run?.failed ?? 0) > 0 || id.includes('.');
-    if (run?.halfDeleted !== true && (mayHaveLetter || model.burying.size > 0)) {
-      const all = run?.members ?? [''];
-      const from = run?.lettersChecked ?? 0;
-      const some = all.slice(from, from + MAX_CHECKED - checked);
-      checked += some.length;
-      const dead = some
-        .map((key) => joinTaskId(id, key))
-        .find((task) => model.burying.has(task) || isRetainedByLetter(model, task));
-      const isLong = dead === undefined && from + some.length < all.length;
-      if (run !== undefined) run.lettersChecked = isLong ? from + some.length : 0;
-      if (isLong) break;
-      if (dead !== undefined) {
-        visited += 1;
-        model.retention.set(id, model.burying.has(dead) ? model.now + LATER_MS : nextNeededCheck(model));
-        continue;
-      }
-    }
-    const neededTo = run?.halfDeleted === true ? undefined : neededUntil(model, id);
-    if (neededTo !== undefined) {
-      visited += 1;
-      model.retention.set(id, neededTo);
-      continue;
-    }
-    const keys = run === undefined ? [''] : run.members.splice(0, limit - visited);
-    if (run !== undefined) run.halfDeleted = true;
-    visited += keys.length;
-    for (const key of keys) forget(model, joinTaskId(id, key));
-    deleted += keys.length;
-    if (run !== undefined && run.members.length > 0) continue;
-    const { runs, watchers, dependents, reviving, retention, submitted, releasing } = model;
-    for (const index of [runs, watchers, dependents, reviving, retention, submitted, releasing]) index.delete(id);
-    model.waiters.delete(`#run:${id}`);
-    model.kept.delete(id);
-  }
-  const aliases = expireMerges(model, limit);
-  return visited >= limit || checked >= MAX_CHECKED || aliases >= limit ? limit : deleted;
-}
-
-function forget(model: TaskModel, id: string): void {
-  const { tasks, watchers, waiters, kept, dependents, fallen, deadlines, releasing } = model;
-  for (const index of [tasks, watchers, waiters, kept, dependents, fallen, deadlines, releasing]) index.delete(id);
 }
 
 function watch(model: TaskModel, id: string, watcher: string): Answer<'watch'> {

@@ -15,18 +15,21 @@ export function recordMerge(model: TaskModel, id: string, survivor: string, dige
   model.mergeChecks.set(id, model.now + model.retentionMs);
 }
 
+/** Deletes an alias if its task is gone. */
+export function checkMerge(model: TaskModel, id: string): void {
+  const merge = findMerge(model, id);
+  if (merge === undefined) {
+    model.merges.delete(id);
+    model.mergeChecks.delete(id);
+  } else {
+    const endsAt = model.tasks.get(merge.survivor)!.finishedAt ?? model.now;
+    model.mergeChecks.set(id, Math.max(endsAt + model.retentionMs, model.now + RECHECK_MS));
+  }
+}
+
 /** Returns the number of aliases checked. */
 export function expireMerges(model: TaskModel, limit: number): number {
   const due = earliest(model.mergeChecks, model.now, limit);
-  for (const id of due) {
-    const merge = findMerge(model, id);
-    if (merge === undefined) {
-      model.merges.delete(id);
-      model.mergeChecks.delete(id);
-    } else {
-      const endsAt = model.tasks.get(merge.survivor)!.finishedAt ?? model.now;
-      model.mergeChecks.set(id, Math.max(endsAt + model.retentionMs, model.now + RECHECK_MS));
-    }
-  }
+  for (const id of due) checkMerge(model, id);
   return due.length;
 }

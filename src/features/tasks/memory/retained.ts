@@ -1,4 +1,4 @@
-// What keeps a finished run beyond its retention period. The model of those checks in expire.lua.
+// What keeps a finished run beyond its retention period. The model of those checks in expiry.lua.
 
 import type { DeadLetter } from '../../dead-letters/contract.js';
 import { earliest, type TaskModel } from './model.js';
@@ -17,7 +17,7 @@ export function watchLetters(model: TaskModel, letters: ReadonlyMap<string, Dead
 export const nextNeededCheck = ({ now, retentionMs }: TaskModel): number =>
   now + Math.min(retentionMs, NEEDED_CHECK_MS);
 
-/** See has_letter in expire.lua. */
+/** See has_letter in expiry.lua. */
 export function isRetainedByLetter(model: TaskModel, id: string): boolean {
   const record = model.tasks.get(id);
   if (record?.state !== 'dead' || record.retiredBy !== undefined) return false;
@@ -26,16 +26,26 @@ export function isRetainedByLetter(model: TaskModel, id: string): boolean {
   return letter !== undefined && Date.parse(letter.died_at) === record.finishedAt;
 }
 
+/** When a run or a standalone task ended. */
+export const endOfRun = (model: TaskModel, id: string): number | undefined =>
+  (model.runs.get(id) ?? model.tasks.get(id))?.finishedAt;
+
+/** The time of the next check, if a waiting handler still needs what it reads. See reads_until in expiry.lua. */
+export function readsUntil(model: TaskModel, reader: string, cutoff: number): number | undefined {
+  const record = model.tasks.get(reader);
+  if (record === undefined) return undefined;
+  if (record.finishedAt === undefined) return nextNeededCheck(model);
+  if (record.finishedAt > cutoff) return record.finishedAt + model.retentionMs;
+  return isRetainedByLetter(model, reader) ? nextNeededCheck(model) : undefined;
+}
+
 /** If waiting handlers may still read the run's results, returns the time of the next check; otherwise undefined. */
 export function neededUntil(model: TaskModel, run: string): number | undefined {
   const readers = model.kept.get(run);
   if (readers === undefined) return undefined;
   for (const reader of earliest(readers, Number.POSITIVE_INFINITY, 100)) {
-    const record = model.tasks.get(reader);
-    const { finishedAt } = record ?? {};
-    const ends = finishedAt === undefined ? nextNeededCheck(model) : finishedAt + model.retentionMs;
-    if (record !== undefined && ends > model.now) return ends;
-    if (isRetainedByLetter(model, reader)) return nextNeededCheck(model);
+    const later = readsUntil(model, reader, model.now - model.retentionMs);
+    if (later !== undefined) return later;
     readers.delete(reader);
   }
   return readers.size === 0 ? undefined : model.now;

@@ -9,6 +9,7 @@ import type { BudgetStore } from '../../budgets/store.js';
 import type { RecordDecision } from '../../journal/decisions.js';
 import { mergeUses, readUses, writeUses } from '../../limits/uses.js';
 import type { MemoryRegistryWorld, Waiting } from '../../registry/memory-world.js';
+import type { Purge, Reviewed } from '../../retention/contract.js';
 import type { Run, Task } from '../contract.js';
 import { QUESTION } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';
@@ -398,6 +399,10 @@ class MemoryTaskStore implements TaskStore {
 
   async expire(limit: number): Promise<number> {
     return this.#world.carryOut({ do: 'expire', limit });
+  }
+
+  async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+    yield this.#world.carryOut({ do: 'review', purge });
   }
 
   async repair(request: Parameters<TaskStore['repair']>[0]): ReturnType<TaskStore['repair']> {

@@ -26,6 +26,7 @@ import {
 } from './model.js';
 import { askIfLast, type Changes, newChanges, releaseUnique, unblock } from './moves.js';
 import { advanceOrder, hasRoomInOrder, joinOrder, leaveOrder } from './order.js';
+import { endOfRun } from './retained.js';
 import { resumeWaiters } from './suspended.js';
 import { markDependent } from './untrusted.js';
 
@@ -106,7 +107,9 @@ function isTaskOf(model: TaskModel, run: string, key: string): boolean {
 
 /** Whether the run's retention period has expired, in which case it may be partly deleted. */
 function isBeingDeleted(model: TaskModel, run: string): boolean {
-  return (model.retention.get(run) ?? Number.POSITIVE_INFINITY) <= model.now;
+  if ((model.retention.get(run) ?? Number.POSITIVE_INFINITY) > model.now) return false;
+  const endedAt = endOfRun(model, run);
+  return model.runs.get(run)?.halfDeleted === true || endedAt === undefined || endedAt + model.retentionMs <= model.now;
 }
 
 function openRun(model: TaskModel, run: NewRun, context: SubmitContext, total: number): void {

@@ -1,5 +1,5 @@
 // Idempotent periodic maintenance, run by every manager: releases due scheduled tasks and retries, completes
-// interrupted releases, ends timed-out attempts, reclaims the tasks of lost agents, and deletes expired runs. The
+// interrupted releases, ends timed-out attempts, and reclaims the tasks of lost agents. The
 // outcome for each task is decided in features/tasks/rules/verdict.ts and the Lua scripts.
 
 import { type Iteration, repeat, type Service } from '../../../base/async/service.js';
@@ -30,7 +30,6 @@ export function rescuer(deps: SettleForDeps): Service[] {
     every(TIMERS_MS, 'timers', () => work.releaseDue()),
     every(INTERVAL_MS, 'endings', (signal) => work.announceRuns(signal)),
     every(INTERVAL_MS, 'overdue', (signal) => work.endOverdue(signal)),
-    every(INTERVAL_MS * 5, 'retention', (signal) => work.expire(signal)),
   ];
 }
 
@@ -91,10 +90,6 @@ class Rescuer {
     }
     const error = errorRecord(TimedOut(`Task '${task.id}'`, task.timeoutMs));
     await settleFor(this.#deps, task, { kind: 'timed_out', error });
-  }
-
-  async expire(signal: AbortSignal): Promise<void> {
-    while ((await this.#deps.tasks.expire(BATCH)) >= BATCH) if (signal.aborted) return;
   }
 }
 

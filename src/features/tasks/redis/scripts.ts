@@ -44,6 +44,9 @@ const ASSIGNING = [...STARTING, FREE_AGENTS, 'assign-ready'] as const;
 /** Loaded by scripts that end tasks and release their dependents. */
 const FINISHING = [UNTRUSTED, 'finish-task'] as const;
 
+/** Loaded by scripts that delete finished runs. */
+const EXPIRING = ['run-indexes', '../../../budgets/forget-budget', 'expiry'] as const;
+
 /** A script in FOLDER. `shared` lists its dependencies other than common.lua, limits and locks. */
 export const taskScript = (name: string, ...shared: (string | LuaModule)[]) =>
   loadScript(FOLDER, name, ['common', ...LIMITS_AND_LOCKS, ...shared]);
@@ -86,7 +89,9 @@ export const scripts = {
   dispatched: taskScript('dispatched'),
   due: taskScript('due'),
   rescue: taskScript('rescue', SUSPENDED, ...FINISHING),
-  expire: taskScript('expire', 'run-indexes', '../../../budgets/forget-budget', ...MERGES),
+  expire: taskScript('expire', ...MERGES, ...EXPIRING),
+  review: taskScript('review', ...EXPIRING),
+  reviewMerges: taskScript('review-merges', ...MERGES),
   watch: taskReader('watch'),
   waitOf: taskReader('read-wait', 'blockers'),
   uniqueHolder: taskReader('read-unique-holder'),

@@ -5,11 +5,13 @@ import { batched } from '../../../base/async/batch.js';
 import { ladderMs } from '../../../base/bus/delay-ladder.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { Channels } from '../../../base/redis/channels.js';
+import { scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, type Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import { unlessArchived } from '../../archive/refusal.js';
 import type { Keys } from '../../catalog.js';
+import type { Purge, Reviewed } from '../../retention/contract.js';
 import { answerFields, requestFields, requestList } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';
 import { MAX_CALL_RECORDS, MAX_EFFECTS } from '../rules/reserved-keys.js';
@@ -78,6 +80,9 @@ const RELEASE_TASKS = 250;
  * Redis wait for each other; in smaller ones the call overhead dominates.
  */
 export const BATCH = 25;
+
+/** The number of tasks that one call of a purge deletes. */
+const PURGE_BATCH_SIZE = 250;
 
 export class RedisTaskStore extends TaskCancellation implements TaskStore {
   readonly submit: TaskStore['submit'];
@@ -373,6 +378,30 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
 
   async expire(limit: number): Promise<number> {
     return (await this.#run('expire', [limit, Number(this.#hasPostgres)])) as number;
+  }
+
+  async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+    const terms = [purge?.before ?? '', purge?.dryRun ? 1 : 0, ` ${purge?.drained?.join(' ') ?? ''} `];
+    for await (const ids of scanMembers(this.redis, this.keys.retention)) {
+      while (ids.length > 0) {
+        const reply = await this.#run('review', [PURGE_BATCH_SIZE, Number(this.#hasPostgres), ...terms, ...ids]);
+        const [done, runs, tasks, needed, replayable, queued] = reply as [
+          number,
+          number,
+          number,
+          number,
+          number,
+          number,
+        ];
+        ids.splice(0, done);
+        yield { deleted: { runs, tasks }, kept: { needed, replayable, queued } };
+      }
+    }
+    if (!purge?.dryRun)
+      for await (const ids of scanMembers(this.redis, this.keys.mergeChecks)) await this.#run('reviewMerges', ids);
+    const count = () => Promise.all([this.redis.zcard(this.keys.runs), this.redis.zcard(this.keys.retention)]);
+    const [all, finished] = await withStoreErrors(count, 'review');
+    yield { kept: { unfinished: Math.max(0, all - finished) } };
   }
 
   async watch(id: string, watcher: string): ReturnType<TaskStore['watch']> {

@@ -34,7 +34,7 @@ export interface SenderDeps {
   readonly prefix: string;
   readonly instance: string;
   /** How long finished tasks are retained. */
-  readonly retentionMs: number;
+  readonly retentionMs: () => Promise<number>;
   readonly emitter: Emitter;
   /** Dispatches tasks that are ready again. */
   readonly dispatch: (tasks: readonly ReadyTask[]) => void;
@@ -222,9 +222,10 @@ export class AssignedSender {
     this.#sent = new Map();
     const now = clock.monotonic();
     const old = [...this.#kept.values()].filter(({ at }) => at <= now - SAFE_MS);
-    // Older tasks may have finished and expired since.
-    const recent = old.filter(({ at }) => at > now + SAFE_MS - retentionMs).map(({ task }) => task.id);
     try {
+      const keptMs = old.length === 0 ? 0 : await retentionMs();
+      // Older tasks may have finished and expired since.
+      const recent = old.filter(({ at }) => at > now + SAFE_MS - keptMs).map(({ task }) => task.id);
       const missing = new Set(recent.length === 0 ? [] : await tasks.missing(recent));
       for (const kept of old) {
         // Skip tasks that finished in the meantime.

@@ -3,142 +3,37 @@
 --
 -- ARGV[4..]: the maximum number of tasks to delete, 1 with PostgreSQL | 0
 -- Reply: the number of deleted tasks, or that maximum if more may remain
-local max, has_postgres = tonumber(ARGV[4]), ARGV[5] == '1'
-local visited, deleted = 0, 0
-local retention, burying = PREFIX .. ':retention', PREFIX .. ':burying'
 local windows = PREFIX .. ':windows'
 for _, unique in ipairs(redis.call('ZRANGEBYSCORE', windows, '-inf', now, 'LIMIT', 0, max)) do
   redis.call('HDEL', PREFIX .. ':uniques', unique)
   redis.call('ZREM', windows, unique)
 end
 
--- A dead letter is built from its task's record, so a run with an unpublished one is kept and rechecked after this
--- time.
-local LATER_MS = 60000
--- The time between checks of a run that an indexed dead letter or a waiting handler needs.
-local NEEDED_CHECK_MS = math.min(RETENTION, 3600000)
-
--- Whether a task has a dead letter that retains it. A message holds neither dependencies nor dependents, so only a task
--- that has never been part of a run can be replayed without its record. An id with a key does not prove that.
-local function has_letter(id)
-  local task = HMGET(key_of('task', id), TASK.state, TASK.deaths, TASK.finished_at, TASK.retired_by, TASK.in_run)
-  if task.state ~= 'dead' or not task.deaths or task.retired_by then return false end
-  if not task.in_run and split(id) == id then return false end
-  return tonumber(redis.call('ZSCORE', PREFIX .. ':letters', id .. ':' .. task.deaths)) == tonumber(task.finished_at)
-end
-
--- The number of tasks checked for dead letters per call (over all runs) and per command.
-local MAX_CHECKED, CHECK_BATCH_SIZE = 5000, 1000
-local checked = 0
--- The whole run is checked before any of it is deleted.
--- -> the time of the next check | false: it has no dead letter | nil: the run is long, and the next call continues
-local function waits_for_letter(id, run_key, members, may_have_letter)
-  if not may_have_letter and redis.call('EXISTS', burying) == 0 then return false end
-  local from = members and tonumber(redis.call('HGET', run_key, RUN.letters_checked)) or 0
-  local size = members and redis.call('LLEN', members) or 1
-  local to = math.min(size, from + MAX_CHECKED - checked)
-  checked = checked + to - from
-  for first = from, to - 1, CHECK_BATCH_SIZE do
-    local ids = members and redis.call('LRANGE', members, first, math.min(to, first + CHECK_BATCH_SIZE) - 1) or { '' }
-    for i, key in ipairs(ids) do ids[i] = join(id, key) end
-    for i, score in ipairs(redis.call('ZMSCORE', burying, unpack(ids))) do
-      if score then return now + LATER_MS end
-      if may_have_letter and has_letter(ids[i]) then return now + NEEDED_CHECK_MS end
-    end
-  end
-  if to == size then return false end
-  redis.call('HSET', run_key, RUN.letters_checked, to)
-  return nil
-end
-
--- Waiting handlers reread this run's results on every attempt, including after a replay, so the run is retained as long
--- as their tasks.
--- -> the time of the next check | nil: no task needs the run
-local function needed_until(id)
-  local readers = PREFIX .. ':kept:' .. id
-  for _ = 1, 100 do
-    local reader = redis.call('ZRANGE', readers, 0, 0)[1]
-    if not reader then return nil end
-    local task = HMGET(key_of('task', reader), TASK.state, TASK.finished_at)
-    if task.state then
-      local ends = task.finished_at and tonumber(task.finished_at) + RETENTION or now + NEEDED_CHECK_MS
-      if ends > now then return ends end
-      if has_letter(reader) then return now + NEEDED_CHECK_MS end
-    end
-    redis.call('ZREM', readers, reader)
-  end
-  return now
-end
-
-local KINDS = { 'task', 'body', 'outcome', 'open', 'after', 'dependents', 'watchers', 'fallen', 'history', 'once', 'handoffs' }
-local function delete(id)
-  for _, kind in ipairs(KINDS) do redis.call('UNLINK', key_of(kind, id)) end
-  -- Tasks that are still waiting for this one resume at a manager's next check.
-  redis.call('UNLINK', PREFIX .. ':waiters:' .. id, PREFIX .. ':kept:' .. id)
-  redis.call('ZREM', PREFIX .. ':deadlines', id)
-  redis.call('ZREM', PREFIX .. ':releasing', id)
-  deleted = deleted + 1
-end
-
--- Call when a run's tasks are deleted. With PostgreSQL, the budget of a tree is deleted with its last run.
-local function forget_run(id)
-  local indexes = has_postgres and redis.call('HGET', INDEXED, id)
-  unindex_run(id)
-  if not has_postgres then return end
-  local function forget_if_empty(root)
-    local tree = PREFIX .. ':tree:{' .. root .. '}'
-    if redis.call('EXISTS', tree, key_of('task', root), key_of('run', root)) == 0 then forget_budget(PREFIX, root) end
-  end
-  forget_if_empty(id)
-  for root in string.gmatch(indexes or '', 'tree:{(.-)}') do forget_if_empty(root) end
+-- -> the time of the next check | false: the run is deleted now | nil: the next call decides
+local function kept_until(id, run)
+  if run.half_deleted then return false end
+  if run.finished_at and run.finished_at + RETENTION > now then return run.finished_at + RETENTION end
+  local waits = letter_check(id, run)
+  if waits ~= false then return waits end
+  return needed_until(id) or false
 end
 
 for _, id in ipairs(redis.call('ZRANGEBYSCORE', retention, '-inf', now, 'LIMIT', 0, max)) do
-  if visited >= max or checked >= MAX_CHECKED then break end
-  local run_key = key_of('run', id)
-  -- A standalone task has no run state.
-  local run = HMGET(run_key, RUN.state, RUN.half_deleted, RUN.failed)
-  local members = PREFIX .. ':members:{' .. id .. '}'
-  local waits = false
-  if run.state ~= 'running' and not run.half_deleted then
-    waits = waits_for_letter(id, run_key, run.state and members, (tonumber(run.failed) or 0) > 0 or split(id) ~= id)
-  end
-  if waits == nil then break end
-  local later = waits
-  if not later and run.state ~= 'running' and not run.half_deleted then later = needed_until(id) end
+  if is_exhausted() then break end
+  local run = read_run(id)
   if run.state == 'running' then
     redis.call('ZREM', retention, id)
-  elseif later then
-    visited = visited + 1
-    redis.call('ZADD', retention, later, id)
-    redis.call('HDEL', run_key, RUN.letters_checked)
-  elseif run.state then
-    local keys = redis.call('LPOP', members, max - visited) or {}
-    visited = visited + #keys
-    if not run.half_deleted then redis.call('HSET', run_key, RUN.half_deleted, 1) end
-    for _, key in ipairs(keys) do
-      -- Tasks that were never accepted did not end, so they may still be in the approvals index.
-      if run.state == 'open' then
-        stop_asking(join(id, key), redis.call('HGET', key_of('task', join(id, key)), TASK.approval))
-      end
-      delete(join(id, key))
-    end
-    if redis.call('LLEN', members) == 0 then
-      redis.call('DEL', run_key, PREFIX .. ':kept:' .. id, PREFIX .. ':waiters:#run:' .. id, key_of('watchers', id), key_of('dependents', id), key_of('reviving', id))
-      redis.call('ZREM', retention, id)
-      redis.call('ZREM', PREFIX .. ':runs', id)
-      forget_run(id)
-      redis.call('ZREM', PREFIX .. ':releasing', id)
-      -- The entry remains if an earlier version ended the run.
-      redis.call('HDEL', PREFIX .. ':underway', id)
-    end
   else
-    visited = visited + 1
-    delete(id)
-    redis.call('ZREM', retention, id)
-    redis.call('ZREM', PREFIX .. ':runs', id)
-    forget_run(id)
+    local later = kept_until(id, run)
+    if later == nil then break end
+    if later then
+      visited = visited + 1
+      redis.call('ZADD', retention, digits(later), id)
+      if run.state then redis.call('HDEL', key_of('run', id), RUN.letters_checked) end
+    else
+      delete_run(id, run)
+    end
   end
 end
 local aliases = module(load_merges).expire(max)
-return (visited >= max or checked >= MAX_CHECKED or aliases >= max) and max or deleted
+return (is_exhausted() or aliases >= max) and max or deleted

@@ -28,19 +28,21 @@ function merges.record(id, survivor, digest)
   redis.call('ZADD', CHECKS, digits(now + RETENTION), id)
 end
 
--- Deletes the aliases of deleted tasks. A task may have any number of them, so they are not deleted with it.
+-- Deletes an alias if its task is gone. A task may have any number of them, so they are not deleted with it.
+function merges.check(id)
+  local survivor, _, finished_at = merges.find(id)
+  if survivor then
+    redis.call('ZADD', CHECKS, digits(math.max((finished_at or now) + RETENTION, now + RECHECK_MS)), id)
+  else
+    redis.call('HDEL', MERGES, id)
+    redis.call('ZREM', CHECKS, id)
+  end
+end
+
 -- -> the number of aliases checked
 function merges.expire(max)
   local due = redis.call('ZRANGEBYSCORE', CHECKS, '-inf', now, 'LIMIT', 0, max)
-  for _, id in ipairs(due) do
-    local survivor, _, finished_at = merges.find(id)
-    if survivor then
-      redis.call('ZADD', CHECKS, digits(math.max((finished_at or now) + RETENTION, now + RECHECK_MS)), id)
-    else
-      redis.call('HDEL', MERGES, id)
-      redis.call('ZREM', CHECKS, id)
-    end
-  end
+  for _, id in ipairs(due) do merges.check(id) end
   return #due
 end
 

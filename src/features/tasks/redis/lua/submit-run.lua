@@ -56,6 +56,12 @@ local marks = {}
 -- An expired run is deleted incrementally.
 local retained_until = tonumber(redis.call('ZSCORE', PREFIX .. ':retention', run) or '')
 local deleted = retained_until and retained_until <= now
+if deleted and status ~= 'open' then
+  -- The score may stem from a shorter period than the policy's.
+  local ended = HMGET(run_key, RUN.half_deleted, RUN.finished_at)
+  local finished_at = ended.finished_at or redis.call('HGET', key_of('task', run), TASK.finished_at)
+  deleted = ended.half_deleted or not finished_at or finished_at + RETENTION <= now
+end
 
 -- For the task record at `i`: the ARGV indexes of its fields, its dependencies and the next record.
 local function layout(i)

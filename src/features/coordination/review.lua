@@ -1,0 +1,16 @@
+#!lua flags=allow-oom
+-- Applies the policy to keys of sync points.
+--
+-- ARGV[4..]: retention_ms, then the keys as the index names them
+local retention_ms = retention_or(ARGV[4])
+for i = 5, #ARGV do
+  local closes_at = redis.call('ZSCORE', KEPT, ARGV[i])
+  -- Agents can write to the index, so an entry may name any key.
+  if closes_at and string.find(ARGV[i], '^sync[:-]') then
+    local key, left_ms = PREFIX .. ':' .. ARGV[i], closes_at + retention_ms - now
+    -- A period that is over deletes the key.
+    local exists = redis.call('PEXPIRE', key, string.format('%.0f', left_ms)) == 1
+    if not exists or left_ms <= 0 then redis.call('ZREM', KEPT, ARGV[i]) end
+  end
+end
+return 0

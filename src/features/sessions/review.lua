@@ -1,0 +1,20 @@
+#!lua flags=allow-oom
+-- Applies the policy to a session, or purges it.
+--
+-- ARGV[6..]: purge it if it was completed before this ms | '', 1 for a dry run | 0
+-- Reply: "deleted" | "open" | "kept"
+local before, is_dry = tonumber(ARGV[6]), ARGV[7] == '1'
+local session = HMGET(SESSION_KEY, SESSION.changed_at, SESSION.completed_at)
+local changed_at = tonumber(session.changed_at or '')
+if before and changed_at then
+  if not session.completed_at then return 'open' end
+  if changed_at >= before then return 'kept' end
+elseif changed_at and changed_at + retention_ms > now then
+  for _, key in ipairs(ALL) do redis.call('PEXPIRE', key, ms(changed_at + retention_ms - now)) end
+  return 'kept'
+end
+if not is_dry then
+  redis.call('UNLINK', unpack(ALL))
+  redis.call('ZREM', SESSIONS, id)
+end
+return changed_at and 'deleted' or 'kept'

@@ -1,0 +1,158 @@
+-- Decides whether a finished run is deleted, and deletes it. Included by expire.lua and review.lua. The model is
+-- memory/expiry.ts.
+--
+-- The score of a run in `retention` is only the time of its next check. Its end time and the policy decide.
+-- ARGV[4..]: the maximum number of tasks to delete, 1 with PostgreSQL | 0
+local max, has_postgres = tonumber(ARGV[4]), ARGV[5] == '1'
+local visited, deleted = 0, 0
+local retention, burying = PREFIX .. ':retention', PREFIX .. ':burying'
+
+-- A dead letter is built from its task's record, so a run with an unpublished one is kept and rechecked after this
+-- time.
+local LATER_MS = 60000
+-- The time between checks of a run that an indexed dead letter or a waiting handler needs.
+local NEEDED_CHECK_MS = math.min(RETENTION, 3600000)
+
+-- Whether a task has a dead letter that retains it. A message holds neither dependencies nor dependents, so only a task
+-- that has never been part of a run can be replayed without its record. An id with a key does not prove that.
+local function has_letter(id)
+  local task = HMGET(key_of('task', id), TASK.state, TASK.deaths, TASK.finished_at, TASK.retired_by, TASK.in_run)
+  if task.state ~= 'dead' or not task.deaths or task.retired_by then return false end
+  if not task.in_run and split(id) == id then return false end
+  return tonumber(redis.call('ZSCORE', PREFIX .. ':letters', id .. ':' .. task.deaths)) == tonumber(task.finished_at)
+end
+
+-- The number of tasks checked for dead letters per call (over all runs) and per command.
+local MAX_CHECKED, CHECK_BATCH_SIZE = 5000, 1000
+local checked = 0
+-- The whole run is checked before any of it is deleted.
+-- -> the time of the next check | false: it has no dead letter | nil: the run is long, and the next call continues
+-- `is_kept`: another check for each task of a run with failures. If it holds, the result is true.
+local function waits_for_letter(id, run_key, members, may_have_letter, is_kept)
+  if not may_have_letter and redis.call('EXISTS', burying) == 0 then return false end
+  local from = members and tonumber(redis.call('HGET', run_key, RUN.letters_checked)) or 0
+  local size = members and redis.call('LLEN', members) or 1
+  local to = math.min(size, from + MAX_CHECKED - checked)
+  checked = checked + to - from
+  for first = from, to - 1, CHECK_BATCH_SIZE do
+    local ids = members and redis.call('LRANGE', members, first, math.min(to, first + CHECK_BATCH_SIZE) - 1) or { '' }
+    for i, key in ipairs(ids) do ids[i] = join(id, key) end
+    for i, score in ipairs(redis.call('ZMSCORE', burying, unpack(ids))) do
+      if score then return now + LATER_MS end
+      if may_have_letter and has_letter(ids[i]) then return now + NEEDED_CHECK_MS end
+      if may_have_letter and is_kept and is_kept(ids[i]) then return true end
+    end
+  end
+  if to == size then return false end
+  redis.call('HSET', run_key, RUN.letters_checked, to)
+  return nil
+end
+
+-- Waiting handlers reread this run's results on every attempt, including after a replay, so the run is retained as long
+-- as their tasks.
+-- -> the time of the next check | nil: this task does not need it
+local function reads_until(reader, cutoff)
+  local task = HMGET(key_of('task', reader), TASK.state, TASK.finished_at)
+  if not task.state then return nil end
+  if not task.finished_at then return now + NEEDED_CHECK_MS end
+  if tonumber(task.finished_at) > cutoff then return task.finished_at + RETENTION end
+  if has_letter(reader) then return now + NEEDED_CHECK_MS end
+end
+
+-- -> the time of the next check | nil: no task needs the run
+local function needed_until(id)
+  local readers = PREFIX .. ':kept:' .. id
+  for _ = 1, 100 do
+    local reader = redis.call('ZRANGE', readers, 0, 0)[1]
+    if not reader then return nil end
+    local later = reads_until(reader, now - RETENTION)
+    if later then return later end
+    redis.call('ZREM', readers, reader)
+  end
+  return now
+end
+
+local KINDS = { 'task', 'body', 'outcome', 'open', 'after', 'dependents', 'watchers', 'fallen', 'history', 'once', 'handoffs' }
+local function delete(id)
+  for _, kind in ipairs(KINDS) do redis.call('UNLINK', key_of(kind, id)) end
+  -- Tasks that are still waiting for this one resume at a manager's next check.
+  redis.call('UNLINK', PREFIX .. ':waiters:' .. id, PREFIX .. ':kept:' .. id)
+  redis.call('ZREM', PREFIX .. ':deadlines', id)
+  redis.call('ZREM', PREFIX .. ':releasing', id)
+  deleted = deleted + 1
+end
+
+local function is_exhausted() return visited >= max or checked >= MAX_CHECKED end
+
+-- A standalone task has no run state, and no list of members.
+local function members_of(id, run) return run.state and PREFIX .. ':members:{' .. id .. '}' end
+
+local function read_run(id)
+  local run = HMGET(key_of('run', id), RUN.state, RUN.half_deleted, RUN.failed, RUN.finished_at)
+  run.finished_at = tonumber(run.finished_at or not run.state and redis.call('HGET', key_of('task', id), TASK.finished_at) or '')
+  return run
+end
+
+local function letter_check(id, run, is_kept)
+  local has_failures = (tonumber(run.failed) or 0) > 0 or split(id) ~= id
+  return waits_for_letter(id, key_of('run', id), members_of(id, run), has_failures, is_kept)
+end
+
+local function first_task(id, run)
+  return run.state and join(id, redis.call('LINDEX', members_of(id, run), 0) or '') or id
+end
+
+-- The marks of a cancelled tree are checked again when tasks that they cover are deleted.
+local has_marks
+local function check_marks(id, run)
+  if has_marks == nil then has_marks = redis.call('EXISTS', PREFIX .. ':sweeps') == 1 end
+  if not has_marks then return end
+  local root = redis.call('HGET', key_of('task', first_task(id, run)), TASK.root) or split(id)
+  redis.call('ZADD', PREFIX .. ':sweeps', 'XX', 'LT', NOW, root)
+end
+
+-- Call when a run's tasks are deleted. With PostgreSQL, the budget of a tree is deleted with its last run.
+local function forget_run(id)
+  local indexes = has_postgres and redis.call('HGET', INDEXED, id)
+  unindex_run(id)
+  if not has_postgres then return end
+  local function forget_if_empty(root)
+    local tree = PREFIX .. ':tree:{' .. root .. '}'
+    if redis.call('EXISTS', tree, key_of('task', root), key_of('run', root)) == 0 then forget_budget(PREFIX, root) end
+  end
+  forget_if_empty(id)
+  for root in string.gmatch(indexes or '', 'tree:{(.-)}') do forget_if_empty(root) end
+end
+
+-- Deletes as many tasks of a run as `max` allows. Any sweep deletes the rest. -> whether the run is gone
+local function delete_run(id, run)
+  check_marks(id, run)
+  if run.state then
+    local run_key = key_of('run', id)
+    local keys = redis.call('LPOP', members_of(id, run), max - visited) or {}
+    visited = visited + #keys
+    for _, key in ipairs(keys) do
+      -- Tasks that were never accepted did not end, so they may still be in the approvals index.
+      if run.state == 'open' then
+        stop_asking(join(id, key), redis.call('HGET', key_of('task', join(id, key)), TASK.approval))
+      end
+      delete(join(id, key))
+    end
+    if redis.call('LLEN', members_of(id, run)) > 0 then
+      redis.call('HSET', run_key, RUN.half_deleted, 1)
+      redis.call('ZADD', retention, 'LT', NOW, id)
+      return false
+    end
+    redis.call('DEL', run_key, PREFIX .. ':kept:' .. id, PREFIX .. ':waiters:#run:' .. id, key_of('watchers', id), key_of('dependents', id), key_of('reviving', id))
+    redis.call('ZREM', PREFIX .. ':releasing', id)
+    -- The entry remains if an earlier version ended the run.
+    redis.call('HDEL', PREFIX .. ':underway', id)
+  else
+    visited = visited + 1
+    delete(id)
+  end
+  redis.call('ZREM', retention, id)
+  redis.call('ZREM', PREFIX .. ':runs', id)
+  forget_run(id)
+  return true
+end
