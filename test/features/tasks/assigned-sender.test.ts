@@ -42,7 +42,9 @@ it.each([
   ['a task that is missing is stored again', '86400000', 'ready'],
   ['a task that may have ended and been deleted is not', '1000', undefined],
 ])('%s', async (_, MUSTER_RETENTION_MS, status) => {
-  const instance = await open({ MUSTER_RETENTION_MS });
+  const policy = { ...world.retention.known, tasksMs: Number(MUSTER_RETENTION_MS) };
+  await world.retention.swap({}, { manager: { ...policy, renewals: 0 } });
+  const instance = await open({});
   instance.dispatcher.dispatch([TASK]);
   await settle();
   clock.advance(3000);
