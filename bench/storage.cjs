@@ -156,8 +156,8 @@ async function fill({ prefix, sql }, from, to) {
       SELECT 'made-' || i AS id, $3::bigint - i::bigint * 7919 % (29 * 86400) * 1000 AS at, name, term
       FROM generate_series($1::int, $2::int - 1) AS i JOIN ${prefix}.customers ON n = CASE i % 10 WHEN 0 THEN 0 ELSE 1 + i % 49999 END
     ), trees AS (
-      INSERT INTO ${prefix}.archived_trees (root, part, labels, type, state, cost, tasks, submitted_at, finished_at, needed_at, read_at, letters, record)
-      SELECT id, 0, jsonb_build_object('customer', name), 'trivial', 'completed', '{}', 1, at, at, at, at, '{}',
+      INSERT INTO ${prefix}.archived_trees (root, part, labels, type, state, cost, runs, tasks, submitted_at, finished_at, needed_at, read_at, letters, queued, record)
+      SELECT id, 0, jsonb_build_object('customer', name), 'trivial', 'completed', '{}', 1, 1, at, at, at, at, '{}', '{}',
         (SELECT record FROM ${prefix}.archived_trees LIMIT 1) FROM made
     ), runs AS (
       INSERT INTO ${prefix}.archived_runs SELECT id, 0, id, at, (SELECT listed FROM ${prefix}.archived_runs LIMIT 1),

@@ -4,6 +4,7 @@ import type { Redis } from 'ioredis';
 import type { Postgres } from '../../base/postgres/client.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
+import type { Purge, Reviewed } from '../retention/contract.js';
 import type { TaskStore } from '../tasks/store.js';
 import { Marks } from './marks.js';
 import { ArchiveTables, type ExpiredTree } from './postgres-store.js';
@@ -11,7 +12,7 @@ import { ArchiveReader } from './reader.js';
 import { MAX_RECORD_BYTES } from './record.js';
 import { type Claim, RedisTrees, type WholeTree } from './redis-trees.js';
 import { toRow } from './rows.js';
-import type { Archive, Archiving, Expiry, ExpiryOptions } from './store.js';
+import type { Archive, Archiving } from './store.js';
 
 export interface ArchiveDeps {
   readonly redis: Redis;
@@ -114,25 +115,40 @@ export class PostgresArchive implements Archive {
     return { ...whole, tasks };
   }
 
-  async expire(before: number, { isDryRun = false, signal }: ExpiryOptions = {}): Promise<Expiry> {
-    let [trees, tasks, kept] = [0, 0, 0];
-    for (let last: ExpiredTree | undefined; !signal?.aborted; ) {
-      const page = await this.tables.expired(before, last, PAGE);
-      const needed = await Promise.all(page.map(({ letters }) => this.#hasLetter(letters)));
-      const free = new Map(page.flatMap((tree, i) => (needed[i] ? [] : [[tree.root, tree.tasks] as const])));
-      const roots = [...free.keys()];
-      const isDeleting = !isDryRun && roots.length > 0;
-      for (const root of isDeleting
-        ? await this.tables.delete(roots, before, (names) => this.marks.remove(names))
-        : roots) {
-        trees += 1;
-        tasks += free.get(root)!;
+  async *expire({ before, dryRun, drained }: Purge): AsyncGenerator<Reviewed> {
+    for (let page: ExpiredTree[] | undefined; page === undefined || page.length === PAGE; ) {
+      page = await this.tables.expired(before, page?.at(-1), PAGE);
+      const reasons = await Promise.all(page.map((tree) => this.#whyKept(tree, drained)));
+      // A tree that has returned to Redis is counted there.
+      const isCounted = await Promise.all(page.map(({ root }) => this.holds(root)));
+      const free = page.flatMap(({ root }, i) => (reasons[i] === undefined ? [root] : []));
+      const unmark = (names: string[]) => this.marks.remove(names);
+      const gone = new Set(dryRun || free.length === 0 ? free : await this.tables.delete(free, before, unmark));
+      const [deleted, kept] = [
+        { runs: 0, tasks: 0 },
+        { replayable: 0, queued: 0 },
+      ];
+      for (const [i, { root, runs, tasks }] of page.entries()) {
+        if (!isCounted[i]) continue;
+        if (reasons[i] !== undefined) kept[reasons[i]] += runs;
+        if (!gone.has(root)) continue;
+        deleted.runs += runs;
+        deleted.tasks += tasks;
       }
-      kept += page.length - free.size;
-      if (page.length < PAGE) break;
-      last = page.at(-1);
+      yield { deleted, kept };
     }
-    return { trees, tasks, kept };
+  }
+
+  /** By the rules of expiry.lua and review.lua. */
+  async #whyKept(
+    { letters, queued }: ExpiredTree,
+    drained: Purge['drained'],
+  ): Promise<'replayable' | 'queued' | undefined> {
+    if (await this.#hasLetter(letters)) return 'replayable';
+    const { redis, keys } = this.#deps;
+    const unknown = drained === undefined ? [] : queued.filter((capability) => !drained.includes(capability));
+    const counts = unknown.length === 0 ? [] : await withStoreErrors(() => redis.hmget(keys.leftovers, ...unknown));
+    return counts.some((count) => count !== null) ? 'queued' : undefined;
   }
 
   async #hasLetter(ids: readonly string[]): Promise<boolean> {

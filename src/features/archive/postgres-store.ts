@@ -18,12 +18,14 @@ const VERSIONS: readonly Version[] = [
       type text NOT NULL,
       state text NOT NULL,
       cost jsonb NOT NULL,
+      runs integer NOT NULL,
       tasks integer NOT NULL,
       submitted_at bigint NOT NULL,
       finished_at bigint NOT NULL,
       needed_at bigint NOT NULL,
       read_at bigint NOT NULL,
       letters text[] NOT NULL,
+      queued text[] NOT NULL,
       is_replayed boolean NOT NULL DEFAULT false,
       record bytea NOT NULL,
       output bytea,
@@ -80,8 +82,10 @@ export interface FoundRun extends RunCursor {
 export interface ExpiredTree {
   readonly root: string;
   readonly needed_at: string;
+  readonly runs: number;
   readonly tasks: number;
   readonly letters: readonly string[];
+  readonly queued: readonly string[];
 }
 
 export interface PackedTree {
@@ -275,7 +279,7 @@ export class ArchiveTables {
   /** The trees that were last needed before a time, in that order. */
   expired(before: number, after: ExpiredTree | undefined, limit: number): Promise<ExpiredTree[]> {
     return this.#tables.query<ExpiredTree>(
-      `SELECT root, needed_at, tasks, letters FROM ${this.#schema}.archived_trees
+      `SELECT root, needed_at, runs, tasks, letters, queued FROM ${this.#schema}.archived_trees
       WHERE part = $1 AND needed_at < $2 AND (needed_at, root) > ($3, $4) ORDER BY needed_at, root LIMIT $5`,
       [this.#part, Math.floor(before), after?.needed_at ?? -1, after?.root ?? '', limit],
     );

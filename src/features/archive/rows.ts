@@ -4,7 +4,7 @@ import { toStoredBudget } from '../budgets/fields.js';
 import type { ExecutionState } from '../search/contract.js';
 import { isAlone } from '../tasks/records.js';
 import { divideOutput } from './output.js';
-import { pack } from './record.js';
+import { pack, type TaskLine } from './record.js';
 import type { Claim, WholeTree } from './redis-trees.js';
 import { type RunRow, rowOf, storable } from './terms.js';
 import { ArchivedTree, fieldsOf } from './tree.js';
@@ -18,12 +18,14 @@ export interface TreeRow {
     readonly type: string;
     readonly state: ExecutionState;
     readonly cost: Readonly<Record<string, number>>;
+    readonly runs: number;
     readonly tasks: number;
     readonly submitted_at: number;
     readonly finished_at: number;
     readonly needed_at: number;
     readonly read_at: number;
     readonly letters: readonly string[];
+    readonly queued: readonly string[];
   };
   readonly record: Buffer;
   readonly output: Buffer | null;
@@ -45,6 +47,7 @@ export async function toRow(claim: Claim, whole: WholeTree, readAt: number): Pro
   const own = tree.tasksOf(top);
   const first = fieldsOf(own[0]!);
   const hasDied = own.some(({ fields }) => fields.state === 'dead');
+  const queued = whole.tasks.filter(hasEndedInQueue);
   const labels = Object.entries({ ...(first.labels as object), ...run.labels });
   return {
     columns: {
@@ -54,12 +57,17 @@ export async function toRow(claim: Claim, whole: WholeTree, readAt: number): Pro
       type: storable(run.labels.workflow_type ?? first.capability!),
       state: run.status === 'completed' ? 'completed' : hasDied ? 'failed' : 'cancelled',
       cost: toStoredBudget(new Map(Object.entries(whole.tree.budget ?? {}))).spent,
+      runs: whole.runs.length,
       tasks: whole.tasks.length,
       submitted_at: Number(top.at),
       finished_at: claim.finished_at,
-      needed_at: Math.max(claim.finished_at, claim.read_until),
+      needed_at: queued.reduce(
+        (last, { fields }) => Math.max(last, Number(fields.due_at ?? 0)),
+        Math.max(claim.finished_at, claim.read_until),
+      ),
       read_at: readAt,
       letters: lettersOf(whole),
+      queued: [...new Set(queued.map(({ fields }) => fields.capability!))],
     },
     record: record!,
     output: output!,
@@ -68,7 +76,12 @@ export async function toRow(claim: Claim, whole: WholeTree, readAt: number): Pro
   };
 }
 
-/** The dead letters whose replay needs the record, by the rule of expire.lua. */
+/** Its message may still be in RabbitMQ. An agent that finds no record for a message runs the task. */
+function hasEndedInQueue({ fields: { state, ready_at = '0', due_at = '0', started_at = '0' } }: TaskLine): boolean {
+  return state !== 'completed' && Math.max(Number(ready_at), Number(due_at)) > Number(started_at);
+}
+
+/** The dead letters whose replay needs the record, by the rule of expiry.lua. */
 function lettersOf({ tasks }: WholeTree): string[] {
   return tasks.flatMap((line) => {
     if (line.fields.state !== 'dead') return [];

@@ -1,5 +1,6 @@
 // The interface of the archive. Invariant: a finished tree is in Redis or, once it is marked there, whole in PostgreSQL.
 // The other stores read it from either place, and restore it before they change it (read-through.ts).
+import type { Purge, Reviewed } from '../retention/contract.js';
 
 export interface Archiving {
   readonly trees: number;
@@ -8,18 +9,6 @@ export interface Archiving {
   readonly skipped: readonly { readonly root: string; readonly why: string }[];
   /** Whether more trees may be due. */
   readonly more: boolean;
-}
-
-export interface Expiry {
-  readonly trees: number;
-  readonly tasks: number;
-  /** The trees that were kept, because the replay of a dead letter needs them. */
-  readonly kept: number;
-}
-
-export interface ExpiryOptions {
-  readonly isDryRun?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -40,8 +29,11 @@ export interface Archive {
   moveDue(afterMs: number): Promise<Archiving>;
   /** The number of runs that have been due for at least `byMs`. Does not need PostgreSQL. */
   overdue(byMs: number): Promise<number>;
-  /** Deletes the trees that ended before a time, in Unix ms. */
-  expire(before: number, options?: ExpiryOptions): Promise<Expiry>;
+  /**
+   * Deletes the trees that ended before a time, except those that the replay of a dead letter needs. With `drained`, it
+   * also keeps those that may have a message in another queue. Yields after each step.
+   */
+  expire(terms: Purge): AsyncIterable<Reviewed>;
   /** Deletes the chunks of the trees that ended before a time, unless a replay may continue them. */
   expireChunks(before: number): Promise<void>;
 }

@@ -52,6 +52,8 @@ async function* steps(instance: Instance, terms: Purge): AsyncGenerator<Reviewed
   const { ports } = instance;
   if (!terms.dryRun) yield* uncounted(recordEnds(instance));
   yield* ports.tasks.review(terms);
+  // Afterwards, so that a tree that is archived in between is not missed.
+  for (const archive of ports.archives ?? []) yield* archive.expire(terms);
   yield* ports.votes.review(terms);
   yield* ports.threads.review(terms);
   yield* ports.sessions.review(terms);

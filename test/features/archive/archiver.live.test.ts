@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { purge } from '../../../src/features/retention/purge.js';
 import { startServices } from '../../../src/local/services.js';
 import { Chance } from '../../../src/testing/index.js';
 import { deleteKeys } from '../../support/delete-keys.js';
@@ -46,7 +47,7 @@ describeWithPostgres('the archiver', () => {
     expect(await w.client.result(id)).toEqual({ text: 'kept' });
   });
 
-  it('lets chunks expire first, and then everything, after which the id is free', async () => {
+  it('lets chunks expire first, and a purge delete the rest, after which the id is free', async () => {
     w = await archiveWorld();
     const submit = () => w.client.submit('parent', { children: 1, text: 'secret' }, { idempotencyKey: 'k' });
     const { id } = await submit();
@@ -61,10 +62,13 @@ describeWithPostgres('the archiver', () => {
     for (const tree of [true, false]) await expect(chunks(tree)).rejects.toMatchObject({ code: 'OUTPUT_GONE' });
     await archiveAll(w);
 
-    const expiry = { trees: 1, kept: 0 };
-    expect(await archive.expire(Date.now() - 60_000)).toMatchObject({ trees: 0 });
-    expect(await archive.expire(Date.now() + 1000, { isDryRun: true })).toMatchObject(expiry);
-    expect(await archive.expire(Date.now() + 1000)).toMatchObject(expiry);
+    const purged = async (ageMs: number, dryRun = false) =>
+      (await purge(w.client.instance, { before: { ageMs }, dryRun })).deleted;
+    const size = { runs: 2, tasks: (await w.client.tasks({ root: id })).length };
+    expect(await purged(60_000)).toMatchObject({ runs: 0 });
+    expect(await purged(0, true)).toMatchObject(size);
+    expect(await purged(0)).toMatchObject(size);
+    expect(await rows('workflow_log')).toBe(0);
     for (const table of ['trees', 'runs', 'terms', 'chunks']) expect(await rows(`archived_${table}`)).toBe(0);
     expect(
       Object.keys(await w.redis.hgetall(`${w.keyPrefix}:once:#archived`)).filter((field) => field[0] !== '#'),

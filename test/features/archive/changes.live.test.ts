@@ -1,5 +1,6 @@
 // What changes an archived tree, or depends on one, works as it does in Redis.
 import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
+import { purge } from '../../../src/features/retention/purge.js';
 import { capability } from '../../../src/index.js';
 import { eventually } from '../../support/eventually.js';
 import { describeWithPostgres } from '../../support/postgres.js';
@@ -12,6 +13,8 @@ describeWithPostgres('an archived tree', () => {
     w = await archiveWorld();
   });
   afterAll(() => w.close());
+
+  const purgeAll = (dryRun: boolean) => purge(w.client.instance, { before: { ageMs: 0 }, dryRun });
 
   async function archived(...ids: string[]): Promise<void> {
     await Promise.all(ids.map((id) => w.client.runOutcome(id)));
@@ -75,7 +78,7 @@ describeWithPostgres('an archived tree', () => {
     await settled(w.client);
     await archived(id);
     // Retention keeps what the replay needs.
-    expect(await w.client.instance.ports.archives![0]!.expire(Date.now() + 60_000)).toMatchObject({ kept: 1 });
+    expect(await purgeAll(true)).toMatchObject({ kept: { replayable: 1 } });
     failing.delete('replayed');
     await (await DeadLetters.of(w.client.instance)).replay({ filter: {} });
     expect(await w.client.result(`${id}.c`)).toEqual({ text: 'after' });
@@ -109,6 +112,7 @@ describeWithPostgres('an archived tree', () => {
     const next = await w.client.submit('late');
     await w.client.cancel(id);
     await archived(id);
+    expect(await purgeAll(true)).toMatchObject({ kept: { queued: 1 } });
     await w.join('bob', late);
     await w.client.result(next);
     expect(handled).toEqual([next.id]);

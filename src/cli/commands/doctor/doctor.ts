@@ -8,6 +8,7 @@ import type { Bus } from '../../../base/bus/port.js';
 import { deadLetterQueue, malformedQueue, taskQueue, unroutedQueue } from '../../../base/bus/topology.js';
 import { errorMessage, errorRecord } from '../../../base/errors/record.js';
 import { clientTls } from '../../../base/net/tls.js';
+import { openPostgres } from '../../../base/postgres/client.js';
 import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
 import { type Config, loadConfig } from '../../../base/process/config.js';
 import { redactUrl } from '../../../base/redis/address.js';
@@ -18,6 +19,7 @@ import type { Partitions } from '../../../client/partitions.js';
 import { keysFor } from '../../../features/catalog.js';
 import { formatProblems } from '../../../features/formats/rules.js';
 import { NOTIFY_CAPABILITY } from '../../../features/notifications/contract.js';
+import { archiveProblems } from '../../../features/overview/archive.js';
 import { ReadyCount } from '../../../features/overview/ready-count.js';
 import { REDIS_CLI } from '../../../features/overview/server-rules.js';
 import { serverProblems } from '../../../features/overview/servers.js';
@@ -158,13 +160,15 @@ async function inspectStore(url: string, config: Config, findings: Finding[]): P
     await checkStore(url);
     redis = await openRedis({ url, tls: clientTls(config), prefix, name: 'muster-doctor' });
     const keys = keysFor(keyPrefix(redis, prefix));
-    const stores = redisStores({ redis, subscriber: redis, keys });
+    // Only so that the stores know of the archive. Nothing here connects to it.
+    const postgres = openPostgres(config, 'muster-doctor');
+    const stores = redisStores({ redis, subscriber: redis, keys, postgres });
     const { info, clusterNodes } = (await stores.overviews.server())!;
     const before = Date.now();
     const [seconds, micros] = await redis.time();
     const skewMs = (before + Date.now()) / 2 - (Number(seconds) * 1000 + Number(micros) / 1000);
     // The first partition can be inspected without the others.
-    partitions = await readPartitions(config, redis).catch((error) => {
+    partitions = await readPartitions(config, redis, postgres).catch((error) => {
       findings.push(partitionsUnreachable(error));
       return undefined;
     });
@@ -219,7 +223,7 @@ async function inspectPartitions({ stores: { partitions } }: OpenStores): Promis
 
 async function inspectFormats(config: Config, { stores }: OpenStores): Promise<Finding[]> {
   const problems = formatProblems(await stores.formats.readers(), config.MUSTER_POSTGRES_URL !== undefined);
-  return problems.map((problem) => ({ ...problem, level: 'warning' }));
+  return [...problems, ...(await archiveProblems(stores))].map((problem) => ({ ...problem, level: 'warning' }));
 }
 
 async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: Bus | undefined): Promise<Finding[]> {
