@@ -229,6 +229,8 @@ it('performs every read and every administrative operation above maxmemory', asy
   expect(await Promise.all([cancelled, refused].map(statusOf))).toEqual(['cancelled', 'cancelled']);
   await w.until('task.completed', { task: approved });
   expect((await call('listJournal')).text).toContain('task.cancel');
+  await call('purge', { before: 'now' });
+  expect(await statusOf(refused)).toBeUndefined();
   const missed = all.filter(({ id, role }) => ['operator', 'admin'].includes(role) && !called.has(id));
   expect(missed.map(({ id }) => id)).toEqual(['runSchedule']);
 });
