@@ -5,6 +5,7 @@ import type { Redis } from 'ioredis';
 import type { Bus } from '../base/bus/port.js';
 import type { Postgres } from '../base/postgres/client.js';
 import type { Config } from '../base/process/config.js';
+import { remainderIn } from '../base/redis/remainder.js';
 import type { StreamTokenStore } from './access/store.js';
 import type { Archive } from './archive/store.js';
 import { refusingArchived } from './archive/without-postgres.js';
@@ -235,13 +236,14 @@ function storesOn(connections: StoreConnections): Stores {
       return new RedisSessionStore(redis, keys, options);
     }),
     graphs: atFirstUse(() => {
-      if (postgres !== undefined) {
-        const { PostgresGraphStore } =
-          require('./graphs/postgres-store.js') as typeof import('./graphs/postgres-store.js');
-        return new PostgresGraphStore(postgres, options);
-      }
       const { RedisGraphStore } = require('./graphs/redis-store.js') as typeof import('./graphs/redis-store.js');
-      return new RedisGraphStore(redis, keys, options);
+      const inRedis = new RedisGraphStore(redis, keys, options);
+      if (postgres === undefined) return inRedis;
+      const { PostgresGraphStore } =
+        require('./graphs/postgres-store.js') as typeof import('./graphs/postgres-store.js');
+      const { joinGraphStores } = require('./graphs/joined-store.js') as typeof import('./graphs/joined-store.js');
+      const remainder = remainderIn(redis, keys.graphs, keys.graph, 'graphs');
+      return joinGraphStores(new PostgresGraphStore(postgres, options), inRedis, remainder);
     }),
     budgets: atFirstUse(() => {
       const { RedisBudgetStore } = require('./budgets/redis-store.js') as typeof import('./budgets/redis-store.js');
@@ -287,14 +289,16 @@ function storesOn(connections: StoreConnections): Stores {
       return new RedisSyncStore(redis, subscriber, keys, options);
     }),
     workflows: atFirstUse(() => {
-      if (postgres !== undefined) {
-        const { PostgresWorkflowStore } =
-          require('./workflows/postgres-store.js') as typeof import('./workflows/postgres-store.js');
-        return new PostgresWorkflowStore(postgres);
-      }
       const { RedisWorkflowStore } =
         require('./workflows/redis-store.js') as typeof import('./workflows/redis-store.js');
-      return new RedisWorkflowStore(redis, keys);
+      const inRedis = new RedisWorkflowStore(redis, keys);
+      if (postgres === undefined) return inRedis;
+      const { PostgresWorkflowStore } =
+        require('./workflows/postgres-store.js') as typeof import('./workflows/postgres-store.js');
+      const { JoinedWorkflowStore } =
+        require('./workflows/joined-store.js') as typeof import('./workflows/joined-store.js');
+      const remainder = remainderIn(redis, keys.workflowChecks, keys.workflow, 'workflows');
+      return new JoinedWorkflowStore(new PostgresWorkflowStore(postgres), inRedis, remainder);
     }),
     threads: atFirstUse(() => {
       const { RedisThreadStore } = require('./threads/redis-store.js') as typeof import('./threads/redis-store.js');
