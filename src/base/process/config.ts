@@ -15,8 +15,8 @@ const wholeNumber = (example: number, min: number, max: number) =>
     toNumber,
     z
       .int({ error: ({ input }) => `${show(input)} is not a whole number; use digits only, such as ${example}` })
-      .min(min)
-      .max(max),
+      .min(min, `must be at least ${min}`)
+      .max(max, `must be at most ${max}`),
   );
 const number = (fallback: number, min: number, max: number) => wholeNumber(fallback, min, max).default(fallback);
 

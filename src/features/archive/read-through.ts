@@ -1,6 +1,7 @@
 // Puts the archive behind the stores of one partition, so that their callers cannot tell where a tree is.
 
 import type { Redis } from 'ioredis';
+import { overlay } from '../../base/overlay.js';
 import type { Postgres } from '../../base/postgres/client.js';
 import { toStoredBudget } from '../budgets/fields.js';
 import type { BudgetStore } from '../budgets/store.js';
@@ -13,7 +14,6 @@ import type { Stores } from '../stores.js';
 import { ArchiveAccess } from './access.js';
 import { PostgresArchive } from './archive.js';
 import { ArchiveLists } from './lists.js';
-import { overlay } from './overlay.js';
 import type { TreeLine } from './record.js';
 import { withArchivedTasks } from './tasks.js';
 

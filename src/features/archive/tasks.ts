@@ -1,6 +1,7 @@
 // The task store, with the archived tasks.
 
 import { splitTaskId } from '../../base/names.js';
+import { overlay } from '../../base/overlay.js';
 import { isFinal, type Task, type TaskOutcome } from '../tasks/contract.js';
 import { runOfOne, toPastAttempt } from '../tasks/records.js';
 import { QUESTION } from '../tasks/rules/approvals.js';
@@ -8,7 +9,6 @@ import type { TaskStore } from '../tasks/store.js';
 import type { Observed, PageFilter, StoredHandoff, TaskCount, TaskCursor, TaskPage } from '../tasks/store-types.js';
 import type { ArchiveAccess } from './access.js';
 import type { ArchiveLists } from './lists.js';
-import { overlay } from './overlay.js';
 import type { TaskLine } from './record.js';
 import { type ArchivedTree, fieldsOf, outlineOf, PageBuilder, treeTaskOf, wholeOf } from './tree.js';
 

@@ -1,11 +1,11 @@
 // A process without MUSTER_POSTGRES_URL cannot read the archive. It says so, instead of reporting work as missing.
 
 import type { Redis } from 'ioredis';
+import { overlay } from '../../base/overlay.js';
 import type { Keys } from '../catalog.js';
 import type { TaskStore } from '../tasks/store.js';
 import { Archived } from './errors.js';
 import { Marks } from './marks.js';
-import { overlay } from './overlay.js';
 import { refusalOf } from './refusal.js';
 
 export function refusingArchived(live: TaskStore, redis: Redis, keys: Keys): TaskStore {

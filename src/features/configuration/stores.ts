@@ -1,7 +1,8 @@
 // Connects the stores of the features to the configuration in PostgreSQL: their reads verify it first, and their changes
 // are saved before they resolve.
+
+import { overlay } from '../../base/overlay.js';
 import type { KeyStore } from '../access/redis-store.js';
-import { overlay } from '../archive/overlay.js';
 import type { StoredRule } from '../notifications/contract.js';
 import type { Stores } from '../stores.js';
 import type { TaskStore } from '../tasks/store.js';

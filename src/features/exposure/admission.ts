@@ -1,6 +1,7 @@
 // Bounds the unfinished and the daily tasks of an outside caller, across all API processes. A task is recorded before it
 // is stored. Finished tasks are removed only when the caller reaches the limit, so ending a task costs nothing extra.
 import type { Instance } from '../instance.js';
+import { isArchived } from '../tasks/archived.js';
 import { isFinal } from '../tasks/contract.js';
 import { TooManyTasks } from './errors.js';
 
@@ -27,12 +28,13 @@ export async function admit(instance: Instance, caller: string, id: string): Pro
 /** The ids of the caller's unfinished tasks, oldest first. Removes the others from its count. */
 export async function unfinished({ ports }: Instance, caller: string): Promise<string[]> {
   const admitted = await ports.guests.admitted(caller);
-  const stored = await ports.tasks.findTreeTasks(admitted.map(({ id }) => id));
+  const archived = await Promise.all(admitted.map(({ id }) => isArchived(ports, id)));
+  const stored = await ports.tasks.findTreeTasks(admitted.filter((_, i) => !archived[i]).map(({ id }) => id));
   const states = new Map(stored.map(({ id, status }) => [id, status]));
   const [open, ended]: [string[], string[]] = [[], []];
-  for (const { id, at } of admitted) {
+  for (const [i, { id, at }] of admitted.entries()) {
     const state = states.get(id);
-    const isOver = state === undefined ? ports.clock.now() - at > SUBMISSION_MS : isFinal(state);
+    const isOver = archived[i] || (state === undefined ? ports.clock.now() - at > SUBMISSION_MS : isFinal(state));
     (isOver ? ended : open).push(id);
   }
   await ports.guests.release(caller, ended);

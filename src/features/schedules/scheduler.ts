@@ -38,7 +38,7 @@ interface SchedulerDeps {
 /** Submits and dispatches the tasks of due schedules. */
 export function scheduler({ ports, taskCommands, backup, dispatcher, emitter, config }: Instance): Service {
   const { schedules, tasks, clock, random } = ports;
-  const trees = new ScheduledTrees({ tasks, taskCommands, emitter });
+  const trees = new ScheduledTrees({ tasks, stores: ports, taskCommands, emitter });
   const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
   const work = new Scheduler({ schedules, trees, backup, dispatcher, clock, random, emitter, limits });
   return repeat(LOOP, (signal) => work.turn(signal), { clock, emitter, everyMs: INTERVAL_MS, stopWaits: true });

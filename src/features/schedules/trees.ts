@@ -4,6 +4,8 @@
 import { reportFailure } from '../../base/async/service.js';
 import { errorRecord } from '../../base/errors/record.js';
 import type { Emitter } from '../emitter.js';
+import type { Stores } from '../stores.js';
+import { isArchived } from '../tasks/archived.js';
 import { membersOf } from '../tasks/cancellation/members.js';
 import type { TaskCommands } from '../tasks/commands.js';
 import { isFinal } from '../tasks/contract.js';
@@ -15,6 +17,7 @@ const MAX_CACHED = 1000;
 
 export interface ScheduledTreesDeps {
   readonly tasks: TaskStore;
+  readonly stores: Pick<Stores, 'archives' | 'partitions'>;
   readonly taskCommands: TaskCommands;
   readonly emitter: Emitter;
 }
@@ -41,7 +44,8 @@ export class ScheduledTrees {
   }
 
   async #isUnfinished(root: string): Promise<boolean> {
-    const { tasks } = this.#deps;
+    const { tasks, stores } = this.#deps;
+    if (stores.partitions === undefined && (await isArchived(stores, root))) return false;
     const [likely] = await tasks.findTreeTasks([this.#active.get(root) ?? root]);
     if (likely !== undefined && isActive(root, likely)) return true;
     this.#active.delete(root);

@@ -95,8 +95,19 @@ describeWithPostgres('the archiver', () => {
     closing.push(() => postgres.stop());
     w = await archiveWorld({ ...SOON, MUSTER_POSTGRES_URL: postgres.url });
     const old = await w.client.submit('leaf', { name: 'old' }, { idempotencyKey: 'old' });
-    await w.until('archive.stored');
+    // Its overlap policy asks whether the previous task has ended.
+    await w.client.schedules.add({ name: 'often', cron: '* * * * * *', overlap: 'skip', task: { capability: 'leaf' } });
+    await w.until('schedule.fired');
+    await w.client.schedules.pause('often');
+    await haveLeft([old.id]);
     await postgres.kill();
+    const fired = w.seen('schedule.fired').length;
+    await w.client.schedules.resume('often');
+    await eventually(
+      () => w.seen('schedule.fired').length,
+      (count) => count > fired,
+    );
+    await w.client.schedules.remove('often');
     const ids = [];
     for (const options of [{}, { idempotencyKey: 'new' }, { budget: { usd: 1 } }]) {
       const { id } = await w.client.submit('leaf', { text: 'down', usd: 0.5 }, options);
