@@ -1,6 +1,5 @@
 // Lists runs and tasks of Redis and of the archive in one order, as if the archive were another partition.
 
-import { splitTaskId } from '../../base/names.js';
 import { joinRunPages, joinTaskPages } from '../partitions/pages.js';
 import { isFinal, type Task } from '../tasks/contract.js';
 import { isWantedRun } from '../tasks/records.js';
@@ -97,12 +96,13 @@ export class ArchiveLists {
     { tasks, next }: TaskPage,
     filter: PageFilter,
   ): Promise<{ page: TaskPage; kept: ReadonlySet<string> }> {
-    const names = [...new Set([...tasks.map(({ run }) => run), ...(next === undefined ? [] : [next.run])])];
-    const checked = queryOfTasks(filter) === undefined ? [] : names;
-    const locations = await Promise.all(checked.map((run) => this.#access.marks.locate(run)));
-    const kept = new Set(names.filter((_, i) => locations[i]?.place !== 'archive'));
+    const { marks } = this.#access;
+    const names = new Set([...tasks.flatMap(({ id, run }) => [id, run]), ...(next === undefined ? [] : [next.run])]);
+    const checked = queryOfTasks(filter) === undefined ? [] : [...names];
+    const locations = await Promise.all(checked.map((name) => marks.locate(name)));
+    const kept = new Set([...names].filter((_, i) => locations[i]?.place !== 'archive'));
     const rest = next && { next: kept.has(next.run) ? next : { ...next, offset: END } };
-    return { page: { tasks: tasks.filter(({ run }) => kept.has(run)), ...rest }, kept };
+    return { page: { tasks: tasks.filter(({ id }) => kept.has(id)), ...rest }, kept };
   }
 
   async #page(filter: PageFilter, from: TaskCursor | undefined, kept: ReadonlySet<string>): Promise<TaskPage> {
@@ -138,7 +138,7 @@ export class ArchiveLists {
 function interleave(one: readonly Task[], other: readonly Task[]): Task[] {
   const runs = new Map<string, Task[]>();
   for (const task of [...one, ...other]) {
-    const { run } = splitTaskId(task.id);
+    const { run } = task;
     runs.get(run)?.push(task) ?? runs.set(run, [task]);
   }
   const placeOf = ([first]: Task[]): string => `${first!.submitted_at} ${first!.run}`;

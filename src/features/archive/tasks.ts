@@ -13,6 +13,7 @@ import type { TaskLine } from './record.js';
 import { type ArchivedTree, fieldsOf, outlineOf, PageBuilder, treeTaskOf, wholeOf } from './tree.js';
 
 const isDefined = (found: unknown): boolean => found !== undefined;
+const isKnown = ({ outcome }: { readonly outcome: string }): boolean => outcome !== 'unknown';
 const hasItems = (found: readonly unknown[]): boolean => found.length > 0;
 /** A read of several keys may have overlapped the deletion of a finished tree. */
 const never = (): boolean => false;
@@ -126,7 +127,7 @@ function readsOfTasks(live: TaskStore, access: ArchiveAccess): Partial<TaskStore
       one(
         observation.id,
         () => live.observe(observation),
-        ({ outcome }) => outcome !== 'unknown',
+        isKnown,
         (task, _, now) =>
           observation.token === undefined ? observedOf(task, observation.keys, now) : { outcome: 'stale' },
       ),
@@ -135,11 +136,31 @@ function readsOfTasks(live: TaskStore, access: ArchiveAccess): Partial<TaskStore
       one(
         request.id,
         () => live.claim(request),
-        ({ outcome }) => outcome !== 'unknown',
+        isKnown,
         ({ fields }) => ({
           outcome: 'obsolete' as const,
           state: fields.state!,
         }),
+      ),
+    // These change nothing about a finished task.
+    cancel: (id, how) =>
+      one(
+        id,
+        () => live.cancel(id, how),
+        isKnown,
+        ({ fields }) => ({
+          outcome: 'already_final' as const,
+          state: fields.state!,
+          capability: fields.capability!,
+          released: { outcome: 'settled' as const, ready: [], ended: [], more: false },
+        }),
+      ),
+    setPriority: (id, priority) =>
+      one(
+        id,
+        () => live.setPriority(id, priority),
+        isKnown,
+        ({ fields }) => ({ outcome: 'refused' as const, state: fields.state! }),
       ),
     findTreeTasks: (ids) =>
       inOrder(
@@ -232,10 +253,9 @@ function changes(live: TaskStore, access: ArchiveAccess): Partial<TaskStore> {
     submitRun: (...args) => access.change(() => live.submitRun(...args)),
     redrive: (redrive) => of(redrive.id, () => live.redrive(redrive), true),
     retire: (id, workflow) => of(id, () => live.retire(id, workflow)),
-    cancel: (id, how) => of(id, () => live.cancel(id, how)),
-    markCancelled: (request) => of(request.id, () => live.markCancelled(request)),
+    // A task that died while it waited for an approval can receive that before its replay.
     approve: (id, answer) => of(id, () => live.approve(id, answer)),
-    setPriority: (id, priority) => of(id, () => live.setPriority(id, priority)),
+    markCancelled: (request) => of(request.id, () => live.markCancelled(request)),
     async forget(id, keys) {
       await live.forget(id, keys);
       if (await access.restore(id)) await live.forget(id, keys);

@@ -1,6 +1,5 @@
 // Merges one sorted page from each partition into a single page.
 
-import { splitTaskId } from '../../base/names.js';
 import type { Task } from '../tasks/contract.js';
 import { isNewer } from '../tasks/records.js';
 import type { TaskStore } from '../tasks/store.js';
@@ -69,11 +68,11 @@ export async function joinTaskPages(pages: readonly TaskPage[], limit: number, s
     pages.flatMap(({ tasks }) => tasks),
   );
   const parts = pages.map(({ tasks, next }) => ({ items: tasks, next }));
-  const placeOf = ({ id }: Task): TaskCursor => places.get(splitTaskId(id).run)!;
+  const placeOf = ({ id }: Task): TaskCursor => places.get(id)!;
   const { items, next, isFull } = mergePages(parts, limit, placeOf, isEarlier);
   if (!isFull) return { tasks: items, ...(next === undefined ? {} : { next }) };
   const last = items.at(-1)!;
-  const { run } = splitTaskId(last.id);
+  const { run } = placeOf(last);
   // Use the partition's cursor if its page ended at the same task. Otherwise look up the position.
   const known = pages.find((page) => page.tasks.at(-1) === last)?.next;
   if (known?.run === run) return { tasks: items, next: known };
@@ -81,14 +80,18 @@ export async function joinTaskPages(pages: readonly TaskPage[], limit: number, s
   return { tasks: items, next: { ...placeOf(last), offset } };
 }
 
-/** The list positions of the runs that these tasks belong to. */
+/** By task: the list position of its run. */
 async function placesOf(storeOf: StoreOf, tasks: readonly Task[]): Promise<ReadonlyMap<string, TaskCursor>> {
-  const submitted = new Map(tasks.map(({ id, submitted_at }) => [splitTaskId(id).run, submitted_at]));
   // A task may have been added to its run later.
-  const runs = [
-    ...new Set(tasks.map(({ id }) => splitTaskId(id)).flatMap(({ run, key }) => (key === '' ? [] : [run]))),
-  ];
-  for (const run of await Promise.all(runs.map((id) => storeOf(id).findRun(id))))
-    if (run !== undefined) submitted.set(run.id, run.submitted_at);
-  return new Map([...submitted].map(([run, time]) => [run, { run, at: String(Date.parse(time)), offset: 0 }]));
+  const ids = [...new Set(tasks.flatMap(({ run, key }) => (key === '' ? [] : [run])))];
+  const found = await Promise.all(ids.map((id) => storeOf(id).findRun(id)));
+  const runs = new Map(ids.map((id, i) => [id, found[i]]));
+  // Another program may publish a standalone task with an id of the form '<run>.<key>'.
+  const isMember = async ({ id, run }: Task): Promise<boolean> =>
+    runs.get(run)?.total === 1 ? (await storeOf(run).runTasks(run)).includes(id) : runs.get(run) !== undefined;
+  const placeOf = async (task: Task): Promise<[string, TaskCursor]> => {
+    const { id, submitted_at } = (await isMember(task)) ? runs.get(task.run)! : task;
+    return [task.id, { run: id, at: String(Date.parse(submitted_at)), offset: 0 }];
+  };
+  return new Map(await Promise.all(tasks.map(placeOf)));
 }

@@ -292,7 +292,7 @@ function isoOf(moment: Date | string | undefined): string | undefined {
  * `caller` is the submitting request or handler. Rejects with the errors of Client.submit.
  */
 export async function submitTask(
-  { taskCommands, ports, config, offerWatch }: Instance,
+  { id: instance, taskCommands, ports, config, offerWatch }: Instance,
   given: SingleTaskSpec & Pick<TaskMessage, 'results_of'>,
   caller: Origin | undefined,
   how: {
@@ -324,6 +324,9 @@ export async function submitTask(
     if (run === undefined) {
       const { id, deduplicated } = await taskCommands.submit(spec, from, how.idempotencyKey, how.id);
       submittedRun(splitTaskId(id).run);
+      // Retention and purges then keep these results as long as the task.
+      const needed = deduplicated ? undefined : spec.results_of?.map(({ task }) => task);
+      if (needed !== undefined) await ports.tasks.taskTimes(needed, { id, instance });
       offerWatch?.submitted(spec.capability, id);
       return new TaskHandle(id, deduplicated);
     }

@@ -1,6 +1,7 @@
 // What changes an archived tree, or depends on one, works as it does in Redis.
 import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
 import { purge } from '../../../src/features/retention/purge.js';
+import { eachTask } from '../../../src/features/tasks/views/list.js';
 import { capability } from '../../../src/index.js';
 import { eventually } from '../../support/eventually.js';
 import { describeWithPostgres } from '../../support/postgres.js';
@@ -137,6 +138,58 @@ describeWithPostgres('an archived tree', () => {
     expect(await w.client.instance.ports.archives![0]!.holds(earlier.id)).toBe(false);
     await w.client.approve(id);
     expect(await w.client.result(id)).toEqual({ text: 'earlier' });
+  });
+
+  it('stays while a task that names it in `dependencies` waits', async () => {
+    const a = await w.client.submit('leaf', { text: 'needed' });
+    await archived(a.id);
+    await w.join(
+      'di',
+      capability('uses').handle((_, context) => context.dependencies()),
+    );
+    const task = await w.client.submit('uses', {}, { dependencies: { a }, requiresApproval: true });
+    await archiveAll(w);
+    await purgeAll(false);
+    await w.client.approve(task);
+    expect(await w.client.result(task)).toEqual({ a: { text: 'needed' } });
+  });
+
+  it('is told apart from published tasks whose ids begin with its own', async () => {
+    const channel = await (await w.amqp()).createConfirmChannel();
+    const publish = async (id: string, more = {}) => {
+      const body = { id, capability: 'leaf', parameters: { name: id }, labels: { kind: 'dotted' }, ...more };
+      channel.publish(`${w.prefix}.task`, 'task.leaf.p2', Buffer.from(JSON.stringify(body)), {
+        contentType: 'application/json',
+      });
+      await eventually(() => w.client.task(id), Boolean);
+    };
+    const listed = async () => {
+      const ids: string[] = [];
+      for await (const { id } of eachTask(w.client.instance.ports.tasks, { labels: { kind: 'dotted' }, limit: 1 }))
+        ids.push(id);
+      return ids;
+    };
+    for (const id of ['x', 'x.a', 'x.b', 'y.a']) await publish(id);
+    await publish('x.waits', { constraints: { requires_approval: true } });
+    await Promise.all(['x.a', 'x.b', 'y.a'].map((id) => w.client.result(id)));
+    await w.client.result('x');
+    const expected = await listed();
+    await archived('x');
+    expect(await listed()).toEqual(expected);
+
+    await publish('x.a');
+    await w.client.instance.ports.tasks.forget('x.b', ['none']);
+    await w.client.approve('x.waits');
+    await w.client.result('x.waits');
+    expect(await listed()).toEqual(expected);
+    expect(expected.map((id) => runs.get(id))).toEqual([1, 1, 1, 1, 1]);
+
+    await w.client.run({
+      id: 'y',
+      tasks: ['a', 'b'].map((key) => ({ key, capability: 'leaf', parameters: { text: key } })),
+    });
+    await w.client.runOutcome('y');
+    expect(await w.client.result('y.a')).toEqual({ text: 'a' });
   });
 
   it('keeps the submissions that were merged into it', async () => {

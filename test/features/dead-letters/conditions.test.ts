@@ -121,6 +121,7 @@ describe('after the retention period', () => {
   it('a task whose run was deleted runs only if forced', async () => {
     await failRun('parse');
     const [letter] = await world.until(desk.select({}));
+    await outliveRetention();
     // Without an entry in the index, the run is deleted as by an earlier version.
     const { letters, world: stored } = world.client.instance.ports as MemoryPorts;
     stored.letters.letters.clear();

@@ -23,7 +23,8 @@ end
 local function is_archived(id)
   if is_marked(id) then return true end
   local run = has_archive and string.match(id, '^([^.]*)%.')
-  return run and is_marked(run) or false
+  -- Another program may publish a standalone task whose id looks like that of a task of a run.
+  return run and is_marked(run) and not redis.call('ZSCORE', ARGV[1] .. ':runs', id) or false
 end
 
 -- For a new run or task with these indexes (run-indexes.lua). -> its id or its root, if that is archived | nil

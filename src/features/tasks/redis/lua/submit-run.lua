@@ -70,6 +70,14 @@ local function layout(i)
   return fields, dependencies, dependencies + ARGV[dependencies - 1]
 end
 
+-- A published task may have the id of one of these tasks.
+local at = has_archive and FIRST_RECORD
+while at and ARGV[at] do
+  local id = join(run, ARGV[at + 1])
+  if is_marked(id) then return { 'archived', id } end
+  at = ARGV[at] == 'T' and select(3, layout(at)) or at + 3 + ARGV[at + 2]
+end
+
 if mode == 'new' then
   if status then
     if redis.call('HGET', run_key, RUN.digest) ~= digest then return { 'conflict' } end
