@@ -20,6 +20,8 @@ const OTHERS = new Set([
   'discard',
   'restore',
   'save',
+  'memory',
+  'expire',
 ]);
 const WITHOUT = /^(access|local|reference|testing|cli\/commands\/access)\//;
 

@@ -6,7 +6,7 @@ export function registerAudit(program: Command): void {
   const audit = program.command('audit');
   withAction(
     audit
-      .description("check that queues and indexes are consistent with every task's state; exit 1 if not")
+      .description('check that queues and indexes are consistent with the state of every task in Redis; exit 1 if not')
       .option('-r, --run <id>', 'check only this run, and skip the queues')
       .option('--repair', 'repair what can be repaired safely'),
     async () => (await import('./audit.js')).audit,

@@ -16,6 +16,9 @@ const WHY: Record<keyof PurgeReport['kept'], string> = {
     "dead letters, with their inputs and histories. Delete them with 'muster dlq discard', then purge again",
 };
 
+/** Other workflows are counted among the tasks. */
+const NAMES: Readonly<Record<string, string>> = { tasks: 'tasks and workflows', workflows: 'workflows without a task' };
+
 const digits = (count: number): string => count.toLocaleString('en-US');
 
 export async function purge(output: Output, _: readonly unknown[], options: Options): Promise<number> {
@@ -33,7 +36,7 @@ function reportText({ before, dry_run, deleted, kept }: PurgeReport): string[] {
   const reasons = (Object.keys(WHY) as (keyof typeof WHY)[]).filter((why) => kept[why] > 0);
   return [
     `${dry_run ? 'Would delete' : 'Deleted'} what finished before ${before}:`,
-    ...pairs(Object.entries(deleted).map(([what, count]): [string, string] => [what, digits(count)])),
+    ...pairs(Object.entries(deleted).map(([what, count]): [string, string] => [NAMES[what] ?? what, digits(count)])),
     ...(reasons.length === 0 ? [] : ['', dry_run ? 'Would keep:' : 'Kept:']),
     ...pairs(reasons.map((why): [string, string] => [digits(kept[why]), WHY[why]])),
   ];
