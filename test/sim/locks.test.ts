@@ -5,6 +5,8 @@ import { testSeeds } from '../support/seeds.js';
 import { lockPlan, type Seen } from './lockers.js';
 
 const SEEDS = 75;
+/** Few seeds pause a holder at the right moment, and any new service changes which. */
+const MAX_SEEDS = 400;
 
 it.each([
   ['whatever fails', false],
@@ -13,7 +15,8 @@ it.each([
   'an exclusive lock never has two active holders, %s',
   async (_, rewind) => {
     const seen: Seen = { held: 0, refused: 0, collisions: [] };
-    for (const seed of testSeeds(SEEDS)) {
+    for (const [i, seed] of testSeeds(MAX_SEEDS).entries()) {
+      if (i >= SEEDS && seen.refused > 0) break;
       const { violations } = await simulate(lockPlan(seed, seen, rewind));
       expect({ seed, collisions: seen.collisions, violations }).toEqual({ seed, collisions: [], violations: [] });
     }
