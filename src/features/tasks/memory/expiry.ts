@@ -101,9 +101,10 @@ function isQueued(model: TaskModel, id: string, { drained = [] }: Purge): boolea
 }
 
 function isBelowUnfinished(model: TaskModel, run: string): boolean {
-  const root = rootOf(model, run);
-  if (model.runs.get(root)?.state === 'running') return true;
-  return [root, ...pathOf(firstTask(model, run)?.task.lineage ?? {})].some((id) => {
+  // A standalone task with an id of the form '<run>.<key>' is not below that run.
+  const roots = [rootOf(model, run)].filter((root) => root !== splitTaskId(run).run);
+  if (roots.some((root) => model.runs.get(root)?.state === 'running')) return true;
+  return [...roots, ...pathOf(firstTask(model, run)?.task.lineage ?? {})].some((id) => {
     const ancestor = model.tasks.get(id);
     return ancestor !== undefined && ancestor.finishedAt === undefined;
   });
