@@ -1,4 +1,4 @@
-// Managers archive by themselves, apply the retention policy to the archive, and outlast the loss of either server.
+// Managers archive automatically, apply the retention policy to the archive, and outlast the loss of either server.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

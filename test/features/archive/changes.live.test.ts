@@ -125,7 +125,7 @@ describeWithPostgres('an archived tree', () => {
     await archived(earlier.id);
     const reader = capability('reader').handle(async (_, context) => {
       const result = await context.result(earlier.id);
-      await context.approval('go on');
+      await context.approval('continue');
       return result;
     });
     await w.join('cy', reader);
