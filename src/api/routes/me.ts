@@ -15,7 +15,7 @@ export const showCaller = route({
   responses: { 200: { description: 'The caller.', schema: gives('Caller', caller) } },
   errors: [],
   async handle({ principal, client, services: { authenticator }, headers, address }) {
-    const { kind, label, roles, agent, capabilities, expiresAt } = principal;
+    const { kind, label, roles, agent, capabilities, scope, expiresAt } = principal;
     return ok({
       name: actorOf(principal, client.instance.config),
       label,
@@ -23,6 +23,7 @@ export const showCaller = route({
       role: highestRole(roles),
       agent,
       capabilities,
+      scope,
       expires_at: expiresAt === undefined ? undefined : new Date(expiresAt).toISOString(),
       open: await isOpen(authenticator, { ...headers, authorization: undefined }, address),
     });

@@ -4,9 +4,10 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { agentName } from '../../base/names.js';
 import type { Clock, Names } from '../../base/time/clock.js';
+import { validate } from '../../base/validation/validate.js';
 import type { Journal } from '../journal/store.js';
 import { MAX_CAPABILITIES } from '../registry/contract.js';
-import { ANY, bound, type Role } from './contract.js';
+import { ANY, bound, type Role, type Scope, scope as scopeSchema } from './contract.js';
 import { KeyNotFound } from './errors.js';
 import type { KeyRecord, KeyStore } from './redis-store.js';
 import { isLabel } from './rules.js';
@@ -22,6 +23,8 @@ export interface KeyRequest {
    * cannot grant all of them, and not allowed for other roles.
    */
   readonly capabilities?: readonly string[] | undefined;
+  /** Restricts the key to the work of some tenants or capabilities. */
+  readonly scope?: Scope | undefined;
   /** undefined: the key does not expire. */
   readonly expiresInMs?: number | undefined;
 }
@@ -66,7 +69,11 @@ export class ApiKeys {
     if (request.role === 'agent' && capabilities === undefined)
       throw InvalidInput('The key', `a key with the role 'agent' needs the capabilities of its agent: ${BOUND}`);
     if (request.role !== 'agent' && (request.agent !== undefined || request.capabilities !== undefined))
-      throw InvalidInput('The key', `role '${request.role}' is not bound to an agent; use role 'agent'`);
+      throw InvalidInput(
+        'The key',
+        `role '${request.role}' is not bound to an agent; use role 'agent', or --only to restrict the key to capabilities`,
+      );
+    const scope = scopeOf(request);
     const id = names.name(ID_LENGTH);
     const secret = newSecret(id);
     const now = clock.now();
@@ -76,13 +83,14 @@ export class ApiKeys {
       role: request.role,
       agent: request.agent,
       capabilities,
+      scope,
       digest: secret.digest,
       created_at: iso(now),
       created_by: actor,
       ...(request.expiresInMs === undefined ? {} : { expires_at: iso(now + request.expiresInMs) }),
     };
     const { label, role, agent, expires_at } = record;
-    await this.#record('key.create', id, 'done', { label, role, agent, capabilities, expires_at });
+    await this.#record('key.create', id, 'done', { label, role, agent, capabilities, scope, expires_at });
     if (!(await store.replace(undefined, record))) throw InvalidInput('The key', 'its id is already in use; try again');
     return { record: viewOf(record, now), key: secret.key };
   }
@@ -152,6 +160,18 @@ export class ApiKeys {
     const why = reason === undefined ? {} : { reason };
     await journal.append({ actor, action, object, outcome, details, ...why });
   }
+}
+
+/** Throws INVALID_INPUT for a scope with which the key could do nothing, or not what its role is for. */
+function scopeOf({ scope: given, capabilities: offered = [] }: KeyRequest): Scope | undefined {
+  const scope = validate(scopeSchema, given ?? {}, 'The scope');
+  const { tenants, capabilities } = scope;
+  if (tenants?.length === 0 || capabilities?.length === 0)
+    throw InvalidInput('The scope', 'an empty list allows nothing; omit it to allow everything');
+  const beyond = offered.find((name) => capabilities?.includes(name) === false);
+  if (beyond !== undefined)
+    throw InvalidInput('The scope', `it must include every capability that the agent may offer, but lacks '${beyond}'`);
+  return tenants === undefined && capabilities === undefined ? undefined : scope;
 }
 
 const iso = (ms: number): string => new Date(ms).toISOString();

@@ -80,7 +80,7 @@ export class Access implements Authenticator {
     const { state } = viewOf(record, now);
     if (state !== 'valid') throw Unauthenticated(`the API key is ${state}`);
     const expiresAt = endOf(record, secret);
-    const { role, agent, capabilities = [ANY] } = record;
+    const { role, agent, capabilities = [ANY], scope } = record;
     return {
       id,
       kind: 'key',
@@ -89,6 +89,7 @@ export class Access implements Authenticator {
       agent,
       expiresAt,
       ...(capabilities.includes(ANY) ? {} : { capabilities }),
+      ...(scope && { scope }),
     };
   }
 

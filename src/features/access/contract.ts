@@ -1,7 +1,7 @@
 // The roles and identity of HTTP callers. Used by authentication, by routes to declare the role they need, and by the
 // journal.
 import { z } from 'zod';
-import { agentName, name } from '../../base/names.js';
+import { agentName, limitKey, name } from '../../base/names.js';
 import { MAX_CAPABILITIES } from '../registry/contract.js';
 
 /**
@@ -17,6 +17,15 @@ export const role = z.enum(ROLES);
 export const ANY = '*';
 /** The capabilities that an agent may offer: a list of names, or only ANY. */
 export const bound = z.union([z.tuple([z.literal(ANY)]), z.array(name).min(1).max(MAX_CAPABILITIES)]);
+
+const MAX_TENANTS = 100;
+
+/** Restricts credentials to the work of some tenants, of some capabilities, or both. An empty list allows nothing. */
+export const scope = z.strictObject({
+  tenants: z.array(limitKey).max(MAX_TENANTS).readonly().optional(),
+  capabilities: z.array(name).max(MAX_CAPABILITIES).readonly().optional(),
+});
+export type Scope = z.infer<typeof scope>;
 
 /** An authenticated caller. */
 export interface Principal {
@@ -36,6 +45,8 @@ export interface Principal {
   readonly expiresAt?: number;
   /** The capabilities that the agent may offer. undefined: any. */
   readonly capabilities?: readonly string[];
+  /** undefined: the role applies to all work, and to the fleet itself. */
+  readonly scope?: Scope;
   /** Set for the holder of a stream token, who has no role. */
   readonly stream?: StreamGrant;
 }
@@ -73,6 +84,9 @@ export const caller = z.strictObject({
   agent: agentName.optional().meta({ description: 'The one agent that the caller may act for.' }),
   capabilities: z.array(name).readonly().optional().meta({
     description: 'The capabilities that this agent may offer. Absent if it may offer any.',
+  }),
+  scope: scope.optional().meta({
+    description: 'The tenants and capabilities whose work the caller may see and change. Absent if there is no limit.',
   }),
   expires_at: z
     .string()

@@ -5,7 +5,7 @@ import { agentName } from '../../base/names.js';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
-import { bound, role } from './contract.js';
+import { bound, role, scope } from './contract.js';
 
 const CHANGE = loadScript('features/access', 'change');
 
@@ -19,6 +19,8 @@ const keyRecord = z.strictObject({
   agent: agentName.optional(),
   /** The capabilities that this agent may offer. */
   capabilities: bound.optional(),
+  /** Versions without scopes reject a key that has one. */
+  scope: scope.optional(),
   digest: z.string(),
   /** The secret before the last rotation, and until when it is still valid. */
   previous: z.strictObject({ digest: z.string(), until: z.string() }).optional(),

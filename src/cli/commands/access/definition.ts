@@ -18,6 +18,8 @@ export function registerAccess(program: Command): void {
         "with the role 'agent': a capability that the agent may offer, or '*' for all; may be repeated",
         collect,
       )
+      .option('--tenant <name>', 'restrict the key to the work of this tenant; may be repeated', collect)
+      .option('--only <capability>', 'restrict the key to the tasks of this capability; may be repeated', collect)
       .option('--expires <duration>', "validity period, or 'never' (default: 90d)"),
     async () => (await module()).keysCreate,
   );

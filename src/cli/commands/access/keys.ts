@@ -25,6 +25,7 @@ export async function keysCreate(output: Output, _: readonly unknown[], options:
       label: text(options, 'label') ?? '',
       agent: text(options, 'agent'),
       capabilities: options.capability as string[] | undefined,
+      scope: { tenants: options.tenant as string[] | undefined, capabilities: options.only as string[] | undefined },
       expiresInMs: expires === 'never' ? undefined : readDuration(expires, '--expires'),
     }),
   );
@@ -57,19 +58,27 @@ export async function keysList(output: Output): Promise<undefined> {
   output.result(all, () =>
     all.length === 0
       ? "No API keys. Create one with 'muster access keys create'."
-      : table(['id', 'role', 'agent', 'may offer', 'state', 'expires', 'created by', 'label'], all.map(row)),
+      : table(['id', 'role', 'agent', 'may offer', 'scope', 'state', 'expires', 'created by', 'label'], all.map(row)),
   );
   return undefined;
 }
 
-/** How many capabilities of a key the table shows; --json has all. */
+/** How many names of a list the table shows; --json has all. */
 const MAX_SHOWN = 3;
 
-function row({ id, role, agent, capabilities = [], state, expires_at, created_by, label }: KeyView): string[] {
-  const more = capabilities.length > MAX_SHOWN ? [`+${capabilities.length - MAX_SHOWN}`] : [];
-  const offers = [...capabilities.slice(0, MAX_SHOWN), ...more].join(' ');
+function some(names: readonly string[]): string {
+  const more = names.length > MAX_SHOWN ? [`+${names.length - MAX_SHOWN}`] : [];
+  return [...names.slice(0, MAX_SHOWN), ...more].join(' ');
+}
+
+function row({ id, role, agent, capabilities = [], scope, state, expires_at, created_by, label }: KeyView): string[] {
+  const limits = [
+    scope?.tenants && `tenant ${some(scope.tenants)}`,
+    scope?.capabilities && `only ${some(scope.capabilities)}`,
+  ];
+  const within = limits.filter((limit) => limit !== undefined).join(', ');
   const shown = state === 'valid' ? paint.green(state) : paint.dim(state);
-  return [id, role, agent ?? '', offers, shown, expires_at ?? 'never', created_by, label];
+  return [id, role, agent ?? '', some(capabilities), within, shown, expires_at ?? 'never', created_by, label];
 }
 
 function printKey(output: Output, { record, key }: { readonly record: KeyView; readonly key: string }): void {
