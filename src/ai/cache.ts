@@ -66,8 +66,10 @@ export class Answers {
   async keep(question: Question, paid: Paid): Promise<void> {
     if (!this.#covers(question)) return;
     try {
-      const json = JSON.stringify(encodeValue(toExact(paid), 'The answer'));
-      await this.#instance.ports.answers.put(this.#keyOf(question), json, this.#scope.ttlMs);
+      const { tenant = null, ttlMs } = this.#scope;
+      // The key is a digest, so the erasure of a tenant finds its answers by this property.
+      const json = JSON.stringify({ tenant, ...encodeValue(toExact(paid), 'The answer') });
+      await this.#instance.ports.answers.put(this.#keyOf(question), json, ttlMs);
     } catch (error) {
       reportFailure(this.#instance.emitter, 'write to the cache of model answers', error);
     }

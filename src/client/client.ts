@@ -158,6 +158,7 @@ export class Client {
       const { Threads } = require('../features/threads/client.js') as typeof import('../features/threads/client.js');
       this.#threads = new Threads(this.#instance, {
         identity: this.identity,
+        tenant: this.#origin?.tenant,
         caller: this.#origin?.caller,
         calls: this.#calls,
       });
@@ -277,7 +278,7 @@ export class Client {
 
   get #participant(): Participant {
     const isAgent = this.#origin?.isAgent ?? this.#instance.agentId !== undefined;
-    return { identity: this.identity, isAgent, task: this.#origin?.parent };
+    return { identity: this.identity, isAgent, task: this.#origin?.parent, tenant: this.#origin?.tenant };
   }
 
   /** Sessions, in which agents investigate something together. */

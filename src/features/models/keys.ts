@@ -4,7 +4,7 @@ import { key } from '../../base/redis/keys.js';
 export const modelKeys = {
   answer: key(
     (digest: string) => `answer:${digest}`,
-    "string per cached model call; JSON of the answer; expires after the call's `ttlMs`, or is evicted",
+    "string per cached model call; JSON of the answer and its tenant; expires after the call's `ttlMs`, or is evicted",
   ),
   answerExpiries: key('answer-expiries', 'sorted set; cached model call -> its expiry; expires with the last answer'),
   answerSizes: key(

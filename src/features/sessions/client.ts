@@ -99,7 +99,8 @@ export class Sessions {
     const spec = { name: 'sessions.start', content: [id, topic, context, focus, ...ownPolicy], by: this.#author };
     await this.#calls.once(spec, async ({ by }) => {
       const digest = digestOf([by, topic, context, ...ownPolicy]);
-      const answer = await ports.sessions.start(id, by, { topic, context, digest, focus, policy });
+      const { tenant } = this.#participant;
+      const answer = await ports.sessions.start(id, by, { topic, context, digest, focus, policy, tenant });
       if (answer === 'exists') throw SessionExists(id);
       if (answer === 'started') {
         emitter.emit('session.started', { session: id, agent: by, topic }, { context });

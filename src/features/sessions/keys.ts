@@ -41,6 +41,7 @@ export const sessionKeys = {
 /** A session. */
 export const SESSION = defineHash('SESSION', {
   topic: text('t', 'subject of the investigation'),
+  tenant: text('tn', 'the tenant of the task that started it'),
   context: json('x', 'the shared context'),
   version: number('v', 'version of the context'),
   update: text('u', 'id of the last update, to deduplicate a resent command'),

@@ -95,13 +95,14 @@ export class RedisSessionStore implements SessionStore {
     return read(reply);
   }
 
-  async start(...[id, by, { topic, context, digest, focus, policy }]: Parameters<SessionStore['start']>) {
+  async start(...[id, by, { topic, context, digest, focus, policy, tenant }]: Parameters<SessionStore['start']>) {
     const reply = await this.#run('start', id, by, [
       topic,
       JSON.stringify(context),
       digest,
       textOf(focus),
       textOf(policy),
+      tenant ?? '',
     ]);
     return reply as 'started' | 'repeated' | 'exists';
   }

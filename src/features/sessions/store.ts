@@ -10,6 +10,8 @@ export const EXPERTISE_MS = 90 * 86_400_000;
 
 export interface NewSession {
   readonly topic: string;
+  /** The tenant of the task that starts it. Only the export and erasure of a tenant read it. */
+  readonly tenant?: string | undefined;
   readonly context: Readonly<Record<string, unknown>>;
   /** A digest of topic, context and caller, which identifies a repeated start. */
   readonly digest: string;

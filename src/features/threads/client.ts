@@ -96,6 +96,8 @@ const FILTER: NamesOf<ThreadFilter> = { agent: true, task: true, ticket: true, s
 interface ThreadsDeps {
   /** The name under which messages are sent and read. */
   readonly identity: string;
+  /** The tenant of the task whose handler calls. */
+  readonly tenant?: string | undefined;
   /** Idempotency keys are scoped to the caller. */
   readonly caller: string | undefined;
   readonly calls: Calls;
@@ -137,6 +139,7 @@ export class Threads {
       id,
       participants,
       subject: spec.subject,
+      tenant: this.#deps.tenant,
       digest,
       ...(spec.task === undefined ? {} : { task: spec.task }),
       ...(ticket === undefined ? {} : { ticket }),

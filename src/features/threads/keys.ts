@@ -41,6 +41,7 @@ export const threadKeys = {
 
 export const THREAD = defineHash('THREAD', {
   subject: text('s', 'the subject'),
+  tenant: text('tn', 'the tenant of the task that opened it'),
   participants: json('p', 'JSON list of the participants'),
   task: text('t', 'the related task'),
   ticket: text('k', 'a reference to another system'),

@@ -54,7 +54,7 @@ export class MemoryThreadStore implements ThreadStore {
     return this.#options.retentionMs ?? 86_400_000;
   }
 
-  async open({ digest, ...thread }: NewThread): ReturnType<ThreadStore['open']> {
+  async open({ digest, tenant: _, ...thread }: NewThread): ReturnType<ThreadStore['open']> {
     const known = this.#threads.get(thread.id);
     if (known !== undefined) return digest !== undefined && known.digest === digest ? 'repeated' : 'conflict';
     const openedBy = thread.participants[0]!;

@@ -9,8 +9,9 @@
 --   participants: JSON list, starting with the caller
 --   type | ''
 --   metadata: JSON | ''
+--   tenant | ''
 -- Reply: "opened" | "repeated": opened before with the same digest | "conflict": with a different digest
-local id, subject, task, ticket, digest, participants, kind, metadata = unpack(ARGV, 5, 12)
+local id, subject, task, ticket, digest, participants, kind, metadata, tenant = unpack(ARGV, 5, 13)
 local key = thread_key(id)
 local thread = HMGET(key, THREAD.opened_at, THREAD.digest)
 if thread.opened_at then return digest ~= '' and thread.digest == digest and 'repeated' or 'conflict' end
@@ -20,6 +21,7 @@ redis.call('HSET', key, THREAD.subject, subject, THREAD.participants, participan
 if digest ~= '' then redis.call('HSET', key, THREAD.digest, digest) end
 if kind ~= '' then redis.call('HSET', key, THREAD.type, kind) end
 if metadata ~= '' then redis.call('HSET', key, THREAD.metadata, metadata) end
+if tenant ~= '' then redis.call('HSET', key, THREAD.tenant, tenant) end
 local place = place_of(id, now)
 redis.call('ZADD', THREADS, 0, place)
 for _, who in ipairs(names) do redis.call('ZADD', by_key('agent', who), 0, place) end

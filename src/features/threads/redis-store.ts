@@ -88,6 +88,7 @@ export class RedisThreadStore implements ThreadStore {
       jsonForLua(participants),
       type ?? '',
       JSON.stringify(metadata) ?? '',
+      thread.tenant ?? '',
     ];
     return (await this.#run('open', args)) as 'opened' | 'repeated' | 'conflict';
   }

@@ -8,6 +8,8 @@ import type { ThreadState } from './contract.js';
 export interface NewThread {
   readonly id: string;
   readonly subject: string;
+  /** The tenant of the task that opens it. Only the export and erasure of a tenant read it. */
+  readonly tenant?: string | undefined;
   /** The first participant is the one that opens the thread. */
   readonly participants: readonly string[];
   readonly task?: string | undefined;
@@ -19,7 +21,7 @@ export interface NewThread {
 }
 
 /** Times are Unix times in ms, by the clock of the store. */
-export interface StoredThread extends Omit<NewThread, 'digest'> {
+export interface StoredThread extends Omit<NewThread, 'digest' | 'tenant'> {
   readonly status: ThreadState;
   /** The number of messages. Messages are numbered from 1. */
   readonly messages: number;

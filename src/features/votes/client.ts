@@ -91,6 +91,7 @@ export class Votes {
     const outcome = await ports.votes.open({
       id,
       question: spec.question,
+      tenant: this.#deps.tenant,
       voters,
       quorum,
       ...terms,

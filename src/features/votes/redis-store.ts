@@ -46,7 +46,7 @@ export class RedisVoteStore implements VoteStore {
   async open(vote: NewVote): ReturnType<VoteStore['open']> {
     const { id, question, quorum, thousandths, openedBy, timeoutMs, digest, voters } = vote;
     const terms = [quorum, thousandths ?? '', openedBy, timeoutMs, digest ?? ''];
-    const answer = await this.#run('open', [id, question, ...terms, jsonForLua(voters)]);
+    const answer = await this.#run('open', [id, question, ...terms, jsonForLua(voters), vote.tenant ?? '']);
     return answer as 'opened' | 'repeated' | 'conflict';
   }
 

@@ -8,6 +8,8 @@ import type { Counts, Terms } from './rules.js';
 export interface NewVote extends Terms {
   readonly id: string;
   readonly question: string;
+  /** The tenant of the task that opens it. Only the export and erasure of a tenant read it. */
+  readonly tenant?: string | undefined;
   readonly voters: readonly string[];
   readonly openedBy: string;
   /** The maximum time that the vote stays open. */
@@ -23,7 +25,7 @@ export interface StoredBallot extends BallotSpec {
 }
 
 /** Times are Unix times in ms, by the clock of the store. */
-export interface StoredVote extends Omit<NewVote, 'timeoutMs' | 'digest'> {
+export interface StoredVote extends Omit<NewVote, 'timeoutMs' | 'digest' | 'tenant'> {
   readonly openedAt: number;
   readonly closesAt: number;
   /** undefined while the vote is open. */
