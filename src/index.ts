@@ -76,6 +76,8 @@ export type { TaskTree, TreeNode, TreeTotals } from './features/tasks/tree-view/
 export type { Untrusted } from './features/tasks/untrusted/contract.js';
 export type { LabelFilter, TaskListOptions } from './features/tasks/views/list.js';
 export type { ReadyForWork } from './features/tasks/views/ready.js';
+export type { Tenants } from './features/tenants/client.js';
+export type { CreatedTenant, NewTenant, Tenant, TenantChanges } from './features/tenants/contract.js';
 export type {
   Message,
   SendOptions,

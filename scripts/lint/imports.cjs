@@ -74,6 +74,7 @@ const FEATURES = [
   'archive',
   'configuration',
   'retention',
+  'tenants',
   'composition',
 ];
 

@@ -38,6 +38,7 @@ import { registerSessions } from './commands/session/definition.js';
 import { registerStatus } from './commands/status/definition.js';
 import { registerSubmit } from './commands/submit/definition.js';
 import { registerTasks } from './commands/task/definition.js';
+import { registerTenants } from './commands/tenant/definition.js';
 import { registerThreads } from './commands/thread/definition.js';
 import { registerThroughput } from './commands/throughput/definition.js';
 import { registerTopology } from './commands/topology/definition.js';
@@ -70,6 +71,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerEvents,
     registerLimits,
     registerBudgets,
+    registerTenants,
     registerLocks,
     registerPatterns,
     registerSessions,

@@ -66,6 +66,7 @@ import { listApprovals } from '../features/tasks/views/approvals.js';
 import type { WaitingApproval } from '../features/tasks/views/contract.js';
 import { findTasks, type LabelFilter, type TaskListOptions, toPageFilter } from '../features/tasks/views/list.js';
 import { type ReadyForWork, readyForWork } from '../features/tasks/views/ready.js';
+import type { Tenants } from '../features/tenants/client.js';
 import type { Threads } from '../features/threads/client.js';
 import type { Triggers } from '../features/triggers/client.js';
 import type { Votes } from '../features/votes/client.js';
@@ -93,6 +94,7 @@ export class Client {
   #schedules: Schedules | undefined;
   #limits: Limits | undefined;
   #budgets: Budgets | undefined;
+  #tenants: Tenants | undefined;
   #handoffs: Handoffs | undefined;
   #autonomy: Autonomy | undefined;
   #triggers: Triggers | undefined;
@@ -232,6 +234,15 @@ export class Client {
       });
     }
     return this.#coordination;
+  }
+
+  /** Customers or teams, with their budgets, limits and keys. */
+  get tenants(): Tenants {
+    if (this.#tenants === undefined) {
+      const { Tenants } = require('../features/tenants/client.js') as typeof import('../features/tenants/client.js');
+      this.#tenants = new Tenants(this.#instance, this.identity);
+    }
+    return this.#tenants;
   }
 
   /** The budgets of task trees. */

@@ -91,6 +91,8 @@ import * as taskErrors from './tasks/errors.js';
 import { taskEvents } from './tasks/events.js';
 import { taskKeys } from './tasks/keys.js';
 import type * as taskMetrics from './tasks/metrics.js';
+import * as tenantErrors from './tenants/errors.js';
+import { tenantKeys } from './tenants/keys.js';
 import * as threadErrors from './threads/errors.js';
 import { threadEvents } from './threads/events.js';
 import { threadKeys } from './threads/keys.js';
@@ -123,6 +125,7 @@ const errors = [
   accessErrors,
   voteErrors,
   budgetErrors,
+  tenantErrors,
   modelErrors,
   blobErrors,
   artifactErrors,
@@ -167,6 +170,7 @@ export const KEYS = {
   ...syncKeys,
   ...blobKeys,
   ...budgetKeys,
+  ...tenantKeys,
   ...costKeys,
   ...modelKeys,
   ...exposureKeys,

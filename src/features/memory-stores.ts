@@ -4,7 +4,7 @@
 
 import { MemoryBroker } from '../base/bus/memory/broker.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
-import { MemoryStreamTokenStore } from './access/memory-store.js';
+import { MemoryKeyStore, MemoryStreamTokenStore } from './access/memory-store.js';
 import { MemoryAuditStore, type RegistryView } from './audit/memory-store.js';
 import type { AuditStore } from './audit/store.js';
 import { MemoryAutonomyStore } from './autonomy/memory-store.js';
@@ -41,6 +41,7 @@ import { useAgents } from './tasks/memory/assign.js';
 import { useLocks } from './tasks/memory/locks.js';
 import { MemoryTaskWorld } from './tasks/memory/store.js';
 import { useBudgets } from './tasks/memory/suspended.js';
+import { MemoryTenantStore } from './tenants/memory-store.js';
 import { MemoryThreadStore } from './threads/memory-store.js';
 import { MemoryThroughputStore } from './throughput/memory-store.js';
 import { MemoryTriggerStore } from './triggers/memory-store.js';
@@ -63,6 +64,10 @@ export class MemoryWorld {
   readonly breakers: MemoryBreakerWorld;
   /** @deprecated Use `ManualWorld.client`. */
   readonly locks: MemoryLockWorld;
+  /** @internal */
+  readonly apiKeys = new MemoryKeyStore();
+  /** @internal */
+  readonly tenants = new MemoryTenantStore();
   /** @deprecated Use `ManualWorld.client`. */
   readonly budgets = new MemoryBudgetStore();
   /** @deprecated Use `ManualWorld.client`. */
@@ -231,6 +236,8 @@ export function memoryStores(world: MemoryWorld): Stores {
     sessions: world.sessions,
     graphs: world.graphs,
     journal: world.journal,
+    apiKeys: world.apiKeys,
+    tenants: world.tenants,
     streamTokens: world.streamTokens,
     blobIndex: world.blobIndex,
     blobStore: world.blobStore,

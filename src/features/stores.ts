@@ -6,6 +6,7 @@ import type { Bus } from '../base/bus/port.js';
 import type { Postgres } from '../base/postgres/client.js';
 import type { Config } from '../base/process/config.js';
 import { remainderIn } from '../base/redis/remainder.js';
+import type { KeyStore } from './access/redis-store.js';
 import type { StreamTokenStore } from './access/store.js';
 import type { Archive } from './archive/store.js';
 import { refusingArchived } from './archive/without-postgres.js';
@@ -45,6 +46,7 @@ import type { ScheduleStore } from './schedules/store.js';
 import type { SessionStore } from './sessions/store.js';
 import { RedisTaskStore } from './tasks/redis/store.js';
 import type { TaskStore } from './tasks/store.js';
+import type { TenantStore } from './tenants/store.js';
 import type { ThreadStore } from './threads/store.js';
 import type { ThroughputStore } from './throughput/store.js';
 import type { TriggerStore } from './triggers/store.js';
@@ -89,7 +91,9 @@ export interface Stores {
   readonly sessions: SessionStore;
   readonly graphs: GraphStore;
   readonly journal: Journal;
+  readonly apiKeys: KeyStore;
   readonly streamTokens: StreamTokenStore;
+  readonly tenants: TenantStore;
   readonly blobIndex: BlobIndex;
   /** Set only in memory. Otherwise MUSTER_BLOBS or the index names the store. */
   readonly blobStore?: BlobStore;
@@ -274,6 +278,14 @@ function storesOn(connections: StoreConnections): Stores {
       return new RedisOutputStore(redis, subscriber, keys, options);
     }),
     journal: atFirstUse(() => journalOf(connections)),
+    apiKeys: atFirstUse(() => {
+      const { RedisKeyStore } = require('./access/redis-store.js') as typeof import('./access/redis-store.js');
+      return new RedisKeyStore(redis, keys);
+    }),
+    tenants: atFirstUse(() => {
+      const { RedisTenantStore } = require('./tenants/redis-store.js') as typeof import('./tenants/redis-store.js');
+      return new RedisTenantStore(redis, keys);
+    }),
     streamTokens: atFirstUse(() => {
       const { RedisStreamTokenStore } =
         require('./access/redis-stream-tokens.js') as typeof import('./access/redis-stream-tokens.js');

@@ -142,6 +142,12 @@ export const FEATURES: readonly Feature[] = [
     files: () => [require('./budgets.js')],
   },
   {
+    tag: 'tenants',
+    about: 'Customers or teams that share the installation, with their budgets, limits and keys.',
+    command: 'tenant',
+    files: () => [require('./tenants.js')],
+  },
+  {
     tag: 'costs',
     about: 'The usage that handlers reported.',
     files: () => [require('./costs.js')],

@@ -96,6 +96,16 @@ async function aDeath(): Promise<string> {
 }
 
 describe('every operation', () => {
+  it('tenants', async () => {
+    const [body, path] = [{ name: 'onboarded', budget: { usd: 5 }, concurrency: 2 }, { tenant: 'onboarded' }];
+    expect((await call('createTenant', { body })).body.key).toEqual(expect.any(String));
+    expect((await call('createTenant', { body: { ...body, per: 'day' } })).status).toBe(409);
+    expect((await call('setTenant', { path, body: { rate: '5/s' } })).body.limit).toMatchObject({ concurrency: 2 });
+    expect((await call('showTenant', { path })).body.remaining).toEqual({ usd: 5 });
+    expect((await call('showTenant', { path: { tenant: 'nobody' } })).status).toBe(404);
+    expect((await call('listTenants')).body.items).toContainEqual(expect.objectContaining({ name: 'onboarded' }));
+  });
+
   it('health and documents', async () => {
     expect((await call('isAlive')).status).toBe(200);
     expect((await call('isReady')).status).toBe(200);

@@ -1,8 +1,8 @@
 #!lua
--- Replaces the record of an API key, unless it has changed since it was read.
+-- Replaces the record of an API key or a tenant, unless it has changed since it was read.
 --
 -- ARGV[1..]:
---   keys: the hash of all API keys
+--   keys: the hash of all records
 --   id
 --   read: the record as it was read | '' if there was none
 --   new: the record | '' to delete it

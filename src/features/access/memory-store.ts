@@ -1,7 +1,27 @@
-// The StreamTokenStore in memory.
+// The KeyStore and the StreamTokenStore in memory.
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/time/clock.js';
 import type { StreamGrant } from './contract.js';
+import type { KeyRecord, KeyStore } from './redis-store.js';
 import type { StreamTokenStore } from './store.js';
+
+export class MemoryKeyStore implements KeyStore {
+  readonly #records = new Map<string, KeyRecord>();
+
+  async find(id: string): Promise<KeyRecord | undefined> {
+    return this.#records.get(id);
+  }
+
+  async list(): Promise<readonly KeyRecord[]> {
+    return [...this.#records.values()];
+  }
+
+  async replace(before: KeyRecord | undefined, after: KeyRecord): Promise<boolean> {
+    if (!isDeepStrictEqual(this.#records.get(after.id), before)) return false;
+    this.#records.set(after.id, after);
+    return true;
+  }
+}
 
 export class MemoryStreamTokenStore implements StreamTokenStore {
   readonly #clock: Clock;

@@ -19,6 +19,7 @@ const hash = script('kinds/hash');
 
 export const KINDS = {
   key: { keys: ['accessKeys'], script: hash, isFinal: (value) => 'revoked_at' in JSON.parse(value) },
+  tenant: { keys: ['tenants'], script: hash },
   trigger: { keys: ['triggers'], script: hash },
   notification: { keys: ['notifications'], script: hash },
   'risk-rule': { keys: ['riskRules'], script: hash },
@@ -37,4 +38,4 @@ export type Kind = keyof typeof KINDS;
 
 export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];
 /** The kinds that keep tasks from starting. */
-export const CONTROLS: readonly Kind[] = ['limit', 'limit-pause', 'pause', 'breaker'];
+export const CONTROLS: readonly Kind[] = ['limit', 'limit-pause', 'pause', 'breaker', 'tenant'];

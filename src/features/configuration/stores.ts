@@ -33,7 +33,7 @@ const settingOf = (stored: StoredTrigger | StoredRule | undefined): string =>
 
 export function withConfiguration(stores: Stores, deps: ConfigurationDeps): Stores {
   const configuration = new Configuration({ ...deps, onRestored: stores.copyGates });
-  const { agents, breakers, limits, notifications, risks, routing, schedules, triggers } = stores;
+  const { agents, breakers, limits, notifications, risks, routing, schedules, tenants, triggers } = stores;
   const change = configuration.change.bind(configuration);
   const reading = <Store extends object>(kinds: readonly Kind[], store: Store, ...names: (keyof Store)[]) =>
     after(() => configuration.verify(kinds), store, names);
@@ -41,6 +41,7 @@ export function withConfiguration(stores: Stores, deps: ConfigurationDeps): Stor
     ...stores,
     configuration,
     tasks: guardedTasks(stores, configuration, deps),
+    apiKeys: keysWithConfiguration(stores.apiKeys, configuration),
     agents: overlay(agents, {
       ...reading(['pause'], agents, 'paused', 'pauses'),
       setPaused: (name, ...rest) => change('pause', name, () => agents.setPaused(name, ...rest)),
@@ -106,6 +107,10 @@ export function withConfiguration(stores: Stores, deps: ConfigurationDeps): Stor
         return answer;
       },
     }),
+    tenants: overlay(tenants, {
+      ...reading(['tenant'], tenants, 'find', 'list'),
+      swap: (name, from, to) => change('tenant', name, () => tenants.swap(name, from, to), isTrue),
+    }),
     triggers: overlay(triggers, {
       ...reading(['trigger'], triggers, 'find', 'list'),
       swap(name, from, to) {
@@ -154,7 +159,7 @@ function guardedTasks({ tasks, partitions }: Stores, configuration: Configuratio
   });
 }
 
-/** API keys are not among the stores, since only the API, the MCP server and the CLI use them. */
+/** Also for the API and the CLI, which read API keys on connections of their own. */
 export function keysWithConfiguration(keys: KeyStore, configuration: Stores['configuration']): KeyStore {
   if (!(configuration instanceof Configuration)) return keys;
   return overlay(keys, {

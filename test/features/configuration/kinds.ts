@@ -3,6 +3,7 @@ import { breakerRules } from '../../../src/base/process/config.js';
 import type { Client } from '../../../src/client/client.js';
 import type { KeyRecord, KeyStore } from '../../../src/features/access/redis-store.js';
 import type { Kind } from '../../../src/features/configuration/kinds.js';
+import { removeTenant } from '../../../src/features/tenants/remove.js';
 
 export interface Operator {
   readonly client: Client;
@@ -39,6 +40,14 @@ export const DRIVERS: Readonly<Record<Kind, Driver>> = {
       const key = await keys.find(id);
       return key?.revoked_at === undefined ? numberOf(key?.label) : undefined;
     },
+  },
+  tenant: {
+    async set({ client }, name, usd) {
+      const exists = (await client.instance.ports.tenants.find(name)) !== undefined;
+      return exists ? client.tenants.set(name, { budget: { usd } }) : client.tenants.create({ name, budget: { usd } });
+    },
+    remove: ({ client }, name) => removeTenant(client.instance, name),
+    read: async (by, name) => (await portsOf(by).tenants.find(name))?.budget.usd,
   },
   trigger: {
     set: ({ client }, name, value) =>

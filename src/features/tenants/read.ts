@@ -1,0 +1,53 @@
+// Describes tenants: their settings, the usage of the current period, and their keys.
+import { viewOf } from '../access/api-keys.js';
+import type { KeyRecord } from '../access/redis-store.js';
+import { toLimit } from '../limits/client.js';
+import type { Limit } from '../limits/contract.js';
+import type { Stores } from '../stores.js';
+import { type Tenant, type TenantRecord, tenantLimitKey } from './contract.js';
+import { TenantNotFound } from './errors.js';
+
+/** Throws TENANT_NOT_FOUND. */
+export async function readTenant(stores: Stores, name: string, now: number): Promise<Tenant> {
+  const record = await stores.tenants.find(name);
+  if (record === undefined) throw TenantNotFound(name);
+  return (await describeTenants(stores, [record], now))[0]!;
+}
+
+export async function describeTenants(stores: Stores, records: readonly TenantRecord[], now: number) {
+  const keys = new Map<string, KeyRecord[]>(records.map(({ name }) => [name, []]));
+  for (const key of await stores.apiKeys.list())
+    if (key.scope?.tenants?.length === 1) keys.get(key.scope.tenants[0]!)?.push(key);
+  return Promise.all(records.map((record) => describe(stores, record, keys.get(record.name)!, now)));
+}
+
+async function describe(stores: Stores, record: TenantRecord, keys: KeyRecord[], now: number): Promise<Tenant> {
+  const { name, budget, per, on_budget_spent, created_at, created_by } = record;
+  const limit = await limitOfTenant(stores, name);
+  const today = new Date(now);
+  const [year, month, day] = [today.getUTCFullYear(), today.getUTCMonth(), today.getUTCDate()];
+  return {
+    name,
+    status: 'available',
+    budget,
+    per,
+    on_budget_spent,
+    spent: {},
+    reserved: {},
+    remaining: budget,
+    resets_at: new Date(per === 'day' ? Date.UTC(year, month, day + 1) : Date.UTC(year, month + 1)).toISOString(),
+    ...(limit && { limit }),
+    keys: keys.map((key) => {
+      const { id, label, role, state, expires_at } = viewOf(key, now);
+      return { id, label, role, state, ...(expires_at && { expires_at }) };
+    }),
+    created_at,
+    created_by,
+  };
+}
+
+/** A pattern such as 'tenant:*' does not count, since it applies only to tasks that name a key. */
+export async function limitOfTenant({ limits }: Pick<Stores, 'limits'>, name: string): Promise<Limit | undefined> {
+  const state = await limits.find(tenantLimitKey(name));
+  return state?.definition === undefined || state.pattern !== undefined ? undefined : toLimit(state);
+}
