@@ -44,5 +44,5 @@ export function originOf(call: { principal: Principal; traceparent: string; head
   };
   if (principal.kind === 'local') return agent === undefined ? place : { ...place, author: agent, isAgent: true };
   const author = agent ?? authorOf(principal);
-  return { ...place, caller: callerOf(principal), author, isAgent: isOnly(principal, 'agent') };
+  return { ...place, caller: callerOf(principal), author, isAgent: isOnly(principal, 'agent'), scope: principal.scope };
 }

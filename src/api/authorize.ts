@@ -1,12 +1,14 @@
 // Checks a caller's permission for a route. Whatever the path and headers can decide is decided before the body is read.
+
 import { Forbidden } from '../base/errors/http-errors.js';
 import { agentName } from '../base/names.js';
 import type { Principal } from '../features/access/contract.js';
 import { allowedCapabilities, forbiddenCapability, missingPermission } from '../features/access/rules.js';
 import { namedAgent } from './actor.js';
 import type { Call, Route } from './route.js';
+import { scopingOf } from './scope.js';
 
-/** Throws FORBIDDEN unless the caller has the route's role, and may act for the agents of the path and the headers. */
+/** Throws FORBIDDEN unless the caller has the route's role, has no scope that excludes the route, and may act for the agents of the path and the headers. */
 export function authorizeHead(
   route: Route,
   principal: Principal,
@@ -15,6 +17,7 @@ export function authorizeHead(
   // An invalid name is reported with the rest of the input.
   requirePermission(route, principal, route.ofAgent && agentName.safeParse(Object(params).agent_id).data);
   requireNamedAgent(route, principal, headers);
+  if (principal.scope !== undefined) scopingOf(route);
 }
 
 /** Throws FORBIDDEN unless the caller may act for the agent, and offer the capabilities, that its input names. */

@@ -1,4 +1,5 @@
 // Live fleet events for both transports: server-sent events (routes/events.ts) and WebSocket (event-socket.ts).
+
 import type { Readable } from 'node:stream';
 import { z } from 'zod';
 import { NotSupported } from '../base/errors/errors.js';
@@ -25,6 +26,7 @@ import { type FeedSelector, feedSelector, type TreeFeedFilter } from '../feature
 import { ChartRecorder } from '../features/throughput/charts/recorder.js';
 import { ThroughputCounter } from '../features/throughput/counter.js';
 import { type AuthenticatedCaller, whileAllowed } from './credential-recheck.js';
+import { eventsInScope } from './scoped-events.js';
 
 /** Stream tokens go to untrusted browsers, and one of them must not use up MUSTER_API_STREAMS. */
 const MAX_STREAMS_OF_TOKEN = 10;
@@ -123,20 +125,21 @@ export async function openLiveEvents(
   // Without events, samples would make a busy fleet look idle.
   if (collector !== undefined) charts.start();
   const counts = { sse: 0, websocket: 0 };
-  /** The open streams of each stream token and guest. */
+  /** The open streams of each stream token, guest and scoped caller. */
   const ofCallers = new Map<string, number>();
   const admit = (kind: StreamKind, operation: string, caller: AuthenticatedCaller, signal: AbortSignal) => {
-    const { id, stream } = caller.principal;
+    const { id, stream, scope } = caller.principal;
     if (counts.sse + counts.websocket >= most) throw Overloaded('event streams', most);
     if (stream !== undefined && ofCallers.get(id) === MAX_STREAMS_OF_TOKEN)
       throw Overloaded('streams of this token', MAX_STREAMS_OF_TOKEN);
     const isGuest = isOnly(caller.principal, 'guest') && stream === undefined;
-    if (isGuest && ofCallers.get(id) === MAX_STREAMS_OF_GUEST)
-      throw Overloaded('streams of this caller', MAX_STREAMS_OF_GUEST);
+    // A tenant's backend may follow a stream for each of its users.
+    const share = isGuest ? MAX_STREAMS_OF_GUEST : scope === undefined ? undefined : Math.ceil(most / 4);
+    if (share !== undefined && ofCallers.get(id) === share) throw Overloaded('streams of this caller', share);
     if (signal.aborted) return signal;
     const count = (change: 1 | -1): void => {
       counts[kind] += change;
-      if (stream === undefined && !isGuest) return;
+      if (stream === undefined && share === undefined) return;
       const open = (ofCallers.get(id) ?? 0) + change;
       if (open === 0) ofCallers.delete(id);
       else ofCallers.set(id, open);
@@ -157,7 +160,11 @@ export async function openLiveEvents(
     async selector(filter, principal) {
       const select = await feedSelector({ ports, emitter }, filter);
       const projection = projectionFor(principal);
-      return async (entries, signal) => (await select(entries, signal)).map((entry) => projectEvent(projection, entry));
+      const inScope = principal.scope && eventsInScope(ports, principal.scope);
+      return async (entries, signal) => {
+        const matching = await select(entries, signal);
+        return (inScope ? await inScope(matching) : matching).map((entry) => projectEvent(projection, entry));
+      };
     },
     follow: (place, signal) => reader.follow(place, signal),
     newest: (select, everyMs, signal) => reader.newest(select, everyMs, signal),

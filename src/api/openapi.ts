@@ -70,7 +70,7 @@ function operationOf(route: Route): Json {
     tags: [tag],
     summary,
     description,
-    ...(role === 'anyone' ? { security: [] } : { 'x-role': role }),
+    ...(role === 'anyone' ? { security: [] } : { 'x-role': role, 'x-scoped': route.scope !== undefined }),
     parameters: parametersOf(route),
     ...(body === undefined && bodyType === undefined
       ? {}

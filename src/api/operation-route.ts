@@ -1,6 +1,8 @@
 // Builds a route from an operation, which supplies the path, schemas, role, errors and handler.
+
 import type { z } from 'zod';
 import { InvalidInput } from '../base/errors/errors.js';
+import { scopedReader } from '../features/scoped-reader.js';
 import { storeReader } from '../features/stores.js';
 import { type Caller, type Operation, perform, type StoreQuery } from '../operations/operation.js';
 import { actorOf, originOf } from './actor.js';
@@ -22,6 +24,7 @@ export function routeOf(operation: Operation | StoreQuery, tag: string): Route {
     summary,
     description,
     role,
+    scope: operation.scope,
     headers: idempotency === undefined ? undefined : { 'idempotency-key': idempotency },
     params,
     ...(method === 'GET' ? { query: input as z.ZodObject | undefined } : { body: input }),
@@ -62,7 +65,7 @@ async function run(operation: Operation | StoreQuery, call: AnyCall): Promise<Ro
   const later = operation.later?.when(input) === true ? operation.later : undefined;
   const body =
     operation.needs === 'stores'
-      ? await operation.run(storeReader(client.instance), input)
+      ? await operation.run(scopedReader(storeReader(client.instance), call.principal.scope), input)
       : await performOrDefer(operation, later, callerOf(operation, call), input);
   const location = (later ?? creates)?.location?.replace(/\{(\w+)\}/, (_, name) => String((body as Fields)[name]));
   const notice = capabilities && (await noticeHeader(client.instance, capabilities(input)));

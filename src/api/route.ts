@@ -1,8 +1,10 @@
 // The Route type: a path with its schemas, required role and handler. The server (server.ts), the OpenAPI document
 // (openapi.ts) and the contract tests share these definitions.
+
 import type { z } from 'zod';
 import type { Client } from '../client/client.js';
 import type { Principal, Role } from '../features/access/contract.js';
+import type { Scoping } from '../operations/scoping.js';
 import type { Services } from './services.js';
 
 export const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'] as const;
@@ -76,6 +78,8 @@ export interface Route extends Common {
   readonly params?: z.ZodObject;
   readonly query?: z.ZodObject;
   readonly body?: z.ZodType;
+  /** See Operation. */
+  readonly scope?: Scoping<never> | undefined;
   /** The agent that the request acts for. An agent's credentials are valid only for that agent. */
   readonly ofAgent?: (call: Call<never, never, never>) => string | undefined;
   /** The capabilities that the agent wants to offer, which its credentials may restrict. */
@@ -87,11 +91,13 @@ interface Definition<P, Q, B> extends Common {
   readonly params?: P;
   readonly query?: Q;
   readonly body?: B;
+  readonly scope?: Scoping<Fields<P> & Fields<Q> & Fields<B>>;
   readonly ofAgent?: (call: CallOf<P, Q, B>) => string | undefined;
   readonly offers?: (call: CallOf<P, Q, B>) => readonly string[];
   readonly handle: (call: CallOf<P, Q, B>) => Promise<RouteResponse>;
 }
 type CallOf<P, Q, B> = Call<Given<P>, Given<Q>, Given<B>>;
+type Fields<S> = S extends z.ZodType ? z.output<S> : unknown;
 type Given<S> = S extends z.ZodType ? z.output<S> : undefined;
 
 /** Defines a route. The handler's parameter types are inferred from the schemas. */

@@ -28,6 +28,7 @@ import { redactFor } from './redact-response.js';
 import { onRequestEnd, REQUEST_ENDED } from './request-end.js';
 import { onBodyTimeout, parserError, RECEIVE_TIMEOUT_MS } from './request-timeouts.js';
 import type { Call, Route, RouteResponse } from './route.js';
+import { handleInScope } from './scope.js';
 import { checkBodyType, refuseSocket, sendProblem, sendResponse } from './send-response.js';
 import type { Services } from './services.js';
 import { streamTokenOf } from './stream-token.js';
@@ -242,7 +243,7 @@ class Server {
           { ...state, traceparent: own ?? state.traceparent },
           controller.signal,
         );
-        const response = await handleForSurvivor(route, call);
+        const response = await handleInScope(route, call, (allowed) => handleForSurvivor(route, allowed));
         watchDelivery(request, reply, response);
         return sendResponse(reply, route, await redactFor(call.principal, route, translateResponse(route, response)));
       } catch (error) {

@@ -38,6 +38,11 @@ export async function openMcpAccess({ instance }: Client, agentId: string, inMem
     async admit(credentials) {
       const principal = await authenticator.authenticate(credentials);
       requirePermission(principal, 'Calling this MCP server', 'agent', { agent: agentId });
+      if (principal.scope !== undefined)
+        throw Forbidden(
+          'Calling this MCP server',
+          "its tools reach the whole fleet; scoped credentials can use the API's /mcp",
+        );
       return principal;
     },
     close: () => redis?.disconnect(),

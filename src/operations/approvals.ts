@@ -1,4 +1,5 @@
 // The approvals inbox and the history of decisions. The operations that decide are in tasks.ts and sessions.ts.
+
 import { z } from 'zod';
 import { fromCursor, pageQuery, toCursor } from '../base/paging.js';
 import { page } from '../base/validation/named-schemas.js';
@@ -6,6 +7,7 @@ import { inbox, pastDecision } from '../features/approvals/contract.js';
 import { readDecisions } from '../features/approvals/decisions.js';
 import { readInbox } from '../features/approvals/inbox.js';
 import { storeQuery } from './operation.js';
+import { listOf } from './scoping.js';
 
 const position = z.string().regex(/^\d{13} [\w./-]{1,160}$/);
 const journalId = z.string().regex(/^\d{1,19}-\d{1,19}$/);
@@ -15,6 +17,7 @@ export const listInbox = storeQuery({
   path: 'GET /api/v1/approvals/inbox',
   command: 'approvals',
   role: 'viewer',
+  scope: listOf('id'),
   summary: 'List everything that waits for a person, longest waiting first',
   description: 'Tasks with their open questions, including tool calls and budget requests, and actions of sessions.',
   input: z.strictObject(pageQuery),
@@ -32,6 +35,7 @@ export const listDecisions = storeQuery({
   path: 'GET /api/v1/approvals/decisions',
   command: 'approvals',
   role: 'operator',
+  scope: listOf('task'),
   summary: 'List approvals and refusals, newest first',
   description:
     'The decisions that the journal records, whether a person, a program or a rule made them. A page with `next` may be short or empty.',

@@ -1,10 +1,12 @@
 // Operations on budgets.
+
 import { z } from 'zod';
 import { taskId } from '../base/names.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import { amounts, budget, raisedBudget } from '../features/budgets/contract.js';
 import { readBudget } from '../features/tasks/budget/client.js';
 import { operation, storeQuery } from './operation.js';
+import { workOf } from './scoping.js';
 
 const params = z.strictObject({ root: taskId.meta({ description: 'The root, or any task or run of its tree.' }) });
 
@@ -13,6 +15,7 @@ const showBudget = storeQuery({
   path: 'GET /api/v1/budgets/{root}',
   command: 'budget show',
   role: 'viewer',
+  scope: { work: ({ root }) => [workOf(root, 'tree')] },
   summary: 'Show the combined usage of the tasks under a root',
   description: 'The root is the run whose handlers submitted the other tasks, directly or indirectly.',
   params,
@@ -27,6 +30,7 @@ export const raiseBudget = operation({
   path: 'POST /api/v1/budgets/{root}/raise',
   command: 'budget raise',
   role: 'operator',
+  scope: { work: ({ root }) => [workOf(root, 'tree')] },
   summary: 'Raise the limits of a budget; tasks that wait for it continue',
   params,
   input: takes(

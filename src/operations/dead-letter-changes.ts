@@ -1,5 +1,6 @@
 // Operations that edit, replay and discard dead letters, and rebuild their index. They declare no `changes`, because
 // DeadLetters writes the journal entries itself.
+
 import { z } from 'zod';
 import { json } from '../base/json/value.js';
 import { agentName, name } from '../base/names.js';
@@ -11,6 +12,7 @@ import { beginReplay } from '../features/dead-letters/replays/begin.js';
 import { letterParams, selected, selection } from '../features/dead-letters/selection.js';
 import { deadLettersOf } from './dead-letters.js';
 import { operation } from './operation.js';
+import type { Scoping } from './scoping.js';
 
 const MAX_COUNT = 10_000_000;
 const why = z.string().trim().min(1).max(500);
@@ -157,6 +159,8 @@ const rebuilt = gives(
     }),
 );
 
+const OF_REPLAY: Scoping<z.output<typeof replay>> = { filters: { in: 'select' }, calls: ({ to }) => [to?.capability] };
+
 const editDeadLetter = operation({
   id: 'editDeadLetter',
   path: 'PATCH /api/v1/dead-letters/{letter_id}',
@@ -183,6 +187,7 @@ export const planReplay = operation({
   path: 'POST /api/v1/dead-letters/plan',
   command: 'dlq replay',
   role: 'viewer',
+  scope: OF_REPLAY,
   summary: 'Preview a replay without changing anything',
   input: replay,
   output: plan,
@@ -199,6 +204,10 @@ export const replayDeadLetters = operation({
   path: 'POST /api/v1/dead-letters/replay',
   command: 'dlq replay',
   role: 'operator',
+  scope: {
+    ...OF_REPLAY,
+    refuses: ({ background }) => (background ? 'a background replay belongs to no tenant or capability' : undefined),
+  },
   summary: 'Replay dead letters: their tasks run again under the same ids',
   description:
     'Responds when the replay has finished. If the caller disconnects, the replay stops after the current dead letter. Repeat the request to replay the rest; nothing is replayed twice. With `background`, the replay continues without the caller.',
@@ -225,6 +234,7 @@ const discardDeadLetters = operation({
   path: 'POST /api/v1/dead-letters/discard',
   command: 'dlq discard',
   role: 'operator',
+  scope: { filters: { in: 'select' } },
   summary: 'Discard dead letters permanently',
   input: discard,
   output: discarded,

@@ -1,4 +1,5 @@
 // The operations that return everything about one task or step in a single response.
+
 import { z } from 'zod';
 import { taskId } from '../base/names.js';
 import { questionsOf } from '../features/approvals/questions.js';
@@ -13,6 +14,7 @@ import { entryNumber } from '../features/workflows/contract.js';
 import { EntryNotFound } from '../features/workflows/errors.js';
 import { findWorkflow, viewWorkflow } from '../features/workflows/view.js';
 import { storeQuery } from './operation.js';
+import { OF_TASK } from './scoping.js';
 import { showTask, whyTask } from './tasks.js';
 import { listMessages, listThreads } from './threads.js';
 
@@ -22,6 +24,7 @@ const showTaskDetails = storeQuery({
   id: 'showTaskDetails',
   path: 'GET /api/v1/tasks/{task_id}/details',
   role: 'viewer',
+  scope: OF_TASK,
   summary: 'Get a task with its explanation, open questions, artifacts, budget and trace',
   params,
   output: taskDetails,
@@ -69,6 +72,7 @@ const showStepDetails = storeQuery({
   id: 'showStepDetails',
   path: 'GET /api/v1/tasks/{task_id}/steps/{number}',
   role: 'viewer',
+  scope: OF_TASK,
   summary: 'Get a step of a workflow, graph or handler, with the conversation of a model call',
   params: params.extend({ number: entryNumber.meta({ description: 'The `step` of a node of the execution.' }) }),
   output: stepDetails,

@@ -1,4 +1,5 @@
 // Operations on handoffs: request, list, accept and decline.
+
 import { z } from 'zod';
 import { httpAgentsOf } from '../agent/http/agents.js';
 import { agentName, messageId, runId, taskId } from '../base/names.js';
@@ -8,6 +9,7 @@ import { Handoffs, toHandoff } from '../features/handoffs/client.js';
 import { handoff, handoffId, handoffTerms, MAX_REASON } from '../features/handoffs/contract.js';
 import { token } from './http-agents.js';
 import { operation, storeQuery } from './operation.js';
+import { OF_AGENT, workOf } from './scoping.js';
 
 const params = z.strictObject({ id: handoffId });
 const by = agentName.optional().meta({ description: 'Your agent id. Default: the agent of the credentials.' });
@@ -18,6 +20,7 @@ const requestHandoff = operation({
   id: 'requestHandoff',
   path: 'POST /api/v1/collaboration/handoff/request',
   role: 'agent',
+  scope: { ...OF_AGENT, calls: ({ capability }) => [capability] },
   summary: 'Request a handoff of a task that you are running',
   description:
     'Your attempt ends, and the task is suspended. If the handoff is accepted, the task is queued for the accepting agent. If it is declined or expires, the task is queued again under its current capability.',
@@ -52,6 +55,7 @@ const listHandoffs = storeQuery({
   path: 'GET /api/v1/collaboration/handoff',
   command: 'handoff list',
   role: 'viewer',
+  scope: { work: ({ task }) => [workOf(task)] },
   summary: 'List the handoffs of a task, oldest first',
   input: z.strictObject({ task: taskId }),
   output: gives('Handoffs', z.strictObject({ items: z.array(gives('Handoff', handoff)) })),

@@ -18,6 +18,7 @@ import { logLevel } from '../features/output/logs/contract.js';
 import { untrusted } from '../features/tasks/untrusted/contract.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import { type Operation, operation } from './operation.js';
+import { OF_AGENT } from './scoping.js';
 
 const params = z.strictObject({ agent_id: agentName, task_id: taskId });
 
@@ -208,6 +209,7 @@ const dependencyResults = operation({
   id: 'dependencyResults',
   path: 'GET /agents/{agent_id}/tasks/{task_id}/dependencies',
   role: 'agent',
+  scope: OF_AGENT,
   summary: 'Get the results of the dependencies of a claimed task',
   params,
   input: z.strictObject({ token: z.coerce.number().int().min(0) }),
@@ -245,6 +247,7 @@ const endAttempts = operation({
   id: 'endAttempts',
   path: 'POST /agents/{agent_id}/results',
   role: 'agent',
+  scope: OF_AGENT,
   summary: 'End several attempts',
   description:
     'Each entry acts like the route that its `end` names, independently of the others. `timeout` reports that the agent has enforced a time limit.',
@@ -405,6 +408,7 @@ function report<B extends z.ZodType<Fence>>(
     id,
     path: `POST /agents/{agent_id}/tasks/{task_id}/${verb}`,
     role: 'agent',
+    scope: OF_AGENT,
     summary,
     params,
     input,

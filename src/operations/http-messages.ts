@@ -1,5 +1,6 @@
 // The operations with which HTTP agents receive events, thread messages and votes, publish events and respond to
 // requests; see docs/integrations/http-messaging.md. Requests are claimed in api/routes/claim-requests.ts.
+
 import { z } from 'zod';
 import { httpAgentsOf } from '../agent/http/agents.js';
 import { awaitMessages, awaitVotes } from '../agent/http/pending.js';
@@ -15,6 +16,7 @@ import { originOfParent, ownersOfParent } from '../features/tasks/parent.js';
 import { message } from '../features/threads/contract.js';
 import { vote } from '../features/votes/contract.js';
 import { operation } from './operation.js';
+import { OF_AGENT } from './scoping.js';
 
 const BUS_ERRORS = ['BROKER_UNAVAILABLE', 'THROTTLED'];
 const ofAgent = ({ agent_id: id }: { readonly agent_id: string }): string => id;
@@ -29,6 +31,7 @@ const respondToRequest = operation({
   id: 'respondToRequest',
   path: 'POST /agents/{agent_id}/requests/respond',
   role: 'agent',
+  scope: OF_AGENT,
   summary: 'Respond to a claimed request',
   description:
     'Safe to repeat. An error with the code AGENT_BUSY declines the request: the caller then tries another agent.',

@@ -1,4 +1,5 @@
 // The operations with which HTTP agents run durable steps; see docs/integrations/http-workflows.md.
+
 import { z } from 'zod';
 import {
   handOffResponse,
@@ -16,6 +17,7 @@ import { handoffTerms } from '../features/handoffs/contract.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import { instance, token } from './http-agents.js';
 import { type Caller, operation } from './operation.js';
+import { OF_AGENT } from './scoping.js';
 
 const params = z.strictObject({ agent_id: agentName, task_id: taskId });
 const fence = z.strictObject({ token, instance });
@@ -23,6 +25,7 @@ type Given = z.output<typeof params> & z.output<typeof fence>;
 
 const ofAttempt = {
   role: 'agent',
+  scope: OF_AGENT,
   params,
   carriesValues: true,
   errors: ['TASK_NOT_FOUND', 'LEASE_LOST'],
@@ -80,6 +83,7 @@ const handOffAttempt = operation({
   ...ofAttempt,
   id: 'handOffAttempt',
   path: 'POST /agents/{agent_id}/tasks/{task_id}/hand-off',
+  scope: { ...OF_AGENT, calls: ({ capability }) => [capability] },
   summary: 'Hand off a task, or learn that its handoff was declined',
   description: 'A handler that runs again repeats the request, and gets the response to the first one.',
   input: takes(

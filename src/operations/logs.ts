@@ -1,4 +1,5 @@
 // The operation that reads the log of a task. src/api/routes/logs.ts follows it as server-sent events.
+
 import { z } from 'zod';
 import { taskId } from '../base/names.js';
 import { flag } from '../base/paging.js';
@@ -6,6 +7,7 @@ import { gives } from '../base/validation/named-schemas.js';
 import { logLevel, logLine } from '../features/output/logs/contract.js';
 import { readLogPage } from '../features/output/pages.js';
 import { operation } from './operation.js';
+import { OF_OUTPUT } from './scoping.js';
 
 export const logQuery = {
   after: z.string().max(1000).optional().meta({ description: 'Start after the line with this cursor.' }),
@@ -18,6 +20,7 @@ const listLogs = operation({
   path: 'GET /api/v1/tasks/{task_id}/logs',
   command: 'task logs',
   role: 'viewer',
+  scope: OF_OUTPUT,
   summary: 'Get the log lines of a task, oldest first',
   params: z.strictObject({ task_id: taskId }),
   input: z.strictObject({

@@ -1,5 +1,6 @@
 // How operations are declared: what a user may ask for over HTTP or with a command. HTTP routes, their documentation, commands and journal
 // entries are generated from these records. Each feature has a file in this folder; catalog.ts lists them all.
+
 import { z } from 'zod';
 import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
@@ -7,6 +8,7 @@ import type { Owners, Role } from '../features/access/contract.js';
 import { type Change, journaled } from '../features/journaled.js';
 import type { StoreReader, Stores } from '../features/stores.js';
 import type { Origin } from '../features/tasks/commands.js';
+import type { Scoping } from './scoping.js';
 
 /** The declaration of an operation. `In`: its input together with the parameters of its path. */
 interface OperationInfo<In> {
@@ -21,6 +23,8 @@ interface OperationInfo<In> {
   readonly command?: string;
   /** The lowest role that may call it over HTTP. */
   readonly role: Role;
+  /** How it is restricted for scoped credentials. Without it, they are refused. */
+  readonly scope?: Scoping<In>;
   readonly summary: string;
   readonly description?: string;
   /** The parameters in the path. */

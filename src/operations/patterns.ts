@@ -1,4 +1,5 @@
 // Operations on patterns: list, show and run.
+
 import { z } from 'zod';
 import { json } from '../base/json/value.js';
 import { name, taskId } from '../base/names.js';
@@ -7,10 +8,11 @@ import { checkPattern } from '../features/patterns/check.js';
 import { pattern } from '../features/patterns/contract.js';
 import { patternNames, patternOf } from '../features/patterns/files.js';
 import { rootOptions } from '../features/tasks/client.js';
-import { parentTask, rootFields } from '../features/tasks/contract.js';
+import { parentTask, rootFields, tenant } from '../features/tasks/contract.js';
 import { ownersOfParent } from '../features/tasks/parent.js';
 import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import { isAgent, operation, storeQuery } from './operation.js';
+import { NO_WORK, OF_PARENT } from './scoping.js';
 
 const known = gives('Pattern', pattern);
 
@@ -19,6 +21,7 @@ const listPatterns = storeQuery({
   path: 'GET /api/v1/patterns',
   command: 'pattern list',
   role: 'viewer',
+  scope: NO_WORK,
   summary: 'List the built-in patterns',
   output: gives('Patterns', z.strictObject({ items: z.array(known) })),
   answer: 'The patterns.',
@@ -31,6 +34,7 @@ const showPattern = storeQuery({
   path: 'GET /api/v1/patterns/{pattern}',
   command: 'pattern show',
   role: 'viewer',
+  scope: NO_WORK,
   summary: 'Show a built-in pattern',
   params: z.strictObject({ pattern: name }),
   output: known,
@@ -45,6 +49,7 @@ export const runPattern = operation({
   carriesValues: true,
   command: 'pattern run',
   role: 'agent',
+  scope: OF_PARENT,
   summary: 'Run a pattern',
   description:
     'The pattern is validated, and then runs as a workflow on an agent that offers `run-pattern`, such as the orchestrator.',
@@ -56,6 +61,7 @@ export const runPattern = operation({
         .meta({ description: 'The name of a built-in pattern, or a pattern definition.' }),
       input: json.optional(),
       parent: parentTask,
+      tenant,
       ...rootFields,
     }),
   ),
@@ -68,13 +74,13 @@ export const runPattern = operation({
   capabilities: () => [RUN_PATTERN],
   changes: ({ pattern: given }, caller) =>
     isAgent(caller) ? undefined : { action: 'pattern.run', object: typeof given === 'string' ? given : given.pattern },
-  async run({ client, idempotencyKey, origin }, { pattern: given, input, parent, ...root }) {
+  async run({ client, idempotencyKey, origin }, { pattern: given, input, parent, tenant, ...root }) {
     const checked = typeof given === 'string' ? patternOf(given) : checkPattern(given, { input });
     const from = origin === undefined ? client : client.onBehalfOf(origin);
     const task = await from.submit(
       RUN_PATTERN,
       { pattern: checked, input: input ?? {} },
-      { ...rootOptions(root), parent, ...(idempotencyKey && { idempotencyKey }) },
+      { ...rootOptions(root), parent, tenant, ...(idempotencyKey && { idempotencyKey }) },
     );
     return { workflow_id: task.id };
   },

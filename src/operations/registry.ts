@@ -1,5 +1,6 @@
 // Operations that register, list, search, drain and remove agents. Agents that register here have no Redis connection,
 // and stay registered as long as they send heartbeats. The operations on their tasks are in http-agents.ts.
+
 import { z } from 'zod';
 import { httpAgentsOf } from '../agent/http/agents.js';
 import { InvalidInput } from '../base/errors/errors.js';
@@ -21,6 +22,7 @@ import { matchAgents } from '../features/registry/search.js';
 import { removeFromRegistry } from '../features/tasks/recovery/remove-agent.js';
 import { instance as ownInstance } from './http-agents.js';
 import { operation, storeQuery } from './operation.js';
+import { OF_AGENT } from './scoping.js';
 
 const card = takes(
   'AgentRegistration',
@@ -94,6 +96,7 @@ const registerAgent = operation({
   id: 'registerAgent',
   path: 'POST /register',
   role: 'agent',
+  scope: OF_AGENT,
   summary: 'Register an agent, or update its registration',
   description:
     'The agent counts as offline after three missed heartbeats. Another process with the same `agent_id` is replaced.',
@@ -163,6 +166,7 @@ const removeAgent = operation({
   id: 'removeAgent',
   path: 'DELETE /agents/{agent_id}',
   role: 'agent',
+  scope: OF_AGENT,
   summary: 'Remove an agent from the registry',
   description:
     'The tasks of an http agent are reassigned immediately, and those of any other agent when its lease expires. An SDK agent that is still running registers again.',
@@ -182,6 +186,7 @@ const beatAgent = operation({
   id: 'beatAgent',
   path: 'POST /agents/{agent_id}/heartbeat',
   role: 'agent',
+  scope: OF_AGENT,
   summary: 'Send the heartbeat of a registered agent',
   description:
     'For http and bus agents; the SDK sends its own. Any report on a task counts as a heartbeat too. After a 404, register again.',

@@ -1,4 +1,5 @@
 // Operations on runs: submit, list, show and cancel them, list their tasks, and show their waterfall.
+
 import { z } from 'zod';
 import { InvalidInput } from '../base/errors/errors.js';
 import { runId, taskId } from '../base/names.js';
@@ -13,6 +14,7 @@ import { listedRun, runSummary, waterfall } from '../features/tasks/views/contra
 import { listRuns, summarize } from '../features/tasks/views/runs.js';
 import { MAX_ROWS, readWaterfall } from '../features/tasks/views/waterfall.js';
 import { operation, storeQuery } from './operation.js';
+import { listOf, OF_PARENT, ofRun } from './scoping.js';
 import { listQuery, pageOfTasks, placeInRun, placeOfRun, taskPage } from './tasks.js';
 
 const submission = takes('RunSubmission', runSpec);
@@ -38,6 +40,7 @@ const submitRun = operation({
   carriesValues: true,
   command: 'run',
   role: 'agent',
+  scope: OF_PARENT,
   summary: 'Submit tasks atomically as one run',
   input: submission,
   output: submitted,
@@ -81,6 +84,7 @@ const showRun = storeQuery({
   path: 'GET /api/v1/runs/{run_id}',
   command: 'task show',
   role: 'viewer',
+  scope: ofRun('run'),
   summary: 'Get a run',
   params,
   output: storedRun,
@@ -94,6 +98,7 @@ const listRunTasks = storeQuery({
   path: 'GET /api/v1/runs/{run_id}/tasks',
   command: 'task list',
   role: 'viewer',
+  scope: ofRun('run'),
   summary: 'List the tasks of a run in submission order',
   params,
   input: z.strictObject(listQuery),
@@ -111,6 +116,7 @@ const listStoredRuns = storeQuery({
   path: 'GET /api/v1/runs',
   command: 'runs',
   role: 'viewer',
+  scope: listOf('id'),
   summary: 'List runs, newest first',
   description: 'A standalone task is listed as a run of one task, with its capability.',
   input: z.strictObject({
@@ -136,6 +142,7 @@ const showRunSummary = storeQuery({
   path: 'GET /api/v1/runs/{run_id}/summary',
   command: 'task show',
   role: 'viewer',
+  scope: ofRun('run'),
   summary: 'Count the tasks of a run by capability and state',
   params,
   output: runSummary,
@@ -149,6 +156,7 @@ const showWaterfall = storeQuery({
   path: 'GET /api/v1/runs/{run_id}/waterfall',
   command: 'task show',
   role: 'viewer',
+  scope: ofRun('run'),
   summary: 'Show how long each task of a run waited and ran',
   description: `Returns up to ${MAX_ROWS} tasks; use \`next\` for the rest. Does not require a trace collector.`,
   params,
@@ -177,6 +185,7 @@ export const cancelRun = operation({
   path: 'POST /api/v1/runs/{run_id}/cancel',
   command: 'task cancel',
   role: 'operator',
+  scope: ofRun('below'),
   summary: 'Cancel all unfinished tasks of a run, and their descendants',
   description: 'Detached descendants and compensation continue.',
   params,

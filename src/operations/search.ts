@@ -1,4 +1,5 @@
 // The operation that lists and searches executions.
+
 import { z } from 'zod';
 import { name, taskId } from '../base/names.js';
 import { fromCursor, many, pageQuery, toCursor } from '../base/paging.js';
@@ -8,6 +9,7 @@ import { listExecutions as list } from '../features/search/executions.js';
 import { TIME_HINT, timeOf } from '../features/search/rules.js';
 import { readLabels } from '../features/tasks/labels.js';
 import { storeQuery } from './operation.js';
+import { listOf } from './scoping.js';
 import { placeOfRun } from './tasks.js';
 
 const place = placeOfRun.extend({ run: taskId, offset: z.int().min(0) });
@@ -22,6 +24,7 @@ export const listExecutions = storeQuery({
   path: 'GET /api/v1/executions',
   command: 'search',
   role: 'viewer',
+  scope: listOf('id'),
   summary: 'List and search executions, newest first',
   description:
     'Lists the tasks, runs and workflows that no handler submitted. One request searches a limited range, so a page may be short or empty; continue while `next` is set.',

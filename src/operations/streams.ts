@@ -1,4 +1,5 @@
 // Operations on the stream of a task. src/api/routes/stream.ts follows it as server-sent events.
+
 import { z } from 'zod';
 import { taskId } from '../base/names.js';
 import { flag } from '../base/paging.js';
@@ -8,6 +9,7 @@ import { readChunkPage } from '../features/output/pages.js';
 import { TOKEN_MS, tokenMs } from '../features/output/web/contract.js';
 import { streamToken } from '../features/output/web/serve.js';
 import { operation } from './operation.js';
+import { OF_OUTPUT } from './scoping.js';
 
 export const streamQuery = {
   after: z
@@ -24,6 +26,7 @@ const listChunks = operation({
   id: 'listChunks',
   path: 'GET /api/v1/tasks/{task_id}/chunks',
   role: 'viewer',
+  scope: OF_OUTPUT,
   summary: 'Get a page of the stream of a task, without waiting',
   description: 'Poll with `after` set to `next` until an entry of the type `end` arrives.',
   params: z.strictObject({ task_id: taskId }),
@@ -55,6 +58,7 @@ const createStreamToken = operation({
   path: 'POST /api/v1/tasks/{task_id}/stream-token',
   // A viewer's responses are redacted, and those of a token's holder are not.
   role: 'agent',
+  scope: OF_OUTPUT,
   summary: 'Create a short-lived token that opens only the stream of a task',
   params: z.strictObject({ task_id: taskId }),
   input: z.strictObject({
@@ -65,8 +69,8 @@ const createStreamToken = operation({
   answer: 'The token. It is not shown again.',
   creates: {},
   errors: ['TASK_NOT_FOUND'],
-  run: ({ client }, { task_id: id, tree, expires_ms: expiresMs }) =>
-    streamToken(client.instance, id, { tree, expiresMs }),
+  run: ({ client, origin }, { task_id: id, tree, expires_ms: expiresMs }) =>
+    streamToken(client.instance, id, { tree, expiresMs }, origin?.scope),
 });
 
 export const operations = [listChunks, createStreamToken];

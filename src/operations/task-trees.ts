@@ -1,4 +1,5 @@
 // The operations that show the tree of a task.
+
 import { z } from 'zod';
 import { taskId } from '../base/names.js';
 import { flag } from '../base/paging.js';
@@ -8,12 +9,14 @@ import { TaskNotFound } from '../features/tasks/errors.js';
 import { taskTree } from '../features/tasks/tree-view/contract.js';
 import { readTaskTree } from '../features/tasks/tree-view/read.js';
 import { storeQuery } from './operation.js';
+import { OF_TREE } from './scoping.js';
 
 const showTaskTree = storeQuery({
   id: 'showTaskTree',
   path: 'GET /api/v1/tasks/{task_id}/tree',
   command: 'task tree',
   role: 'viewer',
+  scope: OF_TREE,
   summary: 'Get the tree that a task or run belongs to, with the state, duration and cost of each task',
   description: 'Large fan-outs are folded into totals. Failed tasks and the given task are listed first.',
   params: z.strictObject({ task_id: taskId }),
@@ -32,6 +35,7 @@ const showExecution = storeQuery({
   id: 'showExecution',
   path: 'GET /api/v1/tasks/{task_id}/execution',
   role: 'viewer',
+  scope: OF_TREE,
   summary: 'Get the timeline of the tree that a task or run belongs to, with the steps of its handlers',
   description:
     'It has the times, dependencies, errors and costs of up to 20,000 tasks and steps, and no inputs or results.',

@@ -33,6 +33,7 @@ import { readyForWork } from '../features/tasks/views/ready.js';
 import { explain } from '../features/tasks/views/why.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import { operation, storeQuery } from './operation.js';
+import { listOf, OF_DESCENDANTS, OF_TASK, workOf } from './scoping.js';
 
 const storedTask = gives('Task', task);
 export const taskPage = page('TaskPage', storedTask);
@@ -161,6 +162,12 @@ const sendTask = operation({
   path: 'POST /api/v1/tasks',
   command: 'submit',
   role: 'agent',
+  scope: {
+    work: ({ parent, after = [] }) => [
+      workOf(parent),
+      ...[...new Set(after)].map((id, i) => workOf(id, i === 0 ? 'run' : 'self')),
+    ],
+  },
   summary: 'Submit a task',
   description:
     'The task is stored before the 201 response. A priority is P0 (most urgent) to P3, critical to low, or 10 to 1.',
@@ -204,6 +211,7 @@ const listTasks = storeQuery({
   path: 'GET /api/v1/tasks',
   command: 'task list',
   role: 'viewer',
+  scope: { ...listOf('id'), work: ({ run, root, parent }) => [workOf(run), workOf(root), workOf(parent)] },
   summary: 'List tasks, newest runs first',
   description:
     'Paging neither skips nor repeats tasks while they are added or changed. A page of large tasks may have fewer than `limit` items; continue while `next` is set.',
@@ -252,6 +260,7 @@ export const showTask = storeQuery({
   path: 'GET /api/v1/tasks/{task_id}',
   command: 'task show',
   role: 'viewer',
+  scope: OF_TASK,
   summary: 'Get a task and its earlier attempts',
   params,
   // Not strict: existing clients may send other parameters, such as a timestamp that bypasses caches.
@@ -278,6 +287,7 @@ export const whyTask = storeQuery({
   path: 'GET /api/v1/tasks/{task_id}/why',
   command: 'task why',
   role: 'viewer',
+  scope: OF_TASK,
   summary: 'Explain why a task or run is waiting, failed or still running',
   params,
   output: why,
@@ -295,6 +305,7 @@ export const cancelTask = operation({
   path: 'POST /api/v1/tasks/{task_id}/cancel',
   command: 'task cancel',
   role: 'operator',
+  scope: OF_TASK,
   summary: 'Cancel an unfinished task',
   description:
     'Its dependents fail, are skipped or continue according to their failure rules. Its descendants continue.',
@@ -320,6 +331,7 @@ export const setTaskPriority = operation({
   path: 'POST /api/v1/tasks/{task_id}/priority',
   command: 'task priority',
   role: 'operator',
+  scope: OF_TASK,
   summary: 'Change the priority of a waiting task',
   description:
     'The task has not started, or is between attempts. Its later attempts and new descendants have the new priority.',
@@ -366,6 +378,7 @@ export const cancelTree = operation({
   path: 'POST /api/v1/tasks/{task_id}/tree/cancel',
   command: 'task cancel',
   role: 'operator',
+  scope: OF_DESCENDANTS,
   summary: 'Cancel a task and its descendants',
   description:
     'The task may have finished. Queued descendants never start, running ones are aborted, and new ones are refused. Detached tasks and compensation continue.',
@@ -385,6 +398,7 @@ export const approveTask = operation({
   path: 'POST /api/v1/tasks/{task_id}/approve',
   command: 'task approve',
   role: 'operator',
+  scope: OF_TASK,
   summary: 'Approve a task that is waiting for approval',
   params,
   input: z.strictObject({
@@ -410,6 +424,7 @@ export const refuseTask = operation({
   path: 'POST /api/v1/tasks/{task_id}/refuse',
   command: 'task refuse',
   role: 'operator',
+  scope: OF_TASK,
   summary: 'Refuse the approval that a task is waiting for',
   description:
     'A task that needs the approval before it runs is cancelled with the reason `refused`. If a handler waits for it, `context.approval()` resolves to false.',
@@ -439,6 +454,7 @@ const listWaitingApprovals = storeQuery({
   path: 'GET /api/v1/approvals',
   command: 'approvals',
   role: 'viewer',
+  scope: listOf('task'),
   summary: 'List tasks awaiting approval, longest waiting first',
   description: 'A task that also waits for other tasks is listed once they have finished.',
   input: z.strictObject(pageQuery),

@@ -6,6 +6,7 @@ import type { Change } from '../features/journaled.js';
 import { createdTenant, newTenant, tenant, tenantChanges, tenantName } from '../features/tenants/contract.js';
 import { describeTenants, limitOfTenant, readTenant } from '../features/tenants/read.js';
 import { operation, storeQuery } from './operation.js';
+import { OF_TENANT } from './scoping.js';
 
 const stored = gives('Tenant', tenant);
 const params = z.strictObject({ tenant: tenantName });
@@ -74,6 +75,7 @@ export const showTenant = storeQuery({
   path: 'GET /api/v1/tenants/{tenant}',
   command: 'tenant show',
   role: 'viewer',
+  scope: OF_TENANT,
   summary: "A tenant's budget, usage, limits and keys",
   params,
   output: stored,

@@ -9,9 +9,11 @@ import { chronologicalCursor, fromCursor, pageQuery, toCursor } from '../base/pa
 import { priorityInput } from '../base/priority.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Client } from '../client/client.js';
+import { tenantWithin } from '../features/access/rules.js';
 import { schemaChecks } from '../features/dead-letters/schema.js';
 import { rootOptions } from '../features/tasks/client.js';
-import { parentTask, rootFields } from '../features/tasks/contract.js';
+import { keyOfTenant } from '../features/tasks/confine.js';
+import { parentTask, rootFields, tenant } from '../features/tasks/contract.js';
 import { ownersOfParent } from '../features/tasks/parent.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import {
@@ -28,6 +30,7 @@ import { pageOfWorkflows, viewIf } from '../features/workflows/list.js';
 import { ownersOfWorkflow as owners } from '../features/workflows/owners.js';
 import { findWorkflow, readStep, readTimeline, viewWorkflow } from '../features/workflows/view.js';
 import { operation, storeQuery, unlessAgent } from './operation.js';
+import { listOf, OF_PARENT, ofWorkflow } from './scoping.js';
 import { cancelledTree } from './tasks.js';
 
 const stored = gives('Workflow', workflow);
@@ -47,6 +50,7 @@ export const startWorkflow = operation({
   carriesValues: true,
   command: 'workflow start',
   role: 'agent',
+  scope: { ...OF_PARENT, calls: ({ type }) => [type] },
   summary: 'Start a workflow',
   description:
     'Equivalent to submitting a task of the capability. `muster agent list` shows which agents offer workflows.',
@@ -56,6 +60,7 @@ export const startWorkflow = operation({
       type: name.meta({ description: 'The name of the workflow: a capability that an agent offers.' }),
       input: json.optional(),
       parent: parentTask,
+      tenant,
       priority: priorityInput.optional(),
       ...rootFields,
     }),
@@ -68,11 +73,12 @@ export const startWorkflow = operation({
   owners: ownersOfParent,
   capabilities: ({ type }) => [type],
   changes: unlessAgent(({ type }) => ({ action: 'workflow.start', object: type })),
-  async run({ client, idempotencyKey, origin }, { type, input, priority, parent, ...root }) {
+  async run({ client, idempotencyKey, origin }, { type, input, priority, parent, tenant, ...root }) {
     await checkInput(client, type, input);
     const options = {
       ...rootOptions(root),
       parent,
+      tenant,
       ...(priority && { priority }),
       ...(idempotencyKey && { idempotencyKey }),
     };
@@ -86,6 +92,7 @@ export const listWorkflows = storeQuery({
   path: 'GET /api/v1/workflows',
   command: 'workflow list',
   role: 'viewer',
+  scope: listOf('workflow_id'),
   summary: 'List workflows, newest first',
   input: z.strictObject({
     type: name.optional(),
@@ -120,6 +127,7 @@ export const showWorkflow = storeQuery({
   path: 'GET /api/v1/workflows/{workflow_id}',
   command: 'workflow show',
   role: 'viewer',
+  scope: ofWorkflow(),
   summary: 'Show the state of a workflow',
   params,
   output: stored,
@@ -139,6 +147,7 @@ export const listWorkflowSteps = storeQuery({
   path: 'GET /api/v1/workflows/{workflow_id}/steps',
   command: 'workflow steps',
   role: 'viewer',
+  scope: ofWorkflow(),
   summary: 'Show the timeline of a workflow: each step with its agent and outcome',
   params,
   input: z.strictObject({
@@ -165,6 +174,7 @@ const showWorkflowStep = storeQuery({
   path: 'GET /api/v1/workflows/{workflow_id}/steps/{number}',
   command: 'workflow step',
   role: 'viewer',
+  scope: ofWorkflow(),
   summary: 'Show one entry of the timeline, with its result from the blob store',
   params: params.extend({ number: entryNumber.meta({ description: 'The number of the entry in the timeline.' }) }),
   output: storedStep,
@@ -193,6 +203,7 @@ export const cancelWorkflow = operation({
   path: 'POST /api/v1/workflows/{workflow_id}/cancel',
   command: 'workflow cancel',
   role: 'operator',
+  scope: ofWorkflow('below'),
   summary: 'Cancel a workflow and the tasks that it submitted, and undo its steps',
   description: 'Equivalent to cancelling the tree of its task.',
   params,
@@ -216,6 +227,7 @@ const pauseWorkflow = operation({
   path: 'POST /api/v1/workflows/{workflow_id}/pause',
   command: 'workflow pause',
   role: 'operator',
+  scope: ofWorkflow(),
   summary: 'Pause a workflow before its next step',
   params,
   output: stored,
@@ -230,6 +242,7 @@ const resumeWorkflow = operation({
   path: 'POST /api/v1/workflows/{workflow_id}/resume',
   command: 'workflow resume',
   role: 'operator',
+  scope: ofWorkflow(),
   summary: 'Resume a paused workflow',
   params,
   output: stored,
@@ -245,6 +258,7 @@ export const sendWorkflowEvent = operation({
   carriesValues: true,
   command: 'workflow send',
   role: 'agent',
+  scope: ofWorkflow(),
   summary: 'Send an event to a workflow, which receives it now or later',
   params,
   input: takes(
@@ -279,6 +293,7 @@ const postWorkflowMessage = operation({
   carriesValues: true,
   command: 'workflow post',
   role: 'agent',
+  scope: ofWorkflow(),
   summary: 'Append a message to an inbox of a workflow',
   params,
   input: takes('WorkflowMessage', z.strictObject(message)),
@@ -302,6 +317,7 @@ const postOrStartWorkflow = operation({
   carriesValues: true,
   command: 'workflow post-or-start',
   role: 'operator',
+  scope: { calls: ({ type }) => [type] },
   summary: 'Post a message to the workflow of a conversation, and start that workflow unless it is running',
   input: takes(
     'ConversationMessage',
@@ -310,6 +326,7 @@ const postOrStartWorkflow = operation({
       key: conversationKey.meta({ description: 'Identifies the conversation within this workflow type.' }),
       ...message,
       input: json.optional().meta({ description: 'The input of the workflow, if the call starts it.' }),
+      tenant,
       ...rootFields,
     }),
   ),
@@ -319,14 +336,14 @@ const postOrStartWorkflow = operation({
   errors: [],
   capabilities: ({ type }) => [type],
   changes: unlessAgent(({ type, key, inbox }) => ({ action: 'workflow.post', object: type, details: { key, inbox } })),
-  async run({ client, idempotencyKey, origin }, { type, key, input, inbox, data, ...root }) {
+  async run({ client, idempotencyKey, origin }, { type, key, input, inbox, data, tenant: named, ...root }) {
     await checkInput(client, type, input);
     const { workflows } = origin === undefined ? client : client.onBehalfOf(origin);
-    return {
-      workflow_id: await workflows.postOrStart({ workflow: type, key, input, ...rootOptions(root) }, inbox, data, {
-        idempotencyKey,
-      }),
-    };
+    const tenant = tenantWithin(origin?.scope, named, "'postOrStartWorkflow'");
+    // Receipts are stored under the key, apart from the task.
+    const own = tenant === undefined ? key : keyOfTenant(tenant, key);
+    const conversation = { workflow: type, key: own, input, tenant, ...rootOptions(root) };
+    return { workflow_id: await workflows.postOrStart(conversation, inbox, data, { idempotencyKey }) };
   },
 });
 
@@ -335,6 +352,7 @@ export const restoreWorkflow = operation({
   path: 'POST /api/v1/workflows/{workflow_id}/restore',
   command: 'workflow restore',
   role: 'operator',
+  scope: ofWorkflow('below'),
   summary: 'Restore a workflow to an earlier step; later steps run again',
   description: 'The effects of later steps are not undone. Failed workflows can be restored too.',
   params,
@@ -373,6 +391,7 @@ const updateWorkflow = operation({
   path: 'PATCH /api/v1/workflows/{workflow_id}',
   command: 'workflow update',
   role: 'agent',
+  scope: ofWorkflow(),
   summary: 'Update the state of a workflow',
   params,
   input: takes(
@@ -399,6 +418,7 @@ const checkpointWorkflow = operation({
   path: 'POST /api/v1/workflows/{workflow_id}/checkpoints',
   command: 'workflow checkpoint',
   role: 'agent',
+  scope: ofWorkflow(),
   summary: 'Save the current state under a name, so that it can be restored',
   params,
   input: takes('WorkflowCheckpoint', z.strictObject({ name: stepName })),

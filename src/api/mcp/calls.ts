@@ -11,7 +11,6 @@ import { reportFailure } from '../../base/async/service.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { digestOf } from '../../base/json/digest.js';
 import { validate } from '../../base/validation/validate.js';
-import { findExposed } from '../../features/exposure/exposed.js';
 import { Guest } from '../../features/exposure/guest.js';
 import { isFinal, type Task } from '../../features/tasks/contract.js';
 import { longPoll } from '../long-poll.js';
@@ -65,9 +64,9 @@ export class ToolCalls {
   }
 
   async #start(name: string, sent: Readonly<Record<string, unknown>>, context: ServerContext): Promise<CallToolResult> {
-    const { client, signal } = this.#call;
+    const { signal } = this.#call;
     const { id: request, _meta, envelope } = context.mcpReq;
-    const input = inputOf(await findExposed(client.instance, 'mcp', name), sent);
+    const input = inputOf(await this.guest.exposed(name), sent);
     const key = validate(idempotencyKey, _meta?.[IDEMPOTENCY_KEY], `The field '${IDEMPOTENCY_KEY}'`);
     // A caller with a key expects to repeat the call, so only an explicit cancellation ends its task.
     const label = key === undefined ? this.#labelOf(request) : undefined;

@@ -7,7 +7,6 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { SSE_TYPE, UNBUFFERED } from '../../base/net/sse.js';
 import { hasManyValues, MANY_VALUES } from '../../base/validation/validate.js';
-import { listExposed } from '../../features/exposure/exposed.js';
 import { isFields } from '../../wire/values.js';
 import { REQUEST_ENDED } from '../request-end.js';
 import type { Call, RouteResponse } from '../route.js';
@@ -44,7 +43,7 @@ export async function serveMcpRequest(
   );
   const request = new Request('http://localhost/mcp', { method: 'POST', headers, signal: ended.signal });
   // There are no notifications to subscribe to.
-  const handler = createMcpHandler(() => serverOf(call, calls), { maxSubscriptions: 0 });
+  const handler = createMcpHandler(() => serverOf(calls), { maxSubscriptions: 0 });
   const response = await handler.fetch(request, { parsedBody: body });
 
   const { status } = response;
@@ -58,7 +57,7 @@ export async function serveMcpRequest(
   return { status, headers: { ...session, ...UNBUFFERED, 'content-type': type }, body: events };
 }
 
-function serverOf({ client }: Call, calls: ToolCalls): McpServer {
+function serverOf(calls: ToolCalls): McpServer {
   const { version } = require('../../../package.json') as { version: string };
   const extensions = [tasksExtension(calls.guest, (error) => calls.explain(error))];
   const mcp = new McpServer({ name: 'muster', title: 'Muster', version }, { extensions });
@@ -66,7 +65,7 @@ function serverOf({ client }: Call, calls: ToolCalls): McpServer {
   const { server } = mcp;
   server.registerCapabilities({ tools: {} });
   server.setRequestHandler('tools/list', async () => {
-    const exposed = await listExposed(client.instance, 'mcp').catch((error) => {
+    const exposed = await calls.guest.allExposed().catch((error) => {
       throw new ProtocolError(ProtocolErrorCode.InternalError, calls.explain(error));
     });
     return { tools: exposed.length === 0 ? [] : [...exposed.map(toolOf), ...TASK_TOOLS] };

@@ -1,8 +1,10 @@
 // The routes of A2A; see docs/integrations/a2a.md.
+
 import { z } from 'zod';
 import { name, taskId } from '../../base/names.js';
 import { loadError } from '../../base/process/packages.js';
 import { artifactName } from '../../features/artifacts/contract.js';
+import { OF_GUEST } from '../../operations/scoping.js';
 import { BYTES_TYPE, JSON_TYPE } from '../body-parsers.js';
 import { type Route, route } from '../route.js';
 
@@ -35,6 +37,7 @@ export const a2aRoutes: readonly Route[] = [
     path: '/a2a/{capability}',
     id: 'callA2a',
     tag: 'a2a',
+    scope: OF_GUEST,
     summary: 'Call a method of A2A (JSON-RPC)',
     role: 'guest',
     params,
@@ -51,6 +54,7 @@ export const a2aRoutes: readonly Route[] = [
     path: '/a2a/{capability}/tasks/{task_id}/artifacts/{name}',
     id: 'downloadA2aArtifact',
     tag: 'a2a',
+    scope: OF_GUEST,
     summary: "Download a file of the caller's completed task",
     role: 'guest',
     params: params.extend({ task_id: taskId, name: artifactName }),

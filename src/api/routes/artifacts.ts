@@ -1,4 +1,5 @@
 // Download and upload of artifacts, as streams of bytes.
+
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { httpAgentsOf } from '../../agent/http/agents.js';
@@ -7,6 +8,7 @@ import { type Artifact, artifact, artifactName, mediaType } from '../../features
 import { ArtifactTooLarge } from '../../features/artifacts/errors.js';
 import { blobRef } from '../../features/blobs/contract.js';
 import { instance } from '../../operations/http-agents.js';
+import { OF_AGENT, OF_TASK } from '../../operations/scoping.js';
 import { BYTES_TYPE } from '../body-parsers.js';
 import { type Call, ok, type RouteResponse, route } from '../route.js';
 
@@ -17,6 +19,7 @@ export const downloadArtifact = route({
   path: '/api/v1/tasks/{task_id}/artifacts/{name}',
   id: 'downloadArtifact',
   tag: 'tasks',
+  scope: OF_TASK,
   summary: 'Download an artifact',
   description:
     'Viewers may not download artifacts, because secrets in a file cannot be redacted. The list of artifacts has the media type.',
@@ -59,6 +62,7 @@ export const uploadArtifact = route({
   path: '/agents/{agent_id}/tasks/{task_id}/artifacts/{name}',
   id: 'uploadArtifact',
   tag: 'agents',
+  scope: OF_AGENT,
   summary: 'Store an artifact for a claimed task',
   description: 'It replaces an artifact of the same name. Repeating the request returns the same reference.',
   role: 'agent',

@@ -1,4 +1,5 @@
 // The long-polling route through which HTTP agents claim requests. See docs/integrations/http-messaging.md.
+
 import { z } from 'zod';
 import { httpAgentsOf } from '../../agent/http/agents.js';
 import { agentName } from '../../base/names.js';
@@ -7,6 +8,7 @@ import { allowedCapabilities } from '../../features/access/rules.js';
 import { requestEvent } from '../../features/requests/contract.js';
 import { instance } from '../../operations/http-agents.js';
 import { pollFields } from '../../operations/http-messages.js';
+import { OF_AGENT } from '../../operations/scoping.js';
 import { ok, route } from '../route.js';
 
 const claim = takes(
@@ -42,6 +44,7 @@ export const claimRequests = route({
   path: '/agents/{agent_id}/requests/claim',
   id: 'claimRequests',
   tag: 'agents',
+  scope: OF_AGENT,
   summary: 'Claim requests, or wait for one',
   description: "For an agent that registered with `request_delivery: 'claim'`. A request is delivered at most once.",
   role: 'agent',

@@ -1,4 +1,5 @@
 // The long-polling route through which HTTP agents claim tasks. See docs/integrations/http-agents.md.
+
 import { z } from 'zod';
 import { httpAgentsOf } from '../../agent/http/agents.js';
 import { json } from '../../base/json/value.js';
@@ -7,6 +8,7 @@ import { gives, takes } from '../../base/validation/named-schemas.js';
 import { allowedCapabilities } from '../../features/access/rules.js';
 import { task } from '../../features/tasks/contract.js';
 import { instance, token } from '../../operations/http-agents.js';
+import { OF_AGENT } from '../../operations/scoping.js';
 import { ok, route } from '../route.js';
 
 const MAX_HELD = 1000;
@@ -75,6 +77,7 @@ export const claimTasks = route({
   path: '/agents/{agent_id}/claim',
   id: 'claimTasks',
   tag: 'agents',
+  scope: OF_AGENT,
   summary: 'Claim tasks, or wait for one',
   description:
     'Returns the most urgent tasks first, or an empty list if the wait times out. An open claim request also counts as a heartbeat.',

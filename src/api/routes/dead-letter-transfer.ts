@@ -35,6 +35,7 @@ export const exportDeadLetters = route({
   path: '/api/v1/dead-letters/export',
   id: 'exportDeadLetters',
   tag: 'dead letters',
+  scope: { filters: {} },
   summary: 'Export dead letters with their messages, one JSON document per line',
   description:
     'The output can be imported. Dead letters whose messages are not currently in their queues are omitted. The journal records the number exported.',

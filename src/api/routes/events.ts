@@ -4,6 +4,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { UpgradeRequired } from '../../base/errors/http-errors.js';
 import { UNBUFFERED } from '../../base/net/sse.js';
 import { validate } from '../../base/validation/validate.js';
+import { workOf } from '../../operations/scoping.js';
 import { eventQuery, socketQuery, sseStream } from '../live-events.js';
 import { type Route, route } from '../route.js';
 
@@ -11,6 +12,8 @@ const COMMON = {
   method: 'GET',
   tag: 'events',
   role: 'viewer',
+  // live.selector() applies the scope to each event.
+  scope: { work: ({ root }: { readonly root?: string | undefined }) => [workOf(root)] },
   query: eventQuery,
 } as const;
 

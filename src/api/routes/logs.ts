@@ -1,18 +1,22 @@
 // The route that follows the log of a task; see docs/guides/logs.md.
+
 import { z } from 'zod';
 import { taskId } from '../../base/names.js';
 import { SSE_TYPE } from '../../base/net/sse.js';
 import { readLogEntries } from '../../features/output/logs/read.js';
 import { END_ID, entryEvents } from '../../features/output/web/events.js';
 import { logQuery } from '../../operations/logs.js';
+import { OF_OUTPUT } from '../../operations/scoping.js';
 import { resumeAfter, sseResponse } from '../output-stream.js';
 import { route } from '../route.js';
+import { scopeGuard } from '../scope.js';
 
 export const followLogs = route({
   method: 'GET',
   path: '/api/v1/tasks/{task_id}/logs/stream',
   id: 'followLogs',
   tag: 'tasks',
+  scope: OF_OUTPUT,
   summary: 'Follow the log of a task (server-sent events)',
   description:
     'Each event holds one line, and the last one the end of the task. A client that reconnects with the last id resumes where it left off.',
@@ -27,7 +31,7 @@ export const followLogs = route({
   errors: ['TASK_NOT_FOUND', 'OVERLOADED'],
   async handle(call) {
     const { client, params, query } = call;
-    const options = { ...query, after: resumeAfter(call, query.after) };
+    const options = { ...query, after: resumeAfter(call, query.after), onRead: scopeGuard(call) };
     if (options.after === END_ID) return { status: 204 };
     // Fails while the error can still become the status of the response.
     for await (const _ of readLogEntries(client.instance, params.task_id, { ...options, level: undefined })) break;

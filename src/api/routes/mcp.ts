@@ -1,6 +1,8 @@
 // The route at which exposed capabilities are MCP tools; see docs/integrations/mcp-tools.md.
+
 import { z } from 'zod';
 import { loadError } from '../../base/process/packages.js';
+import { OF_GUEST } from '../../operations/scoping.js';
 import { JSON_TYPE } from '../body-parsers.js';
 import { route } from '../route.js';
 
@@ -11,6 +13,7 @@ export const callMcp = route({
   path: '/mcp',
   id: 'callMcp',
   tag: 'mcp',
+  scope: OF_GUEST,
   summary: 'List and call exposed capabilities as MCP tools',
   description: 'The Streamable HTTP transport of the Model Context Protocol. Batches are not accepted.',
   role: 'guest',

@@ -1,7 +1,9 @@
 // The route that returns the caller's identity and permissions.
+
 import { gives } from '../../base/validation/named-schemas.js';
 import { caller, highestRole } from '../../features/access/contract.js';
 import type { Authenticator } from '../../features/access/store.js';
+import { NO_WORK } from '../../operations/scoping.js';
 import { actorOf } from '../actor.js';
 import { ok, route } from '../route.js';
 
@@ -10,6 +12,7 @@ export const showCaller = route({
   path: '/api/v1/me',
   id: 'showCaller',
   tag: 'access',
+  scope: NO_WORK,
   summary: "Show the caller's identity and permissions",
   role: 'viewer',
   responses: { 200: { description: 'The caller.', schema: gives('Caller', caller) } },

@@ -13,6 +13,7 @@ import { RequestFailed } from '../../features/requests/errors.js';
 import { STRATEGIES } from '../../features/requests/rules.js';
 import { originOfParent } from '../../features/tasks/parent.js';
 import { untrusted } from '../../features/tasks/untrusted/contract.js';
+import { OF_PARENT, type Scoping } from '../../operations/scoping.js';
 import { actorOf, callerOf, originOf } from '../actor.js';
 import { type Call, ok, type Route, type RouteResponse, route } from '../route.js';
 
@@ -97,12 +98,19 @@ const gathered = gives(
 );
 const ERRORS = ['UNTRUSTED_REFUSED', 'TASK_NOT_FOUND', 'THROTTLED', 'BROKER_UNAVAILABLE', 'CLOSED'];
 
+const OF_REQUEST: Scoping<Common> = {
+  ...OF_PARENT,
+  calls: ({ action }) => [action],
+  refuses: (_, { tenants }) => (tenants ? 'a request has no tenant and no budget; submit a task instead' : undefined),
+};
+
 export const requestRoutes: readonly Route[] = [
   route({
     method: 'POST',
     path: '/api/v1/requests',
     id: 'askAgent',
     tag: 'requests',
+    scope: OF_REQUEST,
     summary: 'Send a request to an agent and get its reply',
     description:
       'The request is not stored. With `callback_url` the response is posted there, in up to 5 attempts. Redirects are not followed. The headers are those of Standard Webhooks: webhook-id, webhook-timestamp, webhook-signature.',
@@ -138,6 +146,7 @@ export const requestRoutes: readonly Route[] = [
     path: '/api/v1/requests/gather',
     id: 'gatherReplies',
     tag: 'requests',
+    scope: OF_REQUEST,
     summary: 'Send a request to several agents and get their replies',
     role: 'agent',
     body: gathering,

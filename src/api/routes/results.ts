@@ -1,10 +1,12 @@
 // Long-polling routes for the outcome of a task or run. With `wait`, they respond as soon as it finishes.
+
 import { z } from 'zod';
 import { runId, taskId } from '../../base/names.js';
 import { gives } from '../../base/validation/named-schemas.js';
 import { isFinal, run, taskOutcome, taskState } from '../../features/tasks/contract.js';
 import { TaskNotFound } from '../../features/tasks/errors.js';
 import { VALUE_ERRORS } from '../../features/values/errors.js';
+import { OF_TASK, ofRun } from '../../operations/scoping.js';
 import { longPoll, waitQuery } from '../long-poll.js';
 import { type Call, ok, type RouteResponse, route } from '../route.js';
 
@@ -21,6 +23,7 @@ export const taskResult = route({
   path: '/api/v1/tasks/{task_id}/result',
   id: 'taskResult',
   tag: 'tasks',
+  scope: OF_TASK,
   summary: 'Get the outcome of a task, or wait for it',
   role: 'viewer',
   params: z.strictObject({ task_id: taskId }),
@@ -52,6 +55,7 @@ export const runResult = route({
   path: '/api/v1/runs/{run_id}/result',
   id: 'runResult',
   tag: 'runs',
+  scope: ofRun('run'),
   summary: 'Get the outcome of a run, or wait for it',
   role: 'viewer',
   params: z.strictObject({ run_id: runId }),

@@ -2,7 +2,9 @@
 
 import { z } from 'zod';
 import { runId } from '../../base/names.js';
+import { scopedReader } from '../../features/scoped-reader.js';
 import { storeReader } from '../../features/stores.js';
+import { ofRun } from '../../operations/scoping.js';
 import { type Route, route } from '../route.js';
 import { runFile } from '../run-file.js';
 
@@ -11,6 +13,7 @@ export const exportRun: Route = route({
   path: '/api/v1/runs/{run_id}/export',
   id: 'exportRun',
   tag: 'runs',
+  scope: ofRun('tree'),
   summary: 'Export a run as a self-contained HTML file',
   description:
     'The file shows the timeline and graph of the whole tree. It has the inputs, results, errors, logs and output of up to 2,000 tasks and steps, or 50 MB, failures first.',
@@ -18,11 +21,12 @@ export const exportRun: Route = route({
   params: z.strictObject({ run_id: runId }),
   responses: { 200: { description: 'The file.', content: 'text/html; charset=utf-8' } },
   errors: ['TASK_NOT_FOUND'],
-  async handle({ params, client }) {
+  async handle({ params, client, principal }) {
     const headers = {
       'content-disposition': `attachment; filename="${params.run_id}.html"`,
       'content-security-policy': 'sandbox',
     };
-    return { status: 200, body: await runFile(storeReader(client.instance), params.run_id), headers };
+    const stores = scopedReader(storeReader(client.instance), principal.scope);
+    return { status: 200, body: await runFile(stores, params.run_id), headers };
   },
 });

@@ -1,13 +1,16 @@
 // The route that follows the stream of a task; see docs/integrations/browsers.md.
+
 import { z } from 'zod';
 import { taskId } from '../../base/names.js';
 import { SSE_TYPE } from '../../base/net/sse.js';
 import { projectionFor } from '../../features/output/projections.js';
 import { streamFormat } from '../../features/output/web/contract.js';
 import { openStream } from '../../features/output/web/serve.js';
+import { OF_OUTPUT } from '../../operations/scoping.js';
 import { streamQuery } from '../../operations/streams.js';
 import { resumeAfter, sseResponse } from '../output-stream.js';
 import { route } from '../route.js';
+import { scopeGuard } from '../scope.js';
 import { requireScope } from '../stream-token.js';
 
 export const streamTask = route({
@@ -15,6 +18,7 @@ export const streamTask = route({
   path: '/api/v1/tasks/{task_id}/stream',
   id: 'streamTask',
   tag: 'tasks',
+  scope: OF_OUTPUT,
   summary: 'Follow the stream of a task (server-sent events)',
   description:
     'Each event holds one entry: a chunk, a reset or the end. A client that reconnects with the last id, as browsers do, resumes where it left off. A stream token may replace the credentials. If the stream cannot continue, it ends with `event: ended`.',
@@ -52,6 +56,7 @@ export const streamTask = route({
       tree,
       after: resumeAfter(call, query.after),
       projection: projectionFor(principal),
+      onRead: scopeGuard(call),
     };
     const opened = await openStream(client.instance, params.task_id, request);
     if (opened === undefined) return { status: 204 };

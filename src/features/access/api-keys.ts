@@ -63,10 +63,14 @@ export class ApiKeys {
   async create(request: KeyRequest): Promise<{ readonly record: KeyView; readonly key: string }> {
     const { store, clock, names, actor } = this.#deps;
     if (!isLabel(request.label)) throw InvalidInput('The label', 'use 1 to 80 printable characters');
-    if (request.role === 'agent' && !agentName.safeParse(request.agent).success)
+    // A tenant's key cannot act as an agent, so it needs neither an agent nor capabilities.
+    const isOfAgent =
+      request.role === 'agent' &&
+      (request.scope?.tenants === undefined || (request.agent ?? request.capabilities) !== undefined);
+    if (isOfAgent && !agentName.safeParse(request.agent).success)
       throw InvalidInput('The key', "a key with the role 'agent' is bound to one agent; specify its id");
     const capabilities = bound.safeParse(request.capabilities).data;
-    if (request.role === 'agent' && capabilities === undefined)
+    if (isOfAgent && capabilities === undefined)
       throw InvalidInput('The key', `a key with the role 'agent' needs the capabilities of its agent: ${BOUND}`);
     if (request.role !== 'agent' && (request.agent !== undefined || request.capabilities !== undefined))
       throw InvalidInput(

@@ -1,6 +1,8 @@
 // Authorization. Each role includes the lower ones, except that a viewer is not a guest. An agent may act only for
 // itself, and offer only the capabilities it was granted.
-import { type Owners, type Principal, ROLES, type Role } from './contract.js';
+import { InvalidInput } from '../../base/errors/errors.js';
+import { Forbidden } from '../../base/errors/http-errors.js';
+import { type Owners, type Principal, ROLES, type Role, type Scope } from './contract.js';
 
 /** The permission that the caller lacks, or undefined. `agent`: the agent to act for, if the action concerns one. */
 export function missingPermission(principal: Principal, needed: Role, agent?: string): string | undefined {
@@ -8,8 +10,9 @@ export function missingPermission(principal: Principal, needed: Role, agent?: st
   // A guest starts work, which a viewer must not.
   const lacksGuest = needed === 'guest' && isOnly(principal, 'viewer') && !principal.roles.includes('guest');
   if (lacksGuest || rank < ROLES.indexOf(needed)) return `it needs the role '${needed}'`;
-  // An operator may act for any agent, an agent only for itself.
-  if (agent === undefined || needed !== 'agent' || rank >= ROLES.indexOf('operator')) return undefined;
+  // An operator of the whole fleet may act for any agent, and others only for their own.
+  if (agent === undefined || needed !== 'agent') return undefined;
+  if (rank >= ROLES.indexOf('operator') && principal.scope === undefined) return undefined;
   if (principal.agent === agent) return undefined;
   const own =
     principal.agent === undefined ? 'they are bound to no agent' : `they belong to agent '${principal.agent}'`;
@@ -31,7 +34,27 @@ export function missingOwnership(principal: Principal, { agents, capability, are
 
 /** The capabilities that the caller's agent may offer and claim tasks for. Undefined: any, as for operators. */
 export function allowedCapabilities(principal: Principal): readonly string[] | undefined {
-  return rankOf(principal) >= ROLES.indexOf('operator') ? undefined : principal.capabilities;
+  const offered = rankOf(principal) >= ROLES.indexOf('operator') ? undefined : principal.capabilities;
+  return principal.scope?.capabilities?.filter((name) => offered?.includes(name) ?? true) ?? offered;
+}
+
+/**
+ * The tenant that a request is for: the one that it names, or else the only one of the scope. Throws FORBIDDEN or
+ * INVALID_INPUT, whose message begins with `what`.
+ */
+export function tenantWithin(scope: Scope | undefined, named: string | undefined, what: string): string | undefined {
+  const tenants = scope?.tenants;
+  if (tenants === undefined || (named !== undefined && tenants.includes(named))) return named;
+  if (named !== undefined || tenants.length === 0)
+    throw Forbidden(
+      what,
+      `these credentials are for ${listed(tenants, 'tenant')}${named ? `, and not for '${named}'` : ''}`,
+    );
+  if (tenants.length === 1) return tenants[0];
+  throw InvalidInput(
+    'The request',
+    `these credentials are for ${listed(tenants, 'tenant')}; set 'tenant' to one of them`,
+  );
 }
 
 /** Why one of the capabilities is forbidden, or undefined if all are allowed. */
@@ -41,9 +64,12 @@ export function forbiddenCapability(
 ): string | undefined {
   const beyond = capabilities.find((name) => bound?.includes(name) === false);
   if (bound === undefined || beyond === undefined) return undefined;
-  const named = bound.slice(0, SHOWN).map((name) => `'${name}'`);
-  const more = bound.length > SHOWN ? ` and ${bound.length - SHOWN} more` : '';
-  return `these credentials are for ${named.join(', ') || 'no capability'}${more}, and not for '${beyond}'`;
+  return `these credentials are for ${listed(bound, 'capability')}, and not for '${beyond}'`;
+}
+
+function listed(names: readonly string[], noun: string): string {
+  const quoted = names.slice(0, SHOWN).map((name) => `'${name}'`);
+  return `${quoted.join(', ') || `no ${noun}`}${names.length > SHOWN ? ` and ${names.length - SHOWN} more` : ''}`;
 }
 
 const SHOWN = 10;

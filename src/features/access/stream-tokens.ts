@@ -35,5 +35,6 @@ export async function holderOf({ streamTokens, clock }: Deps, token: string): Pr
   const stream = FORM.test(token) ? await streamTokens.find(digest) : undefined;
   if (stream === undefined || stream.expiresAt <= clock.now())
     throw Unauthenticated('the stream token is unknown or has expired');
-  return { id: `stream:${digest.slice(0, 16)}`, kind: 'token', roles: [], expiresAt: stream.expiresAt, stream };
+  const { expiresAt, scope } = stream;
+  return { id: `stream:${digest.slice(0, 16)}`, kind: 'token', roles: [], expiresAt, stream, ...(scope && { scope }) };
 }

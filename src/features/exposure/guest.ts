@@ -1,12 +1,14 @@
 // What one outside caller may do over one protocol: start exposed capabilities, and read and cancel its own tasks.
 
 import { InvalidInput } from '../../base/errors/errors.js';
+import { Forbidden } from '../../base/errors/http-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { digestOf } from '../../base/json/digest.js';
 import { checkAgainst } from '../../base/json/schema.js';
 import { taskId } from '../../base/names.js';
 import { storeFull } from '../../base/redis/memory.js';
-import type { Principal } from '../access/contract.js';
+import type { Principal, Scope } from '../access/contract.js';
+import { tenantWithin } from '../access/rules.js';
 import type { Instance } from '../instance.js';
 import { guestProjection, type Projection } from '../output/projections.js';
 import { submitTask, toSpec } from '../tasks/client.js';
@@ -17,8 +19,9 @@ import { undoneBy } from '../tasks/rules/of-workflow.js';
 import { untrustedFrom } from '../tasks/untrusted/contract.js';
 import { admit, unfinished } from './admission.js';
 import { CALLER_LABEL, PROTOCOL_LABEL, type Protocol } from './contract.js';
-import { findExposed, lookUpExposed } from './exposed.js';
-import { guestKey, isOwnedBy } from './rules.js';
+import { NotExposed } from './errors.js';
+import { findExposed, listExposed, lookUpExposed } from './exposed.js';
+import { type ExposedCapability, guestKey, isOwnedBy } from './rules.js';
 
 export interface GuestSubmitOptions {
   /** Scoped to the caller and the protocol. */
@@ -35,6 +38,7 @@ export class Guest {
   readonly #instance: Instance;
   readonly #protocol: Protocol;
   readonly #traceparent: string;
+  readonly #scope: Scope | undefined;
 
   /** `call`: the HTTP request. */
   constructor(
@@ -45,8 +49,31 @@ export class Guest {
     this.#instance = instance;
     this.#protocol = protocol;
     this.#traceparent = traceparent;
+    this.#scope = principal.scope;
     this.name = `${principal.kind}:${principal.id}`;
     this.labels = { [CALLER_LABEL]: this.name, [PROTOCOL_LABEL]: protocol };
+  }
+
+  /** The exposed capabilities that this caller may start, by name. */
+  async allExposed(): Promise<ExposedCapability[]> {
+    return (await listExposed(this.#instance, this.#protocol)).filter(({ name }) => this.#mayStart(name));
+  }
+
+  /** Rejects with NOT_EXPOSED, also if the capability is outside this caller's scope. */
+  async exposed(capability: string): Promise<ExposedCapability> {
+    if (!this.#mayStart(capability)) throw NotExposed(capability.slice(0, 128), this.#protocol);
+    return findExposed(this.#instance, this.#protocol, capability);
+  }
+
+  /** Neither protocol lets a caller name a tenant. */
+  #tenant(capability: string): string | undefined {
+    const what = `Calling '${capability}'`;
+    if ((this.#scope?.tenants?.length ?? 0) > 1) throw Forbidden(what, 'it needs credentials for a single tenant');
+    return tenantWithin(this.#scope, undefined, what);
+  }
+
+  #mayStart(capability: string): boolean {
+    return this.#scope?.capabilities?.includes(capability) ?? true;
   }
 
   /**
@@ -55,12 +82,13 @@ export class Guest {
    */
   async submit(capability: string, input: unknown, options: GuestSubmitOptions = {}): Promise<string> {
     const instance = this.#instance;
-    const { budget, parameters } = await findExposed(instance, this.#protocol, capability);
+    const { budget, parameters } = await this.exposed(capability);
     const problems = undoneBy(input) === undefined ? checkAgainst(parameters, input ?? {}) : ['$undo is reserved'];
     if (problems.length > 0) throw InvalidInput(`The input of '${capability}'`, problems.join('; '));
-    const tenant = guestKey(this.name);
+    const limit = guestKey(this.name);
+    const tenant = this.#tenant(capability) ?? limit;
     const labels = { ...options.labels, ...this.labels };
-    const spec = toSpec(capability, input, { budget, labels, tenant, limits: [tenant] });
+    const spec = toSpec(capability, input, { budget, labels, tenant, limits: [limit] });
     const caller = `${this.#protocol}:${this.name}`;
     const key = options.idempotencyKey ?? instance.ports.names.name(20);
     const id = idOfKey(key, caller);
@@ -69,7 +97,7 @@ export class Guest {
       // Checked first, so that refused calls do not use up the caller's daily limit.
       const full = await instance.watermark.full(0);
       if (full !== undefined) throw storeFull(full);
-      await admit(instance, tenant, id);
+      await admit(instance, limit, id);
     }
     const origin = { traceparent: this.#traceparent, caller, untrusted: untrustedFrom(caller) };
     try {

@@ -23,6 +23,7 @@ import {
 import { PRIORITIES, type Priority, type PriorityInput, toClass } from '../../base/priority.js';
 import { storeFull } from '../../base/redis/memory.js';
 import type { Names } from '../../base/time/clock.js';
+import type { Scope } from '../access/contract.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import { TooManyDescendants } from '../budgets/errors.js';
 import { checkBudgetTerms, openBudget, openKeyedBudget } from '../budgets/open.js';
@@ -39,6 +40,7 @@ import { decisionAbout } from './approvals/decision.js';
 import { applyAnswer } from './budget/answer.js';
 import { cancelledText } from './cancellation/rules.js';
 import { TreeCanceller } from './cancellation/sweep.js';
+import { confine, refuseChosenId } from './confine.js';
 import type { Labels, RunSpec, SingleTaskSpec, Task, TaskMessage, TaskReason, TaskSpec } from './contract.js';
 import type { Dispatcher } from './dispatch/dispatcher.js';
 import {
@@ -107,6 +109,8 @@ export interface Origin {
   readonly author?: string;
   /** The author is an agent without an instance: one that uses an API key or token, or a model over MCP. */
   readonly isAgent?: boolean;
+  /** The scope of an HTTP caller, which restricts what it may submit. */
+  readonly scope?: Scope | undefined;
   /** The task whose handler makes the call. */
   readonly parent?: string;
   /** What the new tasks inherit from `parent`; see originBelow(). */
@@ -223,7 +227,8 @@ export class TaskCommands {
     const submitted_by = submitterOf(origin);
     checkLabels(origin.labels, spec.labels);
     const isPlain = (submitted_by ?? origin.parent ?? origin.untrusted ?? spec.labels) === undefined;
-    const filled = withDefaults(spec, origin);
+    refuseChosenId(origin.scope, chosenId);
+    const filled = confine(withDefaults(spec, origin), origin.scope);
     const template = isPlain ? filled : { ...filled, ...inherit(origin, spec.labels), submitted_by };
     let task = prepareTask(id, template, origin.traceparent, NO_LIMITS);
     if (oversize(task, this.#deps.limits) !== undefined)
@@ -414,7 +419,8 @@ export class TaskCommands {
     if (joined !== undefined) checkLabels({ ...joined.labels, ...origin.labels }, spec.labels);
     const inherited = inherit(origin, { ...spec.labels, ...joined?.labels });
     if (origin.root === undefined) inherited.budgeted = joined?.budgeted;
-    const owned = { ...spec, tasks: spec.tasks.map((task) => withDefaults(task, origin)) };
+    refuseChosenId(origin.scope, id);
+    const owned = { ...spec, tasks: spec.tasks.map((task) => confine(withDefaults(task, origin), origin.scope)) };
     const prepared = prepareRun(
       run,
       joined === undefined ? owned : withFreeKeys({ ...owned, labels: joined.labels }, this.#deps.names),

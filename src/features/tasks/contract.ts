@@ -137,6 +137,10 @@ export const taskLabels = labels
   .refine((given) => Object.keys(given).length <= MAX_LABELS, { error: `at most ${MAX_LABELS} labels are allowed` })
   .meta({ description: 'Names and values by which tasks are listed. The descendants of the task inherit them.' });
 
+export const tenant = limitKey.optional().meta({
+  description: 'The customer or team that the work belongs to. Default: that of its parent, or of the credentials.',
+});
+
 export const parentTask = taskId.optional().meta({
   description:
     'The task that the caller is working on. The new work becomes its child, and inherits its root, priority, budget, labels and trace.',
@@ -174,9 +178,7 @@ const taskFields = {
   }),
   limits: limitKeys.optional(),
   locks: lockNames.optional(),
-  tenant: limitKey.optional().meta({
-    description: 'The customer or team that the task belongs to. Tenants waiting at a limit are served round-robin.',
-  }),
+  tenant,
   order_key: orderKey.optional(),
   retry: retryPolicy.optional(),
   not_before: timestamp.optional(),

@@ -144,6 +144,7 @@ export function toTreeTask(id: string, fields: TaskFields): TreeTask {
   };
   if (parent !== undefined) task.parent = parent;
   if (step !== undefined) task.step = step;
+  if (fields.tenant !== undefined) task.tenant = fields.tenant;
   if (detached === true) task.detached = detached;
   if (detached_ancestor !== undefined) task.detachedAncestor = detached_ancestor;
   if (suspensions !== undefined) task.suspensions = suspensions;

@@ -653,6 +653,7 @@ export interface TreeTask {
   readonly path: readonly string[];
   readonly parent?: string;
   readonly step?: string;
+  readonly tenant?: string;
   readonly detached?: boolean;
   /** The nearest detached task in `path`. */
   readonly detachedAncestor?: string;

@@ -58,7 +58,7 @@ export async function keysList(output: Output): Promise<undefined> {
   output.result(all, () =>
     all.length === 0
       ? "No API keys. Create one with 'muster access keys create'."
-      : table(['id', 'role', 'agent', 'may offer', 'scope', 'state', 'expires', 'created by', 'label'], all.map(row)),
+      : table(['id', 'role', 'agent', 'may offer', 'state', 'expires', 'created by', 'label', 'scope'], all.map(row)),
   );
   return undefined;
 }
@@ -78,7 +78,7 @@ function row({ id, role, agent, capabilities = [], scope, state, expires_at, cre
   ];
   const within = limits.filter((limit) => limit !== undefined).join(', ');
   const shown = state === 'valid' ? paint.green(state) : paint.dim(state);
-  return [id, role, agent ?? '', some(capabilities), within, shown, expires_at ?? 'never', created_by, label];
+  return [id, role, agent ?? '', some(capabilities), shown, expires_at ?? 'never', created_by, label, within];
 }
 
 function printKey(output: Output, { record, key }: { readonly record: KeyView; readonly key: string }): void {

@@ -16,6 +16,7 @@ import { keyPrefix, openRedis, shardOf } from '../../../base/redis/client.js';
 import { slotKey } from '../../../base/redis/slot.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Partitions } from '../../../client/partitions.js';
+import { RedisKeyStore } from '../../../features/access/redis-store.js';
 import { keysFor } from '../../../features/catalog.js';
 import { formatProblems } from '../../../features/formats/rules.js';
 import { NOTIFY_CAPABILITY } from '../../../features/notifications/contract.js';
@@ -40,6 +41,7 @@ import {
   partitionFindings,
   storeFindings,
 } from './findings.js';
+import { keyFindings } from './keys.js';
 import { checkBrokerSettings, loginFindings } from './management.js';
 import { messageSizeFindings } from './message-size.js';
 import { notificationFindings } from './notifications.js';
@@ -72,6 +74,10 @@ export async function doctor(output: Output): Promise<number> {
           ...(await inspectFleet(config, store, bus)),
           ...(await notificationFindings(store.stores)),
           ...(await retentionFindings(store.stores)),
+          ...(await keyFindings(
+            new RedisKeyStore(store.redis, keysFor(keyPrefix(store.redis, config.MUSTER_PREFIX))),
+            Date.now(),
+          )),
         );
     } finally {
       store?.close();

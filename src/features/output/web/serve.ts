@@ -1,13 +1,16 @@
 // Serves the stream of a task to browsers: for the HTTP API, and for a route of the user's own server.
+
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { SSE_TYPE, sseBody, toWebStream, UNBUFFERED } from '../../../base/net/sse.js';
 import { validate } from '../../../base/validation/validate.js';
+import type { Scope } from '../../access/contract.js';
 import { issueStreamToken } from '../../access/stream-tokens.js';
 import type { Instance } from '../../instance.js';
 import type { StreamEntry } from '../contract.js';
 import { findSubject } from '../ending.js';
 import { APPLICATION_USER, type Projection, projectEntries } from '../projections.js';
+import type { ReadOptions } from '../reader.js';
 import { readStreamPages } from '../stream.js';
 import {
   type StreamFormat,
@@ -29,6 +32,7 @@ export interface StreamRequest {
   readonly continues?: string | undefined;
   readonly tree: boolean;
   readonly projection: Projection;
+  readonly onRead?: ReadOptions['onRead'];
 }
 
 export interface OpenedStream {
@@ -43,7 +47,7 @@ export interface OpenedStream {
 export async function openStream(
   instance: Instance,
   id: string,
-  { format, after, continues, tree, projection }: StreamRequest,
+  { format, after, continues, tree, projection, onRead }: StreamRequest,
 ): Promise<OpenedStream | undefined> {
   if (format === 'ai-sdk' && after !== undefined)
     throw InvalidInput('The cursor', "the format 'ai-sdk' always sends the whole message, so omit it");
@@ -52,7 +56,7 @@ export async function openStream(
   if (after === END_ID) return undefined;
   for await (const _ of readStreamPages(instance, id, { after, tree, follow: false })) break;
   async function* pages(signal: AbortSignal): AsyncGenerator<readonly StreamEntry[]> {
-    for await (const page of readStreamPages(instance, id, { after, tree, signal }))
+    for await (const page of readStreamPages(instance, id, { after, tree, signal, onRead }))
       for (let at = 0; at < page.length; at += ENTRIES_PER_WRITE)
         yield projectEntries(projection, page.slice(at, at + ENTRIES_PER_WRITE));
   }
@@ -95,8 +99,8 @@ export async function streamResponse(
 const tokenOptions = z.strictObject({ tree: z.boolean().default(false), expiresMs: tokenMs.default(TOKEN_MS) });
 
 /** Rejects with TASK_NOT_FOUND, INVALID_INPUT or STORE_UNAVAILABLE. */
-export async function streamToken({ ports }: Instance, id: string, options: StreamTokenOptions) {
+export async function streamToken({ ports }: Instance, id: string, options: StreamTokenOptions, scope?: Scope) {
   const { tree, expiresMs } = validate(tokenOptions, options, 'The options of streamToken');
   const { since } = await findSubject(ports.tasks, id, tree);
-  return issueStreamToken(ports, { task: id, submittedAt: since, tree }, expiresMs);
+  return issueStreamToken(ports, { task: id, submittedAt: since, tree, scope }, expiresMs);
 }

@@ -34,6 +34,7 @@ const FIELDS: readonly Name[] = [
   'submitted_at',
   'started_at',
   'finished_at',
+  'tenant',
 ];
 
 const DETAILED_FIELDS: readonly Name[] = [

@@ -1,0 +1,371 @@
+// Scoped credentials neither see nor change other work, through any route, and can do all that their own work needs.
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { WebSocket } from 'ws';
+import { ROUTES } from '../../src/api/routes.js';
+import { ApiKeys, type KeyRequest } from '../../src/features/access/api-keys.js';
+import { openAccess } from '../../src/features/access/open.js';
+import { RedisKeyStore } from '../../src/features/access/redis-store.js';
+import { keysFor } from '../../src/features/catalog.js';
+import { capability, workflow } from '../../src/index.js';
+import { openMcpAccess } from '../../src/mcp/access.js';
+import { Chance } from '../../src/testing/index.js';
+import { environmentOf, muster } from '../cli/terminal.js';
+import { eventually } from '../support/eventually.js';
+import { type Caller, serving } from '../support/http.js';
+import { type World, world } from '../support/world.js';
+import { requestFor } from './generated-requests.js';
+
+const MARKER = 'marker-of-acme';
+const KEYS = {
+  fleet: { role: 'admin' },
+  acme: { role: 'operator', scope: { tenants: ['acme'] } },
+  bits: { role: 'admin', scope: { tenants: ['bits'] } },
+  backend: { role: 'agent', scope: { tenants: ['bits'] } },
+  both: { role: 'operator', scope: { tenants: ['acme', 'bits'] } },
+  team: { role: 'admin', scope: { capabilities: ['echo', 'delegate'] } },
+  eve: { role: 'agent', agent: 'eve', capabilities: ['page'], scope: { capabilities: ['page', 'echo'] } },
+  partner: { role: 'guest', scope: { tenants: ['bits'], capabilities: ['echo'] } },
+} satisfies Record<string, Omit<KeyRequest, 'label'>>;
+type Who = keyof typeof KEYS;
+
+const blobs = mkdtempSync(join(tmpdir(), 'muster-scopes-'));
+let fleet: World;
+let http: Caller;
+let desk: ApiKeys;
+const keys = {} as Record<Who, string>;
+const headersOf = (who: Who) => ({ authorization: `Bearer ${keys[who]}` });
+const ask = (who: Who, what: string, body?: unknown) => http.ask(what, { headers: headersOf(who), body });
+const submit = async (who: Who, body: object) => (await ask(who, 'POST /api/v1/tasks', body)).body;
+const reaches = (id: string, status: string) =>
+  eventually(
+    () => fleet.client.task(id),
+    (task) => task?.status === status,
+  );
+
+const offers = [
+  capability('echo', { expose: ['mcp'] }).handle((input) => input),
+  capability('secret', { expose: ['mcp'] }).handle(async (input, context) => {
+    const { text = '' } = input as { text?: string };
+    context.log.info(text);
+    await context.emit(text);
+    await context.progress(0.5, text);
+    await context.spend({ usd: 1 });
+    await context.artifact('file.txt', text);
+    return text;
+  }),
+  capability('broken').handle((input) => Promise.reject(new Error(JSON.stringify(input)))),
+  workflow('order', async (input, flow) => {
+    const { text = '' } = input as { text?: string };
+    await flow.step('note', () => text);
+    await flow.context.subtask(`look up ${text}`, 'secret', { text });
+    return flow.context.approval('pay', { question: `Pay ${text}?` });
+  }),
+  workflow('delegate', async (input, flow) => {
+    const { tenant } = input as { tenant?: string };
+    await flow.context.emit('begun');
+    await flow.event('go');
+    await flow.context.subtask('child', 'secret', { text: tenant === undefined ? 'own' : MARKER }, { tenant });
+    return null;
+  }),
+  workflow('chat', (_, flow) => flow.event('end')),
+];
+
+beforeAll(async () => {
+  fleet = await world({ settings: { MUSTER_API_RATE: 0, MUSTER_BLOBS: pathToFileURL(blobs).href } });
+  fleet.note('ann', ['nobody', 'page']);
+  await Promise.all([fleet.manager(), fleet.join('ann', offers, { concurrency: 10 })]);
+  const { config, ports } = fleet.client.instance;
+  const store = new RedisKeyStore(fleet.redis, keysFor(fleet.prefix));
+  desk = new ApiKeys({ ...ports, store, actor: 'tester' });
+  for (const who of Object.keys(KEYS) as Who[]) keys[who] = (await desk.create({ label: who, ...KEYS[who] })).key;
+  http = await serving(fleet.client, { authenticator: openAccess(config, store, ports.clock, false) });
+});
+afterAll(async () => {
+  await http.stop();
+  await fleet.close();
+  rmSync(blobs, { recursive: true });
+});
+
+/** The text of an event stream, up to the first occurrence of `end`. */
+async function readUntil(response: Response, end: string): Promise<string> {
+  let text = '';
+  for await (const part of response.body!.pipeThrough(new TextDecoderStream())) {
+    text += part;
+    if (text.includes(end)) break;
+  }
+  return text;
+}
+const open = (who: Who, path: string) => fetch(`${http.api.url}${path}`, { headers: headersOf(who) });
+
+describe("another tenant's work", () => {
+  const text = MARKER;
+  const own = { tenant: 'acme', labels: { note: MARKER } };
+  /** The ids of acme's tasks, runs and dead letters, and of one task and one run of bits. */
+  let foreign: string[];
+  let mine: string[];
+
+  /** Everything that an administrator sees of acme's work, without the ages. */
+  async function snapshot() {
+    const paths = foreign.flatMap((id) =>
+      id.includes(':')
+        ? [`dead-letters/${id}`]
+        : [
+            `tasks/${id}`,
+            `tasks/${id}/chunks`,
+            `runs/${id}`,
+            `workflows/${id}`,
+            `workflows/${id}/steps`,
+            `budgets/${id}`,
+          ],
+    );
+    paths.push('tasks?tenant=acme', 'dead-letters?tenant=acme', 'costs?tenant=acme');
+    const answers = await Promise.all(paths.map((path) => ask('fleet', `GET /api/v1/${path}`)));
+    return answers.map(({ status, body }) => (status === 200 ? body : status));
+  }
+
+  beforeAll(async () => {
+    const { client } = fleet;
+    const done = await client.submit('secret', { text }, own);
+    const dead = await client.submit('broken', { text }, { ...own, retry: { max_attempts: 1 } });
+    const waiting = await client.submit('order', { text }, { ...own, budget: { usd: 5 } });
+    const decided = await client.submit('order', { text }, own);
+    const queued = await client.submit('nobody', { text }, { ...own, unique: { key: 'x' }, orderKey: 'x' });
+    const held = await client.submit('nobody', { text }, { ...own, requiresApproval: true });
+    const mixed = await client.run({
+      tasks: [
+        { key: 'theirs', capability: 'secret', parameters: { text }, tenant: 'acme', step: MARKER },
+        { key: 'mine', capability: 'echo', tenant: 'bits' },
+      ],
+    });
+    const next = await client.submit('echo', {}, { tenant: 'bits', orderKey: 'x' });
+    await Promise.all([client.outcome(done), client.outcome(dead), client.runOutcome(mixed.id)]);
+    const asking = await eventually(
+      () => client.approvals(),
+      (all) => all.length === 3,
+    );
+    await client.approve(decided, { note: MARKER });
+    await client.outcome(decided);
+    const [letter] = await eventually(
+      async () => (await ask('fleet', 'GET /api/v1/dead-letters')).body.items,
+      (items) => items.length === 1,
+    );
+    const children = (await client.tasks({ root: waiting.id })).map(({ id }) => id);
+    const roots = [done, dead, decided, queued, held].map(({ id }) => id);
+    foreign = [...roots, ...children, `${mixed.id}.theirs`, letter.id];
+    mine = [next.id, mixed.id, `${mixed.id}.mine`];
+    expect(asking.map(({ task }) => task)).toContain(waiting.id);
+    await Promise.all([reaches(queued.id, 'dispatched'), reaches(waiting.id, 'suspended')]);
+  });
+
+  it('is neither shown nor changed by generated requests to every route', async () => {
+    const before = await snapshot();
+    const chance = new Chance(7);
+    const ids = [...foreign, ...mine];
+    const POOLS: Record<string, string[]> = {
+      tenant: ['acme', 'bits'],
+      capability: ['secret', 'broken', 'nobody', 'echo'],
+      action: ['secret'],
+      type: ['order', 'chat'],
+      name: ['file.txt', 'page'],
+      key: ['pay', 'x'],
+      label: ['note'],
+      text: ['marker'],
+      agent_id: ['ann', 'eve'],
+    };
+    const leaks: string[] = [];
+    const unreached: string[] = [];
+    // The last test of this block reads the events.
+    for (const route of ROUTES.filter(({ role, tag }) => role !== 'anyone' && tag !== 'events')) {
+      const statuses = new Set<number>();
+      for (let i = 0; i < (route.scope === undefined ? 1 : 16); i++) {
+        const { what, body } = requestFor(route, chance, (field) => POOLS[field] ?? ids);
+        const sent = `${decodeURIComponent(what)} ${JSON.stringify(body)}`;
+        // The stream of an unfinished task does not end.
+        if (route.path.endsWith('/stream') && sent.includes(mine[0]!)) continue;
+        for (const who of ['bits', 'team', 'eve'] as const) {
+          const { status, text } = await ask(who, what, body);
+          statuses.add(status);
+          const shown = [MARKER, ...foreign].filter((one) => text.includes(one) && !sent.includes(one.split(':')[0]!));
+          if (shown.length > 0 || status === 500) leaks.push(`${who}: ${sent}: ${status} ${text.slice(0, 300)}`);
+        }
+      }
+      if (route.scope === undefined) expect([route.id, ...statuses]).toEqual([route.id, 403]);
+      else if ([...statuses].every((status) => status === 422)) unreached.push(route.id);
+    }
+    expect(leaks).toEqual([]);
+    // Their bodies are protocols of their own. The tests of guests are below.
+    expect(unreached.filter((id) => !['callMcp', 'callA2a'].includes(id))).toEqual([]);
+    expect(await snapshot()).toEqual(before);
+  }, 120_000);
+
+  it('is shown to its own tenant', async () => {
+    const [done, dead, decided] = foreign;
+    const ofTask = ['', '/result', '/details', '/chunks', '/stream', '/logs', '/execution', '/artifacts/file.txt'];
+    const paths = [
+      ...ofTask.map((part) => `tasks/${done}${part}`),
+      ...['tasks', 'runs', 'executions', 'approvals', 'approvals/inbox', 'approvals/decisions', 'dead-letters'],
+      ...[`dead-letters/${dead}`, `workflows/${decided}/steps`, `tasks/${decided}/tree`, 'costs?by=label:note'],
+    ];
+    const hidden: string[] = [];
+    for (const path of paths) if (!(await ask('acme', `GET /api/v1/${path}`)).text.includes(MARKER)) hidden.push(path);
+    expect(hidden).toEqual([]);
+  });
+
+  it('cannot be told from work that does not exist', async () => {
+    for (const path of ['tasks/ID', 'tasks/ID/result', 'runs/ID', 'workflows/ID', 'dead-letters/ID', 'budgets/ID']) {
+      const answers = [foreign[1]!, 'missing'].map(async (id) => {
+        const { status, body } = await ask('bits', `GET /api/v1/${path.replace('ID', id)}`);
+        return [status, body.code, body.detail.replaceAll(id, 'ID')];
+      });
+      const [other, missing] = await Promise.all(answers);
+      expect([other![0], other]).toEqual([404, missing]);
+    }
+  });
+
+  it('is not in the live events', async () => {
+    const { id } = await submit('bits', { capability: 'echo' });
+    const socket = new WebSocket(`${http.api.url.replace('http', 'ws')}/api/v1/events/ws?after=0`, {
+      headers: headersOf('team'),
+    });
+    let received = '';
+    socket.on('message', (data) => {
+      received += data;
+      if (received.includes(id)) socket.close();
+    });
+    await once(socket, 'close');
+    const streamed = await readUntil(await open('bits', '/api/v1/events?after=0'), id);
+    for (const text of [received, streamed])
+      expect([MARKER, ...foreign].filter((one) => text.includes(one))).toEqual([]);
+    expect(await readUntil(await open('acme', '/api/v1/events?after=0'), MARKER)).toContain(foreign[0]);
+  });
+});
+
+describe('a submission', () => {
+  it("belongs to the key's tenant, which a key for several must name", async () => {
+    const tenantOf = async ({ id }: { id: string }) => (await fleet.client.task(id))?.tenant;
+    expect(await tenantOf(await submit('backend', { capability: 'echo' }))).toBe('bits');
+    expect(await tenantOf(await submit('both', { capability: 'echo', tenant: 'acme' }))).toBe('acme');
+    const { body } = await ask('both', 'POST /api/v1/workflows', { type: 'chat', tenant: 'bits' });
+    expect(await tenantOf({ id: body.workflow_id })).toBe('bits');
+    expect((await submit('both', { capability: 'echo' })).detail).toContain("set 'tenant' to one of them");
+  });
+
+  it.each<[Who, object, string]>([
+    ['bits', { tenant: 'acme' }, "for 'bits', and not for 'acme'"],
+    ['bits', { id: 'order-1' }, 'send an idempotency key instead'],
+    ['bits', { limits: ['customer:acme=1000'] }, "omit 'limits'"],
+    ['bits', { parameters: { $undo: 'other' } }, 'is reserved'],
+    ['bits', { capability: 'run-pattern' }, "must list 'run-pattern'"],
+    ['bits', { order_key: 'k'.repeat(256) }, "with the prefix 'bits/'"],
+    ['team', { capability: 'secret' }, "and not for 'secret'"],
+  ])('of %s with %j is refused, alone and in a run', async (who, fields, why) => {
+    const { id, ...task } = { capability: 'echo', id: undefined, ...fields };
+    expect((await submit(who, { id, ...task })).detail).toContain(why);
+    expect((await ask(who, 'POST /api/v1/runs', { id, tasks: [task] })).body.detail).toContain(why);
+  });
+
+  it("shares its unique key, order key, locks and conversation only with the tenant's other submissions", async () => {
+    const task = { capability: 'nobody', unique: { key: 'k' }, order_key: 'k', locks: ['env:k'] };
+    const [first, other, again] = [
+      await submit('acme', task),
+      await submit('bits', task),
+      await submit('backend', task),
+    ];
+    expect([other.id === first.id, again.id]).toEqual([false, other.id]);
+    expect(await fleet.client.task(other.id)).toMatchObject({ order_key: 'bits/k', locks: ['env:bits/k'] });
+
+    const post = async (who: Who) => {
+      const headers = { ...headersOf(who), 'idempotency-key': 'm1' };
+      const body = { type: 'chat', key: 'chat-1', inbox: 'in' };
+      return (await http.ask('POST /api/v1/conversations', { headers, body })).body.workflow_id;
+    };
+    const [ofAcme, ofBits] = [await post('acme'), await post('bits')];
+    expect([ofBits === ofAcme, await post('bits')]).toEqual([false, ofBits]);
+  });
+});
+
+describe('a tree', () => {
+  it('is open to the scope of the capability that began it', async () => {
+    const { id } = await submit('team', { capability: 'delegate' });
+    await ask('team', `POST /api/v1/workflows/${id}/events`, { event: 'go' });
+    await fleet.client.outcome(id);
+    const { items } = (await ask('team', `GET /api/v1/tasks?root=${id}`)).body;
+    expect(items.map(({ capability }: { capability: string }) => capability).sort()).toEqual(['delegate', 'secret']);
+    expect((await ask('team', `GET /api/v1/tasks/${id}/chunks?tree=true`)).text).toContain('own');
+  });
+
+  it("ends its streams, and is refused, once another tenant's task has joined it", async () => {
+    const { id } = await submit('bits', { capability: 'delegate', parameters: { tenant: 'acme' } });
+    const { token } = (await ask('bits', `POST /api/v1/tasks/${id}/stream-token`, { tree: true })).body;
+    const streams = await Promise.all([
+      open('bits', `/api/v1/tasks/${id}/stream?tree=true`),
+      open('bits', `/api/v1/tasks/${id}/logs/stream?tree=true`),
+      fetch(`${http.api.url}/api/v1/tasks/${id}/stream?tree=true&token=${token}`),
+    ]);
+    await ask('bits', `POST /api/v1/workflows/${id}/events`, { event: 'go' });
+    for (const stream of streams) {
+      const text = await stream.text();
+      expect([stream.status, text.includes(MARKER), text.includes('FORBIDDEN')]).toEqual([200, false, true]);
+    }
+    expect((await ask('bits', `GET /api/v1/tasks/${id}/execution`)).body.detail).toContain('outside the scope');
+    expect((await ask('bits', `POST /api/v1/tasks/${id}/tree/cancel`)).status).toBe(403);
+    expect((await ask('bits', `GET /api/v1/tasks/${id}/details`)).status).toBe(200);
+  });
+});
+
+describe('agents and guests', () => {
+  it('an agent works on its capability for every tenant, and submits only what its scope lists', async () => {
+    const card = { agent_id: 'eve', agent_name: 'Eve', capabilities: [{ name: 'page' }] };
+    expect((await ask('eve', 'POST /register', card)).status).toBeLessThan(300);
+    const { id } = await fleet.client.submit('page', {}, { tenant: 'acme' });
+    const [{ token }] = (await ask('eve', 'POST /agents/eve/claim', { holding: [], wait_seconds: 10 })).body.tasks;
+    expect((await submit('eve', { capability: 'secret', parent: id })).code).toBe('FORBIDDEN');
+    const child = await submit('eve', { capability: 'echo', parent: id });
+    expect((await ask('eve', `GET /api/v1/tasks/${child.id}`)).body.tenant).toBe('acme');
+    for (const who of ['bits', 'team'] as const)
+      expect((await ask(who, `POST /agents/eve/tasks/${id}/complete`, { token, result: 0 })).status).toBe(403);
+    await ask('eve', `POST /agents/eve/tasks/${id}/complete`, { token, result: 1 });
+    expect(await fleet.client.result(id)).toBe(1);
+  });
+
+  it("a guest is offered only its scope's tools, and its tasks belong to its tenant", async () => {
+    const headers = { ...headersOf('partner'), accept: 'application/json, text/event-stream' };
+    const rpc = async (method: string, params: object) =>
+      (await http.ask('POST /mcp', { headers, body: { jsonrpc: '2.0', id: 1, method, params } })).text;
+    const tools = await rpc('tools/list', {});
+    expect([tools.includes('"echo"'), tools.includes('"secret"')]).toEqual([true, false]);
+    expect(await rpc('tools/call', { name: 'secret', arguments: {} })).toContain('secret');
+    await rpc('tools/call', { name: 'echo', arguments: {} });
+    const started = await fleet.client.tasks({ labels: { 'muster.protocol': 'mcp' } });
+    expect(started.map(({ capability, tenant }) => [capability, tenant])).toEqual([['echo', 'bits']]);
+  });
+
+  it("the MCP server of an agent refuses scoped credentials, since its tools are the fleet's", async () => {
+    const access = await openMcpAccess(fleet.client, 'eve', false);
+    const admitted = access.admit({ headers: headersOf('eve'), address: '127.0.0.1' }).finally(access.close);
+    await expect(admitted).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  });
+});
+
+describe('keys', () => {
+  it('get their scope from the command line, and doctor names agent keys without one', async () => {
+    const run = (line: string) => muster(line.split(' '), environmentOf(fleet));
+    const made = await run('access keys create --role viewer --label shop --tenant acme --only echo');
+    const me = await http.ask('GET /api/v1/me', { headers: { authorization: `Bearer ${made.out.trim()}` } });
+    expect(me.body.scope).toEqual({ tenants: ['acme'], capabilities: ['echo'] });
+    const { record } = await desk.create({ role: 'agent', label: 'old', agent: 'old', capabilities: ['page'] });
+    expect((await run('doctor')).out).toContain(`1 agent key has no scope: ${record.id} (old)`);
+  });
+
+  it.each<[Partial<KeyRequest>, string]>([
+    [{ scope: { tenants: [] } }, 'an empty list allows nothing'],
+    [{ scope: { tenants: ['a b'] } }, 'is no key of a limit or a tenant'],
+    [{ role: 'agent', agent: 'a', capabilities: ['x'], scope: { capabilities: ['y'] } }, "but lacks 'x'"],
+  ])('are refused with %j', (request, why) =>
+    expect(desk.create({ role: 'viewer', label: 'x', ...request })).rejects.toThrow(why),
+  );
+});
