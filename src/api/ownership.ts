@@ -12,7 +12,8 @@ export async function requireOwnership(
   stores: Stores,
   given: never,
 ): Promise<void> {
-  if (owners === undefined || !isOnly(principal, 'agent')) return;
+  // A tenant's credentials belong to no agent, and own whatever is in their scope.
+  if (owners === undefined || !isOnly(principal, 'agent') || principal.scope?.tenants !== undefined) return;
   const found = await owners(stores, given);
   const why = found && missingOwnership(principal, found);
   if (why !== undefined) throw Forbidden(`'${id}'`, why);

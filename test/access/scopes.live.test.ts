@@ -71,6 +71,10 @@ const offers = [
     await flow.context.subtask('child', 'secret', { text: tenant === undefined ? 'own' : MARKER }, { tenant });
     return null;
   }),
+  workflow('undone', async (_, flow) => {
+    await flow.step('book', () => 1, { undo: () => undefined });
+    throw Object.assign(new Error('no'), { retryable: false });
+  }),
   workflow('chat', (_, flow) => flow.event('end')),
 ];
 
@@ -289,6 +293,23 @@ describe('a submission', () => {
 });
 
 describe('a tree', () => {
+  it("includes the compensation of a tenant's workflow", async () => {
+    const { id } = await submit('bits', { capability: 'undone', retry: { max_attempts: 1 } });
+    await fleet.client.outcome(id);
+    const tasks = await eventually(
+      () => fleet.client.tasks({ root: id }),
+      (all) => all.length === 2,
+    );
+    expect(tasks.map(({ tenant }) => tenant)).toEqual(['bits', 'bits']);
+    expect((await ask('bits', `GET /api/v1/tasks/${id}/execution`)).status).toBe(200);
+  });
+
+  it("takes events from any of its tenant's keys, not only the one that began it", async () => {
+    const { id } = await fleet.client.submit('chat', {}, { tenant: 'bits' });
+    await ask('backend', `POST /api/v1/workflows/${id}/events`, { event: 'end', data: 7 });
+    expect((await ask('backend', `GET /api/v1/tasks/${id}/result?wait=20`)).body.output).toBe(7);
+  });
+
   it('is open to the scope of the capability that began it', async () => {
     const { id } = await submit('team', { capability: 'delegate' });
     await ask('team', `POST /api/v1/workflows/${id}/events`, { event: 'go' });
@@ -327,8 +348,8 @@ describe('agents and guests', () => {
     const child = await submit('eve', { capability: 'echo', parent: id });
     expect((await ask('eve', `GET /api/v1/tasks/${child.id}`)).body.tenant).toBe('acme');
     for (const who of ['bits', 'team'] as const)
-      expect((await ask(who, `POST /agents/eve/tasks/${id}/complete`, { token, result: 0 })).status).toBe(403);
-    await ask('eve', `POST /agents/eve/tasks/${id}/complete`, { token, result: 1 });
+      expect((await ask(who, `POST /agents/eve/tasks/${id}/complete`, { token, output: 0 })).status).toBe(403);
+    expect((await ask('eve', `POST /agents/eve/tasks/${id}/complete`, { token, output: 1 })).status).toBe(204);
     expect(await fleet.client.result(id)).toBe(1);
   });
 
