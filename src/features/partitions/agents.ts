@@ -67,8 +67,8 @@ export function joinAgentStores(
       await router.all((store, partition) => store.setLent(instance, shares[partition]!));
     },
     reserve: async (capability, taskId) => router.of(taskId).reserve(capability, taskId),
-    async silent() {
-      const [known, ...more] = await router.all((store) => store.silent());
+    async silent(afterLossMs) {
+      const [known, ...more] = await router.all((store) => store.silent(afterLossMs));
       const instances = new Set(known!.map(({ instance }) => instance));
       // Omit the agent: only partition 0 decides whether an agent is alive.
       return [

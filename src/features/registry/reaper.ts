@@ -16,6 +16,8 @@ export interface ReaperDeps {
   readonly emitter: Pick<Emitter, 'emit'>;
   /** Renews this manager's lease. While that fails, agents cannot renew theirs either. */
   readonly beat: () => Promise<unknown>;
+  /** See AgentStore.silent(). */
+  readonly afterLossMs?: number;
   /** Rescues every task of the instance. Idempotent. */
   readonly rescue: (instance: string, cause: Silent['cause']) => Promise<unknown>;
   /** The registry's record of an agent, with its last heartbeat. */
@@ -39,7 +41,10 @@ const MAX_CONCURRENT_RESCUES = 16;
 export function reaper({ ports, emitter, registry, id, config }: Instance, rescue: ReaperDeps['rescue']): Service {
   const { agents: store, clock } = ports;
   const beat = () => store.beat(id, config.MUSTER_LEASE_MS);
-  return new Reaper({ store, clock, emitter, rescue, beat, known: (agent) => registry.get(agent) }).service();
+  // An agent renews its lease three times per period.
+  const afterLossMs = Math.ceil(config.MUSTER_LEASE_MS / 3) + INTERVAL_MS;
+  const known = (agent: string) => registry.get(agent);
+  return new Reaper({ store, clock, emitter, rescue, beat, known, afterLossMs }).service();
 }
 
 export class Reaper {
@@ -95,7 +100,7 @@ export class Reaper {
 
   /** Handles every lost instance. Rejects only if the store cannot list them. */
   async #reap(): Promise<void> {
-    const waiting = [...(await this.#deps.store.silent())];
+    const waiting = [...(await this.#deps.store.silent(this.#deps.afterLossMs))];
     const reapNext = async (): Promise<void> => {
       for (let silent = waiting.shift(); silent !== undefined; silent = waiting.shift()) {
         // After a failure the instance stays marked as dead, so the next iteration or another manager retries.

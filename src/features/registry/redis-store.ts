@@ -155,7 +155,7 @@ export class RedisAgentStore implements AgentStore {
     );
   }
 
-  async silent(): ReturnType<AgentStore['silent']> {
+  async silent(afterLossMs = 0): ReturnType<AgentStore['silent']> {
     const keys = this.#keys;
     const now = await this.#time();
     const leases = await this.#call(() => this.#redis.zrangebyscore(keys.instances, `(${now}`, '+inf', 'WITHSCORES'));
@@ -173,7 +173,11 @@ export class RedisAgentStore implements AgentStore {
     }
     const gone = this.#processes.poll(live, this.#clock.monotonic());
     const pairs = live.filter(({ instance }) => gone.has(instance)).flatMap(({ instance, lease }) => [instance, lease]);
-    const replies = (await this.#run('silent', pairs)) as [string, string, 'lease_expired' | 'agent_gone'][];
+    const replies = (await this.#run('silent', [afterLossMs, ...pairs])) as [
+      string,
+      string,
+      'lease_expired' | 'agent_gone',
+    ][];
     const silent = replies.map(([instance, agent, cause]) => ({ instance, cause, ...(agent === '' ? {} : { agent }) }));
     const listed = new Set(silent.map(({ instance }) => instance));
     const vanished = this.#processes.takeVanished(this.#clock.monotonic()).filter((instance) => !listed.has(instance));

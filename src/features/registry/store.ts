@@ -82,8 +82,13 @@ export interface AgentStore {
   /**
    * Instances whose lease has expired or whose process has closed its connections. Also returns, once each, instances
    * whose record disappeared several seconds ago, because nothing else would rescue their tasks.
+   *
+   * An agent learns at its next renewal that the store has lost its record, and takes tasks until then. Such an
+   * instance is not listed for `afterLossMs` after the loss, since each rescue would count against those tasks.
    */
-  silent(): Promise<
+  silent(
+    afterLossMs?: number,
+  ): Promise<
     readonly { readonly instance: string; readonly agent?: string; readonly cause: 'lease_expired' | 'agent_gone' }[]
   >;
   /** Ms until silent() can decide about a process that it last found disconnected, or undefined if there is none. */
