@@ -1,7 +1,8 @@
 // Cursor pagination for HTTP lists. A cursor marks where a page ended, and is opaque to clients.
 import { z } from 'zod';
 import { InvalidInput } from './errors/errors.js';
-import { runId } from './names.js';
+import { limitKey, runId } from './names.js';
+import { validate } from './validation/validate.js';
 
 export const pageQuery = {
   limit: z.coerce.number().int().min(1).max(1000).default(50).meta({ description: 'Page size.' }),
@@ -11,6 +12,12 @@ export const pageQuery = {
     .optional()
     .meta({ description: 'The `next` value of the previous page. Valid only for the same list and filter.' }),
 };
+
+export const tenantFilter = limitKey.optional().meta({ description: 'Only the work of this tenant.' });
+
+/** The option `tenant` of a list in the SDK. Throws INVALID_INPUT. */
+export const listTenant = (tenant: string | undefined): string | undefined =>
+  validate(tenantFilter, tenant, "The option 'tenant'");
 
 export interface Page<T> {
   readonly items: readonly T[];

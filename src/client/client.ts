@@ -6,7 +6,7 @@ import { type Calls, directCalls } from '../base/calls.js';
 import { Closed, InvalidInput } from '../base/errors/errors.js';
 import { checkJson } from '../base/json/encode.js';
 import { splitTaskId } from '../base/names.js';
-import { listLimit } from '../base/paging.js';
+import { listLimit, listTenant } from '../base/paging.js';
 import type { Participant } from '../base/participant.js';
 import { type Priority, type PriorityInput, priorityInput, toPriority } from '../base/priority.js';
 import { currentTraceparent, isTracing } from '../base/telemetry/tracing.js';
@@ -558,9 +558,12 @@ export class Client {
   }
 
   /** Lists up to `limit` (default 100) tasks that await approval, longest waiting first. */
-  async approvals(options: { readonly limit?: number } = {}): Promise<readonly WaitingApproval[]> {
-    checkOptions('approvals', options, { limit: true });
-    return (await listApprovals(this.#instance.ports.tasks, listLimit(options.limit))).items;
+  async approvals(
+    options: { readonly tenant?: string; readonly limit?: number } = {},
+  ): Promise<readonly WaitingApproval[]> {
+    checkOptions('approvals', options, { tenant: true, limit: true });
+    const { tasks } = this.#instance.ports;
+    return (await listApprovals(tasks, listLimit(options.limit), undefined, listTenant(options.tenant))).items;
   }
 
   /**
@@ -581,7 +584,7 @@ export class Client {
     return task && { ...(await values.load(task)), ...(await ownCost(ports, task)) };
   }
 
-  /** Lists up to `limit` (default 100) tasks, newest first, by run, tree, parent, label, time, state or capability. */
+  /** Lists up to `limit` (default 100) tasks, newest first, by run, tree, parent, label, tenant, time, state or capability. */
   async tasks(filter: TaskListOptions = {}): Promise<readonly Task[]> {
     checkOptions('tasks', filter, {
       states: true,
@@ -591,6 +594,7 @@ export class Client {
       root: true,
       parent: true,
       labels: true,
+      tenant: true,
       since: true,
       until: true,
     });

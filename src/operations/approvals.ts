@@ -1,7 +1,7 @@
 // The approvals inbox and the history of decisions. The operations that decide are in tasks.ts and sessions.ts.
 
 import { z } from 'zod';
-import { fromCursor, pageQuery, toCursor } from '../base/paging.js';
+import { fromCursor, pageQuery, tenantFilter, toCursor } from '../base/paging.js';
 import { page } from '../base/validation/named-schemas.js';
 import { inbox, pastDecision } from '../features/approvals/contract.js';
 import { readDecisions } from '../features/approvals/decisions.js';
@@ -20,12 +20,12 @@ export const listInbox = storeQuery({
   scope: listOf('id'),
   summary: 'List everything that waits for a person, longest waiting first',
   description: 'Tasks with their open questions, including tool calls and budget requests, and actions of sessions.',
-  input: z.strictObject(pageQuery),
+  input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
   output: inbox,
   answer: 'A page of the inbox.',
   errors: [],
-  async run(stores, { limit, cursor }) {
-    const { next, ...found } = await readInbox(stores, limit, fromCursor('inbox', position, cursor));
+  async run(stores, { tenant, limit, cursor }) {
+    const { next, ...found } = await readInbox(stores, limit, fromCursor('inbox', position, cursor), tenant);
     return { ...found, ...(next && { next: toCursor('inbox', next) }) };
   },
 });
@@ -39,12 +39,12 @@ export const listDecisions = storeQuery({
   summary: 'List approvals and refusals, newest first',
   description:
     'The decisions that the journal records, whether a person, a program or a rule made them. A page with `next` may be short or empty.',
-  input: z.strictObject(pageQuery),
+  input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
   output: page('DecisionPage', pastDecision),
   answer: 'A page of decisions.',
   errors: [],
-  async run(stores, { limit, cursor }) {
-    const { items, next } = await readDecisions(stores, limit, fromCursor('decisions', journalId, cursor));
+  async run(stores, { tenant, limit, cursor }) {
+    const { items, next } = await readDecisions(stores, limit, fromCursor('decisions', journalId, cursor), tenant);
     return { items, ...(next && { next: toCursor('decisions', next) }) };
   },
 });

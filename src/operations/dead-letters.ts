@@ -58,7 +58,12 @@ export const listDeadLetters = operation({
     const at = after === undefined ? -1 : found.findIndex(({ id }) => id === after[1]);
     const rest =
       after === undefined ? found : at >= 0 ? found.slice(at + 1) : found.filter(({ died_at }) => died_at < after[0]);
-    const items = await withPaths(caller.client.instance.ports.tasks, rest.slice(0, limit), ({ task }) => task);
+    const items = await withPaths(
+      caller.client.instance.ports.tasks,
+      rest.slice(0, limit),
+      ({ task }) => task,
+      given.tenant,
+    );
     const last = items.at(-1);
     const isMore = rest.length > limit && last !== undefined;
     return { items, ...(isMore && { next: toCursor('letters', [last.died_at, last.id]) }) };

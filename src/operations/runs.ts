@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { InvalidInput } from '../base/errors/errors.js';
 import { runId, taskId } from '../base/names.js';
-import { flag, fromCursor, many, pageQuery, toCursor } from '../base/paging.js';
+import { flag, fromCursor, many, pageQuery, tenantFilter, toCursor } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import { type Run, run, runSpec } from '../features/tasks/contract.js';
 import { TaskNotFound } from '../features/tasks/errors.js';
@@ -124,15 +124,16 @@ const listStoredRuns = storeQuery({
     label: many(z.string().min(1).max(321)).meta({
       description: 'Only runs with this label: `name=value`, or `name` for any value. If repeated, all must match.',
     }),
+    tenant: tenantFilter.meta({ description: 'Only runs whose tasks all belong to this tenant.' }),
     alone: flag.meta({ description: 'Set to false to exclude standalone tasks.' }),
     ...pageQuery,
   }),
   output: page('RunPage', listedRun),
   answer: 'A page of runs.',
   errors: [],
-  async run(stores, { status: states, label, alone, limit, cursor }) {
+  async run(stores, { status: states, label, cursor, ...filter }) {
     const from = fromCursor('runs', placeOfRun, cursor);
-    const { items, next } = await listRuns(stores, { states, labels: readLabels(label), alone, limit }, from);
+    const { items, next } = await listRuns(stores, { ...filter, states, labels: readLabels(label) }, from);
     return { items, ...(next && { next: toCursor('runs', next) }) };
   },
 });

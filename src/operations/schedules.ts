@@ -2,13 +2,13 @@
 import { z } from 'zod';
 import { digestOf } from '../base/json/digest.js';
 import { taskId } from '../base/names.js';
-import { pageByKey, pageQuery } from '../base/paging.js';
+import { pageByKey, pageQuery, tenantFilter } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Change } from '../features/journaled.js';
 import { nextMoments } from '../features/schedules/client.js';
 import { schedule, scheduleName, scheduleSpec } from '../features/schedules/contract.js';
 import { ScheduleNotFound } from '../features/schedules/errors.js';
-import { toSchedule } from '../features/schedules/prepare.js';
+import { schedulesOf, toSchedule } from '../features/schedules/prepare.js';
 import { operation, storeQuery } from './operation.js';
 
 const spec = takes('ScheduleSpec', scheduleSpec);
@@ -54,12 +54,12 @@ export const listSchedules = storeQuery({
   command: 'schedule list',
   role: 'viewer',
   summary: 'Schedules, in the order of their names',
-  input: z.strictObject(pageQuery),
+  input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
   output: page('SchedulePage', stored),
   answer: 'A page of schedules.',
   errors: [],
-  run: async ({ schedules }, at) =>
-    pageByKey('schedules', (await schedules.list()).map(toSchedule), ({ name }) => name, at),
+  run: async ({ schedules }, { tenant, ...at }) =>
+    pageByKey('schedules', await schedulesOf(schedules, tenant), ({ name }) => name, at),
 });
 
 export const putSchedule = operation({

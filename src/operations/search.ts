@@ -1,8 +1,8 @@
 // The operation that lists and searches executions.
 
 import { z } from 'zod';
-import { name, taskId } from '../base/names.js';
-import { fromCursor, many, pageQuery, toCursor } from '../base/paging.js';
+import { name } from '../base/names.js';
+import { fromCursor, many, pageQuery, tenantFilter, toCursor } from '../base/paging.js';
 import { gives, page } from '../base/validation/named-schemas.js';
 import { executionState, listedExecution } from '../features/search/contract.js';
 import { listExecutions as list } from '../features/search/executions.js';
@@ -10,9 +10,8 @@ import { TIME_HINT, timeOf } from '../features/search/rules.js';
 import { readLabels } from '../features/tasks/labels.js';
 import { storeQuery } from './operation.js';
 import { listOf } from './scoping.js';
-import { placeOfRun } from './tasks.js';
+import { placeOfTask } from './tasks.js';
 
-const place = placeOfRun.extend({ run: taskId, offset: z.int().min(0) });
 const time = z
   .string()
   .max(40)
@@ -34,6 +33,7 @@ export const listExecutions = storeQuery({
       description:
         'Only executions with this label: `name=value`, or `name` for any value. If repeated, all must match.',
     }),
+    tenant: tenantFilter.meta({ description: 'Only executions whose tasks all belong to this tenant.' }),
     capability: name.optional().meta({ description: "The capability of one of the root's own tasks." }),
     text: z.string().min(1).max(500).optional().meta({
       description:
@@ -51,7 +51,7 @@ export const listExecutions = storeQuery({
     const nowMs = await stores.now();
     const [from, to] = [since, until].map((typed) => (typed === undefined ? undefined : timeOf(typed, nowMs)));
     const filter = { ...rest, states, labels: readLabels(label), since: from, until: to };
-    const { items, next } = await list(stores, filter, fromCursor('executions', place, cursor));
+    const { items, next } = await list(stores, filter, fromCursor('executions', placeOfTask, cursor));
     return { items, ...(next && { next: toCursor('executions', next) }) };
   },
 });

@@ -6,7 +6,7 @@ import { clip } from '../base/clip.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { json } from '../base/json/value.js';
 import { name, runId, taskId } from '../base/names.js';
-import { fromCursor, many, pageQuery, toCursor } from '../base/paging.js';
+import { fromCursor, many, pageQuery, tenantFilter, toCursor } from '../base/paging.js';
 import { PRIORITIES, priorityInput, toPriority } from '../base/priority.js';
 import { redactText } from '../base/telemetry/redact.js';
 import { timestamp } from '../base/time/timestamp.js';
@@ -117,6 +117,7 @@ const params = z.strictObject({ task_id: taskId });
 export const placeOfRun = z.strictObject({ at: z.string().regex(/^\d{1,15}(\.\d{1,20})?$/), run: runId });
 const placeOf = (at: RegExp) => z.strictObject({ at: z.string().regex(at), run: runId, offset: z.int().min(0) });
 const place = placeOf(/^\d{1,15}(\.\d{1,20})?$/);
+export const placeOfTask = place.extend({ run: taskId });
 export const placeInRun = placeOf(/^$/);
 
 export const listQuery = {
@@ -217,6 +218,7 @@ const listTasks = storeQuery({
     'Paging neither skips nor repeats tasks while they are added or changed. A page of large tasks may have fewer than `limit` items; continue while `next` is set.',
   input: z.strictObject({
     ...listQuery,
+    tenant: tenantFilter,
     run: runId.optional(),
     root: taskId.optional().meta({ description: 'Only the tasks of one tree: the id of its root or of any member.' }),
     parent: taskId.optional().meta({ description: 'Only the tasks that this task submitted.' }),
@@ -457,12 +459,12 @@ const listWaitingApprovals = storeQuery({
   scope: listOf('task'),
   summary: 'List tasks awaiting approval, longest waiting first',
   description: 'A task that also waits for other tasks is listed once they have finished.',
-  input: z.strictObject(pageQuery),
+  input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
   output: page('ApprovalPage', waitingApproval),
   answer: 'A page of tasks.',
   errors: [],
-  async run({ tasks }, { limit, cursor }) {
-    const { items, next } = await listApprovals(tasks, limit, fromCursor('approvals', approvalEntry, cursor));
+  async run({ tasks }, { tenant, limit, cursor }) {
+    const { items, next } = await listApprovals(tasks, limit, fromCursor('approvals', approvalEntry, cursor), tenant);
     return { items, ...(next && { next: toCursor('approvals', next) }) };
   },
 });
@@ -494,7 +496,7 @@ export async function pageOfTasks(
   const from = fromCursor('tasks', filter.run === undefined ? place : placeInRun, cursor);
   const [first, last] = [since, until].map((time) => (time === undefined ? undefined : Date.parse(time)));
   const { tasks: items, next } = await tasks.page({ ...filter, states, since: first, until: last }, from);
-  return { items: await tasksWithPaths(tasks, items), ...(next && { next: toCursor('tasks', next) }) };
+  return { items: await tasksWithPaths(tasks, items, filter.tenant), ...(next && { next: toCursor('tasks', next) }) };
 }
 
 /** Rejects the options that are not allowed for a task added to a run. */

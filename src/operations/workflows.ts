@@ -5,7 +5,7 @@ import { InvalidInput } from '../base/errors/errors.js';
 import { errorRecord } from '../base/errors/record.js';
 import { json } from '../base/json/value.js';
 import { name, runId, taskId } from '../base/names.js';
-import { chronologicalCursor, fromCursor, pageQuery, toCursor } from '../base/paging.js';
+import { chronologicalCursor, fromCursor, pageQuery, tenantFilter, toCursor } from '../base/paging.js';
 import { priorityInput } from '../base/priority.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Client } from '../client/client.js';
@@ -26,12 +26,12 @@ import {
 } from '../features/workflows/contract.js';
 import { EntryNotFound, WorkflowNotFound } from '../features/workflows/errors.js';
 import { whichInterrupted } from '../features/workflows/interrupted.js';
-import { pageOfWorkflows, viewIf } from '../features/workflows/list.js';
+import { pageOfTenantWorkflows, pageOfWorkflows, viewIf } from '../features/workflows/list.js';
 import { ownersOfWorkflow as owners } from '../features/workflows/owners.js';
 import { findWorkflow, readStep, readTimeline, viewWorkflow } from '../features/workflows/view.js';
 import { operation, storeQuery, unlessAgent } from './operation.js';
 import { listOf, OF_PARENT, ofWorkflow } from './scoping.js';
-import { cancelledTree } from './tasks.js';
+import { cancelledTree, placeOfTask } from './tasks.js';
 
 const stored = gives('Workflow', workflow);
 const storedStep = gives('WorkflowStep', workflowStep);
@@ -100,17 +100,23 @@ export const listWorkflows = storeQuery({
       description:
         'Only workflows with this status. Among more than 100,000 workflows, a page may be short or empty; continue while `next` is set.',
     }),
+    tenant: tenantFilter.meta({ description: 'Only the workflows of this tenant, in the order of their tasks.' }),
     id: taskId.optional().meta({ description: 'Only the workflow with this id: the page is empty if there is none.' }),
     ...pageQuery,
   }),
   output: page('WorkflowPage', stored),
   answer: 'A page of workflows.',
   errors: [],
-  async run(stores, { type, status, id, limit, cursor }) {
+  async run(stores, { type, status, tenant, id, limit, cursor }) {
+    if (tenant !== undefined && id === undefined) {
+      const from = fromCursor('workflows', placeOfTask, cursor);
+      const { items, next } = await pageOfTenantWorkflows(stores, { tenant, type, status, limit }, from);
+      return { items, ...(next && { next: toCursor('workflows', next) }) };
+    }
     const after = fromCursor('workflows', chronologicalCursor, cursor);
     if (id !== undefined) {
       const one = await findWorkflow(stores.workflows, id);
-      const view = one && (type ?? one.type) === one.type ? await viewIf(stores, one, status) : undefined;
+      const view = one && (type ?? one.type) === one.type ? await viewIf(stores, one, status, tenant) : undefined;
       return { items: view === undefined ? [] : [view] };
     }
     const { items, next } = await pageOfWorkflows(

@@ -7,11 +7,12 @@ import type { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { readFileText } from '../../base/files/read-file.js';
 import { parseJson } from '../../base/json/parse.js';
-import { name, taskId } from '../../base/names.js';
+import { limitKey, name, taskId } from '../../base/names.js';
 import { type PriorityInput, priorityInput } from '../../base/priority.js';
 import { DURATION_HINT, durationMs } from '../../base/time/duration.js';
 import { timestamp } from '../../base/time/timestamp.js';
 import { explain, problemsOf } from '../../base/validation/problems.js';
+import { validate } from '../../base/validation/validate.js';
 
 /** Converts '500ms', '60s', '10m', '1.5h' or '2d' to ms. The unit is required, because a bare number is ambiguous. */
 export function readDuration(text: string, option: string): number {
@@ -98,3 +99,6 @@ export function readAs<T>(schema: z.ZodType<T>, text: string, what: string): T {
 export function quote(text: string): string {
   return JSON.stringify(text.length > 40 ? `${text.slice(0, 40)}...` : text);
 }
+
+export const readTenant = (given: string | undefined): string | undefined =>
+  validate(limitKey.optional(), given, '--tenant');

@@ -34,6 +34,7 @@ export const inboxItem = gives(
     z.strictObject({
       type: z.literal('task'),
       ...common,
+      tenant: z.string().optional(),
       labels: z.record(z.string(), z.string()),
       questions: z.array(approvalQuestion),
     }),
@@ -64,6 +65,7 @@ export const pastDecision = gives(
     by_label: z.string().optional().meta({ description: 'The label of the API key that was used.' }),
     name: z.string().meta({ description: 'The name of the task or session, or its id once it has expired.' }),
     task: taskId.optional(),
+    tenant: z.string().optional(),
     session: z.string().optional(),
     key: z.string().optional().meta({ description: 'The key of the approval, or the number of the action.' }),
     question: z.string().optional(),

@@ -1,7 +1,8 @@
 // The history of decisions: the journal's entries about approvals, with the names of their tasks and sessions.
 import type { Amounts } from '../budgets/contract.js';
 import { costText } from '../costs/report.js';
-import { isDecision } from '../journal/decisions.js';
+import { ownerOf } from '../journal/decisions.js';
+import { matches } from '../journal/search.js';
 import type { JournalEntry } from '../journal/store.js';
 import { actionText } from '../sessions/rules.js';
 import type { Stores } from '../stores.js';
@@ -26,23 +27,29 @@ export async function readDecisions(
   stores: Pick<Stores, 'journal' | 'tasks' | 'sessions'>,
   limit: number,
   before?: string,
+  tenant?: string,
 ): Promise<{ readonly items: PastDecision[]; readonly next?: string }> {
   const found: JournalEntry[] = [];
   let next = before;
-  for (let read = 0; read < MAX_READ && found.length <= limit; read += PAGE) {
-    const page = await stores.journal.read({ limit: PAGE, before: next, filter: { of: 'decisions' } });
-    found.push(...page.filter(isDecision).reverse());
+  const filter = { of: 'decisions', tenant } as const;
+  // A tenant's search does not stop early, since its cursor would be the id of another tenant's entry.
+  for (let read = 0; (read < MAX_READ || tenant !== undefined) && found.length <= limit; read += PAGE) {
+    const page = await stores.journal.read({ limit: PAGE, before: next, filter });
+    found.push(...page.filter((entry) => matches(entry, filter)).reverse());
     next = page.length < PAGE ? undefined : page[0]!.id;
     if (next === undefined) break;
   }
   const entries = found.slice(0, limit);
   if (found.length > limit) next = entries.at(-1)!.id;
   const ids = [...new Set(entries.flatMap(({ action, object }) => (action.startsWith('session.') ? [] : object)))];
-  const [tasks, paths] = await Promise.all([stores.tasks.findTreeTasks(ids), readPaths(stores.tasks, ids)]);
-  const names = new Map(tasks.map((task) => [task.id, paths.get(task.id) ?? ownName(task)]));
+  const [tasks, paths] = await Promise.all([stores.tasks.findTreeTasks(ids), readPaths(stores.tasks, ids, tenant)]);
+  // The id of an expired task may have been used again.
+  const own = tasks.filter((task) => tenant === undefined || task.tenant === tenant);
+  const names = new Map(own.map((task) => [task.id, paths.get(task.id) ?? ownName(task)]));
   const items = entries.map(async (entry): Promise<PastDecision> => {
     const { id, at, actor: by, action, reason, details: { actor_label: label } = {} } = entry;
     const subject = action.startsWith('session.') ? await ofAction(stores, entry) : ofTask(entry, names);
+    const owner = ownerOf(entry).tenant;
     return {
       id,
       at,
@@ -50,6 +57,7 @@ export async function readDecisions(
       by,
       ...(typeof label === 'string' && { by_label: label }),
       ...subject,
+      ...(owner !== undefined && { tenant: owner }),
       ...(reason !== undefined && { comment: reason }),
     };
   });

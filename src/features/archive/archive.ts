@@ -13,6 +13,7 @@ import { MAX_RECORD_BYTES } from './record.js';
 import { type Claim, RedisTrees, type WholeTree } from './redis-trees.js';
 import { toRow } from './rows.js';
 import type { Archive, Archiving } from './store.js';
+import { rowsOfRecord } from './terms.js';
 
 export interface ArchiveDeps {
   readonly redis: Redis;
@@ -55,6 +56,10 @@ export class PostgresArchive implements Archive {
 
   checkMarks(): Promise<boolean> {
     return this.marks.check((after) => this.tables.runsAfter(after, 2 * PAGE));
+  }
+
+  completeTerms(): Promise<boolean> {
+    return this.tables.addTenantTerms(rowsOfRecord);
   }
 
   overdue(byMs: number): Promise<number> {

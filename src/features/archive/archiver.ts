@@ -52,7 +52,7 @@ function expirer({ ports, emitter }: Instance, archive: Archive): Service {
     const [{ tasksMs, streamsMs }, now] = await Promise.all([ports.retention.policy(), ports.schedules.now()]);
     await archive.expireChunks(now - streamsMs);
     for await (const _ of archive.expire({ before: now - tasksMs, dryRun: false })) if (signal.aborted) break;
-    return Math.min(EXPIRY_INTERVAL_MS, tasksMs, streamsMs);
+    return (await archive.completeTerms()) ? 0 : Math.min(EXPIRY_INTERVAL_MS, tasksMs, streamsMs);
   };
   return repeat('expire the archive', iterate, { clock, emitter, everyMs: EXPIRY_INTERVAL_MS, reportsOnce: true });
 }

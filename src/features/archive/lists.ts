@@ -15,7 +15,7 @@ import type {
 } from '../tasks/store-types.js';
 import type { ArchiveAccess } from './access.js';
 import type { ArchiveTables, FoundRun } from './postgres-store.js';
-import { queryOfRuns, queryOfTasks, type RunQuery } from './terms.js';
+import { queryOfRuns, queryOfTasks, type RunQuery, rowsOfRecord } from './terms.js';
 import { PageBuilder } from './tree.js';
 
 /** The number of trees that are open at a time. */
@@ -42,9 +42,7 @@ export class ArchiveLists {
       if (found.length === 0 && next === undefined) return page;
       // A run may have been archived after Redis was read.
       const known = new Set([from?.run, ...page.runs.map(({ run }) => run.id)]);
-      const runs = found.flatMap(({ run, listed }) =>
-        !known.has(run) && isWantedRun(listed.run, filter) ? [listed] : [],
-      );
+      const runs = found.flatMap(({ run, listed }) => (!known.has(run) && isWantedRun(listed, filter) ? [listed] : []));
       return joinRunPages([page, { runs, next }], filter.limit);
     });
   }
@@ -128,6 +126,8 @@ export class ArchiveLists {
   ): Promise<{ found: FoundRun[]; next?: RunCursor }> {
     const { marks } = this.#access;
     if (query === undefined || !(await marks.locate('')).isUsed) return { found: [] };
+    // A list does not wait for a manager to do this, since it would be incomplete.
+    for (let isDue = query.isOfTenant; isDue; ) isDue = await this.#tables.addTenantTerms(rowsOfRecord);
     const { found, next } = await this.#tables.search(query, from, limit);
     const locations = await Promise.all(found.map(({ run }) => marks.locate(run)));
     return { found: found.filter((_, i) => locations[i]!.place !== 'redis'), next };

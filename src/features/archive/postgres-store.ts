@@ -4,7 +4,7 @@ import type { Postgres, Query } from '../../base/postgres/client.js';
 import type { Tables, Version } from '../../base/postgres/tables.js';
 import type { ListedRun, RunCursor } from '../tasks/store-types.js';
 import type { TreeRow } from './rows.js';
-import type { RunQuery } from './terms.js';
+import type { RunQuery, RunRow } from './terms.js';
 
 // Records are compressed already, so PostgreSQL need not try. There are no foreign keys, which would double the cost of
 // a write: each transaction changes all tables.
@@ -65,6 +65,9 @@ const VERSIONS: readonly Version[] = [
       run text COLLATE "C" NOT NULL,
       PRIMARY KEY (term, part, at, run)
     )`,
+  (schema) => `
+    ALTER TABLE ${schema}.archived_runs ADD COLUMN has_tenant_terms boolean NOT NULL DEFAULT false;
+    CREATE INDEX ON ${schema}.archived_runs (part, root) WHERE NOT has_tenant_terms`,
 ];
 
 /** The term of every run. */
@@ -73,6 +76,9 @@ const ANY = '';
 const MAX_SCANNED = 10_000;
 /** Terms with more runs than this count as equally common. */
 const MAX_COUNTED = 1000;
+
+/** The number of records that addTenantTerms() reads. */
+const TREES_PER_UPGRADE = 25;
 
 export interface FoundRun extends RunCursor {
   readonly root: string;
@@ -93,6 +99,8 @@ export interface PackedTree {
   readonly output: Buffer | null;
   readonly chunks: Buffer | null;
 }
+
+const storedRun = (run: RunRow) => ({ ...run, listed: JSON.stringify(run.listed), terms: [ANY, ...run.terms] });
 
 export class ArchiveTables {
   readonly #tables: Tables;
@@ -128,9 +136,7 @@ export class ArchiveTables {
       );
       const roots = new Set(written.map(({ root }) => root));
       const stored = rows.filter((row) => roots.has(row.columns.root));
-      const runs = stored.flatMap(({ columns: { root }, runs }) =>
-        runs.map((run) => ({ ...run, root, listed: JSON.stringify(run.listed), terms: [ANY, ...run.terms] })),
-      );
+      const runs = stored.flatMap(({ columns: { root }, runs }) => runs.map((run) => ({ ...storedRun(run), root })));
       await this.#deleteParts(
         query,
         [...roots],
@@ -143,7 +149,7 @@ export class ArchiveTables {
           SELECT $1::smallint, * FROM unnest($3::text[], $4::bigint[], $5::bytea[])
         ), runs AS (
           INSERT INTO ${schema}.archived_runs
-          SELECT run, $1, root, at, listed, facts, terms, text
+          SELECT run, $1, root, at, listed, facts, terms, text, true
           FROM jsonb_populate_recordset(NULL::${schema}.archived_runs, $2) RETURNING run, at, terms
         ) INSERT INTO ${schema}.archived_terms SELECT unnest(terms), $1, at, run FROM runs`,
         [
@@ -156,6 +162,36 @@ export class ArchiveTables {
       );
       return roots;
     });
+  }
+
+  /** Adds the terms of tenants to some trees that an earlier version stored. Resolves to whether there were any. */
+  async addTenantTerms(rowsOf: (record: Buffer) => Promise<readonly RunRow[]>): Promise<boolean> {
+    const [schema, part] = [this.#schema, this.#part];
+    const due = await this.#tables.query<{ root: string }>(
+      `SELECT DISTINCT root FROM ${schema}.archived_runs WHERE part = $1 AND NOT has_tenant_terms
+      ORDER BY root LIMIT ${TREES_PER_UPGRADE}`,
+      [part],
+    );
+    if (due.length === 0) return false;
+    const roots = due.map(({ root }) => root);
+    await this.#tables.transaction(async (query) => {
+      const trees = await query<{ record: Buffer }>(
+        `SELECT record FROM ${schema}.archived_trees WHERE part = $1 AND root = ANY($2) ORDER BY root FOR UPDATE`,
+        [part, roots],
+      );
+      const runs = (await Promise.all(trees.map(({ record }) => rowsOf(record)))).flat();
+      await query(
+        `WITH runs AS (
+          UPDATE ${schema}.archived_runs AS old SET listed = given.listed, facts = given.facts, terms = given.terms
+          FROM jsonb_populate_recordset(NULL::${schema}.archived_runs, $3) AS given
+          WHERE old.part = $1 AND old.root = ANY($2) AND old.run = given.run RETURNING old.run, old.at, old.terms
+        ) INSERT INTO ${schema}.archived_terms SELECT unnest(terms), $1, at, run FROM runs ON CONFLICT DO NOTHING`,
+        [part, roots, JSON.stringify(runs.map(storedRun))],
+      );
+      const done = `UPDATE ${schema}.archived_runs SET has_tenant_terms = true WHERE part = $1 AND root = ANY($2)`;
+      await query(done, [part, roots]);
+    });
+    return true;
   }
 
   /** Deletes what belongs to these roots and to these runs, and resolves to the deleted runs. */

@@ -8,6 +8,7 @@ import { OUTPUT } from '../output/keys.js';
 import type { Channel } from '../output/store.js';
 import { RUN, TASK } from '../tasks/keys.js';
 import { isNewer } from '../tasks/records.js';
+import { tenantIndex } from '../tasks/redis/run-indexes.js';
 import { type Command, deleting, inParts, type Layout, layoutsOf, pairs, toProperties, writing } from './layout.js';
 import { positionOf } from './output.js';
 import {
@@ -242,7 +243,7 @@ export class RedisTrees {
       writing(this.#layouts.tree, root, tree),
       expiring.map((key) => ['PEXPIRE', key(root), String(BUDGET_IDLE_MS)]),
       tree.cancelled === undefined ? [] : [['ZADD', keys.sweeps, String(checkAt), root]],
-      ...runs.map((run) => [
+      ...withTenantIndexes(runs, tasks).map((run) => [
         ...writing(this.#layouts.run, run.id, { ...run, fields: run.fields && asStored(RUN, run.fields) }),
         ...[keys.runs, ...this.#indexesOf(run)].map((index) => ['ZADD', index, run.at, run.id]),
         ...(run.indexes === '' ? [] : [['HSET', keys.indexed, run.id, run.indexes]]),
@@ -273,6 +274,16 @@ export class RedisTrees {
     if (steps.length === 0) return [];
     return ((await this.#run(scripts.move, JSON.stringify(steps))) as number[]).map(Boolean);
   }
+}
+
+/** A tree that an earlier version archived does not name the indexes of its tenants. */
+function withTenantIndexes(runs: readonly RunLine[], tasks: WholeTree['tasks']): RunLine[] {
+  const tenants = new Map(tasks.map(({ id, fields }) => [id, fields.tenant]));
+  return runs.map((run) => {
+    const ids = run.members?.map((key) => joinTaskId(run.id, key)) ?? [run.id];
+    const names = ids.flatMap((id) => tenants.get(id) ?? []).map(tenantIndex);
+    return { ...run, indexes: [...new Set([...(run.indexes.match(/\S+/g) ?? []), ...names])].join(' ') };
+  });
 }
 
 /** The tasks of a tree. The root is among them even if it is a run, since it has the state of the tree's stream. */

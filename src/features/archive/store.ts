@@ -25,6 +25,8 @@ export interface Archive {
   watchEnds(ms: number, afterMs: number): Promise<boolean>;
   /** Restores some of the marks that Redis may have lost. Resolves to whether all are there. */
   checkMarks(): Promise<boolean>;
+  /** Updates the terms of some trees that an earlier version archived. Resolves to whether more may remain. */
+  completeTerms(): Promise<boolean>;
   /** Archives some of the trees that ended at least `afterMs` ago. */
   moveDue(afterMs: number): Promise<Archiving>;
   /** The number of runs that have been due for at least `byMs`. Does not need PostgreSQL. */

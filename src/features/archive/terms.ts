@@ -8,8 +8,8 @@ import { isOfRoot, searchedStrings } from '../tasks/records.js';
 import { labelDigest } from '../tasks/redis/run-indexes.js';
 import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import type { ListedRun, PageFilter, RunFilter } from '../tasks/store-types.js';
-import type { RunLine } from './record.js';
-import { type ArchivedTree, errorOf, outlineOf, wholeOf } from './tree.js';
+import { type RunLine, toRecord, unpack } from './record.js';
+import { ArchivedTree, errorOf, outlineOf, wholeOf } from './tree.js';
 
 export interface RunRow {
   readonly run: string;
@@ -25,6 +25,7 @@ export interface RunQuery {
   /** The run has each of these terms. Any of them can be scanned. */
   readonly terms: readonly string[];
   readonly allOf: readonly string[];
+  readonly isOfTenant: boolean;
   readonly anyOf?: readonly string[] | undefined;
   readonly text?: string | undefined;
   readonly since?: number | undefined;
@@ -36,6 +37,15 @@ const labelFacts = (labels: RunFilter['labels'] = {}): string[] =>
 
 /** Failures are rare and often looked for, so they have terms of their own. */
 const asFailed = (terms: readonly string[]): string[] => ['failed', ...terms.map((term) => `failed ${term}`)];
+
+const tenantTerm = (tenant: string): string => `tenant:${tenant}`;
+
+/** A tenant's search scans only that tenant's term, so that its cursor never names the run of another. */
+function narrowed(terms: readonly string[], tenant: string | undefined, isFailed: boolean) {
+  const own = tenant === undefined ? [] : [tenantTerm(tenant)];
+  const scanned = tenant === undefined ? terms : own;
+  return { terms: isFailed ? asFailed(scanned) : scanned, facts: [...terms, ...own] };
+}
 
 /** PostgreSQL stores neither NUL nor half of a surrogate pair. */
 export const storable = (text: string): string => Buffer.from(text).toString().replaceAll('\0', '\ufffd');
@@ -49,6 +59,7 @@ export function rowOf(tree: ArchivedTree, run: RunLine): RunRow {
     const task = line.fields.capability === RUN_PATTERN ? wholeOf(line) : outlineOf(line);
     for (const fact of labelFacts(task.labels)) indexed.add(fact);
     indexed.add(`capability:${task.capability}`);
+    if (task.tenant !== undefined) indexed.add(tenantTerm(task.tenant));
     facts.add(`state:${task.status}`);
     if (task.agent !== undefined) facts.add(`agent:${task.agent}`).add(`agent:${agentOf(task.agent)}`);
     if (isOfRoot(task)) facts.add('has root');
@@ -66,15 +77,21 @@ export function rowOf(tree: ArchivedTree, run: RunLine): RunRow {
   };
 }
 
+export async function rowsOfRecord(packed: Buffer): Promise<RunRow[]> {
+  const tree = new ArchivedTree(toRecord((await unpack(packed)).lines));
+  return tree.record.runs.map((run) => rowOf(tree, run));
+}
+
 /** undefined: no finished run can match. */
-export function queryOfRuns({ states, labels, alone, roots, since, until }: RunFilter): RunQuery | undefined {
+export function queryOfRuns({ states, labels, alone, roots, tenant, since, until }: RunFilter): RunQuery | undefined {
   const final = states?.filter((state) => state === 'completed' || state === 'failed');
   if (final?.length === 0) return undefined;
-  const terms = labelFacts(labels);
+  const { terms, facts } = narrowed(labelFacts(labels), tenant, final?.includes('completed') === false);
   return {
-    terms: final?.includes('completed') === false ? asFailed(terms) : terms,
-    allOf: [...terms, ...(alone === false ? ['several'] : []), ...(roots === true ? ['is root'] : [])],
+    terms,
+    allOf: [...facts, ...(alone === false ? ['several'] : []), ...(roots === true ? ['is root'] : [])],
     anyOf: final?.map((state) => `run:${state}`),
+    isOfTenant: tenant !== undefined,
     since,
     until,
   };
@@ -82,19 +99,21 @@ export function queryOfRuns({ states, labels, alone, roots, since, until }: RunF
 
 /** undefined: no finished task can match. */
 export function queryOfTasks(filter: PageFilter): RunQuery | undefined {
-  const { states, labels, capability, agent, roots, text, since, until } = filter;
+  const { states, labels, capability, agent, roots, tenant, text, since, until } = filter;
   const final = states?.filter((state) => ['completed', 'dead', 'cancelled'].includes(state));
   if (final?.length === 0) return undefined;
-  const terms = [...labelFacts(labels), ...(capability === undefined ? [] : [storable(`capability:${capability}`)])];
+  const wanted = [...labelFacts(labels), ...(capability === undefined ? [] : [storable(`capability:${capability}`)])];
+  const { terms, facts } = narrowed(wanted, tenant, final?.includes('completed') === false);
   return {
-    terms: final?.includes('completed') === false ? asFailed(terms) : terms,
+    terms,
     allOf: [
-      ...terms,
+      ...facts,
       ...(agent === undefined ? [] : [storable(`agent:${agent}`)]),
       ...(roots === true ? ['has root'] : []),
     ],
     anyOf: final?.map((state) => `state:${state}`),
     text: text === undefined ? undefined : storable(text.toLowerCase()),
+    isOfTenant: tenant !== undefined,
     since,
     until,
   };

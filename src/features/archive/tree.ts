@@ -9,6 +9,7 @@ import {
   isWantedTask,
   rootOfTask,
   runOfOne,
+  sharedTenant,
   toDependency,
   toRun,
   toTask,
@@ -56,9 +57,10 @@ export class ArchivedTree {
   }
 
   listed(run: RunLine): ListedRun {
-    if (run.fields !== undefined) return { run: toRun(run.id, valuesOf(RUN, run.fields)) };
+    const owner = sharedTenant(this.tasksOf(run).map(({ fields }) => fields.tenant));
+    if (run.fields !== undefined) return { run: toRun(run.id, valuesOf(RUN, run.fields)), ...owner };
     const task = outlineOf(this.#tasks.get(run.id)!);
-    return { run: runOfOne(task), capability: task.capability };
+    return { run: runOfOne(task), capability: task.capability, ...owner };
   }
 
   /** The tasks of these runs from a cursor on. */

@@ -9,6 +9,7 @@ import { sleep } from '../../base/time/clock.js';
 import type { AgentStore } from '../registry/store.js';
 import { messagesIn } from '../tasks/attempts/dead-letter.js';
 import type { TaskStore } from '../tasks/store.js';
+import { attributeLetters } from './attribute.js';
 import type { LetterFilter } from './rules/filter.js';
 import type { ScanDeps } from './scan-queue.js';
 
@@ -40,7 +41,13 @@ export async function waitForLetters(
   { signal, onProgress }: ArrivalOptions = {},
 ): Promise<number> {
   const { tasks, bus, prefix } = deps;
-  const dead = (await tasks.unpublishedDeadLetters()).filter((task) => mayMatch(filter, task));
+  const { tenant } = filter;
+  if (tenant !== undefined) await attributeLetters(deps);
+  const named = (await tasks.unpublishedDeadLetters()).filter((task) => mayMatch(filter, task));
+  const dead =
+    tenant === undefined
+      ? named
+      : (await tasks.findTreeTasks(named)).flatMap((task) => (task.tenant === tenant ? [task.id] : []));
   let left: readonly string[] = dead;
   const countUnpublished = async (): Promise<number> => {
     left = left.length === 0 ? left : await tasks.unpublishedDeadLetters(left);
@@ -51,6 +58,8 @@ export async function waitForLetters(
   );
   if (filter.task !== undefined || filter.run !== undefined || filter.unreadable === false) return unpublished;
   const unindexed = await waitForZero(deps, () => countReady(bus, lettersQueue(prefix)), signal);
+  // Unread messages cannot be counted by tenant, and malformed ones have none.
+  if (tenant !== undefined) return unpublished;
   // The indexer may still hold the last messages. A difference that persists has another cause: duplicates in the
   // queue, or entries that the index lost.
   if (unindexed === 0)

@@ -25,11 +25,37 @@ local function is_indexed(id, died_at)
   return score and tonumber(score) == tonumber(died_at)
 end
 
+-- Tenants are stored apart from the JSON, since earlier versions reject an export with unknown fields.
+local TENANTS = PREFIX .. ':label:#letters'
+local function letters_of(tenant) return TENANTS .. ':{' .. tenant .. '}' end
+
+-- -> the time of death for which a tenant is recorded, and that tenant | ''; nil if nothing is recorded
+local function recorded_tenant(id)
+  local entry = redis.pcall('HGET', TENANTS, id)
+  if type(entry) == 'string' then return string.match(entry, '^(%d+) (.*)$') end
+end
+
+local function forget_tenant(id)
+  local died_at, tenant = recorded_tenant(id)
+  if not died_at then return end
+  redis.call('HDEL', TENANTS, id)
+  if tenant ~= '' then redis.call('ZREM', letters_of(tenant), id) end
+end
+
+local function record_tenant(id, died_at, tenant)
+  if recorded_tenant(id) == died_at then return end
+  forget_tenant(id)
+  -- Redis users of the first release have no access to these keys.
+  if type(redis.pcall('HSET', TENANTS, id, died_at .. ' ' .. tenant)) == 'table' then return end
+  if tenant ~= '' then redis.call('ZADD', letters_of(tenant), died_at, id) end
+end
+
 -- Returns true if the dead letter was indexed.
 local function remove(id, died_at)
   if not is_indexed(id, died_at) then return false end
   redis.call('ZREM', LETTERS, id)
   redis.call('HDEL', LETTER, id)
   redis.call('HDEL', EDITED, id)
+  forget_tenant(id)
   return true
 end

@@ -36,6 +36,7 @@ export const deadLetter = z.strictObject({
     .meta({ description: 'Absent if the message could not be read, or belongs to no known task.' }),
   run: runId.optional(),
   root: runId.optional().meta({ description: 'The root of its tree, if a handler submitted the task.' }),
+  tenant: z.string().optional().meta({ description: 'The tenant of its task.' }),
   capability: z.string().meta({ description: "'unknown' if the message names none." }),
   priority: z.enum(['P0', 'P1', 'P2', 'P3']).optional(),
   reason: z.enum(LETTER_REASONS),

@@ -77,7 +77,7 @@ export class DeadLetters {
 
   async groups(filter: LetterFilter): Promise<LetterGroup[]> {
     const { ports } = this.#instance;
-    return groupsOf({ ...this.#deps, breakers: ports.breakers }, await this.select(filter));
+    return groupsOf({ ...this.#deps, breakers: ports.breakers }, await this.select(filter), filter.tenant);
   }
 
   async stats(filter: LetterFilter): Promise<LetterStats> {

@@ -70,8 +70,8 @@ export async function* pagesOf(
   { letters, tasks }: Pick<LetterDeps, 'letters' | 'tasks'>,
   { text, ids, ...filter }: LetterFilter,
 ): AsyncGenerator<readonly DeadLetter[]> {
-  const { since, until } = filter;
-  const range = { since, until };
+  const { since, until, tenant } = filter;
+  const range = { since, until, tenant };
   const named = ids === undefined ? undefined : new Set(ids);
   const isNamed = ({ id, task }: DeadLetter): boolean =>
     named === undefined || named.has(id) || (task !== undefined && named.has(task));

@@ -1,7 +1,6 @@
 // Groups dead letters by failure and reports what changed since their capabilities last succeeded. Also counts them by
 // capability, reason and age.
 
-import { tenantOf } from '../breakers/contract.js';
 import { fleetBreaker, tenantBreaker } from '../breakers/rules.js';
 import type { BreakerStore } from '../breakers/store.js';
 import type { DeadLetter } from './contract.js';
@@ -9,21 +8,22 @@ import type { LetterDeps } from './find.js';
 import { schemaDigest } from './last-success.js';
 import { type CapabilityFacts, groupLetters, type LetterGroup } from './rules/groups.js';
 
+/** `ofTenant` omits the last success and the breaker of a capability, which the tasks of all tenants determine. */
 export async function groupsOf(
-  {
-    letters,
-    agents,
-    tasks,
-    breakers,
-  }: Pick<LetterDeps, 'letters' | 'agents' | 'tasks'> & { readonly breakers: BreakerStore },
+  { letters, agents, breakers }: Pick<LetterDeps, 'letters' | 'agents'> & { readonly breakers: BreakerStore },
   chosen: readonly DeadLetter[],
+  ofTenant?: string,
 ): Promise<LetterGroup[]> {
   const [successes, records, states] = await Promise.all([letters.successes(), agents.all(), breakers.list()]);
   const open = new Map(
     states.flatMap(({ name, state }) => (state && state.state !== 'closed' ? [[name, state.state]] : [])),
   );
-  const tenants = await sampleTenants(tasks, chosen, [...open.keys()]);
+  const tenants = new Map(
+    chosen.map(({ capability, fingerprint, tenant }) => [`${capability} ${fingerprint}`, tenant]),
+  );
   const factsOf = (capability: string, fingerprint: string): CapabilityFacts => {
+    if (ofTenant !== undefined)
+      return { isOfTenant: true, schemas: [], breaker: open.get(tenantBreaker(capability, ofTenant)) };
     const success = successes.get(capability);
     const offered = records
       .filter(({ status }) => status !== 'offline')
@@ -39,21 +39,6 @@ export async function groupsOf(
     };
   };
   return groupLetters(chosen, factsOf);
-}
-
-/** The tenant of one task per capability and fingerprint. Reads tasks only where a tenant's breaker is open. */
-async function sampleTenants(
-  tasks: LetterDeps['tasks'],
-  chosen: readonly DeadLetter[],
-  open: readonly string[],
-): Promise<Map<string, string | undefined>> {
-  const affected = new Set(open.map((name) => tenantOf(name)?.capability));
-  const samples = new Map<string, string>();
-  for (const { capability, fingerprint, task } of chosen)
-    if (task !== undefined && affected.has(capability)) samples.set(`${capability} ${fingerprint}`, task);
-  return new Map(
-    await Promise.all([...samples].map(async ([key, id]) => [key, (await tasks.find(id))?.tenant] as const)),
-  );
 }
 
 export interface LetterStats {

@@ -7,10 +7,11 @@
 --   death: the task's death count
 --   json: the dead letter | '' to check only whether it is indexed
 --   queue | '' with json ''
+--   tenant | ''
 -- Reply, per dead letter: "known": already indexed | "kept": added | "missing": not indexed, with json '' | "gone"
 local answers = {}
-for i = 4, #ARGV, 6 do
-  local id, died_at, task, death, json, queue = unpack(ARGV, i, i + 5)
+for i = 4, #ARGV, 7 do
+  local id, died_at, task, death, json, queue, tenant = unpack(ARGV, i, i + 6)
   local answer
   if not is_valid(id, died_at, task, death) then
     remove(id, died_at)
@@ -26,6 +27,7 @@ for i = 4, #ARGV, 6 do
     redis.call('SADD', PREFIX .. ':shelves', queue)
     answer = 'kept'
   end
+  if answer ~= 'gone' and json ~= '' then record_tenant(id, died_at, tenant) end
   answers[#answers + 1] = answer
 end
 return answers

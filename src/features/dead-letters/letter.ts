@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { HeaderValue, IncomingMessage, OutgoingMessage } from '../../base/bus/port.js';
 import { deadLetterQueue, malformedQueue, plainKey } from '../../base/bus/topology.js';
 import { errorMessage, errorRecord } from '../../base/errors/record.js';
-import { NAME_PATTERN, RUN_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../base/names.js';
+import { limitKey, NAME_PATTERN, RUN_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../base/names.js';
 import { PRIORITIES } from '../../base/priority.js';
 import { innerErrorsOf } from '../tasks/attempts/dead-letter.js';
 import { type PastAttempt, pastAttempt } from '../tasks/contract.js';
@@ -67,6 +67,7 @@ export function readLetter(message: IncomingMessage, queue: string): DeadLetter 
   const optional = {
     run: of.task === undefined ? undefined : splitTaskId(of.task).run,
     root: of.task !== undefined || body.length <= MAX_EXAMINED ? rootIn(body) : undefined,
+    tenant: of.task === undefined ? undefined : tenantIn(body),
     priority: priority === undefined ? undefined : PRIORITIES[Number(priority) as 0 | 1 | 2 | 3],
     agent: textHeader(headers, 'x-muster-agent'),
     agent_version: textHeader(headers, 'x-muster-agent-version'),
@@ -215,10 +216,17 @@ function historyOf(given: string | undefined): PastAttempt[] {
 
 /** The root that a task message names. The blobs of that tree are kept as long as the dead letter. */
 function rootIn(body: Buffer): string | undefined {
-  if (!body.includes('"root"')) return undefined;
+  const root = fieldIn(body, 'root');
+  return typeof root === 'string' && RUN_PATTERN.test(root) ? root : undefined;
+}
+
+export const tenantIn = (body: Buffer): string | undefined => limitKey.safeParse(fieldIn(body, 'tenant')).data;
+
+/** undefined if the body is not a JSON object, which any client can cause. */
+function fieldIn(body: Buffer, name: string): unknown {
+  if (!body.includes(`"${name}"`)) return undefined;
   try {
-    const { root } = JSON.parse(body.toString());
-    return typeof root === 'string' && RUN_PATTERN.test(root) ? root : undefined;
+    return JSON.parse(body.toString())[name];
   } catch {
     return undefined;
   }

@@ -1,7 +1,7 @@
 -- Reads dead letters from the index, and removes those that can no longer be replayed.
 --
 -- ARGV[4..]: ids
--- Reply, per id: its JSON | ''
+-- Reply, per id: {its JSON | '', its tenant | ''}
 local answers = {}
 for i = 4, #ARGV do
   local id = ARGV[i]
@@ -17,6 +17,7 @@ for i = 4, #ARGV do
       json = ''
     end
   end
-  answers[#answers + 1] = json or ''
+  local recorded_at, tenant = recorded_tenant(id)
+  answers[#answers + 1] = { json or '', recorded_at == died_at and tenant or '' }
 end
 return answers

@@ -114,11 +114,12 @@ export class MemoryDeadLetterStore implements DeadLetterStore {
     for (const { id, diedAt } of keys) this.#world.settled.discarded.delete(`${id}@${diedAt}`);
   }
 
-  async *all({ since, until, oldestFirst }: LetterRange = {}): AsyncIterable<readonly DeadLetter[]> {
+  async *all({ since, until, tenant, oldestFirst }: LetterRange = {}): AsyncIterable<readonly DeadLetter[]> {
     this.#world.tasks.checkAvailable();
     const died = ({ died_at }: DeadLetter): number => Date.parse(died_at);
     const ids = [...this.#world.letters.values()]
       .filter((letter) => died(letter) >= (since ?? -Infinity) && died(letter) <= (until ?? Infinity))
+      .filter((letter) => tenant === undefined || letter.tenant === tenant)
       .sort((a, b) => died(b) - died(a) || (a.id < b.id ? 1 : -1))
       .map(({ id }) => id);
     if (oldestFirst === true) ids.reverse();
@@ -127,6 +128,9 @@ export class MemoryDeadLetterStore implements DeadLetterStore {
       yield page.filter((letter) => letter !== undefined);
     }
   }
+
+  /** No earlier version shares this memory. */
+  async *unattributed(): AsyncIterable<readonly DeadLetter[]> {}
 
   async find(id: string): Promise<DeadLetter | undefined> {
     this.#world.tasks.checkAvailable();

@@ -46,6 +46,8 @@ export interface PlanOptions {
   readonly force?: boolean;
   /** Also predict what the store decides in a replay: the dependents that it revives, and conflicts of unique keys. */
   readonly isDryRun?: boolean;
+  /** Count only the dependents that belong to the tenant of the dead letter. */
+  readonly isOfTenant?: boolean;
 }
 
 /** What a task's message shows about its replay. */
@@ -83,11 +85,13 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     };
   };
   const runs = new Map<string, Memoized<readonly Task[]>>();
-  const revived = async ({ id, run, key }: Task): Promise<number> => {
+  const revived = async ({ id, run, key, tenant }: Task): Promise<number> => {
     if (key === '') return 0;
     const tasks = runs.get(run) ?? new Memoized(() => deps.tasks.outlines({ run, limit: MAX_RUN_TASKS }));
     runs.set(run, tasks);
-    return revivedWith(id, await tasks.get()).length;
+    const members = await tasks.get();
+    const dependents = new Set(revivedWith(id, members));
+    return members.filter((task) => dependents.has(task.id) && (!options.isOfTenant || task.tenant === tenant)).length;
   };
 
   /** By digest of a unique key: the task that takes it earlier in this plan. */
@@ -96,7 +100,8 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     const id = planned.letter.task;
     if (id === undefined || digest === undefined || planned.deed === 'refuse') return planned;
     const holder = await deps.tasks.uniqueHolder(id, digest);
-    if (holder !== undefined) return { ...planned, ...refusalFor(`task '${holder}' holds its unique key`) };
+    if (holder !== undefined)
+      return { ...planned, ...refusalFor(`${await holderText(deps, planned.letter, holder)} holds its unique key`) };
     const taker = takers.get(digest);
     if (taker !== undefined)
       return { ...planned, ...refusalFor(`task '${taker}' is replayed first, and takes its unique key`) };
@@ -147,6 +152,12 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
         plans[i] = await withUniqueKey(plan, opened.get(plan.letter.id)!.uniqueKey);
     return plans;
   };
+}
+
+/** Names the task that holds the unique key of a dead letter, unless that would reveal it to another tenant. */
+export async function holderText({ tasks }: LetterDeps, { tenant }: DeadLetter, holder: string): Promise<string> {
+  const isVisible = tenant === undefined || (await tasks.findTreeTasks([holder]))[0]?.tenant === tenant;
+  return isVisible ? `task '${holder}'` : 'another task';
 }
 
 const refusalFor = (conflict: string): Planned =>

@@ -22,6 +22,7 @@ const scripts = {
   keep: script('keep'),
   settle: script('settle'),
   load,
+  checkTenants: loadReader('features/dead-letters', 'check-tenants', SHARED),
   edit: script('edit'),
   success: script('success'),
 };
@@ -50,7 +51,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     return this.#batches(letters, (some) =>
       this.#run(
         'keep',
-        some.flatMap((letter) => [...keyArguments(keyOf(letter)), stored(letter), letter.queue]),
+        some.flatMap((letter) => [...keyArguments(keyOf(letter)), stored(letter), letter.queue, letter.tenant ?? '']),
       ),
     );
   }
@@ -59,7 +60,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     return this.#batches(keys, (some) =>
       this.#run(
         'keep',
-        some.flatMap((key) => [...keyArguments(key), '', '']),
+        some.flatMap((key) => [...keyArguments(key), '', '', '']),
       ),
     );
   }
@@ -78,21 +79,46 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     );
   }
 
-  async *all({ since, until, oldestFirst }: LetterRange = {}): AsyncIterable<readonly DeadLetter[]> {
+  async *all({ since, until, tenant, oldestFirst }: LetterRange = {}): AsyncIterable<readonly DeadLetter[]> {
     // Read all ids first: concurrent removals would shift the pages.
-    const ids = await callStore('letters', () =>
-      this.#redis.zrevrangebyscore(this.#keys.letters, until ?? '+inf', since ?? '-inf'),
-    );
+    const index = tenant === undefined ? this.#keys.letters : this.#keys.tenantLetters(tenant);
+    const ids = await callStore('letters', () => this.#redis.zrevrangebyscore(index, until ?? '+inf', since ?? '-inf'));
     if (oldestFirst === true) ids.reverse();
     for (let from = 0; from < ids.length; from += BATCH) {
-      const texts = await this.#run<string[]>('load', ids.slice(from, from + BATCH));
-      yield texts.filter((text) => text !== '').map(parsed);
+      const letters = await this.#load(ids.slice(from, from + BATCH));
+      yield letters.filter((letter) => tenant === undefined || letter.tenant === tenant);
     }
   }
 
   async find(id: string): Promise<DeadLetter | undefined> {
-    const [text] = await this.#run<string[]>('load', [id]);
-    return text === undefined || text === '' ? undefined : parsed(text);
+    return (await this.#load([id]))[0];
+  }
+
+  async #load(ids: readonly string[]): Promise<DeadLetter[]> {
+    const loaded = await this.#run<[text: string, tenant: string][]>('load', ids);
+    return loaded.flatMap(([text, tenant]) => (text === '' ? [] : { ...parsed(text), ...(tenant && { tenant }) }));
+  }
+
+  async *unattributed(): AsyncIterable<readonly DeadLetter[]> {
+    const { letters, letterTenants } = this.#keys;
+    const check = (ids: readonly string[]) => this.#run<[unknown: string[], difference: number]>('checkTenants', ids);
+    const newest = (last: number) => callStore('letters', () => this.#redis.zrevrange(letters, 0, last));
+    // Counts alone are equal if an earlier version has removed one dead letter and added another.
+    const [unknown, difference] = await check(await newest(BATCH - 1));
+    if (unknown.length === 0 && difference === 0) return;
+    let cursor = '0';
+    do {
+      const [next, entries] = await callStore('letters', () =>
+        this.#redis.hscan(letterTenants, cursor, 'COUNT', BATCH),
+      );
+      await check(entries.filter((_, i) => i % 2 === 0));
+      cursor = next;
+    } while (cursor !== '0');
+    const ids = await newest(-1);
+    for (let from = 0; from < ids.length; from += BATCH) {
+      const [some] = await check(ids.slice(from, from + BATCH));
+      if (some.length > 0) yield await this.#load(some);
+    }
   }
 
   queues(): Promise<readonly string[]> {
@@ -146,7 +172,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
 const keyArguments = ({ id, diedAt, task, death }: LetterKey): Argument[] => [id, diedAt, task ?? '', death];
 
 /** `task` and `death` come first, because load.lua reads them from the start of the string. */
-function stored({ task, death, ...rest }: DeadLetter): string {
+function stored({ task, death, tenant: _, ...rest }: DeadLetter): string {
   return JSON.stringify({ task: task ?? '', death, ...rest });
 }
 

@@ -20,7 +20,7 @@ import type { DeadLetter } from './contract.js';
 import type { LetterDeps } from './find.js';
 import { parametersOf } from './large-input.js';
 import { ownHeaders } from './letter.js';
-import type { Destination, PlannedLetter } from './plan.js';
+import { type Destination, holderText, type PlannedLetter } from './plan.js';
 
 /**
  * done: this call replayed the dead letter, and `task` is what to wait for. refused: nothing changed. `isObsolete`: the
@@ -75,6 +75,7 @@ async function redrive(deps: LetterDeps, planned: PlannedLetter, to: Destination
     // A task that is moved to another capability is no longer bound to an agent of the old one.
     ...(to.agent !== undefined ? { assignedTo: to.agent } : to.capability !== undefined ? { assignedTo: null } : {}),
   });
+  if (answer.outcome === 'deduplicated') return deduplicated(await holderText(deps, letter, answer.id));
   return resultOfRedrive(answer, task);
 }
 

@@ -294,8 +294,8 @@ export class Replay {
   }
 }
 
-function planning({ to, force }: ReplayOptions) {
-  return { to, force: force !== undefined };
+function planning({ to, force, filter }: ReplayOptions) {
+  return { to, force: force !== undefined, isOfTenant: filter.tenant !== undefined };
 }
 
 /**
@@ -304,15 +304,15 @@ function planning({ to, force }: ReplayOptions) {
  */
 async function retiredAmong(
   { tasks }: LetterDeps,
-  { ids = [], task }: LetterFilter,
+  { ids = [], task, tenant }: LetterFilter,
   chosen: readonly DeadLetter[],
 ): Promise<ReplayReport['refused']> {
   const named = new Set([...ids.map((id) => id.split(':', 1)[0]!), ...(task === undefined ? [] : [task])]);
   for (const letter of chosen) named.delete(letter.task ?? letter.id);
   const refused = [];
   for (const id of named) {
-    const { retired_by: workflow, deaths = 1 } = (await tasks.find(id)) ?? {};
-    if (workflow !== undefined)
+    const { retired_by: workflow, deaths = 1, tenant: own } = (await tasks.find(id)) ?? {};
+    if (workflow !== undefined && (tenant === undefined || own === tenant))
       refused.push({ letter: deadLetterIdOf(id, deaths), code: 'RETIRED', why: retiredText(workflow) });
   }
   return refused;

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { name, runId, taskId } from '../../base/names.js';
-import { flag } from '../../base/paging.js';
+import { flag, tenantFilter } from '../../base/paging.js';
 import { timestamp } from '../../base/time/timestamp.js';
 import { takes } from '../../base/validation/named-schemas.js';
 import { LETTER_REASONS } from './contract.js';
@@ -18,6 +18,7 @@ export const letterParams = z.strictObject({
 
 const common = {
   capability: name.optional().meta({ description: "'unknown' selects messages that name no capability." }),
+  tenant: tenantFilter,
   reason: z.enum(LETTER_REASONS).optional(),
   fingerprint: z
     .string()

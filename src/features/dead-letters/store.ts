@@ -40,6 +40,7 @@ export interface LetterRange {
   /** Time of death in ms, inclusive. */
   readonly since?: number;
   readonly until?: number;
+  readonly tenant?: string | undefined;
   /** Default: newest first. */
   readonly oldestFirst?: boolean;
 }
@@ -64,6 +65,8 @@ export interface DeadLetterStore {
   /** All dead letters in pages, ordered by time of death. */
   all(range?: LetterRange): AsyncIterable<readonly DeadLetter[]>;
   find(id: string): Promise<DeadLetter | undefined>;
+  /** The dead letters that an earlier version indexed without their tenants, in pages. `keep` records those. */
+  unattributed(): AsyncIterable<readonly DeadLetter[]>;
   count(): Promise<number>;
   /** The queues of all dead letters ever indexed. */
   queues(): Promise<readonly string[]>;

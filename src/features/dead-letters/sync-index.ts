@@ -5,6 +5,7 @@
 import { repeat, type Service } from '../../base/async/service.js';
 import { deadLetterQueue, malformedQueue } from '../../base/bus/topology.js';
 import type { TaskStore } from '../tasks/store.js';
+import { attributeLetters } from './attribute.js';
 import type { DeadLetter } from './contract.js';
 import { nameOf, type ScanDeps, scanQueue } from './scan-queue.js';
 import { keyOf, type LetterKey } from './store.js';
@@ -28,6 +29,7 @@ export class IndexSync {
   #waitMs = INTERVAL_MS;
   /** The difference at the last check. Counts lag behind, so a new difference is not repaired yet. */
   #lastDifference = 0;
+  #attributesAt = Number.NEGATIVE_INFINITY;
   /**
    * Missing queues, and until when to assume that they are missing. RabbitMQ logs an error for each query about one.
    */
@@ -49,6 +51,7 @@ export class IndexSync {
   /** Compares counts, and repairs if two checks in a row found a difference. */
   async check(signal?: AbortSignal): Promise<void> {
     if (this.#deps.bus.state !== 'ready') return;
+    await this.#attribute();
     const queues = await this.queues();
     let difference = await this.#difference(queues);
     // A queue that was missing may exist again.
@@ -63,6 +66,13 @@ export class IndexSync {
       this.#waitMs = difference === this.#lastDifference ? Math.min(MAX_INTERVAL_MS, this.#waitMs * 2) : INTERVAL_MS;
     }
     this.#lastDifference = difference;
+  }
+
+  async #attribute(): Promise<void> {
+    const now = this.#deps.clock.monotonic();
+    // Each attempt at a message that is missing reads its whole queue.
+    if (now >= this.#attributesAt && (await attributeLetters(this.#deps)) > 0)
+      this.#attributesAt = now + MAX_INTERVAL_MS;
   }
 
   /** Messages in the queues minus entries of the index. */

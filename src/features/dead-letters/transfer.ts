@@ -11,7 +11,7 @@ import { needQueues } from '../tasks/dispatch/agent-queues.js';
 import { type DeadLetter, type ExportedLetter, exportedLetter, type LetterEdit } from './contract.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { withInput, withoutLargeInput } from './large-input.js';
-import { letterMessage } from './letter.js';
+import { letterMessage, tenantIn } from './letter.js';
 import { keyOf } from './store.js';
 
 /**
@@ -37,8 +37,10 @@ export async function exportLetters(
     const body = await withInput(deps, letter, stored);
     const text = body.toString();
     const isText = Buffer.from(text).equals(body);
+    // The body has the tenant, and earlier versions reject a line with this field.
+    const { tenant: _, ...portable } = letter;
     const line: ExportedLetter = {
-      letter,
+      letter: portable,
       ...(isText ? { encoding: 'utf8', body: text } : { encoding: 'base64', body: body.toString('base64') }),
       ...(edited === undefined ? {} : { edits: [...edited.edits] }),
     };
@@ -238,7 +240,9 @@ async function importLetter(
   const { letters, bus, prefix, emitter } = deps;
   const isOfTask = NAME_PATTERN.test(given.capability) && given.task !== undefined;
   const queue = isOfTask ? deadLetterQueue(prefix, given.capability) : malformedQueue(prefix);
-  const letter = { ...given, queue };
+  const tenant = given.task === undefined ? undefined : tenantIn(Buffer.from(text, encoding));
+  const { tenant: _, ...rest } = given;
+  const letter = { ...rest, queue, ...(tenant !== undefined && { tenant }) };
   const { id, capability, reason } = letter;
   await letters.restore([keyOf(letter)]);
   const [status] = await letters.check([keyOf(letter)]);

@@ -67,6 +67,9 @@ function joinLetterStores(stores: readonly DeadLetterStore[]): DeadLetterStore {
         stores.map((store) => store.all(range)),
         (one, other) => one.died_at !== other.died_at && one.died_at < other.died_at === (range.oldestFirst === true),
       ),
+    async *unattributed() {
+      for (const store of stores) yield* store.unattributed();
+    },
     find: async (id) => (await router.all((store) => store.find(id))).find((letter) => letter !== undefined),
     async count() {
       return (await router.all((store) => store.count())).reduce((sum, count) => sum + count, 0);

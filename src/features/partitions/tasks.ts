@@ -176,8 +176,8 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     treeTasks: (root, page) => treePageOf(stores, root, page),
     findTreeTasks: async (ids) => (await router.available((store) => store.findTreeTasks(ids))).flat(),
     runsInTree: async (root, runs) => (await router.all((store) => store.runsInTree(root, runs))).flat(),
-    approvals: async (limit, from) => {
-      const parts = (await router.all((store) => store.approvals(limit, from))).map(({ tasks, next }) => ({
+    approvals: async (limit, from, tenant) => {
+      const parts = (await router.all((store) => store.approvals(limit, from, tenant))).map(({ tasks, next }) => ({
         items: tasks,
         next,
       }));
@@ -212,6 +212,9 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       };
     },
 
+    async suspendTenantIndexes() {
+      await router.all((store) => store.suspendTenantIndexes());
+    },
     async completeIndexes(...args) {
       return sum(await router.all((store) => store.completeIndexes(...args)));
     },

@@ -2,6 +2,7 @@
 
 import { digestOf } from '../../base/json/digest.js';
 import { checkJson } from '../../base/json/encode.js';
+import { listTenant } from '../../base/paging.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { checkOptions } from '../../base/validation/options.js';
 import type { Instance } from '../instance.js';
@@ -13,7 +14,14 @@ import { requireTrusted } from '../tasks/untrusted/caller.js';
 import { InputNotMovable } from '../values/errors.js';
 import type { Schedule, ScheduleSpec } from './contract.js';
 import { ScheduleExists, ScheduleNotFound } from './errors.js';
-import { prepareScheduled, scheduleDigest, scheduledBudget, toSchedule, validateSchedule } from './prepare.js';
+import {
+  prepareScheduled,
+  scheduleDigest,
+  scheduledBudget,
+  schedulesOf,
+  toSchedule,
+  validateSchedule,
+} from './prepare.js';
 import { momentAfter, momentsAfter } from './recurrence.js';
 import { recurrenceOf } from './rules.js';
 import { announceFired } from './scheduler.js';
@@ -63,9 +71,10 @@ export class Schedules {
     return nextMoments(await this.#found(name), await this.#instance.ports.schedules.now(), count);
   }
 
-  /** All schedules, sorted by name. */
-  async list(): Promise<readonly Schedule[]> {
-    return (await this.#instance.ports.schedules.list()).map(toSchedule);
+  /** All schedules, or those whose tasks belong to `tenant`, sorted by name. */
+  async list(options: { readonly tenant?: string } = {}): Promise<readonly Schedule[]> {
+    checkOptions('schedules.list', options, { tenant: true });
+    return schedulesOf(this.#instance.ports.schedules, listTenant(options.tenant));
   }
 
   /** Stops submitting tasks until the schedule is resumed. Rejects with SCHEDULE_NOT_FOUND. */

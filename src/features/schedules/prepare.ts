@@ -11,7 +11,7 @@ import type { NewTask } from '../tasks/store-types.js';
 import { type Schedule, type ScheduleSpec, scheduleSpec } from './contract.js';
 import { momentAfter, recurrenceProblem } from './recurrence.js';
 import { recurrenceOf, scheduledTaskId } from './rules.js';
-import type { StoredSchedule } from './store.js';
+import type { ScheduleStore, StoredSchedule } from './store.js';
 
 /** Throws INVALID_INPUT for invalid fields, a cron expression that is invalid or never fires, or an oversized task. */
 export function validateSchedule(
@@ -81,4 +81,9 @@ export function toSchedule(stored: StoredSchedule): Schedule {
 
 function iso(ms: number): string {
   return new Date(ms).toISOString();
+}
+
+/** The schedules whose tasks belong to the tenant, or all of them. */
+export async function schedulesOf(store: ScheduleStore, tenant: string | undefined): Promise<Schedule[]> {
+  return (await store.list()).map(toSchedule).filter(({ task }) => tenant === undefined || task.tenant === tenant);
 }

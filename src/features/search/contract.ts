@@ -23,6 +23,7 @@ export const listedExecution = z.strictObject({
   descendants: z.int().meta({ description: 'The number of tasks that handlers have submitted below the root.' }),
   error: z.string().optional().meta({ description: 'The start of the error message of its first dead task.' }),
   cost: z.record(z.string(), z.number()).meta({ description: 'What the whole tree has spent, by unit.' }),
+  tenant: z.string().optional().meta({ description: "The tenant of the root's first task." }),
   labels: z.record(z.string(), z.string()),
   submitted_at: z.string(),
   finished_at: z.string().optional(),

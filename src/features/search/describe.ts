@@ -37,6 +37,7 @@ export async function describeRoot({ tasks, budgets }: SearchStores, id: string)
       : { task: { status: single.status, waiting_for: single.waiting_for } }),
     descendants: budget?.descendants ?? 0,
     cost: budget?.spent ?? {},
+    ...(own[0]!.tenant !== undefined && { tenant: own[0]!.tenant }),
     labels,
     submitted_at,
     ...(finished_at !== undefined && { finished_at }),

@@ -1,11 +1,13 @@
 // Lists executions, newest first. The work for one page is bounded, however much is stored.
+import { splitTaskId } from '../../base/names.js';
 import { hasLabels } from '../tasks/records.js';
 import type { PageFilter, RunCursor, TaskCursor } from '../tasks/store-types.js';
+import { isOfTenant } from '../tasks/views/list.js';
 import type { ExecutionState, ListedExecution } from './contract.js';
 import { describeRoot, type SearchStores } from './describe.js';
 
-/** `capability` and `text` must match one of the root's own tasks. */
-export interface ExecutionFilter extends Pick<PageFilter, 'labels' | 'since' | 'until' | 'limit' | 'text'> {
+/** `capability` and `text` must match one of the root's own tasks, and `tenant` every task of the tree. */
+export interface ExecutionFilter extends Pick<PageFilter, 'labels' | 'since' | 'until' | 'limit' | 'text' | 'tenant'> {
   readonly states?: readonly ExecutionState[] | undefined;
   readonly capability?: string | undefined;
 }
@@ -38,13 +40,22 @@ export async function listExecutions(
   let place = from;
   for (let reads = 0; reads < MAX_READS && items.length < filter.limit; reads++) {
     const { ids, next } = await read(stores, { ...filter, limit: filter.limit - items.length }, place);
-    for (const found of await Promise.all(ids.map((id) => describeRoot(stores, id))))
+    for (const found of await Promise.all(ids.map((id) => describeOwn(stores, id, filter.tenant))))
       if (found && (filter.states?.includes(found.state) ?? true) && hasLabels(found.labels, filter.labels))
         items.push(found);
     if (next === undefined) return { items };
     place = next;
   }
   return { items, next: place };
+}
+
+async function describeOwn(stores: SearchStores, id: string, tenant: string | undefined) {
+  const found = await describeRoot(stores, id);
+  if (found === undefined || tenant === undefined) return found;
+  // Checked last, so that the counts and costs include no task that was added in between.
+  const parts = [{ root: splitTaskId(id).run }, { run: id }];
+  const areOwn = await Promise.all(parts.map((part) => isOfTenant(stores.tasks, part, tenant)));
+  return areOwn.every(Boolean) ? found : undefined;
 }
 
 /** A run's record does not distinguish a failure from a cancellation. */

@@ -4,7 +4,7 @@ import type { ExecutionState } from './contract.js';
 
 export const EXECUTION_STATES: readonly ExecutionState[] = ['running', 'completed', 'failed', 'cancelled'];
 
-const FIELDS = ['state', 'label', 'capability', 'agent', 'since', 'until'] as const;
+const FIELDS = ['state', 'label', 'capability', 'agent', 'tenant', 'since', 'until'] as const;
 export type SearchField = (typeof FIELDS)[number] | 'text';
 
 /** A word, in which double quotes may enclose spaces. An unclosed quote extends to the end. */

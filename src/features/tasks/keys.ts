@@ -101,7 +101,12 @@ export const taskKeys = {
     (digest: string) => `label:${digest}`,
     'zset per label name and value; run id -> ms submitted; runs that contain tasks with the label, until they are deleted',
   ),
-  indexed: key('indexed', 'hash; run id -> the tree and label indexes that contain the run; with the run'),
+  // Named like `label`, so that existing Redis users may access it.
+  tenantRuns: key(
+    (tenant: string) => `label:#tenant:{${tenant}}`,
+    'zset per tenant; run id -> ms submitted; runs that contain tasks of the tenant, until they are deleted',
+  ),
+  indexed: key('indexed', 'hash; run id -> the tree, label and tenant indexes that contain the run; with the run'),
   underway: key('underway', 'hash; run id -> its label workflow_type, or empty; unfinished runs of several tasks'),
   endings: key(
     'endings',
@@ -257,6 +262,7 @@ export const RUN = defineHash('RUN', {
   finished_at: time('t3', 'ms when its last task ended'),
   labels: json('lb', 'JSON of its labels'),
   budgeted: flag('bg', '1: it was submitted with a budget'),
+  same_tenant: number('sm', 'how many of its first tasks are known to have the same tenant'),
   watched: flag('w', '1: instances other than its owner are notified when it ends'),
   awaited: flag('aw', '1: suspended tasks are or were waiting for it'),
   half_deleted: flag('gone', '1: deletion of its tasks is in progress'),
@@ -272,6 +278,7 @@ export const EPOCH = defineHash('EPOCH', {
   taken_until: time('held', 'ms until which one manager holds the redispatch lease'),
   latest_time: time('seen', 'ms; the latest time of the Redis clock'),
   partitions: number('parts', 'number of partitions that new runs may be spread over; default 1'),
+  has_tenant_indexes: flag('tix', '1: the runs of earlier versions were added to the indexes by tenant'),
   retention_proposals: json('keep', 'JSON; manager -> its retention settings. The longest periods apply'),
   retention_ms: number('keep_ms', 'the longest MUSTER_RETENTION_MS among them, for scripts'),
 });

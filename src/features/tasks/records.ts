@@ -11,6 +11,7 @@ import { type Lineage, pathOf } from './lineage.js';
 import { patternNameOf } from './rules/of-pattern.js';
 import { isConfirmed } from './rules/outbox.js';
 import type {
+  ListedRun,
   Overdue,
   PageFilter,
   PastAttemptTimes,
@@ -236,6 +237,8 @@ export function isWantedTask(task: Task, filter: Omit<PageFilter, 'limit'>, erro
     (states?.includes(task.status) ?? true) &&
     (capability === undefined || task.capability === capability) &&
     (agent === undefined || (task.agent !== undefined && [task.agent, agentOf(task.agent)].includes(agent))) &&
+    (filter.tenant === undefined || task.tenant === filter.tenant) &&
+    (filter.exceptTenant === undefined || task.tenant !== filter.exceptTenant) &&
     (filter.root === undefined || rootOfTask(task) === filter.root) &&
     (filter.parent === undefined || task.parent === filter.parent) &&
     (filter.roots !== true || isOfRoot(task)) &&
@@ -266,11 +269,18 @@ export function hasText(places: readonly string[], text: string): boolean {
 }
 
 /** Whether the run matches the filter. */
-export function isWantedRun(
-  { status, labels }: Run,
-  { states, labels: wanted = {} }: Omit<RunFilter, 'limit'>,
-): boolean {
-  return (states?.includes(status) ?? true) && hasLabels(labels, wanted);
+export function isWantedRun({ run, tenant }: ListedRun, filter: Omit<RunFilter, 'limit'>): boolean {
+  return (
+    (filter.states?.includes(run.status) ?? true) &&
+    hasLabels(run.labels, filter.labels) &&
+    (filter.tenant === undefined || tenant === filter.tenant)
+  );
+}
+
+/** The `tenant` of a listed run whose tasks have these tenants. */
+export function sharedTenant(tenants: readonly (string | undefined)[]): Pick<ListedRun, 'tenant'> {
+  const [tenant] = tenants;
+  return tenant !== undefined && tenants.every((other) => other === tenant) ? { tenant } : {};
 }
 
 /** Whether `labels` has all of `wanted`, in which null matches any value. */

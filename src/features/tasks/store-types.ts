@@ -603,6 +603,7 @@ export interface ApprovalAnswered {
 /** A task that is waiting only for an approval. */
 export interface WaitingForApproval {
   readonly id: string;
+  readonly tenant?: string;
   readonly capability: string;
   /** Unix ms. */
   readonly since: number;
@@ -641,6 +642,10 @@ export interface PageFilter extends TaskFilter {
   readonly parent?: string | undefined;
   /** The task must have all of these labels. null matches any value, and has no index. */
   readonly labels?: Readonly<Record<string, string | null>> | undefined;
+  /** Only the tasks of this tenant. The cursor then names only runs that have such a task. */
+  readonly tenant?: string | undefined;
+  /** Only tasks of another tenant or of none. Has no index: also set `root` or `run`. */
+  readonly exceptTenant?: string | undefined;
 }
 
 /** A member of a tree. Times are Unix ms. */
@@ -703,6 +708,8 @@ export interface TreePage {
 }
 
 export interface RunFilter {
+  /** All tasks of the run must have this tenant. The cursor then names only runs that have a task of the tenant. */
+  readonly tenant?: string | undefined;
   readonly states?: readonly string[];
   /** The run must have all of these labels. null matches any value. */
   readonly labels?: Readonly<Record<string, string | null>>;
@@ -725,6 +732,8 @@ export interface ListedRun {
   readonly run: Run;
   /** Set only for a standalone task. */
   readonly capability?: string;
+  /** Set if all its tasks have this tenant. */
+  readonly tenant?: string;
 }
 export interface RunPage {
   readonly runs: readonly ListedRun[];

@@ -260,11 +260,12 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   runsInTree(root: string, runs: readonly string[]): Promise<readonly string[]>;
   /**
    * The tasks awaiting a person's approval, longest waiting first. `from` is the previous page's `next`. A page with
-   * `next` may have fewer than `limit` tasks.
+   * `next` may have fewer than `limit` tasks. With `tenant`, the tasks and `next` are those of that tenant.
    */
   approvals(
     limit: number,
     from?: string,
+    tenant?: string,
   ): Promise<{ readonly tasks: readonly WaitingForApproval[]; readonly next?: string }>;
   /**
    * Runs, newest first. The order is independent of the filter and of run states. `from` is the previous page's `next`.

@@ -4,7 +4,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { name as nameSchema, taskId } from '../../base/names.js';
-import { listLimit } from '../../base/paging.js';
+import { listLimit, listTenant } from '../../base/paging.js';
 import type { Participant } from '../../base/participant.js';
 import { sleep } from '../../base/time/clock.js';
 import { checkOptions } from '../../base/validation/options.js';
@@ -17,6 +17,7 @@ import { conversationKey, entryNumber, messageKey, STATUSES, stepName } from './
 import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
 import type { Entry } from './history.js';
 import { type Interrupted, whichInterrupted } from './interrupted.js';
+import { tenantWorkflows } from './list.js';
 import { hasAccepted, sendMessage } from './outside.js';
 import { readReceipt, writeReceipt } from './receipts.js';
 import { restore } from './restore.js';
@@ -111,10 +112,14 @@ export class Workflows {
   }
 
   /** Lists workflows, newest first. Returns at most `limit` (default 100). */
-  async list(options: { readonly type?: string; readonly limit?: number } = {}): Promise<readonly WorkflowState[]> {
-    checkOptions('workflows.list', options, { type: true, limit: true });
+  async list(
+    options: { readonly type?: string; readonly tenant?: string; readonly limit?: number } = {},
+  ): Promise<readonly WorkflowState[]> {
+    checkOptions('workflows.list', options, { type: true, tenant: true, limit: true });
     const { type } = options;
     const limit = listLimit(options.limit);
+    const tenant = listTenant(options.tenant);
+    if (tenant !== undefined) return tenantWorkflows(this.#instance.ports, { tenant, type, limit });
     const found: StoredWorkflow[] = [];
     let after: { readonly id: string; readonly openedAt: number } | undefined;
     do {

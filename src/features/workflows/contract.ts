@@ -50,6 +50,7 @@ export const workflow = z.strictObject({
   workflow_id: taskId.meta({ description: 'The id of its task, or the id that it was created with.' }),
   type: name,
   pattern: name.optional().meta({ description: 'The name of the pattern that it runs.' }),
+  tenant: z.string().optional().meta({ description: 'The tenant of its task.' }),
   status: z.enum(STATUSES).meta({ description: 'paused: the workflow is waiting to be resumed or approved.' }),
   phase: z.enum(PHASES).optional().meta({
     description:

@@ -37,6 +37,7 @@ export function viewWorkflow(stored: StoredWorkflow, task: Task | undefined): Wo
     workflow_id: id,
     type,
     ...(pattern && { pattern }),
+    ...(task?.tenant !== undefined && { tenant: task.tenant }),
     status,
     phase: phaseOf(stored, task, doing),
     paused: stored.isPaused,

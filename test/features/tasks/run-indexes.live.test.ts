@@ -61,7 +61,7 @@ it('accepts tasks from a Redis user whose ACL predates the indexes, and a manage
   const agents = [{ id: 'ann', pool: false, kind: 'full' as const, capabilities: [] }];
   const [{ name, rules }] = redisUsers(keys.prefix, { agents, users: [] }) as [RedisUser];
   const before = rules.filter((rule) => !/:(tree:\*|label:\*|indexed)$/.test(rule));
-  expect(before).toHaveLength(rules.length - 3);
+  expect(new Set(before).size).toBe(new Set(rules).size - 3);
   await redis.call('ACL', 'SETUSER', name, 'reset', 'on', '>secret', ...before);
   const own = redis.duplicate({ username: name, password: 'secret' });
   try {

@@ -9,7 +9,7 @@ import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { shorten } from '../../../features/tasks/rules/why-snapshot.js';
 import { listApprovals } from '../../../features/tasks/views/approvals.js';
 import type { WaitingApproval } from '../../../features/tasks/views/contract.js';
-import { readCount } from '../../input/option-values.js';
+import { readCount, readTenant } from '../../input/option-values.js';
 import { namedTable } from '../../output/named-table.js';
 import type { Output } from '../../output/output.js';
 import { table } from '../../output/output.js';
@@ -21,16 +21,17 @@ const MAX_LIMIT = 1000;
 
 export async function approvals(output: Output, _words: readonly unknown[], options: Options): Promise<number> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', MAX_LIMIT);
-  if (options.history === true) return history(output, limit);
+  const tenant = readTenant(text(options, 'tenant'));
+  if (options.history === true) return history(output, limit, tenant);
   return withStores(async ({ tasks, sessions, now }) => {
     const [{ items, next }, actions, nowMs] = await Promise.all([
-      listApprovals(tasks, limit),
-      pendingActions(sessions),
+      listApprovals(tasks, limit, undefined, tenant),
+      tenant === undefined ? pendingActions(sessions) : [],
       now(),
     ]);
     // A full page has `next` even if it is the last one.
     const hasMore =
-      actions.length > limit || (next !== undefined && (await listApprovals(tasks, 1, next)).items.length > 0);
+      actions.length > limit || (next !== undefined && (await listApprovals(tasks, 1, next, tenant)).items.length > 0);
     output.redactedResult({ items, ...(actions.length > 0 && { actions: actions.slice(0, limit) }) }, (found) => {
       const tables = [
         taskLines(found.items, nowMs),
@@ -45,12 +46,12 @@ export async function approvals(output: Output, _words: readonly unknown[], opti
   });
 }
 
-function history(output: Output, limit: number): Promise<number> {
+function history(output: Output, limit: number, tenant: string | undefined): Promise<number> {
   return withStores(async (stores) => {
     const items: PastDecision[] = [];
     let next: string | undefined;
     do {
-      const page = await readDecisions(stores, limit - items.length, next);
+      const page = await readDecisions(stores, limit - items.length, next, tenant);
       items.push(...page.items);
       next = page.next;
     } while (next !== undefined && items.length < limit);

@@ -8,6 +8,7 @@ export function registerApprovals(program: Command): void {
       .command('approvals')
       .description('list tasks and session actions awaiting approval, longest wait first')
       .option('--history', 'list past decisions instead, newest first')
+      .option('--tenant <name>', 'only the work of this tenant')
       .option('-n, --limit <count>', 'maximum number to list (default: 50)'),
     async () => (await import('./approvals.js')).approvals,
   );

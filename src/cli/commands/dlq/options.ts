@@ -4,13 +4,14 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { LETTER_REASONS } from '../../../features/dead-letters/contract.js';
 import type { LetterFilter } from '../../../features/dead-letters/rules/filter.js';
 import { count } from '../../../features/tasks/rules/why-snapshot.js';
-import { quote, readCount, readDuration, readName, readTaskId } from '../../input/option-values.js';
+import { quote, readCount, readDuration, readName, readTaskId, readTenant } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 
 export function withFilterOptions(command: Command): Command {
   return command
     .option('-c, --capability <name>', "only this capability; 'unknown' selects messages without one")
+    .option('--tenant <name>', 'only tasks of this tenant')
     .option('-r, --reason <reason>', 'only with this reason')
     .option('-f, --fingerprint <digits>', 'only this failure fingerprint, or a prefix of it')
     .option('--since <age>', 'only since this time: a duration such as 2h, or ISO 8601')
@@ -33,6 +34,7 @@ export function filterOf(words: readonly (string | undefined)[], options: Option
   const given: Record<string, unknown> = {
     ids: ids.length === 0 ? undefined : ids,
     capability: read('capability', (value) => readName(value, '--capability')),
+    tenant: read('tenant', readTenant),
     reason: read('reason', readReason),
     fingerprint: read('fingerprint', readFingerprint),
     since: read('since', (value) => moment(value, '--since')),

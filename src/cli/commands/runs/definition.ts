@@ -13,6 +13,7 @@ export function registerRuns(program: Command): void {
         collect,
       )
       .option('-l, --label <label>', 'only with this label: name=value, or name; may be repeated', collect)
+      .option('--tenant <name>', 'only the work of this tenant')
       .option('--no-alone', 'omit standalone tasks')
       .option('-n, --limit <count>', 'maximum number to list (default: 50)'),
     async () => (await import('./runs.js')).runs,

@@ -6,7 +6,7 @@ import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { readPaths } from '../../../features/tasks/tree-view/paths.js';
 import type { ListedRun } from '../../../features/tasks/views/contract.js';
 import { listRuns } from '../../../features/tasks/views/runs.js';
-import { quote, readCount } from '../../input/option-values.js';
+import { quote, readCount, readTenant } from '../../input/option-values.js';
 import { namedTable } from '../../output/named-table.js';
 import { type Output, painted } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -23,6 +23,7 @@ export async function runs(output: Output, _words: readonly unknown[], options: 
   const filter = {
     ...(states !== undefined && { states }),
     labels: readLabels(options.label as string[] | undefined),
+    tenant: readTenant(text(options, 'tenant')),
     alone: options.alone !== false,
     limit: readCount(text(options, 'limit') ?? '50', '--limit', 1000),
   };

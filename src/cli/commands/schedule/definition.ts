@@ -36,7 +36,13 @@ export function registerSchedules(program: Command): void {
     ),
     async () => (await module()).scheduleAdd,
   );
-  withAction(schedule.command('list').description('list schedules by name'), async () => (await module()).scheduleList);
+  withAction(
+    schedule
+      .command('list')
+      .description('list schedules by name')
+      .option('--tenant <name>', 'only the work of this tenant'),
+    async () => (await module()).scheduleList,
+  );
   withAction(
     schedule
       .command('show')

@@ -5,7 +5,7 @@ import { costText } from '../../../features/costs/report.js';
 import { nextMoments } from '../../../features/schedules/client.js';
 import { MAX_CATCH_UP, type Schedule, type ScheduleSpec } from '../../../features/schedules/contract.js';
 import { ScheduleNotFound } from '../../../features/schedules/errors.js';
-import { toSchedule } from '../../../features/schedules/prepare.js';
+import { schedulesOf, toSchedule } from '../../../features/schedules/prepare.js';
 import { labelsText } from '../../../features/tasks/labels.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { perform } from '../../../operations/operation.js';
@@ -17,7 +17,15 @@ import {
   resumeSchedule,
   runSchedule,
 } from '../../../operations/schedules.js';
-import { quote, readCount, readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
+import {
+  quote,
+  readCount,
+  readDuration,
+  readInput,
+  readName,
+  readPriority,
+  readTenant,
+} from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, paint, painted, pairs, table } from '../../output/output.js';
@@ -85,9 +93,10 @@ function readCatchUp(given: string): Pick<ScheduleSpec, 'catch_up' | 'catch_up_l
   throw InvalidInput('--catch-up', `${quote(given)} is not valid; use none, last, all, or a number such as all:20`);
 }
 
-export async function scheduleList(output: Output): Promise<number> {
+export async function scheduleList(output: Output, _: Args, options: Options): Promise<number> {
+  const tenant = readTenant(text(options, 'tenant'));
   return withStores(async ({ schedules }) => {
-    const all = (await schedules.list()).map(toSchedule);
+    const all = await schedulesOf(schedules, tenant);
     output.redactedResult(all, () =>
       all.length === 0
         ? "No schedules; 'muster schedule add' creates one."

@@ -6,7 +6,7 @@ import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { checked } from '../../../operations/operation.js';
 import { listExecutions } from '../../../operations/search.js';
 import { amountsText } from '../../../planner/text.js';
-import { readCount } from '../../input/option-values.js';
+import { readCount, readTenant } from '../../input/option-values.js';
 import { type Output, painted, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
@@ -14,7 +14,9 @@ import { withStores } from '../../runtime/connections.js';
 
 export async function search(output: Output, [terms]: readonly unknown[], options: Options): Promise<number> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 200);
-  const query = checked(listExecutions, queryOf(terms as string[]), 'The search');
+  const tenant = readTenant(text(options, 'tenant'));
+  const given = { ...queryOf(terms as string[]), ...(tenant !== undefined && { tenant }) };
+  const query = checked(listExecutions, given, 'The search');
   return withStores(async (stores) => {
     const items: ListedExecution[] = [];
     let cursor: string | undefined;

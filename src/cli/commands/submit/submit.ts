@@ -2,7 +2,7 @@
 
 import { type RetryPolicy, retryPolicy } from '../../../base/async/retry.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { limitKey, limitKeyWithWeight } from '../../../base/names.js';
+import { limitKeyWithWeight } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import { lockName } from '../../../features/locks/contract.js';
 import { storeReader } from '../../../features/stores.js';
@@ -17,6 +17,7 @@ import {
   readName,
   readPriority,
   readTaskId,
+  readTenant,
 } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
@@ -118,7 +119,7 @@ function readOptions(options: Options): SubmitOptions {
   }
   const unique = readUnique(options);
   const limits = [options.limit ?? []].flat().map((limit) => validate(limitKeyWithWeight, limit, '--limit'));
-  const tenant = readTenant(options);
+  const tenant = readTenant(text(options, 'tenant'));
   const risk = text(options, 'risk');
   const locks = [options.lock ?? []].flat().map((lock) => validate(lockName, lock, '--lock'));
   if (unique !== undefined && after.length > 0)
@@ -168,11 +169,6 @@ function retryOf(options: Options): Pick<SubmitOptions, 'retry'> {
 function read<T>(options: Options, option: string, as: (value: string) => T): T | undefined {
   const value = text(options, option);
   return value === undefined ? undefined : as(value);
-}
-
-function readTenant(options: Options): string | undefined {
-  const tenant = text(options, 'tenant');
-  return tenant === undefined ? undefined : validate(limitKey, tenant, '--tenant');
 }
 
 function readUnique(options: Options): SubmitOptions['unique'] {

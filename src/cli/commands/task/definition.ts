@@ -15,6 +15,7 @@ export function registerTasks(program: Command): void {
       .option('--root <id>', 'only this tree: the id of its root or of any member')
       .option('--parent <id>', 'only tasks that this task submitted')
       .option('-l, --label <label>', 'only with this label: name=value, or name; may be repeated', collect)
+      .option('--tenant <name>', 'only the work of this tenant')
       .option('--since <age>', 'only submitted since this time: a duration such as 2h, or ISO 8601')
       .option('--until <age>', 'only submitted up to this time')
       .option('-a, --agent <id>', 'only tasks that this agent is running or ran last')

@@ -27,7 +27,15 @@ import { blobText, MAX_SHOWN_BYTES } from '../../../features/values/rules.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { cancelRun } from '../../../operations/runs.js';
 import { approveTask, cancelTask, cancelTree, isRun, refuseTask, setTaskPriority } from '../../../operations/tasks.js';
-import { quote, readCount, readInputOnce, readName, readPastTime, readTaskId } from '../../input/option-values.js';
+import {
+  quote,
+  readCount,
+  readInputOnce,
+  readName,
+  readPastTime,
+  readTaskId,
+  readTenant,
+} from '../../input/option-values.js';
 import { reportCancelled } from '../../output/cancelled.js';
 import { errorPairs } from '../../output/error-lines.js';
 import { lastLinesText } from '../../output/log-lines.js';
@@ -60,15 +68,16 @@ export async function taskList(output: Output, _words: Args, options: Options): 
     id === undefined ? id : readTaskId(id),
   );
   const labels = readLabels(options.label as string[] | undefined);
+  const tenant = readTenant(text(options, 'tenant'));
   return withStores(async ({ tasks, now }) => {
     const nowMs = await now();
     const [since, until] = ['since', 'until'].map((option) => {
       const typed = text(options, option);
       return typed === undefined ? undefined : readPastTime(typed, `--${option}`, nowMs).getTime();
     });
-    const sought = { since, until, agent, root, parent, labels, text: text(options, 'search') };
+    const sought = { since, until, agent, root, parent, labels, tenant, text: text(options, 'search') };
     const found = await findTasks(tasks, { ...filter, ...sought });
-    output.redactedResult(await tasksWithPaths(tasks, found), (shown) =>
+    output.redactedResult(await tasksWithPaths(tasks, found, tenant), (shown) =>
       found.length === 0
         ? 'No tasks found.'
         : namedTable(

@@ -30,6 +30,7 @@ export function registerWorkflows(program: Command): void {
     workflow
       .command('list')
       .option('--type <name>', 'only this type')
+      .option('--tenant <name>', 'only the work of this tenant')
       .option('--status <status>', 'only running, paused, completed or failed workflows')
       .option('-n, --limit <count>', 'maximum number to list (default: 50)')
       .option('--cursor <place>', 'continue from the cursor printed at the end of the previous page'),

@@ -91,7 +91,7 @@ export async function follow(output: Output, client: Client, id: string, timeout
 }
 
 export async function workflowList(output: Output, _: Args, options: Options): Promise<number> {
-  const filter = { type: text(options, 'type'), status: text(options, 'status') };
+  const filter = { type: text(options, 'type'), status: text(options, 'status'), tenant: text(options, 'tenant') };
   const given = checked(listWorkflows, { ...pageOf(options, 1000), ...filter }, 'The query');
   return withStores(async (stores) => {
     let page = await listWorkflows.run(stores, given);
@@ -104,12 +104,14 @@ export async function workflowList(output: Output, _: Args, options: Options): P
       page = { ...more, items: [...page.items, ...more.items] };
     }
     const nowMs = await stores.now();
-    const { type, status } = given;
+    const { type, status, tenant } = given;
     const isEmpty = page.items.length === 0;
-    const isFiltered = (type ?? status) !== undefined;
+    const isFiltered = (type ?? status ?? tenant) !== undefined;
     const agents = isEmpty && !isFiltered ? await stores.agents.all() : [];
     const which = `${status === undefined ? '' : `${status} `}workflows${type === undefined ? '' : ` of type '${type}'`}`;
-    const none = isFiltered ? [`No ${which}. 'muster workflow list' shows all types.`] : startable(agents);
+    const none = isFiltered
+      ? [`No ${which}${tenant === undefined ? '' : ` for tenant '${tenant}'`}. 'muster workflow list' shows all types.`]
+      : startable(agents);
     const paths = await readPaths(stores.tasks, output.json ? [] : page.items.map(({ workflow_id: id }) => id));
     output.redactedResult(page, ({ items }) =>
       isEmpty

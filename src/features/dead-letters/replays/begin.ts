@@ -1,17 +1,23 @@
 // Starts a replay in the background.
 import { InvalidInput } from '../../../base/errors/errors.js';
 import type { Instance } from '../../instance.js';
-import type { ReplayOptions } from '../dead-letters.js';
+import { DeadLetters, type ReplayOptions } from '../dead-letters.js';
 
 /** Queues a replay for the managers and resolves to its id. `by`: the actor for the journal. */
 export async function beginReplay(
-  { ports }: Pick<Instance, 'ports'>,
+  instance: Instance,
   { signal: _, onProgress: __, ...request }: ReplayOptions,
   by: string,
 ): Promise<string> {
   if (request.force?.trim() === '')
     throw InvalidInput('force', 'it is empty; give a reason for replaying payloads that do not match their schema');
+  const { ports } = instance;
+  const { filter, limit } = request;
+  // A manager of an earlier version ignores `tenant`, and would replay the dead letters of all tenants.
+  const own =
+    filter.tenant === undefined ? undefined : await (await DeadLetters.of(instance, by)).select(filter, limit);
+  const ids = own && { ids: own.map(({ id }) => id) };
   const id = ports.names.runId();
-  await ports.replays.begin({ id, request, by });
+  await ports.replays.begin({ id, request: { ...request, filter: { ...filter, ...ids } }, by });
   return id;
 }

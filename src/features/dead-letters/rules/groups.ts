@@ -5,6 +5,8 @@ import type { DeadLetter, LetterChange } from '../contract.js';
 
 /** What is known about a capability besides its dead letters. */
 export interface CapabilityFacts {
+  /** These are the facts of one tenant, whose successes are not recorded. */
+  readonly isOfTenant?: true;
   readonly success?: {
     readonly at: string;
     readonly agent: string;
@@ -90,11 +92,11 @@ function describe(
 export function changesSince(
   capability: string,
   letters: readonly DeadLetter[],
-  { success, schemas, breaker }: CapabilityFacts,
+  { isOfTenant, success, schemas, breaker }: CapabilityFacts,
 ): LetterChange[] {
   const found: LetterChange[] = [];
-  if (success === undefined) found.push({ what: 'never_completed', capability });
-  else {
+  if (success === undefined && isOfTenant !== true) found.push({ what: 'never_completed', capability });
+  if (success !== undefined) {
     const { at, version } = success;
     const versions = [...new Set(letters.flatMap((letter) => letter.agent_version ?? []))].sort();
     const others = versions.filter((each) => each !== version);

@@ -322,14 +322,16 @@ class MemoryTaskStore implements TaskStore {
     return answered;
   }
 
-  async approvals(limit: number, from?: string): ReturnType<TaskStore['approvals']> {
-    return waitingForApproval(this.#model, limit, from, this.#world.now());
+  async approvals(limit: number, from?: string, tenant?: string): ReturnType<TaskStore['approvals']> {
+    return waitingForApproval(this.#model, limit, from, this.#world.now(), tenant);
   }
 
   /** In memory, the queries scan all tasks, so none can be missing. */
   async completeIndexes(): Promise<number> {
     return 0;
   }
+
+  async suspendTenantIndexes(): Promise<void> {}
 
   async dispatched(...[tasks, recheckMs]: Parameters<TaskStore['dispatched']>): Promise<void> {
     this.#world.carryOut({ do: 'dispatched', tasks, recheckMs });

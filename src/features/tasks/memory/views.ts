@@ -12,6 +12,7 @@ import {
   lineageFields,
   runOfOne,
   type StoredTask,
+  sharedTenant,
   toRun,
   toRunningAttempt,
   toTask,
@@ -119,7 +120,13 @@ export function viewRun(model: TaskModel, id: string): Run | undefined {
 /** A task's entry in the approvals index, as the Redis scripts write it. */
 const entryOf = ({ task, asksSince = 0 }: TaskRecord): string => `${String(asksSince).padStart(13, '0')} ${task.id}`;
 
-export function waitingForApproval(model: TaskModel, limit: number, from = '', now = model.now): Answer<'approvals'> {
+export function waitingForApproval(
+  model: TaskModel,
+  limit: number,
+  from = '',
+  now = model.now,
+  tenant?: string,
+): Answer<'approvals'> {
   const asking = [...model.tasks.values()]
     .filter((record) => record.asksSince !== undefined && runOf(model, record)?.state !== 'open')
     .filter((record) =>
@@ -127,7 +134,7 @@ export function waitingForApproval(model: TaskModel, limit: number, from = '', n
         ? record.open.size === 1 && record.open.has(APPROVAL)
         : openApprovals(record, now).length > 0,
     )
-    .filter((record) => entryOf(record) > from)
+    .filter((record) => entryOf(record) > from && (tenant === undefined || record.task.tenant === tenant))
     .sort((a, b) => (entryOf(a) < entryOf(b) ? -1 : 1));
   const tasks = asking.slice(0, limit).map((record) => {
     const { task, run, asksSince, effects } = record;
@@ -135,6 +142,7 @@ export function waitingForApproval(model: TaskModel, limit: number, from = '', n
     const risks = approvals.length === 0 ? [task.risk] : approvals.map((key) => effects?.get(RISK + key));
     return {
       id: task.id,
+      ...(task.tenant !== undefined && { tenant: task.tenant }),
       capability: task.capability,
       since: asksSince!,
       labels: { ...task.lineage?.labels, ...model.runs.get(run)?.labels },
@@ -167,8 +175,10 @@ export function listRuns(model: TaskModel, filter: RunFilter, from?: RunCursor):
     if (filter.roots === true && !isRoot(model, place.run)) return [];
     const run = viewRun(model, place.run)!;
     const capability = model.runs.has(place.run) ? undefined : model.tasks.get(place.run)!.task.capability;
-    if ((filter.alone === false && capability !== undefined) || !isWantedRun(run, filter)) return [];
-    return [{ place, listed: { run, ...(capability !== undefined && { capability }) } }];
+    const tenants = runTasks(model, place.run).map((id) => model.tasks.get(id)?.task.tenant);
+    const listed = { run, ...(capability !== undefined && { capability }), ...sharedTenant(tenants) };
+    if ((filter.alone === false && capability !== undefined) || !isWantedRun(listed, filter)) return [];
+    return [{ place, listed }];
   });
   const runs = found.slice(0, filter.limit);
   return {

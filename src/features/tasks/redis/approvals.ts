@@ -6,9 +6,11 @@ import type { Keys } from '../../catalog.js';
 import { aboutApprovals } from '../rules/approvals.js';
 import type { TaskStore } from '../store.js';
 import type { WaitingForApproval } from '../store-types.js';
-import { taskReader } from './scripts.js';
+import { indexedTenant, taskPages } from './pages.js';
+import { taskReader, taskScript } from './scripts.js';
 
 const read = taskReader('approvals', 'open-approvals');
+const entriesOfTasks = taskScript('tenant-approvals');
 /** The number of entries read per call. */
 const PAGE = 200;
 /** The maximum number of entries scanned per page. Some may belong to tasks that resumed without an approval. */
@@ -20,25 +22,56 @@ interface Deps {
   readonly execute: (script: Script, args: readonly Argument[]) => Promise<Reply>;
 }
 
-export async function readApprovals(
-  { redis, keys, execute }: Deps,
+export function readApprovals(
+  deps: Deps,
   limit: number,
-  from?: string,
+  from = '',
+  tenant?: string,
+): ReturnType<TaskStore['approvals']> {
+  const pages = tenant === undefined ? allEntries(deps, from) : tenantEntries(deps, from, tenant);
+  return withStoreErrors(() => readEntries(deps, pages, limit), 'approvals');
+}
+
+async function* allEntries({ redis, keys }: Deps, from: string): AsyncGenerator<readonly string[]> {
+  for (let last = from; ; ) {
+    const entries = await redis.zrange(keys.approvals, last === '' ? '-' : `(${last}`, '+', 'BYLEX', 'LIMIT', 0, PAGE);
+    if (entries.length > 0) yield entries;
+    if (entries.length < PAGE) return;
+    last = entries.at(-1)!;
+  }
+}
+
+/** Reads the tenant's tasks or all approvals, whichever are fewer. */
+async function* tenantEntries(deps: Deps, from: string, tenant: string): AsyncGenerator<readonly string[]> {
+  const { redis, keys, execute } = deps;
+  const entriesOf = async (ids: readonly string[]) => (await execute(entriesOfTasks, [tenant, ...ids])) as string[];
+  const isIndexed = (await indexedTenant(redis, keys, tenant)) !== undefined;
+  if (isIndexed && (await redis.zcard(keys.tenantRuns(tenant))) < (await redis.zcard(keys.approvals))) {
+    const entries: string[] = [];
+    for await (const places of taskPages(redis, keys, { tenant }))
+      entries.push(...(await entriesOf(places.map(({ id }) => id))).filter((entry) => entry > from));
+    for (entries.sort(); entries.length > 0; ) yield entries.splice(0, PAGE);
+    return;
+  }
+  for await (const entries of allEntries(deps, from)) {
+    const own = new Set(await entriesOf(entries.map((entry) => entry.split(' ')[1]!)));
+    if (own.size > 0) yield entries.filter((entry) => own.has(entry));
+  }
+}
+
+async function readEntries(
+  { execute }: Deps,
+  pages: AsyncIterable<readonly string[]>,
+  limit: number,
 ): ReturnType<TaskStore['approvals']> {
   const tasks: WaitingForApproval[] = [];
-  let last = from;
-  for (let seen = 0; seen < MAX_SEEN; seen += PAGE) {
-    const after = last === undefined ? '-' : `(${last}`;
-    const entries = await withStoreErrors(
-      () => redis.zrange(keys.approvals, after, '+', 'BYLEX', 'LIMIT', 0, PAGE),
-      'approvals',
-    );
-    if (entries.length === 0) return { tasks };
-    const answers = (await execute(read, entries)) as (0 | [string, string, string, ...string[]])[];
+  let seen = 0;
+  for await (const entries of pages) {
+    const answers = (await execute(read, entries)) as (0 | [string, string, string, string, ...string[]])[];
     for (const [i, answer] of answers.entries()) {
-      last = entries[i]!;
+      const last = entries[i]!;
       if (answer === 0) continue;
-      const [capability, labels, risk, ...about] = answer;
+      const [capability, labels, risk, tenant, ...about] = answer;
       const asked = about.flatMap((key, n) =>
         n % 3 === 0 ? [{ key, risk: about[n + 1], question: about[n + 2] }] : [],
       );
@@ -50,6 +83,7 @@ export async function readApprovals(
       const [own, ofRun] = JSON.parse(labels);
       tasks.push({
         id,
+        ...(tenant !== '' && { tenant }),
         capability,
         since: Number(since),
         labels: { ...own, ...ofRun },
@@ -62,7 +96,8 @@ export async function readApprovals(
       });
       if (tasks.length === limit) return { tasks, next: last };
     }
-    if (entries.length < PAGE) return { tasks };
+    seen += entries.length;
+    if (seen >= MAX_SEEN) return { tasks, next: entries.at(-1)! };
   }
-  return { tasks, ...(last !== undefined && { next: last }) };
+  return { tasks };
 }

@@ -114,7 +114,8 @@ export function runHead(run: NewRun, context: SubmitContext, part: RunPart): Arg
     context.owner,
     JSON.stringify(run.labels),
     run.assigns === true ? 1 : 0,
-    part.mode === 'more' ? '' : indexNames(run.run, context.root, run.tasks[0]?.lineage?.labels),
+    part.mode === 'more' ? '' : indexNames(run.run, context.root, run.tasks[0]?.lineage?.labels, run.tasks),
+    part.mode === 'new' ? countSameTenant(run.tasks) : 0,
     part.mode === 'new' && hasOwnBudget(run.tasks[0]) ? 1 : 0,
     lineageArgument(run.tasks?.[0], context, run.digest),
     ordered.length === 0 ? '' : JSON.stringify(ordered),
@@ -123,6 +124,12 @@ export function runHead(run: NewRun, context: SubmitContext, part: RunPart): Arg
     shared.length,
     ...shared,
   ];
+}
+
+/** The number of leading tasks with the same tenant. 0 if the first has none. */
+function countSameTenant(tasks: readonly NewTask[]): number {
+  const other = tasks.findIndex(({ tenant }) => tenant === undefined || tenant !== tasks[0]!.tenant);
+  return other < 0 ? tasks.length : other;
 }
 
 /**
@@ -148,7 +155,7 @@ export function acceptedTask(task: NewTask, context: SubmitContext, digest: stri
     unique === undefined ? '' : span(unique),
     task.locks?.join('\n') ?? '',
     task.timeoutMs ?? '',
-    indexNames(rootOf(task.id), context.root, task.lineage?.labels),
+    indexNames(rootOf(task.id), context.root, task.lineage?.labels, [task]),
     task.orderKey ?? '',
     unique?.debounce === undefined ? '' : debounceText(unique.debounce),
     context.mergeDigest ?? '',

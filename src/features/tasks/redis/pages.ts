@@ -4,6 +4,7 @@ import type { Redis } from 'ioredis';
 import { joinTaskId } from '../../../base/names.js';
 import { runScript } from '../../../base/redis/script.js';
 import type { Keys } from '../../catalog.js';
+import { EPOCH } from '../keys.js';
 import { isNewer } from '../records.js';
 import type { PageFilter, RunCursor, TaskCursor } from '../store-types.js';
 import { replies } from './reading.js';
@@ -19,7 +20,16 @@ const PAGE = 500;
 const filterRuns = taskScript('filter-runs');
 
 /** Narrows the runs by index. `since` and `until` bound a run's submission time. Callers still check each task. */
-type Bounds = Pick<PageFilter, 'since' | 'until' | 'root' | 'labels'>;
+type Bounds = Pick<PageFilter, 'since' | 'until' | 'root' | 'labels' | 'tenant'>;
+
+/**
+ * The tenant, if its index can be used. Until a manager has indexed the runs of earlier versions, a list must scan all
+ * runs instead. It must not stop early then, since its cursor would name the run of another tenant.
+ */
+export async function indexedTenant(redis: Redis, keys: Keys, tenant: string | undefined): Promise<string | undefined> {
+  const isIndexed = tenant !== undefined && (await redis.hexists(keys.epoch, EPOCH.has_tenant_indexes.stored)) === 1;
+  return isIndexed ? tenant : undefined;
+}
 
 /**
  * Yields all task ids in batches of up to 500, starting at `from`: newest run first, and in submission order within a
@@ -31,7 +41,11 @@ export async function* taskPages(
   { run, from, ...bounds }: Bounds & { readonly run?: string | undefined; readonly from?: TaskCursor | undefined },
 ): AsyncGenerator<readonly TaskPosition[]> {
   const found: TaskPosition[] = [];
-  for await (const runs of run === undefined ? runPages(redis, keys, from, bounds) : [[{ at: '', run }]]) {
+  const pages =
+    run === undefined
+      ? runPages(redis, keys, from, bounds)
+      : [await ofTenant(redis, keys, [{ at: '', run }], bounds.tenant)];
+  for await (const runs of pages) {
     const firstOf = (name: string): number => (from?.run === name ? from.offset : 0);
     const ids = runs.map((place) => place.run);
     const stored = (await runScript(redis, filterRuns, [keys.prefix, '', 0, ...ids])) as string[];
@@ -64,8 +78,37 @@ export async function* runPages(
   from: RunCursor | undefined,
   bounds: Bounds = {},
 ): AsyncGenerator<readonly RunCursor[]> {
-  const { root, labels = {}, since = 0, until = Number.POSITIVE_INFINITY } = bounds;
-  if (root === undefined) return yield* indexPages(redis, await smallestIndex(redis, keys, labels), from, bounds);
+  const { root, tenant } = bounds;
+  const pages =
+    root === undefined
+      ? indexPages(redis, await smallestIndex(redis, keys, bounds), from, bounds)
+      : treePages(redis, keys, root, from, bounds);
+  for await (const places of pages) yield await ofTenant(redis, keys, places, tenant);
+}
+
+/** Keeps the runs that have a task of the tenant. */
+async function ofTenant(
+  redis: Redis,
+  keys: Keys,
+  places: readonly RunCursor[],
+  tenant: string | undefined,
+): Promise<readonly RunCursor[]> {
+  if (tenant === undefined || places.length === 0) return places;
+  const scores = await redis.zmscore(
+    keys.tenantRuns(tenant),
+    places.map(({ run }) => run),
+  );
+  return places.filter((_, i) => scores[i] !== null);
+}
+
+async function* treePages(
+  redis: Redis,
+  keys: Keys,
+  root: string,
+  from: RunCursor | undefined,
+  bounds: Bounds,
+): AsyncGenerator<readonly RunCursor[]> {
+  const { since = 0, until = Number.POSITIVE_INFINITY } = bounds;
   // A root is not in its own index.
   const at = await redis.zscore(keys.runs, root);
   let own = at === null || Number(at) < since || Number(at) > until ? undefined : { run: root, at };
@@ -79,10 +122,11 @@ export async function* runPages(
   if (own !== undefined) yield [own];
 }
 
-async function smallestIndex(redis: Redis, keys: Keys, labels: NonNullable<Bounds['labels']>): Promise<string> {
+async function smallestIndex(redis: Redis, keys: Keys, { labels = {}, tenant }: Bounds): Promise<string> {
   const indexes = Object.entries(labels).flatMap(([name, value]) =>
     value === null ? [] : [keys.label(labelDigest(name, value))],
   );
+  if (tenant !== undefined) indexes.push(keys.tenantRuns(tenant));
   if (indexes.length < 2) return indexes[0] ?? keys.runs;
   const sizes = await Promise.all(indexes.map((index) => redis.zcard(index)));
   return indexes[sizes.indexOf(Math.min(...sizes))]!;

@@ -18,6 +18,7 @@ import {
   isWantedTask,
   runOfOne,
   searchedStrings,
+  sharedTenant,
   toOverdue,
   toPastAttempt,
   toRun,
@@ -41,7 +42,7 @@ import {
   type TreePage,
   type TreeQuery,
 } from '../store-types.js';
-import { runPages, taskPages } from './pages.js';
+import { indexedTenant, runPages, taskPages } from './pages.js';
 import { type Outline, replies, TaskReader } from './reading.js';
 import { taskScript } from './scripts.js';
 import { findTreeTasks, readTree, runsInTree } from './tree.js';
@@ -60,6 +61,7 @@ const PAGE_SCAN_LIMIT = 3000;
 const PREFILTER_COST = 0.1;
 const filterTasks = taskScript('filter-tasks');
 const filterRoots = taskScript('filter-roots');
+const runTenants = taskScript('run-tenants');
 /** The number of tasks or index entries read per call. */
 const PAGE = 100;
 /** The number of tasks read per call for a short page. */
@@ -167,20 +169,22 @@ export class TaskQueries {
       const runs: ListedRun[] = [];
       let seen = 0;
       const { since, until, roots, labels } = filter;
-      for await (const places of runPages(this.redis, this.keys, from, { since, until, ...(roots && { labels }) })) {
+      const tenant = await indexedTenant(this.redis, this.keys, filter.tenant);
+      const bounds = { since, until, tenant, ...(roots && { labels }) };
+      for await (const places of runPages(this.redis, this.keys, from, bounds)) {
         const left = places.filter(({ run }) => run !== from?.run);
         const candidates = roots === true ? await this.#roots(left) : left;
         for (const some of pages(candidates)) {
           for (const { place, ...listed } of await this.#readRuns(some)) {
             if (filter.alone === false && listed.capability !== undefined) continue;
-            if (!isWantedRun(listed.run, filter)) continue;
+            if (!isWantedRun(listed, filter)) continue;
             runs.push(listed);
             if (runs.length === filter.limit) return { runs, next: place };
           }
         }
         seen += candidates.length + (places.length - candidates.length) * PREFILTER_COST;
         const last = places.at(-1);
-        if (seen >= PAGE_SCAN_LIMIT && last !== undefined) return { runs, next: last };
+        if (seen >= PAGE_SCAN_LIMIT && last !== undefined && tenant === filter.tenant) return { runs, next: last };
       }
       return { runs };
     });
@@ -202,13 +206,19 @@ export class TaskQueries {
       TASK.parent,
       TASK.labels,
       TASK.budgeted,
+      TASK.tenant,
     ].map((field) => field.stored);
     for (const { run } of places) pipeline.hgetall(this.keys.run(run)).hmget(this.keys.task(run), ...names);
     const stored = await replies(pipeline);
+    const runs = places.map((_, i) => readHash(RUN, stored[2 * i] as Hash));
+    const tenants = await this.#tenantsOf(
+      runs.flatMap(({ state, same_tenant = 0 }, i) => (state === undefined ? [] : [[places[i]!.run, same_tenant]])),
+    );
     return places.flatMap((place, i) => {
-      const run = readHash(RUN, stored[2 * i] as Hash);
-      if (run.state !== undefined) return [{ place, run: toRun(place.run, run) }];
-      const [status, capability, submitted, finished, parent, labels, budgeted] = stored[2 * i + 1] as (
+      const run = runs[i]!;
+      if (run.state !== undefined)
+        return [{ place, run: toRun(place.run, run), ...sharedTenant([tenants.get(place.run)]) }];
+      const [status, capability, submitted, finished, parent, labels, budgeted, tenant] = stored[2 * i + 1] as (
         | string
         | null
       )[];
@@ -222,8 +232,24 @@ export class TaskQueries {
         labels: labels == null ? undefined : JSON.parse(labels),
         budgeted: budgeted === '1',
       };
-      return [{ place, run: runOfOne({ ...task, finished_at: time(finished) }), capability: capability! }];
+      const own = runOfOne({ ...task, finished_at: time(finished) });
+      return [{ place, run: own, capability: capability!, ...sharedTenant([tenant ?? undefined]) }];
     });
+  }
+
+  /** The tenant of each run whose tasks share one. */
+  async #tenantsOf(runs: readonly (readonly [run: string, known: number])[]): Promise<Map<string, string>> {
+    const tenants = new Map<string, string>();
+    for (let left = runs; left.length > 0; ) {
+      const reply = await runScript(this.redis, runTenants, [this.keys.prefix, '', 0, ...left.flat()]);
+      left = left.flatMap(([run], i) => {
+        const [tenant, known] = (reply as [string, number][])[i]!;
+        if (known > 0) return [[run, known] as const];
+        if (tenant !== '') tenants.set(run, tenant);
+        return [];
+      });
+    }
+    return tenants;
   }
 
   runTasks(run: string): Promise<readonly string[]> {
@@ -271,7 +297,8 @@ export class TaskQueries {
         return next === undefined ? { tasks } : { tasks, next };
       };
       const { run, since, until: latest, root, labels } = filter;
-      const which = { run, since, until: latest, root, labels, from };
+      const tenant = await indexedTenant(this.redis, this.keys, filter.tenant);
+      const which = { run, since, until: latest, root, labels, tenant, from };
       for await (const places of taskPages(this.redis, this.keys, which)) {
         const before = wanted.length;
         const placeOf = new Map(places.map(({ id, ...place }) => [id, place]));
@@ -289,7 +316,7 @@ export class TaskQueries {
         }
         seen += found.length - (wanted.length - before) + (places.length - found.length) * PREFILTER_COST;
         const { id: _, offset, ...at } = places.at(-1)!;
-        if (seen >= PAGE_SCAN_LIMIT) return until({ ...at, offset: offset + 1 });
+        if (seen >= PAGE_SCAN_LIMIT && tenant === filter.tenant) return until({ ...at, offset: offset + 1 });
       }
       return until();
     });
@@ -309,18 +336,27 @@ export class TaskQueries {
 
   /** Drops the tasks that cannot match, at a fraction of the cost of reading them. */
   async #prefilter(ids: readonly string[], filter: PageFilter): Promise<readonly string[]> {
-    const { states, capability, parent, roots, text } = filter;
-    const some = (states ?? capability ?? parent ?? roots) === undefined ? ids : await this.#inState(ids, filter);
+    const { states, capability, parent, roots, tenant, exceptTenant, text } = filter;
+    const isNarrowed = (states ?? capability ?? parent ?? roots ?? tenant ?? exceptTenant) !== undefined;
+    const some = isNarrowed ? await this.#inState(ids, filter) : ids;
     return text === undefined || some.length === 0 ? some : this.#withText(some, text);
   }
 
   async #inState(
     ids: readonly string[],
-    { states, capability, parent, roots }: PageFilter,
+    { states, capability, parent, roots, tenant = '', exceptTenant = '' }: PageFilter,
   ): Promise<readonly string[]> {
     const wanted = states?.map((state) => (state === 'dispatched' ? 'ready' : state)).join(',');
     const sought = [wanted === undefined ? '' : `,${wanted},`, capability ?? '', parent ?? (roots ? '#none' : '')];
-    const found = await runScript(this.redis, filterTasks, [this.keys.prefix, '', 0, ...sought, ...ids]);
+    const found = await runScript(this.redis, filterTasks, [
+      this.keys.prefix,
+      '',
+      0,
+      ...sought,
+      tenant,
+      exceptTenant,
+      ...ids,
+    ]);
     return (found as number[]).map((position) => ids[position - 1]!);
   }
 

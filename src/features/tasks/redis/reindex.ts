@@ -2,10 +2,11 @@
 // without access to the index. They are left over if an earlier version deleted the task.
 import type { Redis } from 'ioredis';
 import { splitTaskId } from '../../../base/names.js';
+import { writeAll } from '../../../base/redis/commands.js';
 import type { Argument, Reply, Script } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../catalog.js';
-import { TASK } from '../keys.js';
+import { EPOCH, TASK } from '../keys.js';
 import type { TaskStore } from '../store.js';
 import { taskPages } from './pages.js';
 import { replies } from './reading.js';
@@ -38,6 +39,7 @@ export async function completeIndexes(
     await onBudgets?.([...new Set(roots)]);
     added += approvals + (await reindex(deps, unindexed));
   }
+  await setTenantsIndexed(deps, true);
   let cursor = '0';
   do {
     const [next, entries] = await withStoreErrors(() => redis.hscan(keys.indexed, cursor, 'COUNT', BATCH));
@@ -48,17 +50,24 @@ export async function completeIndexes(
   return added;
 }
 
-/** Adds tasks to the indexes of their root and labels. Resolves to the number of tasks that were missing. */
+export async function setTenantsIndexed({ redis, keys }: Deps, isIndexed: boolean): Promise<void> {
+  const field = EPOCH.has_tenant_indexes.stored;
+  await writeAll(redis, keys.prefix, [isIndexed ? ['HSET', keys.epoch, field, '1'] : ['HDEL', keys.epoch, field]]);
+}
+
+/** Adds tasks to the indexes of their root, labels and tenant. Resolves to the number of tasks that were missing. */
 export async function reindex({ redis, keys, execute }: Deps, ids: readonly string[]): Promise<number> {
   let added = 0;
   for (let from = 0; from < ids.length; from += BATCH) {
     const some = ids.slice(from, from + BATCH);
     const pipeline = redis.pipeline();
-    for (const id of some) pipeline.hmget(keys.task(id), TASK.root.stored, TASK.labels.stored);
-    const stored = (await withStoreErrors(() => replies(pipeline))) as [string | null, string | null][];
-    const args = stored.flatMap(([root, labels], i) => [
+    for (const id of some) pipeline.hmget(keys.task(id), TASK.root.stored, TASK.labels.stored, TASK.tenant.stored);
+    const stored = (await withStoreErrors(() => replies(pipeline))) as [string | null, string | null, string | null][];
+    const args = stored.flatMap(([root, labels, tenant], i) => [
       some[i]!,
-      indexNames(splitTaskId(some[i]!).run, root ?? '', labels === null ? undefined : JSON.parse(labels)),
+      indexNames(splitTaskId(some[i]!).run, root ?? '', labels === null ? undefined : JSON.parse(labels), [
+        { tenant: tenant ?? undefined },
+      ]),
     ]);
     added += (await execute(scripts.reindex, args)) as number;
   }

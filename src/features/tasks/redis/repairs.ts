@@ -17,7 +17,7 @@ import type { TaskStore } from '../store.js';
 import type { TaskCount } from '../store-types.js';
 import { readApprovals } from './approvals.js';
 import { TaskQueries } from './queries.js';
-import { completeIndexes, reindex } from './reindex.js';
+import { completeIndexes, reindex, setTenantsIndexed } from './reindex.js';
 import { readyTasks } from './replies.js';
 import { taskScript } from './scripts.js';
 
@@ -60,12 +60,16 @@ export class TaskRepairs extends TaskQueries implements TaskRepair {
     return this.#now === undefined ? super.storeTime() : this.#now();
   }
 
-  approvals(...[limit, from]: Parameters<TaskStore['approvals']>): ReturnType<TaskStore['approvals']> {
-    return readApprovals(this.#deps, limit, from);
+  approvals(...args: Parameters<TaskStore['approvals']>): ReturnType<TaskStore['approvals']> {
+    return readApprovals(this.#deps, ...args);
   }
 
   completeIndexes(...args: Parameters<TaskStore['completeIndexes']>): Promise<number> {
     return completeIndexes(this.#deps, ...args);
+  }
+
+  suspendTenantIndexes(): Promise<void> {
+    return setTenantsIndexed(this.#deps, false);
   }
 
   get #deps() {

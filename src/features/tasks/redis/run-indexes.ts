@@ -1,5 +1,5 @@
-// The indexes of runs by root and by label. Each is a subset of the index of all runs, with the same scores, so that
-// lists have one order and one kind of cursor. A run is in an index if any of its tasks may match.
+// The indexes of runs by root, label and tenant. Each is a subset of the index of all runs, with the same scores, so
+// that lists have one order and one kind of cursor. A run is in an index if any of its tasks may match.
 import { hash } from 'node:crypto';
 import type { Labels } from '../contract.js';
 
@@ -7,10 +7,15 @@ import type { Labels } from '../contract.js';
 export const labelDigest = (name: string, value: string): string =>
   hash('sha256', JSON.stringify([name, value]), 'base64url').slice(0, 16);
 
-/** The indexes of a task in `run`, as run-indexes.lua reads them. A root is not in its own index. */
-export function indexNames(run: string, root: string, labels: Labels | undefined): string {
+export const tenantIndex = (tenant: string): string => `label:#tenant:{${tenant}}`;
+
+type Tenants = readonly { readonly tenant?: string | undefined }[];
+
+/** The indexes of tasks in `run`, as run-indexes.lua reads them. A root is not in its own index. */
+export function indexNames(run: string, root: string, labels: Labels | undefined, tenants: Tenants): string {
   const tree = root === run || root === '' ? '' : `tree:{${root}}`;
-  if (labels === undefined) return tree;
-  const names = Object.entries(labels).map(([name, value]) => `label:${labelDigest(name, value)}`);
+  if (labels === undefined && tenants.every(({ tenant }) => tenant === undefined)) return tree;
+  const names = new Set(Object.entries(labels ?? {}).map(([name, value]) => `label:${labelDigest(name, value)}`));
+  for (const { tenant } of tenants) if (tenant !== undefined) names.add(tenantIndex(tenant));
   return [tree, ...names].join(' ').trim();
 }

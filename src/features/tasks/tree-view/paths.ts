@@ -5,13 +5,19 @@ import { joinPath, OMITTED, ownName } from './names.js';
 
 type Store = Pick<TaskStore, 'findTreeTasks'>;
 
-/** By id, in two reads. Only stored tasks with a parent or a step have a path. */
-export async function readPaths(store: Store, ids: readonly string[]): Promise<ReadonlyMap<string, string>> {
+/** By id, in two reads. Only stored tasks with a parent or a step have a path. `tenant`: name only its tasks. */
+export async function readPaths(
+  store: Store,
+  ids: readonly string[],
+  tenant?: string,
+): Promise<ReadonlyMap<string, string>> {
   if (ids.length === 0) return new Map();
-  const found = await store.findTreeTasks([...new Set(ids)]);
+  const read = async (some: readonly string[]) =>
+    (await store.findTreeTasks(some)).filter((task) => tenant === undefined || task.tenant === tenant);
+  const found = await read([...new Set(ids)]);
   const tasks = found.filter(({ parent, step }) => parent !== undefined || step !== undefined);
   const above = [...new Set(tasks.flatMap(({ path }) => path))];
-  const names = new Map((await store.findTreeTasks(above)).map((task) => [task.id, ownName(task)]));
+  const names = new Map((await read(above)).map((task) => [task.id, ownName(task)]));
   return new Map(
     tasks.map((task) => [task.id, joinPath([...task.path.map((id) => names.get(id) ?? OMITTED), ownName(task)])]),
   );
@@ -22,10 +28,12 @@ export async function withPaths<Item extends object>(
   store: Store,
   items: readonly Item[],
   taskOf: (item: Item) => string | undefined,
+  tenant?: string,
 ): Promise<(Item & { readonly path?: string })[]> {
   const paths = await readPaths(
     store,
     items.flatMap((item) => taskOf(item) ?? []),
+    tenant,
   );
   return items.map((item) => {
     const path = paths.get(taskOf(item) ?? '');
@@ -34,5 +42,10 @@ export async function withPaths<Item extends object>(
 }
 
 /** withPaths() for task records. It reads nothing if none of them has a path. */
-export const tasksWithPaths = (store: Store, tasks: readonly Task[]): Promise<Task[]> =>
-  withPaths(store, tasks, ({ id, parent, step }) => (parent === undefined && step === undefined ? undefined : id));
+export const tasksWithPaths = (store: Store, tasks: readonly Task[], tenant?: string): Promise<Task[]> =>
+  withPaths(
+    store,
+    tasks,
+    ({ id, parent, step }) => (parent === undefined && step === undefined ? undefined : id),
+    tenant,
+  );

@@ -83,6 +83,7 @@ export const waitingApproval = gives(
     key: z.string().meta({ description: 'The key of the task within its run.' }),
     path: taskPath,
     capability: z.string(),
+    tenant: z.string().optional(),
     labels: z.record(z.string(), z.string()).meta({ description: 'The labels of the task and of its run.' }),
     since: z.string(),
     approvals: z.array(z.string()).meta({
@@ -104,6 +105,7 @@ export const listedRun = gives(
   run.extend({
     duration_ms: z.int().meta({ description: 'The time from submission to finish, or until now.' }),
     capability: z.string().optional().meta({ description: 'Set only for a standalone task.' }),
+    tenant: z.string().optional().meta({ description: 'Set if all its tasks have this tenant.' }),
   }),
 );
 export type ListedRun = z.infer<typeof listedRun>;

@@ -1,6 +1,6 @@
 // Lists tasks by filter, for the SDK, the CLI and the HTTP API.
 import { z } from 'zod';
-import { splitTaskId, taskId } from '../../../base/names.js';
+import { limitKey, splitTaskId, taskId } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Task } from '../contract.js';
 import { rootOfTask } from '../records.js';
@@ -15,6 +15,7 @@ export interface TaskListOptions extends Partial<TaskFilter> {
   readonly parent?: string;
   /** The tasks with all of these labels. null matches any value. */
   readonly labels?: LabelFilter;
+  readonly tenant?: string;
   /** Inclusive bounds on the submission time. A task that was added to a run from before `since` is not found. */
   readonly since?: Date;
   readonly until?: Date;
@@ -26,6 +27,7 @@ const listOptions = z.looseObject({
   root: taskId.optional(),
   parent: taskId.optional(),
   labels: labelFilter.optional(),
+  tenant: limitKey.optional(),
   since: z.date().optional(),
   until: z.date().optional(),
 });
@@ -55,6 +57,15 @@ export async function* eachTask(tasks: TaskStore, filter: PageFilter): AsyncGene
     yield* page.tasks;
     from = page.next;
   } while (from !== undefined);
+}
+
+/** Whether no stored task of this tree or run has another tenant, or none. */
+export async function isOfTenant(
+  tasks: TaskStore,
+  part: Pick<PageFilter, 'root' | 'run'>,
+  tenant: string,
+): Promise<boolean> {
+  return (await findTasks(tasks, { ...part, exceptTenant: tenant, outline: true, limit: 1 })).length === 0;
 }
 
 /** Sets `root` to the root of the given member or parent, so that the store reads only that tree. */

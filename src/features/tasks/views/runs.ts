@@ -14,10 +14,10 @@ export async function listRuns(
   from?: RunCursor,
 ): Promise<{ readonly items: ListedRun[]; readonly next?: RunCursor }> {
   const [{ runs, next }, nowMs] = await Promise.all([tasks.runs(filter, from), now()]);
-  const items = runs.map(({ run, capability }) => {
+  const items = runs.map(({ run, ...about }) => {
     const ends = run.finished_at === undefined ? nowMs : Date.parse(run.finished_at);
     const duration_ms = Math.max(0, ends - Date.parse(run.submitted_at));
-    return { ...run, duration_ms, ...(capability !== undefined && { capability }) };
+    return { ...run, duration_ms, ...about };
   });
   return { items, ...(next && { next }) };
 }

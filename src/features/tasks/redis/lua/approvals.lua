@@ -2,12 +2,13 @@
 -- after its approval expired.
 --
 -- ARGV[4..]: entries of `approvals`
--- Reply, per entry: 0 | {capability, JSON of [its labels, those of its run], risk of the task | '',
+-- Reply, per entry: 0 | {capability, JSON of [its labels, those of its run], risk of the task | '', tenant | '',
 --   per approval that its handler waits for: key, risk as JSON | '', question as JSON | ''}
 local answers = {}
 for i = 4, #ARGV do
   local since, id = string.match(ARGV[i], '^(%d+) (.+)$')
-  local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval, TASK.risk, TASK.labels)
+  local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval, TASK.risk, TASK.labels,
+    TASK.tenant)
   local open, keys = key_of('open', id), {}
   local asks = tonumber(task.approval or '') == tonumber(since)
   if asks and task.state ~= 'blocked' then
@@ -29,7 +30,7 @@ for i = 4, #ARGV do
     local run = split(id)
     local of_run = redis.call('HGET', key_of('run', run), RUN.labels) or '{}'
     local labels = '[' .. (task.labels or '{}') .. ',' .. of_run .. ']'
-    answers[#answers + 1] = { task.capability, labels, task.risk or '', unpack(keys) }
+    answers[#answers + 1] = { task.capability, labels, task.risk or '', task.tenant or '', unpack(keys) }
   else
     answers[#answers + 1] = 0
   end

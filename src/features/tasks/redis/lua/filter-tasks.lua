@@ -1,19 +1,22 @@
 #!lua flags=no-writes
--- Filters tasks by state, capability and parent, without reading their other fields.
+-- Filters tasks by state, capability, parent and tenant, without reading their other fields.
 --
 -- ARGV[4..]:
 --   states: ',ready,dead,' | '': any
 --   capability | '': any
 --   parent | '#none' | '': any
+--   tenant | '': any
+--   a tenant that it must not have | ''
 --   task ids
 -- Reply: the 1-based positions of the matching ids
-local states, capability, parent = unpack(ARGV, 4, 6)
+local states, capability, parent, tenant, except_tenant = unpack(ARGV, 4, 8)
 local found = {}
-for i = 7, #ARGV do
-  local task = HMGET(key_of('task', ARGV[i]), TASK.state, TASK.capability, TASK.parent)
+for i = 9, #ARGV do
+  local task = HMGET(key_of('task', ARGV[i]), TASK.state, TASK.capability, TASK.parent, TASK.tenant)
   if task.state and (states == '' or string.find(states, ',' .. task.state .. ',', 1, true))
-    and (capability == '' or task.capability == capability) and (parent == '' or (task.parent or '#none') == parent) then
-    found[#found + 1] = i - 6
+    and (capability == '' or task.capability == capability) and (parent == '' or (task.parent or '#none') == parent)
+    and (tenant == '' or task.tenant == tenant) and task.tenant ~= except_tenant then
+    found[#found + 1] = i - 8
   end
 end
 return found

@@ -1,5 +1,5 @@
 -- Adds missing tasks to `approvals`: those awaiting approval that an earlier version stored or released. Finds the
--- tasks that are missing from the index of their root or of a label, and the budgets that are still in use.
+-- tasks that are missing from the index of their root, a label or their tenant, and the budgets still in use.
 --
 -- ARGV[4..]: task ids
 -- Reply: the number of tasks added to `approvals`, {ids of the tasks that are missing from another index},
@@ -8,7 +8,7 @@ local added, unindexed, budgeted = 0, {}, {}
 for i = 4, #ARGV do
   local id = ARGV[i]
   local task = HMGET(key_of('task', id), TASK.state, TASK.approval, TASK.submitted_at, TASK.started_at, TASK.root,
-    TASK.labels, TASK.in_run, TASK.budgeted, TASK.finished_at)
+    TASK.labels, TASK.tenant, TASK.in_run, TASK.budgeted, TASK.finished_at)
   if task.budgeted and not task.finished_at then budgeted[#budgeted + 1] = task.root or (split(id)) end
   if is_unindexed(id, task) then unindexed[#unindexed + 1] = id end
   local open, since = key_of('open', id), nil

@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
--- Adds tasks to the indexes by root and label, and removes runs that no longer exist.
+-- Adds tasks to the indexes by root, label and tenant, and removes runs that no longer exist.
 --
 -- ARGV[4..], per task or run:
 --   id

@@ -1,4 +1,4 @@
--- Maintains the indexes of runs by root and by label. A standalone task counts as a run of its own.
+-- Maintains the indexes of runs by root, label and tenant. A standalone task counts as a run of its own.
 local INDEXED = PREFIX .. ':indexed'
 
 -- `names`: keys without the prefix, separated by spaces (run-indexes.ts). `at`: the run's score in the index of all
@@ -25,13 +25,14 @@ local function unindex_run(run)
   redis.call('HDEL', INDEXED, run)
 end
 
--- `task` has the fields root, labels and in_run. The names of label indexes are known only from INDEXED.
+-- `task` has the fields root, labels, tenant and in_run. The names of label indexes are known only from INDEXED.
 local function is_unindexed(id, task)
-  if not task.root and not task.labels then return false end
+  if not task.root and not task.labels and not task.tenant then return false end
   local run = task.in_run and split(id) or id
   local names = redis.call('HGET', INDEXED, run) or ''
   if task.root and not string.find(names, 'tree:{' .. task.root .. '}', 1, true) then return true end
-  if task.labels and task.labels ~= '{}' and not string.find(names, 'label:', 1, true) then return true end
+  if task.labels and task.labels ~= '{}' and not string.find(names, 'label:[^#]') then return true end
+  if task.tenant and not string.find(names, 'label:#tenant:{' .. task.tenant .. '}', 1, true) then return true end
   -- A run may have any number of labels, so only its first indexes are checked.
   local checked = 0
   for name in string.gmatch(names, '%S+') do

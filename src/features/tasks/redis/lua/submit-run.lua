@@ -11,6 +11,7 @@
 --   labels: JSON
 --   assigns: 1 if its initial tasks may be assigned to agents with free slots | 0
 --   indexes: as run-indexes.lua reads them
+--   same_tenant: RUN.same_tenant of a new run | 0
 --   budgeted: 1 if a new run has a budget | 0
 --   lineage: the ancestors of its tasks, as cancel-gate.lua reads them
 --   ordered: JSON, [order key, number of this call's tasks with it] for each key | ''
@@ -35,11 +36,11 @@
 --   {"order_full", order key}: it would have too many unfinished tasks
 --   {"task_exists", key}
 --   {"unknown_dependency", key, key of the dependency}
-local run, mode, last, total, digest, owner, labels, assigns, indexes, budgeted, lineage, ordered, watermark,
-  shared = unpack(ARGV, 4, 17)
+local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tenant, budgeted, lineage, ordered,
+  watermark, shared = unpack(ARGV, 4, 18)
 local archived = archived_among(run, indexes)
 if archived then return { 'archived', archived } end
-local FIRST_RECORD = 18 + shared
+local FIRST_RECORD = 19 + shared
 local run_key = key_of('run', run)
 local members = PREFIX .. ':members:{' .. run .. '}'
 local status = redis.call('HGET', run_key, RUN.state)
@@ -133,6 +134,7 @@ if mode == 'new' then
   redis.call('HSET', run_key, RUN.state, 'open', RUN.total, total, RUN.done, 0, RUN.failed, 0, RUN.digest, digest,
     RUN.owner, owner, RUN.submitted_at, now, RUN.labels, labels)
   if budgeted == '1' then redis.call('HSET', run_key, RUN.budgeted, 1) end
+  if same_tenant ~= '0' then redis.call('HSET', run_key, RUN.same_tenant, same_tenant) end
   redis.call('ZADD', PREFIX .. ':runs', now, run)
   -- If the submitter dies partway, the run is deleted after ten minutes.
   redis.call('ZADD', PREFIX .. ':retention', now + 600000, run)
@@ -219,7 +221,7 @@ end
 local roots, free = {}, {}
 local keys = {}
 -- The shared fields, followed by those of the current task.
-local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 18, FIRST_RECORD - 1) }
+local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 19, FIRST_RECORD - 1) }
 local SHARED_SIZE = #record
 local i = FIRST_RECORD
 while ARGV[i] do

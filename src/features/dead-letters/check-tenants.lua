@@ -1,0 +1,15 @@
+-- Compares the recorded tenants with the index, which earlier versions change without them. Forgets the tenants of
+-- dead letters that are gone.
+--
+-- ARGV[4..]: ids
+-- Reply: {the ids of indexed dead letters whose tenant is not recorded}, the number of dead letters minus that of tenants
+local unknown = {}
+for i = 4, #ARGV do
+  local id = ARGV[i]
+  local died_at = recorded_tenant(id)
+  if not (died_at and is_indexed(id, died_at)) then
+    if MAY_WRITE then forget_tenant(id) end
+    if redis.call('ZSCORE', LETTERS, id) then unknown[#unknown + 1] = id end
+  end
+end
+return { unknown, redis.call('ZCARD', LETTERS) - redis.call('HLEN', TENANTS) }

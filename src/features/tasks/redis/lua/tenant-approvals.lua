@@ -1,0 +1,13 @@
+#!lua flags=no-writes
+-- Finds the entries of `approvals` that some tasks have, if they belong to a tenant.
+--
+-- ARGV[4..]: tenant, task ids
+-- Reply: the entries
+local entries = {}
+for i = 5, #ARGV do
+  local task = HMGET(key_of('task', ARGV[i]), TASK.tenant, TASK.approval)
+  if task.tenant == ARGV[4] and (tonumber(task.approval) or 0) > 0 then
+    entries[#entries + 1] = approval_entry(ARGV[i], task.approval)
+  end
+end
+return entries
