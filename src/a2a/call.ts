@@ -1,19 +1,22 @@
 // One attempt at a task that a remote agent performs. A round is one remote task: its id is recorded with the Muster
-// task, every later attempt continues it, and the next round begins only after its end has been recorded.
+// task, every later attempt continues it, and the next round begins only after its end has been recorded. An agent may
+// forget a task as soon as it has ended, so an end is trusted wherever it is seen, and a result is recorded immediately.
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Message, Task } from '@a2a-js/sdk';
 import type { Attempt } from '../agent/attempt/attempt.js';
 import { throughOutages } from '../agent/durable/outage.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { digestOf } from '../base/json/digest.js';
+import { exceeds } from '../base/json/encode.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import type { Reservation } from '../features/budgets/reservations.js';
 import { spend } from '../features/budgets/spend.js';
+import { RETRYABLE_KEY } from '../features/exposure/contract.js';
 import { remoteSource } from '../features/tasks/untrusted/contract.js';
 import { isGivenUp, stateOf, submitCleanup } from './cleanup.js';
-import { codeOf, failed, mayPass, REFUSED, refused, UNAVAILABLE } from './errors.js';
-import { isEmpty, partOf, type RemoteResult, resultOf, wordsOf } from './parts.js';
-import type { Caller, Peer } from './peer.js';
+import { codeOf, failed, failedPermanently, mayPass, REFUSED, refused, UNAVAILABLE } from './errors.js';
+import { applyEvent, isEmpty, partOf, type RemoteResult, resultOf, wordsOf } from './parts.js';
+import type { Caller, Outgoing, Peer } from './peer.js';
 import { Relay } from './relay.js';
 
 /** A remote task is polled in memory for this long after a message, since a suspension costs more. */
@@ -24,6 +27,8 @@ const IDLE_MS = 10_000;
 /** A peer's question is untrusted, and is quoted only up to this length. */
 const MAX_QUESTION = 700;
 const MAX_PROBLEM = 200;
+/** A larger effect needs a blob store. */
+const MAX_RECORDED_BYTES = 60_000;
 /** The progress note during an outage. It carries the start from poll to poll, and a replay clears it. */
 const OUTAGE_NOTE = /^no response since (\S+Z)\. /;
 
@@ -70,13 +75,15 @@ export class RemoteCall {
     const { sent, response } = await this.#start(message);
     this.#sentAt = sent.at;
     if (sent.task !== null) return this.#finish(sent.task, response as Task | undefined);
+    const recorded = response === undefined ? await this.#recordedResult() : undefined;
+    if (recorded) return recorded;
     const reply = response ?? (await this.#peer.send(this.#caller, message));
     if ('id' in reply) throw await this.#ended(failed(this.#peer.host, 'replaces a reply that was lost'));
     return resultOf(reply);
   }
 
   /** `response` is undefined if an earlier attempt sent the message. */
-  async #start(message: Message): Promise<{ sent: Sent; response: Task | Message | undefined }> {
+  async #start(message: Outgoing): Promise<{ sent: Sent; response: Task | Message | undefined }> {
     const attempt = this.#attempt;
     const { price } = this.#spec;
     const { deadline_at } = attempt.message;
@@ -92,6 +99,7 @@ export class RemoteCall {
         if ('id' in response && !(response.id.length > 0 && response.id.length <= 1000))
           throw refused(this.#peer.host, 'its task has no id of 1 to 1000 characters');
         accepted = { task: 'id' in response ? response.id : null, at: this.#now() };
+        await this.#recordResult(response);
         return accepted;
       });
       // After the record, so that a message that has to be repeated finds its price still in the budget.
@@ -129,28 +137,33 @@ export class RemoteCall {
     const { TaskState: State } = this.#peer.sdk;
     const { host } = this.#peer;
     let mayStream = true;
-    // The response to a message may omit the artifacts of a task that it repeats.
+    /** The task as a response or a stream has shown it since the last poll. */
+    let seen = first;
     for (let known = first?.artifacts.length ? first : undefined; ; known = undefined) {
       const [task, isStreamed] = await this.#orLater(
         async () =>
           [
-            known ?? (await this.#peer.get(this.#caller, id)),
+            known ?? (await this.#read(id, seen)),
             (await this.#peer.card(this.#caller)).capabilities?.streaming === true,
           ] as const,
         this.#hasRead,
       );
       this.#hasRead = true;
-      if (task === undefined) throw await this.#ended(failed(host, 'is no longer known there'));
+      seen = undefined;
+      if (task === undefined) return this.#forgotten();
       if (isStreamed) await this.#relay.snapshot(task.artifacts);
       const text = wordsOf(task.status?.message?.parts);
       const said = text === '' ? '' : `: ${this.#peer.quote(this.#caller, text)}`;
       switch (task.status?.state) {
         case State.TASK_STATE_COMPLETED:
+          await this.#recordResult(task);
           if (this.#relay.isStale) throw this.#suspend(0);
           if (!isEmpty(resultOf(task))) return resultOf(task);
           return resultOf((await this.#orLater(() => this.#peer.get(this.#caller, id, true))) ?? task);
-        case State.TASK_STATE_FAILED:
-          throw await this.#ended(failed(host, `failed${said}`));
+        case State.TASK_STATE_FAILED: {
+          const isPermanent = task.status.message?.metadata?.[RETRYABLE_KEY] === false;
+          throw await this.#ended((isPermanent ? failedPermanently : failed)(host, `failed${said}`));
+        }
         case State.TASK_STATE_REJECTED:
           throw await this.#ended(refused(host, `it rejected the task${said}`));
         case State.TASK_STATE_CANCELED:
@@ -159,12 +172,14 @@ export class RemoteCall {
         case State.TASK_STATE_AUTH_REQUIRED:
           throw refused(host, `it requires further authentication${said}`);
         case State.TASK_STATE_INPUT_REQUIRED:
-          if (await this.#answer(task, text)) mayStream = true;
+          seen = await this.#answer(task, text);
+          if (seen !== undefined) mayStream = true;
       }
+      if (seen !== undefined && this.#hasEnded(seen)) continue;
       if (isStreamed && mayStream && !this.#relay.isStale) {
         mayStream = false;
         await this.#note(`waits for the remote agent at ${host}${said}`);
-        await this.#attempt.lend(`the remote agent at ${host}`, () => this.#follow(id), undefined);
+        seen = await this.#attempt.lend(`the remote agent at ${host}`, () => this.#follow(task), undefined);
       } else if (this.#now() - this.#sentAt < SOON_MS) {
         await delay(this.#pollMs(), undefined, { signal: this.#attempt.signal });
       } else {
@@ -174,38 +189,81 @@ export class RemoteCall {
     }
   }
 
-  /** Relays the stream until the task stops working, or the stream is idle or breaks. The caller then reads the task. */
-  async #follow(id: string): Promise<void> {
+  /** Polls the task. If its end has been seen, the poll can only add artifacts that a response or a stream omitted. */
+  async #read(id: string, seen: Task | undefined): Promise<Task | undefined> {
+    if (seen === undefined || !this.#hasEnded(seen)) return this.#peer.get(this.#caller, id);
+    if (!this.#isCompleted(seen)) return seen;
+    const polled = await this.#peer.get(this.#caller, id).catch((error) => {
+      const isRemote = codeOf(error) === UNAVAILABLE || codeOf(error) === REFUSED;
+      if (!isRemote || isEmpty(resultOf(seen))) throw error;
+      this.#attempt.log.debug(`Using the final response, since the poll has failed: ${errorMessage(error)}`);
+    });
+    return polled && this.#isCompleted(polled) && polled.artifacts.length > 0 ? polled : seen;
+  }
+
+  /** Records the result of a reply or of a completed task, or null if it is too large. */
+  async #recordResult(response: Task | Message): Promise<void> {
+    if ('id' in response && !this.#isCompleted(response)) return;
+    const result = resultOf(response);
+    const recorded = exceeds(JSON.stringify(result), MAX_RECORDED_BYTES) ? null : result;
+    await this.#attempt.effects.once(this.#key('result'), () => recorded);
+  }
+
+  /** undefined: the work is not known to be finished. */
+  async #recordedResult(): Promise<RemoteResult | null | undefined> {
+    const { effects } = this.#attempt;
+    const key = this.#key('result');
+    return (await effects.recall(key)) === undefined ? undefined : effects.once(key, () => null);
+  }
+
+  /** The agent no longer knows the task. */
+  async #forgotten(): Promise<RemoteResult> {
+    const { host } = this.#peer;
+    const result = await this.#recordedResult();
+    if (result) return result;
+    if (result === undefined) throw await this.#ended(failed(host, 'is no longer known there'));
+    const why = 'completed, but its result was lost and is no longer known there. A replay repeats the work';
+    throw await this.#ended(failedPermanently(host, why));
+  }
+
+  /** Relays the stream until the task stops working, or the stream is idle or breaks. Resolves to the task by then. */
+  async #follow(from: Task): Promise<Task> {
+    let task = from;
     const { signal, stopping, log } = this.#attempt;
     const { TASK_STATE_WORKING, TASK_STATE_SUBMITTED } = this.#peer.sdk.TaskState;
     const closed = new AbortController();
     const idle = setTimeout(() => closed.abort(), Math.min(IDLE_MS, this.#spec.pollMs));
     const caller = { ...this.#caller, signal: AbortSignal.any([signal, stopping, closed.signal]) };
     try {
-      for await (const { payload } of this.#peer.subscribe(caller, id)) {
-        idle.refresh();
+      for await (const event of this.#peer.subscribe(caller, task.id)) {
+        // A stale relay needs another attempt soon, but the end often follows a replacement and must not be missed.
+        if (!this.#relay.isStale) idle.refresh();
+        task = applyEvent(task, event);
+        await this.#recordResult(task);
+        const { payload } = event;
         if (payload?.$case === 'task') await this.#relay.snapshot(payload.value.artifacts);
         if (payload?.$case === 'artifactUpdate' && payload.value.artifact !== undefined)
           await this.#relay.update(payload.value.artifact, payload.value.append);
         const state = payload !== undefined && 'status' in payload.value ? payload.value.status?.state : undefined;
-        if (this.#relay.isStale || ![undefined, TASK_STATE_WORKING, TASK_STATE_SUBMITTED].includes(state)) return;
+        if (![undefined, TASK_STATE_WORKING, TASK_STATE_SUBMITTED].includes(state)) break;
       }
     } catch (error) {
       signal.throwIfAborted();
-      if (caller.signal.aborted) return;
+      if (caller.signal.aborted) return task;
       if (codeOf(error) !== UNAVAILABLE && codeOf(error) !== REFUSED) throw error;
       log.debug(`Polling, since the stream has ended: ${errorMessage(error)}`);
     } finally {
       clearTimeout(idle);
       closed.abort();
     }
+    return task;
   }
 
   /**
-   * Asks a person until the agent accepts the answer. Resolves to false if it was sent before, and the agent has yet to
-   * read it.
+   * Asks a person until the agent accepts the answer. Resolves to the task in the response, or to undefined if the
+   * answer was sent before, and the agent has yet to read it.
    */
-  async #answer(task: Task, question: string): Promise<boolean> {
+  async #answer(task: Task, question: string): Promise<Task | undefined> {
     const { host } = this.#peer;
     const { message, timestamp } = task.status!;
     const first = this.#key(`question ${digestOf([message?.messageId || timestamp || '', question]).slice(0, 16)}`);
@@ -217,17 +275,19 @@ export class RemoteCall {
         question: `The remote agent at ${host} ${before}asks: ${asked}`,
       });
       if (!decision.approved) throw refused(host, `its question was ${decision.outcome}`);
-      const answer = this.#message(key, decision.data ?? decision.comment ?? 'yes', task);
-      let isNew = false;
+      const answer = this.#message(key, decision.data ?? decision.comment ?? 'yes');
+      let answered: Task | undefined;
       // When the answer was accepted, or why it was not.
       const sent = await this.#attempt.effects.once(key, async () => {
-        const problem = await this.#orLater(() => this.#peer.answer(this.#caller, answer));
-        isNew = true;
-        return problem === undefined ? this.#now() : this.#peer.quote(this.#caller, problem, MAX_PROBLEM);
+        const response = await this.#orLater(() => this.#peer.answer(this.#caller, answer, task));
+        if (typeof response === 'string') return this.#peer.quote(this.#caller, response, MAX_PROBLEM);
+        answered = 'id' in response ? response : task;
+        await this.#recordResult(answered);
+        return this.#now();
       });
       if (typeof sent === 'number') {
         this.#sentAt = sent;
-        return isNew;
+        return answered;
       }
       before = `rejected the answer with ${sent}, and `;
     }
@@ -279,20 +339,23 @@ export class RemoteCall {
   }
 
   /** The id is the same in every attempt of a round, so that the agent can recognize a repetition. */
-  #message(purpose: string, value: unknown, task?: Task): Message {
-    const parts = [partOf(value)];
-    return this.#peer.sdk.Message.fromJSON({
-      messageId: digestOf([this.#caller.config.MUSTER_PREFIX, this.#attempt.id, this.#round, purpose, parts]),
-      role: 'ROLE_USER',
-      taskId: task?.id,
-      contextId: task?.contextId,
-      parts,
-    });
+  #message(purpose: string, value: unknown): Outgoing {
+    const { MUSTER_PREFIX } = this.#caller.config;
+    return { messageId: digestOf([MUSTER_PREFIX, this.#attempt.id, this.#round, purpose, [partOf(value)]]), value };
+  }
+
+  #isCompleted({ status }: Task): boolean {
+    return status?.state === this.#peer.sdk.TaskState.TASK_STATE_COMPLETED;
   }
 
   #hasEnded({ status }: Task): boolean {
     const { TaskState: State } = this.#peer.sdk;
-    const ends = [State.TASK_STATE_COMPLETED, State.TASK_STATE_FAILED, State.TASK_STATE_REJECTED];
+    const ends = [
+      State.TASK_STATE_COMPLETED,
+      State.TASK_STATE_FAILED,
+      State.TASK_STATE_REJECTED,
+      State.TASK_STATE_CANCELED,
+    ];
     return status !== undefined && ends.includes(status.state);
   }
 

@@ -41,6 +41,10 @@ export const mayPass = (error: unknown): boolean => codeOf(error) === UNAVAILABL
 export const failed = (host: string, why: string): Error =>
   Object.assign(new Error(`The task of the remote agent at ${host} ${why}`), { code: FAILED });
 
+/** The remote task has ended, and another one would fail too, or would repeat finished work. */
+export const failedPermanently = (host: string, why: string): Error =>
+  new NonRetryableError(failed(host, why).message, { code: FAILED });
+
 /** The remote agent's own words, as one bounded line in quotes, without control or direction characters. */
 export function quoted(text: string, max = 500): string {
   const line = (length: number): string =>

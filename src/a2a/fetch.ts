@@ -10,6 +10,7 @@ import { type AddressRules, guardedLookup, urlProblem } from '../base/net/addres
 import { SSE_TYPE, toWebStream } from '../base/net/sse.js';
 import { isCertificateRefused, whyUnreachable } from '../base/net/unreachable.js';
 import { systemClock } from '../base/time/clock.js';
+import type { Credential } from './card.js';
 import { codeOf, quoted, refused, refusedForNow, unavailable } from './errors.js';
 
 export const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
@@ -21,7 +22,7 @@ export interface FetchOptions {
   /** The URL that the user configured. */
   readonly base: URL;
   readonly rules: AddressRules;
-  readonly token: string | undefined;
+  readonly credential: Credential | undefined;
   readonly traceparent: string | undefined;
   readonly signal: AbortSignal | undefined;
 }
@@ -59,15 +60,18 @@ function allowed({ base, rules }: FetchOptions, target: string, from: URL): URL 
 }
 
 function send(options: FetchOptions, url: URL, { method, headers, body }: RequestInit): Promise<IncomingMessage> {
-  const { base, rules, token, traceparent, signal } = options;
+  const { base, rules, traceparent, signal } = options;
+  const credential = url.origin === base.origin ? options.credential : undefined;
+  const target = new URL(url);
+  if (credential?.in === 'query') target.searchParams.set(credential.name, credential.value);
   return new Promise((resolve, reject) => {
-    const request = (url.protocol === 'https:' ? requestHttps : requestHttp)(url, {
+    const request = (url.protocol === 'https:' ? requestHttps : requestHttp)(target, {
       method,
       headers: {
         ...Object.fromEntries(new Headers(headers)),
         'user-agent': 'muster',
         ...(traceparent !== undefined && { traceparent }),
-        ...(token !== undefined && url.origin === base.origin && { authorization: `Bearer ${token}` }),
+        ...(credential?.in === 'header' && { [credential.name]: credential.value }),
       },
       lookup: guardedLookup(rules),
       // A pooled socket may have been opened under other rules.
@@ -101,13 +105,17 @@ function isRpcError(body: Buffer): boolean {
   }
 }
 
-function statusError({ base, token }: FetchOptions, url: URL, { statusCode: status = 0, headers }: IncomingMessage) {
+function statusError(
+  { base, credential }: FetchOptions,
+  url: URL,
+  { statusCode: status = 0, headers }: IncomingMessage,
+) {
   const why = `${quoted(url.host + url.pathname)} responded with ${status}`;
   if (status >= 500 || TRANSIENT_4XX.includes(status))
     return unavailable(base.host, why, failedResponseIn([{ status, headers }], systemClock.now()));
   if (status === 404) return refusedForNow(base.host, why);
   if (status !== 401 && status !== 403) return refused(base.host, why);
-  if (token === undefined) return refusedForNow(base.host, `${why}. Name a token with token_env or --token-env`);
+  if (credential === undefined) return refusedForNow(base.host, `${why}. Name a token with token_env or --token-env`);
   const next = url.origin === base.origin ? 'Check the token' : `The token is sent only to ${base.origin}`;
   return refusedForNow(base.host, `${why}. ${next}`);
 }

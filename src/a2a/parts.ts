@@ -1,5 +1,5 @@
 // Converts between JSON values and the parts of A2A messages and artifacts.
-import type { Message, Part, Role, Task } from '@a2a-js/sdk';
+import type { Message, Part, Role, StreamResponse, Task } from '@a2a-js/sdk';
 import { z } from 'zod';
 
 const remoteFile = z.object({
@@ -17,8 +17,11 @@ export const remoteResult = z.object({
 });
 export type RemoteResult = z.infer<typeof remoteResult>;
 
-/** In the JSON form of the protocol. A string, or an object with only the field `text`, is text. */
-export function partOf(value: unknown): { text: string } | { data: unknown } {
+/** In the JSON form of the protocol. */
+export type SentPart = { readonly text: string } | { readonly data: unknown };
+
+/** A string, or an object with only the field `text`, is text. */
+export function partOf(value: unknown): SentPart {
   if (typeof value === 'string') return { text: value };
   const { text, ...rest } = Object(value) as { text?: unknown };
   return typeof text === 'string' && Object.keys(rest).length === 0 ? { text } : { data: value };
@@ -48,6 +51,18 @@ function groupsOf({ artifacts, status, history }: Task): Part[][] {
   const groups = artifacts.filter(({ artifactId }) => !hasResult || artifactId !== STREAM).map(({ parts }) => parts);
   if (textOf(groups.flat()) !== '') return groups;
   return [...groups, status?.message?.parts.filter(({ content }) => content?.$case === 'text') ?? []];
+}
+
+/** The task after an event of its stream. */
+export function applyEvent(task: Task, { payload }: StreamResponse): Task {
+  if (payload?.$case === 'task') return payload.value;
+  if (payload?.$case === 'statusUpdate') return { ...task, status: payload.value.status };
+  if (payload?.$case !== 'artifactUpdate' || payload.value.artifact === undefined) return task;
+  const { artifact, append } = payload.value;
+  const known = task.artifacts.find(({ artifactId }) => artifactId === artifact.artifactId);
+  if (known === undefined) return { ...task, artifacts: [...task.artifacts, artifact] };
+  const next = append ? { ...known, parts: known.parts.concat(artifact.parts) } : artifact;
+  return { ...task, artifacts: task.artifacts.map((one) => (one === known ? next : one)) };
 }
 
 export const isEmpty = ({ text, data, files }: RemoteResult): boolean => text.length + data.length + files.length === 0;

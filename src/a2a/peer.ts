@@ -1,5 +1,5 @@
 // A remote agent: its card, and the A2A calls to it.
-import type { AgentCard, Message, SendMessageRequest, SendMessageResult, StreamResponse, Task } from '@a2a-js/sdk';
+import type { AgentCard, SendMessageRequest, SendMessageResult, StreamResponse, Task } from '@a2a-js/sdk';
 import type { Client } from '@a2a-js/sdk/client';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { callbackRules } from '../base/net/addresses.js';
@@ -7,8 +7,10 @@ import { isLoopback } from '../base/net/loopback.js';
 import type { Config } from '../base/process/config.js';
 import { loadError } from '../base/process/packages.js';
 import { secretFromEnv } from '../base/process/secrets.js';
+import { bearer, credentialFor, inputModesOf, partIn } from './card.js';
 import { codeOf, quoted, REFUSED, refused, refusedForNow, UNAVAILABLE, unavailable } from './errors.js';
 import { guardedFetch } from './fetch.js';
+import { partOf, type SentPart } from './parts.js';
 
 const CARD_PATH = '.well-known/agent-card.json';
 const CARD_TTL_MS = 5 * 60_000;
@@ -30,11 +32,29 @@ export interface Caller {
   readonly signal?: AbortSignal;
 }
 
-type Sdk = typeof import('@a2a-js/sdk') & typeof import('@a2a-js/sdk/client');
+/** A message before the card has decided its form. */
+export interface Outgoing {
+  readonly messageId: string;
+  readonly value: unknown;
+}
+
+export interface PeerOptions {
+  readonly tokenEnv: string | undefined;
+  /** Replaces the input modes of the card. */
+  readonly inputModes: readonly string[] | undefined;
+}
+
+type Sdk = typeof import('@a2a-js/sdk') &
+  typeof import('@a2a-js/sdk/client') &
+  typeof import('@a2a-js/sdk/compat/v0_3/client');
 
 function loadSdk(): Sdk {
   try {
-    return { ...require('@a2a-js/sdk'), ...require('@a2a-js/sdk/client') };
+    return {
+      ...require('@a2a-js/sdk'),
+      ...require('@a2a-js/sdk/client'),
+      ...require('@a2a-js/sdk/compat/v0_3/client'),
+    };
   } catch (error) {
     throw loadError(error);
   }
@@ -45,13 +65,13 @@ export class Peer {
   readonly host: string;
   readonly sdk: Sdk = loadSdk();
   readonly #base: URL;
-  readonly #tokenEnv: string | undefined;
+  readonly #options: PeerOptions;
   #known: { readonly card: AgentCard; readonly at: number } | undefined;
 
-  constructor(base: URL, tokenEnv: string | undefined) {
+  constructor(base: URL, options: PeerOptions) {
     this.host = base.host;
     this.#base = base;
-    this.#tokenEnv = tokenEnv;
+    this.#options = options;
   }
 
   /** The card, with only the interface that this client uses. */
@@ -65,28 +85,56 @@ export class Peer {
     });
     const card = await response
       .json()
-      .then((json) => this.sdk.AgentCard.fromJSON(json))
+      .then((json) => this.#parseCard(json))
       .catch(() => Promise.reject(refusedForNow(this.host, `${url.pathname} is not an agent card`)));
-    const usable = card.supportedInterfaces.find(
-      ({ protocolBinding, protocolVersion }) => /^jsonrpc$/i.test(protocolBinding) && /^1(\.|$)/.test(protocolVersion),
-    );
-    if (usable === undefined) throw refused(this.host, 'its card offers no JSON-RPC interface of A2A 1.x');
+    const withVersion = (version: RegExp) =>
+      card.supportedInterfaces.find(
+        ({ protocolBinding, protocolVersion }) => /^jsonrpc$/i.test(protocolBinding) && version.test(protocolVersion),
+      );
+    const usable = withVersion(/^1(\.|$)/) ?? withVersion(/^0\.3(\.|$)/);
+    if (usable === undefined) throw refused(this.host, 'its card offers no JSON-RPC interface of A2A 1.x or 0.3');
     this.#known = { card: { ...card, supportedInterfaces: [usable] }, at: performance.now() };
     return this.#known.card;
   }
 
-  send(caller: Caller, message: Message, metadata?: Record<string, unknown>): Promise<SendMessageResult> {
-    return this.#call(caller, SEND_TIMEOUT_MS, (client) => client.sendMessage(this.#request(message, metadata)));
+  /** The form of a card decides its version: agents of 0.3 often put another number into `protocolVersion`. */
+  #parseCard(json: unknown): AgentCard {
+    if (!this.sdk.isLegacyAgentCard(json)) return this.sdk.AgentCard.fromJSON(json);
+    const optional = { capabilities: {}, defaultInputModes: [], defaultOutputModes: [], skills: [], description: '' };
+    const card = this.sdk.parseLegacyAgentCard({ ...optional, ...(json as object), protocolVersion: '0.3' });
+    // The library does not check the types of a legacy card's fields.
+    return this.sdk.AgentCard.fromJSON(this.sdk.AgentCard.toJSON(card));
   }
 
-  /** Sends the answer to a question. If the agent finds it invalid, resolves to its reason, which is not yet quoted. */
-  answer(caller: Caller, message: Message): Promise<string | undefined> {
+  async send(
+    caller: Caller,
+    { messageId, value }: Outgoing,
+    metadata?: Record<string, unknown>,
+  ): Promise<SendMessageResult> {
+    const request = this.#request({ messageId, parts: [await this.#partOf(caller, value)] }, metadata);
+    return this.#call(caller, SEND_TIMEOUT_MS, (client) => client.sendMessage(request));
+  }
+
+  /** Answers the question of `task`. If the agent finds the answer invalid, resolves to its reason, not yet quoted. */
+  async answer(caller: Caller, { messageId, value }: Outgoing, task: Task): Promise<SendMessageResult | string> {
+    // The card describes the input of a task. A question may always be answered in words, or with data if it has data.
+    const isInKind =
+      typeof value === 'string' || task.status?.message?.parts.some(({ content }) => content?.$case === 'data');
+    const parts = [isInKind ? partOf(value) : await this.#partOf(caller, value)];
+    const request = this.#request({ messageId, taskId: task.id, contextId: task.contextId, parts });
     return this.#call(caller, SEND_TIMEOUT_MS, (client) =>
-      client.sendMessage(this.#request(message)).then(
-        () => undefined,
-        (error) => (INVALID_CODES.includes(rpcCodeOf(error)) ? errorMessage(error) : Promise.reject(error)),
-      ),
+      client
+        .sendMessage(request)
+        .catch((error) => (INVALID_CODES.includes(rpcCodeOf(error)) ? errorMessage(error) : Promise.reject(error))),
     );
+  }
+
+  async #partOf(caller: Caller, value: unknown): Promise<SentPart> {
+    const modes = this.#options.inputModes ?? inputModesOf(await this.card(caller));
+    const part = partIn(modes, value);
+    if (part !== undefined) return part;
+    const why = `it accepts only ${quoted(modes.join(', '), 200)}, and Muster sends text or JSON`;
+    throw refused(this.host, `${why}. If its card is wrong, set the option inputModes`);
   }
 
   /** undefined: the agent does not know the task. */
@@ -120,7 +168,8 @@ export class Peer {
     return quoted(token === undefined ? text : text.replaceAll(token, '[redacted]'), max);
   }
 
-  #request(message: Message, metadata?: Record<string, unknown>): SendMessageRequest {
+  #request(fields: object, metadata?: Record<string, unknown>): SendMessageRequest {
+    const message = this.sdk.Message.fromJSON({ ...fields, role: 'ROLE_USER' });
     const configuration = this.sdk.SendMessageConfiguration.fromJSON({ returnImmediately: true, historyLength: 0 });
     return { tenant: '', message, configuration, metadata };
   }
@@ -137,18 +186,20 @@ export class Peer {
   async #client(caller: Caller, timeoutMs: number | undefined): Promise<Client> {
     const { ClientFactory, JsonRpcTransportFactory } = this.sdk;
     const card = await this.card(caller);
-    const transports = [new JsonRpcTransportFactory({ fetchImpl: this.#fetch(caller, timeoutMs) })];
+    const fetchImpl = this.#fetch(caller, timeoutMs, card);
+    const transports = [new JsonRpcTransportFactory({ fetchImpl, legacyCompat: { enabled: true } })];
     return new ClientFactory({ transports }).createFromAgentCard(card);
   }
 
-  #fetch({ config, traceparent, signal }: Caller, timeoutMs: number | undefined): typeof fetch {
+  #fetch({ config, traceparent, signal }: Caller, timeoutMs: number | undefined, card?: AgentCard): typeof fetch {
     const base = this.#base;
     // An agent on this machine may name local addresses. Any other must not lead the bridge into its own network.
     const rules = callbackRules(config, isLoopback(base.hostname));
     const token = this.#token(config);
+    const credential = token === undefined ? undefined : card ? credentialFor(this.host, card, token) : bearer(token);
     return async (target, init) => {
       const send = (signal: AbortSignal | undefined) =>
-        guardedFetch({ base, rules, token, traceparent, signal }, String(target), init);
+        guardedFetch({ base, rules, credential, traceparent, signal }, String(target), init);
       if (timeoutMs === undefined) return send(signal);
       const late = new AbortController();
       const timer = setTimeout(() => late.abort(), timeoutMs);
@@ -163,7 +214,8 @@ export class Peer {
   }
 
   #token(config: Config): string | undefined {
-    return this.#tokenEnv === undefined ? undefined : secretFromEnv(config, this.#tokenEnv).trim();
+    const { tokenEnv } = this.#options;
+    return tokenEnv === undefined ? undefined : secretFromEnv(config, tokenEnv).trim();
   }
 
   #classified(error: unknown, caller: Caller): unknown {

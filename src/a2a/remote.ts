@@ -18,8 +18,10 @@ import { type Caller, Peer } from './peer.js';
 export interface RemoteOptions extends Omit<CapabilityOptions<z.ZodType, z.ZodType>, 'output' | 'chunk'> {
   /** The name of the capability. It never comes from the card, which could otherwise claim any of the fleet's tasks. */
   readonly as: string;
-  /** The environment variable that holds the bearer token, such as MUSTER_SECRET_PARTNER. */
+  /** The environment variable that holds the token or API key, such as MUSTER_SECRET_PARTNER. */
   readonly token_env?: string;
+  /** The media types that the agent accepts, such as ['application/json']. Default: those of its card. */
+  readonly inputModes?: readonly string[];
   /** What one remote task costs, such as { usd: 0.05 }. It is charged to the budget of the task. */
   readonly price?: Amounts;
   /** The longest time between two polls of a remote task. Default: 30 s. */
@@ -33,6 +35,7 @@ export interface RemoteOptions extends Omit<CapabilityOptions<z.ZodType, z.ZodTy
 const ownOptions = z.object({
   as: name.max(63 - CLEANUP_SUFFIX.length),
   token_env: secretName.optional(),
+  inputModes: z.array(z.string()).optional(),
   price: amounts.optional(),
   pollMs: z.number().min(50).max(86_400_000).default(30_000),
   outageMs: z.number().min(0).default(3_600_000),
@@ -45,10 +48,10 @@ const ownOptions = z.object({
  */
 export async function remote(url: string, options: RemoteOptions): Promise<readonly Offer[]> {
   const own = validate(ownOptions, options, 'The options of remote()');
-  const { as, token_env, price, pollMs: _, outageMs: __, settings, ...rest } = options;
+  const { as, token_env, inputModes, price, pollMs: _, outageMs: __, settings, ...rest } = options;
   if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol))
     throw InvalidInput('The URL of the remote agent', 'it is not an http or https URL');
-  const peer = new Peer(new URL(url), token_env);
+  const peer = new Peer(new URL(url), { tokenEnv: token_env, inputModes });
   const description = await describe(peer, { config: configOf({ settings }) });
   const { breaker = {} } = rest;
   const spec = { peer, price, pollMs: own.pollMs, outageMs: own.outageMs };

@@ -5,6 +5,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { AgentCard, Message, Task, TaskArtifactUpdateEvent, TaskStatusUpdateEvent } from '@a2a-js/sdk';
+import { LegacyJsonRpcTransportHandler } from '@a2a-js/sdk/compat/v0_3/server';
 import {
   AgentEvent,
   DefaultRequestHandler,
@@ -91,7 +92,7 @@ export class Partner {
   card: Record<string, unknown> = {};
   url = '';
   readonly #server = createServer((request, response) => void this.#serve(request, response));
-  #transport!: JsonRpcTransportHandler;
+  #transport!: JsonRpcTransportHandler | LegacyJsonRpcTransportHandler;
 
   static async start(streaming = false): Promise<Partner> {
     const partner = new Partner();
@@ -105,6 +106,13 @@ export class Partner {
 
   serveAt(url: string): void {
     this.card.supportedInterfaces = [{ url, protocolBinding: 'JSONRPC', protocolVersion: '1.0' }];
+  }
+
+  /** Serves only version 0.3, with a card of that version. */
+  speakLegacy(): void {
+    const { supportedInterfaces: _, ...card } = this.card;
+    this.card = { ...card, url: `${this.url}/rpc`, protocolVersion: '0.3.0' };
+    this.forget();
   }
 
   /** Loses its tasks, as in a restart. */
@@ -122,7 +130,7 @@ export class Partner {
         turn.end('CANCELED');
       },
     });
-    this.#transport = new JsonRpcTransportHandler(handler);
+    this.#transport = new ('url' in this.card ? LegacyJsonRpcTransportHandler : JsonRpcTransportHandler)(handler);
   }
 
   /** Waits for a message, counted from 1. */

@@ -22,6 +22,9 @@ const offers = [
     async (_, context) => (await context.askCaller('now', 'Now?', { expiresMs: 2000 })) ?? 'no answer',
   ),
   capability('hang', { expose }).handle((_, { signal }) => once(signal, 'abort')),
+  capability('refund', { expose, retry: { max_attempts: 1 } }).handle((retryable) => {
+    throw Object.assign(new Error('No such order.'), { code: 'PUBLIC_NO_ORDER', retryable: retryable === 'yes' });
+  }),
   capability('count', { expose }).handle(() => ({ words: 2 })),
 ];
 
@@ -95,6 +98,19 @@ it('starts one task if the response to the message is lost', async () => {
   expect(await fleet.client.result(await fleet.client.submit('translate', {}))).toMatchObject({ data: [{ words: 2 }] });
   expect(proxy.count('SendMessage')).toBe(2);
   expect(await theirs.tasks({ capability: 'count' })).toHaveLength(1);
+});
+
+it.each([
+  ['no', 1, 'not_retryable'],
+  ['yes', 3, 'attempts_exhausted'],
+])('passes on whether an error is retryable: %s', async (retryable, runs, reason) => {
+  await fleet.bridge(`${http.api.url}/a2a/refund/`, { price: { usd: 1 } });
+  const task = await fleet.client.submit('translate', retryable);
+  expect(await fleet.client.outcome(task)).toMatchObject({
+    reason,
+    error: { code: 'REMOTE_FAILED', message: expect.stringContaining('PUBLIC_NO_ORDER: No such order.') },
+  });
+  expect((await fleet.client.task(task))?.cost).toEqual({ usd: runs });
 });
 
 it('passes on a cancellation', async () => {

@@ -2,6 +2,7 @@
 import { type Message, type Part, Role, TaskState, type TaskStatus } from '@a2a-js/sdk';
 import { digestOf } from '../../base/json/digest.js';
 import { isoTime } from '../../base/time/clock.js';
+import { RETRYABLE_KEY } from '../../features/exposure/contract.js';
 import { publicError } from '../../features/exposure/rules.js';
 import { isFinal, type Task } from '../../features/tasks/contract.js';
 import { APPROVAL } from '../../features/tasks/rules/reserved-keys.js';
@@ -39,15 +40,27 @@ export const changedAt = (task: Task): string =>
     '',
   );
 
+/** The reasons of dead tasks whose errors were retryable, or that had no error of their own. */
+const PASSING_REASONS: readonly unknown[] = [
+  'attempts_exhausted',
+  'timeout',
+  'deadline',
+  'agents_lost',
+  'delivery_limit',
+];
+
 /** `question`: the open question for the caller. */
 export function statusOf(task: Task, question: Question | undefined): TaskStatus {
-  const status = (state: TaskState, text?: string): TaskStatus => ({
+  const status = (state: TaskState, text?: string, metadata?: Message['metadata']): TaskStatus => ({
     state,
     timestamp: changedAt(task),
     message:
       text === undefined
         ? undefined
-        : messageOf(task, Role.ROLE_AGENT, `${task.id}-status-${digestOf(text).slice(0, 12)}`, [textPart(text)]),
+        : {
+            ...messageOf(task, Role.ROLE_AGENT, `${task.id}-status-${digestOf(text).slice(0, 12)}`, [textPart(text)]),
+            metadata,
+          },
   });
   if (task.status === 'completed') return status(TaskState.TASK_STATE_COMPLETED);
   if (isFinal(task.status)) {
@@ -55,7 +68,7 @@ export function statusOf(task: Task, question: Question | undefined): TaskStatus
     if (task.status === 'cancelled') return status(TaskState.TASK_STATE_CANCELED);
     const { code, message } = publicError(task, task.labels?.[AGENT_LABEL]);
     const state = task.reason === 'invalid_input' ? TaskState.TASK_STATE_REJECTED : TaskState.TASK_STATE_FAILED;
-    return status(state, `${code}: ${message}`);
+    return status(state, `${code}: ${message}`, { [RETRYABLE_KEY]: PASSING_REASONS.includes(task.reason) });
   }
   if (question !== undefined) {
     const message = questionMessage(task, question);

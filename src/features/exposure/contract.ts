@@ -33,3 +33,6 @@ export type Exposure =
 /** The labels of a task that an outside caller started: the caller's name, and the protocol. */
 export const CALLER_LABEL = 'muster.caller';
 export const PROTOCOL_LABEL = 'muster.protocol';
+
+/** In the metadata of the status message of a failed A2A task: whether a new task with the same input may succeed. */
+export const RETRYABLE_KEY = 'muster/retryable';

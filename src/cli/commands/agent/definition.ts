@@ -20,7 +20,7 @@ export function registerAgents(program: Command): void {
       .argument('<url>', 'the base URL of an A2A agent, or the URL of its card')
       .description('offer a remote A2A agent as a capability, until Ctrl-C')
       .requiredOption('--as <name>', 'the name of the capability')
-      .option('--token-env <variable>', 'the environment variable that holds the bearer token')
+      .option('--token-env <variable>', 'the environment variable that holds the token or API key')
       .option('--price <unit=amount>', 'what one remote task costs, such as usd=0.05; may be repeated', collect)
       .option('--description <text>', "the capability's description (default: a quotation from the card)")
       .option('--id <id>', "the agent's id (default: the capability's name with a random suffix)"),
