@@ -70,6 +70,8 @@ export function commonErrors({ role, params, query, body, bodyType }: Route): st
     ...(body === undefined && bodyType === undefined
       ? []
       : ['UNSUPPORTED_MEDIA_TYPE', 'PAYLOAD_TOO_LARGE', 'OVERLOADED']),
+    // The URL counts towards the size of the headers.
+    ...(query === undefined ? [] : ['HEADERS_TOO_LARGE']),
     ...(body === undefined ? [] : ['UNREADABLE_REQUEST']),
     ...(bodyType === undefined ? [] : ['REQUEST_TOO_SLOW']),
     ...(role === 'anyone' ? [] : ['RATE_LIMITED']),

@@ -66,6 +66,8 @@ interface Common {
   readonly headers?: Readonly<Record<string, string>>;
   /** The content type of the request body. Default: application/json. Other types reach the handler as a stream. */
   readonly bodyType?: string;
+  /** The body is JSON-RPC, so the error for an unreadable body is also a JSON-RPC error. */
+  readonly isJsonRpc?: true;
   /** See Operation. */
   readonly carriesValues?: true | undefined;
   /** By status code. */

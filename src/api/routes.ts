@@ -12,7 +12,7 @@ import { eventRoutes } from './routes/events.js';
 import { healthRoutes } from './routes/health.js';
 import { receiveHook } from './routes/hooks.js';
 import { followLogs } from './routes/logs.js';
-import { callMcp } from './routes/mcp.js';
+import { mcpRoutes } from './routes/mcp.js';
 import { showCaller } from './routes/me.js';
 import { requestRoutes } from './routes/requests.js';
 import { runResult, taskResult } from './routes/results.js';
@@ -21,7 +21,7 @@ import { streamTask } from './routes/stream.js';
 
 /** The routes in routes/, keyed by the id of the operation that precedes them in the reference. */
 const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
-  showOverview: [showCaller, callMcp],
+  showOverview: [showCaller, ...mcpRoutes],
   showTask: [taskResult],
   listLogs: [followLogs],
   listChunks: [streamTask],

@@ -11,6 +11,8 @@ import { PROBLEM_TYPE, type Problem, problemOf } from './problem.js';
 import type { Route, RouteResponse } from './route.js';
 
 const LINGER_MS = 1000;
+/** JSON-RPC's parse error and invalid request. */
+const RPC_CODES: Readonly<Record<string, number>> = { UNREADABLE_REQUEST: -32700, INVALID_INPUT: -32600 };
 
 /** Throws UNSUPPORTED_MEDIA_TYPE if the body has a type that only other routes read. */
 export function checkBodyType({ body, bodyType }: Route, request: FastifyRequest): void {
@@ -38,7 +40,8 @@ export function sendResponse(
 export function sendProblem(
   reply: FastifyReply,
   error: MusterError,
-  request: { readonly id: string; readonly traceparent: string },
+  request: { readonly id: string; readonly traceparent: string; readonly route?: Route },
+  challenge: () => string,
 ): FastifyReply {
   const problem = problemOf(error, request.id, traceIdOf(request.traceparent) ?? '');
   const { allowed, retry_after_seconds } = error.details as {
@@ -47,9 +50,14 @@ export function sendProblem(
   };
   const retryAfter = retry_after_seconds ?? (problem.status === 503 && error.retryable ? 1 : undefined);
   if (retryAfter !== undefined) reply.header('retry-after', retryAfter);
-  if (problem.status === 401) reply.header('www-authenticate', 'Bearer realm="muster"');
+  if (problem.status === 401) reply.header('www-authenticate', challenge());
   if (allowed !== undefined) reply.header('allow', allowed.join(', '));
-  return reply.code(problem.status).type(PROBLEM_TYPE).send(JSON.stringify(problem));
+  const rpcCode = request.route?.isJsonRpc ? RPC_CODES[problem.code] : undefined;
+  const rpc = rpcCode !== undefined && { jsonrpc: '2.0', id: null, error: { code: rpcCode, message: problem.detail } };
+  return reply
+    .code(problem.status)
+    .type(PROBLEM_TYPE)
+    .send(JSON.stringify({ ...problem, ...rpc }));
 }
 
 /** The whole HTTP response as text, for a socket without a Fastify reply. */

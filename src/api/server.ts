@@ -23,7 +23,9 @@ import { ANY_TYPE, addBodyParsers, addRawRoute, JSON_TYPE } from './body-parsers
 import { allowOrigins } from './cors.js';
 import { linger } from './linger.js';
 import { handleForSurvivor } from './merged-ids.js';
+import { challengeOf } from './oauth.js';
 import { toMusterError, withoutInternals } from './problem.js';
+import { canonicalUrl } from './public-url.js';
 import { redactFor } from './redact-response.js';
 import { onRequestEnd, REQUEST_ENDED } from './request-end.js';
 import { onBodyTimeout, parserError, RECEIVE_TIMEOUT_MS } from './request-timeouts.js';
@@ -92,6 +94,7 @@ export async function createServer(deps: ServerDeps): Promise<FastifyInstance> {
     logger: false,
     bodyLimit: config.MUSTER_MAX_PAYLOAD,
     keepAliveTimeout: 72_000,
+    rewriteUrl: ({ url = '' }) => canonicalUrl(url),
     routerOptions: { maxParamLength: 256 },
     clientErrorHandler: (error, socket) => server.sendParserError(error, socket),
     frameworkErrors: (error, request, reply) => server.sendError(error, request, reply as FastifyReply),
@@ -305,7 +308,8 @@ class Server {
     }
     state.code = error.code;
     const isForOutsiders = state.route?.role === 'guest' || state.route?.tag === 'a2a';
-    return sendProblem(reply, isForOutsiders ? withoutInternals(error) : error, state);
+    const challenge = () => challengeOf(this.#deps.client.instance.config, request.headers, state.route?.path);
+    return sendProblem(reply, isForOutsiders ? withoutInternals(error) : error, state, challenge);
   }
 
   /**

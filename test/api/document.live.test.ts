@@ -174,6 +174,11 @@ describe('every operation', () => {
     expect((await call('callMcp', { headers, body })).status).toBe(202);
     expect((await call('callMcp', { headers, body: { jsonrpc: '2.0' } })).status).toBe(400);
     expect((await call('callMcp', { headers: { accept: 'text/html' }, body })).status).toBe(406);
+    const { url } = await another({ MUSTER_OIDC_ISSUER: 'https://issuer.example', MUSTER_OIDC_AUDIENCE: 'muster' });
+    for (const id of ['showMcpOauthMetadata', 'showOauthMetadata']) {
+      expect((await call(id)).body.code).toBe('ROUTE_NOT_FOUND');
+      expect((await document.call(url, id)).body.authorization_servers).toEqual(['https://issuer.example']);
+    }
   });
 
   it('overview', async () => {
@@ -958,13 +963,19 @@ describe('every error', () => {
       // These routes ignore unknown parameters, which load balancers and existing clients may add.
       const lenient: Record<string, string> = { isReady: 'needs', showTask: 'max_bytes', showDeadLetter: 'max_bytes' };
       const query = { [lenient[id] ?? 'no_such_parameter']: -1 };
-      if (operation.parameters.some((parameter) => parameter.in === 'query'))
+      // So do those of A2A, and they report an unknown version in JSON-RPC.
+      if (operation.parameters.some((parameter) => parameter.in === 'query' && parameter.name !== 'A2A-Version'))
         await meets(main.api.url, id, 'INVALID_INPUT', { query });
       if (operation.requestBody !== undefined && !['uploadArtifact', 'receiveWebhook'].includes(id))
         await meets(main.api.url, id, 'INVALID_INPUT', {
           body: known.id === 'importDeadLetters' ? 'no letter' : { no_such_field: 1 },
         });
     }
+  });
+
+  it('a query that is too long, on every route that has one', async () => {
+    for (const { id } of naming('HEADERS_TOO_LARGE'))
+      await meets(main.api.url, id, 'HEADERS_TOO_LARGE', { query: { long: 'x'.repeat(17_000) } });
   });
 
   it('a body that has the wrong type, is unreadable or is too large, on every route that has one', async () => {
@@ -994,7 +1005,8 @@ describe('every error', () => {
       await meets(url, id, 'FORBIDDEN', { headers, ...body });
     }
     const isAnonymous = document.operations.filter(
-      ({ id, operation }) => operation['x-role'] === undefined && !['receiveWebhook', 'showA2aCard'].includes(id),
+      ({ id, operation }) =>
+        operation['x-role'] === undefined && !/^(receiveWebhook|showA2aCard)$|OauthMetadata$/.test(id),
     );
     for (const { id } of isAnonymous.filter((known) => !('101' in known.operation.responses)))
       expect((await document.call(url, id)).status).toBe(200);

@@ -52,6 +52,8 @@ const ALONE: Readonly<Record<string, string>> = {
 const FOR_PROGRAMS: readonly string[] = [
   'callMcp',
   'showA2aCard',
+  'showMcpOauthMetadata',
+  'showOauthMetadata',
   'callA2a',
   'downloadA2aArtifact',
   'claimTasks',

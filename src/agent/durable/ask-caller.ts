@@ -6,6 +6,7 @@ import { answerSchema } from '../../base/json/published-schema.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { PROTOCOL_LABEL } from '../../features/exposure/contract.js';
+import { NO_CALLER } from '../../features/exposure/rules.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import { requireZod } from '../require-zod.js';
 import type { EventStep } from './step.js';
@@ -24,7 +25,7 @@ export interface AskCallerOptions<Answer = unknown> {
 /** The error for a task whose question nobody would see, or undefined. */
 export function withoutCaller({ parent, labels }: Pick<TaskMessage, 'parent' | 'labels'>): Error | undefined {
   if (parent === undefined && labels?.[PROTOCOL_LABEL] === 'a2a') return undefined;
-  return NotSupported('This task was not started over A2A, so it has no caller to ask', 'Ask a person with decision()');
+  return NotSupported(NO_CALLER, 'Ask a person with decision()');
 }
 
 export function askCallerStep<Answer>(

@@ -80,7 +80,7 @@ export class Handler implements A2ARequestHandler {
 
   async getAgentCard(): Promise<AgentCard> {
     const { instance, capability, url } = this.#deps;
-    return cardOf(await findExposed(instance, 'a2a', capability), url);
+    return cardOf(await findExposed(instance, 'a2a', capability), url, instance.config);
   }
 
   async getAuthenticatedExtendedAgentCard(): Promise<AgentCard> {

@@ -6,51 +6,37 @@ import {
   TaskNotFoundError,
   toJsonRpcError,
   UnsupportedOperationError,
-  VersionNotSupportedError,
 } from '@a2a-js/sdk/errors';
-import { JsonRpcTransportHandler, ServerCallContext } from '@a2a-js/sdk/server';
-import { z } from 'zod';
 import { reportFailure } from '../../base/async/service.js';
 import { MusterError } from '../../base/errors/muster-error.js';
+import { digestOf } from '../../base/json/digest.js';
 import { SSE_TYPE, sseBody, UNBUFFERED } from '../../base/net/sse.js';
-import { validate } from '../../base/validation/validate.js';
 import { ArtifactNotFound } from '../../features/artifacts/errors.js';
 import { findExposed } from '../../features/exposure/exposed.js';
 import { Guest } from '../../features/exposure/guest.js';
+import { publicUrl } from '../public-url.js';
 import { type Call, ok, type RouteResponse } from '../route.js';
 import { artifactResponse } from '../routes/artifacts.js';
-import { cardOf } from './card.js';
+import { cardOf, withLegacyFields } from './card.js';
 import { Handler, ownTask } from './handler.js';
+import { type Dialect, dialectOf, versionOf } from './versions.js';
 
 type A2aCall<Params = object> = Call<Params & { readonly capability: string }>;
 
-/** The library converts values of any other type to text, or fails on them. */
-const wireParams = z.object({
-  message: z
-    .object({
-      parts: z.array(z.object({ text: z.string().nullish(), raw: z.string().nullish(), url: z.string().nullish() })),
-    })
-    .partial()
-    .optional(),
-});
+const CARD_MAX_AGE_S = 60;
 
-/** The endpoint as the caller reaches it. Responses are not cached, so a false header misleads only its sender. */
-function endpointOf({ client, headers, params }: A2aCall): string {
-  const { MUSTER_API_TLS, MUSTER_API_TLS_CERT } = client.instance.config;
-  // Each proxy appends its value, so the first is the caller's.
-  const forwarded = (name: string): string =>
-    String(headers[`x-forwarded-${name}`] ?? '')
-      .split(',', 1)[0]!
-      .trim();
-  const isTls = MUSTER_API_TLS_CERT !== undefined || MUSTER_API_TLS === 'elsewhere' || forwarded('proto') === 'https';
-  const prefix = forwarded('prefix').split('/').filter(Boolean);
-  const path = [...prefix, 'a2a', params.capability].join('/');
-  return `${isTls ? 'https' : 'http'}://${forwarded('host') || headers.host}/${path}`;
-}
+const endpointOf = (call: A2aCall): string =>
+  `${publicUrl(call.client.instance.config, call.headers)}/a2a/${call.params.capability}`;
 
 export async function serveCard(call: A2aCall): Promise<RouteResponse> {
-  const exposed = await findExposed(call.client.instance, 'a2a', call.params.capability);
-  return ok(JSON.stringify(AgentCard.toJSON(cardOf(exposed, endpointOf(call)))));
+  const { instance } = call.client;
+  const card = cardOf(await findExposed(instance, 'a2a', call.params.capability), endpointOf(call), instance.config);
+  const json = versionOf(call) === '1.0' ? AgentCard.toJSON(card) : withLegacyFields(card, instance.config);
+  const etag = `"${digestOf(json)}"`;
+  // Private, because its URLs come from the caller's headers.
+  const headers = { etag, 'cache-control': `private, max-age=${CARD_MAX_AGE_S}`, vary: 'a2a-version, origin' };
+  if (call.headers['if-none-match']?.includes(etag)) return { status: 304, headers };
+  return { status: 200, headers, body: JSON.stringify(json) };
 }
 
 export async function serveArtifact(call: A2aCall<{ task_id: string; name: string }>): Promise<RouteResponse> {
@@ -96,11 +82,9 @@ export async function serveRpc(call: A2aCall): Promise<RouteResponse> {
     if (known === undefined) throw error;
     return ok(JSON.stringify(failure(known)));
   };
-  // Without the header, a client speaks version 0.3.
-  if (!/^1\.\d+(\.\d+)?$/.test(String(headers['a2a-version'])))
-    return refuse(new VersionNotSupportedError("This agent speaks A2A 1.x. Send the header 'A2A-Version: 1.0'."));
+  let dialect: Dialect;
   try {
-    validate(wireParams, body.params ?? {}, 'The request');
+    dialect = dialectOf(versionOf(call), body);
   } catch (error) {
     return refuse(error);
   }
@@ -117,8 +101,7 @@ export async function serveRpc(call: A2aCall): Promise<RouteResponse> {
     },
   });
   const errors: unknown[] = [];
-  const transport = new JsonRpcTransportHandler(reporting(handler, (error) => errors.push(error)));
-  const response = await transport.handle(body, new ServerCallContext());
+  const response = await dialect(reporting(handler, (error) => errors.push(error)));
   if (errors.length > 0) return refuse(errors[0]);
   if (!(Symbol.asyncIterator in response)) return ok(JSON.stringify(response));
 

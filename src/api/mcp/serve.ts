@@ -5,9 +5,11 @@ import { createMcpHandler, McpServer, ProtocolError, ProtocolErrorCode } from '@
 import { z } from 'zod';
 import { onAbort } from '../../base/async/on-abort.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { Forbidden } from '../../base/errors/http-errors.js';
 import { SSE_TYPE, UNBUFFERED } from '../../base/net/sse.js';
 import { hasManyValues, MANY_VALUES } from '../../base/validation/validate.js';
 import { isFields } from '../../wire/values.js';
+import { isOriginAllowed } from '../cors.js';
 import { REQUEST_ENDED } from '../request-end.js';
 import type { Call, RouteResponse } from '../route.js';
 import { SESSION_HEADER, ToolCalls } from './calls.js';
@@ -25,6 +27,8 @@ export async function serveMcpRequest(
   call: Call<unknown, unknown, { method?: string | undefined }>,
 ): Promise<RouteResponse> {
   const { client, body, signal } = call;
+  if (!isOriginAllowed(client.instance.config, call.headers))
+    throw Forbidden("'callMcp'", 'the request comes from a web page whose origin is not in MUSTER_API_CORS_ORIGINS');
   // The SDK validates everything but the arguments, and collects every problem.
   const { params } = call.body as { readonly params?: unknown };
   const protocolPart = { ...body, params: isFields(params) ? { ...params, arguments: undefined } : params };

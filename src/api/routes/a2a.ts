@@ -17,6 +17,11 @@ function a2a(): typeof import('../a2a/serve.js') {
 }
 
 const params = z.strictObject({ capability: name });
+const VERSION = 'The version of the protocol: 1.0 or 0.3. Default: 0.3.';
+const versioned = {
+  query: z.object({ 'A2A-Version': z.string().optional().meta({ description: 'Instead of the header.' }) }),
+  headers: { 'a2a-version': VERSION },
+};
 
 export const a2aRoutes: readonly Route[] = [
   route({
@@ -28,7 +33,11 @@ export const a2aRoutes: readonly Route[] = [
     // The card tells a client how to authenticate.
     role: 'anyone',
     params,
-    responses: { 200: { description: 'The agent card.', content: JSON_TYPE } },
+    ...versioned,
+    responses: {
+      200: { description: 'The agent card.', content: JSON_TYPE },
+      304: { description: 'The card has the ETag of the header If-None-Match.' },
+    },
     errors: ['NOT_EXPOSED', 'STORE_UNAVAILABLE'],
     handle: async (call) => a2a().serveCard(call),
   }),
@@ -41,7 +50,8 @@ export const a2aRoutes: readonly Route[] = [
     summary: 'Call a method of A2A (JSON-RPC)',
     role: 'guest',
     params,
-    headers: { 'a2a-version': 'The version of the protocol, such as 1.0.' },
+    ...versioned,
+    isJsonRpc: true,
     body: z.looseObject({ jsonrpc: z.literal('2.0') }),
     responses: {
       200: { description: 'A JSON-RPC response, or server-sent events that hold one each.', content: JSON_TYPE },

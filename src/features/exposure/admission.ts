@@ -7,6 +7,7 @@ import { TooManyTasks } from './errors.js';
 
 /** A recorded task that is not stored after this time was never accepted, or has expired. */
 const SUBMISSION_MS = 60_000;
+const DAY_MS = 86_400_000;
 
 /** Rejects with TOO_MANY_TASKS. */
 export async function admit(instance: Instance, caller: string, id: string): Promise<void> {
@@ -14,8 +15,12 @@ export async function admit(instance: Instance, caller: string, id: string): Pro
   const { MUSTER_GUEST_TASKS: tasks, MUSTER_GUEST_TASKS_PER_DAY: perDay } = instance.config;
   const record = async (): Promise<boolean> => {
     const admission = await guests.admit(caller, { id, at: clock.now() }, { tasks, perDay });
-    if (admission === 'spent')
-      throw TooManyTasks(`${perDay} tasks a day (MUSTER_GUEST_TASKS_PER_DAY)`, 'try again after 00:00 UTC');
+    if (admission === 'spent') {
+      const details = { retry_after_seconds: Math.ceil((DAY_MS - (clock.now() % DAY_MS)) / 1000) };
+      throw TooManyTasks(`${perDay} tasks a day (MUSTER_GUEST_TASKS_PER_DAY)`, 'try again after 00:00 UTC', {
+        details,
+      });
+    }
     return admission === 'admitted';
   };
   if (await record()) return;

@@ -53,6 +53,12 @@ export function guestKey(caller: string): string {
 /** A handler marks an error as meant for the caller by giving it a code with this prefix. */
 const PUBLIC = 'PUBLIC_';
 
+/** Why askCaller() is refused. */
+export const NO_CALLER = 'This task was not started over A2A, so it has no caller to ask';
+const CANNOT_ASK =
+  'The tool needs to ask its caller a question, which is not possible over MCP. ' +
+  'Call it again with more complete input, or over A2A.';
+
 /**
  * The error of a dead or cancelled task for its owner. Other messages may describe the fleet's internals. `called`: the
  * capability that the owner called, which a handoff may have replaced.
@@ -62,6 +68,8 @@ export function publicError(task: Task, called = task.capability): { code: strin
   if (status === 'cancelled')
     return { code: 'CANCELLED', message: `The task was ${reason === 'refused' ? 'refused' : 'cancelled'}.` };
   const { code = 'ERROR', message = '' } = error ?? {};
+  if (code === 'NOT_SUPPORTED' && message.includes(NO_CALLER) && task.labels?.[PROTOCOL_LABEL] === 'mcp')
+    return { code, message: CANNOT_ASK };
   const ownInputs = [`The input of '${called}'`, "The answer to 'caller:"];
   const isOwnInput = code === 'INVALID_INPUT' && ownInputs.some((start) => message.startsWith(start));
   return { code, message: isOwnInput || code.startsWith(PUBLIC) ? message : 'The task failed.' };

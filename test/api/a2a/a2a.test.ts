@@ -119,7 +119,11 @@ describe('exposure', () => {
     const { body } = await http.ask('GET /a2a/review/.well-known/agent-card.json');
     expect(body).toMatchObject({
       description: 'Reviews a diff.',
-      supportedInterfaces: [{ url: `${http.api.url}/a2a/review`, protocolBinding: 'JSONRPC' }],
+      supportedInterfaces: ['1.0', '0.3'].map((protocolVersion) => ({
+        url: `${http.api.url}/a2a/review`,
+        protocolBinding: 'JSONRPC',
+        protocolVersion,
+      })),
       defaultInputModes: ['application/json', 'text/plain'],
       capabilities: { streaming: true, extensions: [{ params: { input: { required: ['diff'] } } }] },
     });
@@ -135,7 +139,7 @@ describe('exposure', () => {
     const response = await fetch(card, { headers });
     expect(await response.text()).toContain('"url":"https://agents.example/fleet/a2a/review"');
     // Otherwise one caller could choose where others send their tokens.
-    expect(response.headers.get('cache-control')).toBe('no-store');
+    expect(response.headers.get('cache-control')).toBe('private, max-age=60');
     expect(await (await fetch(card)).text()).not.toContain('agents.example');
   });
 
@@ -200,7 +204,7 @@ describe('messages', () => {
     const push = { url: 'https://hooks.example' };
     await expect(send(dan, 'a', {}, { taskPushNotificationConfig: push })).rejects.toMatchObject(NO_PUSH);
     expect((await rpc('review', 'guest.dan', 'CreateTaskPushNotificationConfig', push)).body.error.code).toBe(-32003);
-    expect((await rpc('review', 'guest.dan', 'message/send', {}, '0.3')).body.error.code).toBe(-32009);
+    expect((await rpc('review', 'guest.dan', 'message/send', {}, '0.2')).body.error.code).toBe(-32009);
     expect((await rpc('review', 'guest.dan', 'Unknown', {})).body.error.code).toBe(-32601);
     expect((await dan.listTasks(ListTasksRequest.fromJSON({}))).totalSize).toBe(0);
   });
