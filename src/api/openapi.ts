@@ -1,6 +1,7 @@
 // Generates the OpenAPI 3.1 document from the server's routes and schemas.
 
 import { z } from 'zod';
+import { SSE_TYPE } from '../base/net/sse.js';
 import { REQUEST_SCHEMAS, RESPONSE_SCHEMAS } from '../base/validation/named-schemas.js';
 import { errorTable } from '../features/catalog.js';
 import { FEATURES } from '../operations/catalog.js';
@@ -135,12 +136,13 @@ function responsesOf(route: Route): Json {
   return responses;
 }
 
-function responseOf({ description, schema, content, headers = {} }: ResponseSpec, { role }: Route): Json {
+function responseOf({ description, schema, content, mayStream, headers = {} }: ResponseSpec, { role }: Route): Json {
   const all = {
     ...headers,
     ...(role === 'anyone' ? {} : Object.fromEntries(RATE_HEADERS.map((name) => [name, RATE_DESCRIPTIONS[name]]))),
   };
   const type = content ?? 'application/json';
+  const media = { schema: schema === undefined ? schemaOfType(type) : reference(schema, 'output') };
   return {
     description,
     ...(Object.keys(all).length === 0
@@ -152,12 +154,16 @@ function responseOf({ description, schema, content, headers = {} }: ResponseSpec
         }),
     ...(schema === undefined && content === undefined
       ? {}
-      : { content: { [type]: { schema: schema === undefined ? schemaOfType(type) : reference(schema, 'output') } } }),
+      : { content: { [type]: media, ...(mayStream && { [SSE_TYPE]: { schema: schemaOfType(SSE_TYPE) } }) } }),
   };
 }
 
-/** The schema of a response that has only a content type: any JSON object, or text. */
-const schemaOfType = (type: string): Json => (type === 'application/json' ? { type: 'object' } : { type: 'string' });
+/**
+ * The schema of a response that has only a content type: any JSON object, or text. Events have no type, because some
+ * tools apply the schema to the whole stream, and others to each parsed event.
+ */
+const schemaOfType = (type: string): Json =>
+  type === SSE_TYPE ? {} : { type: type === 'application/json' ? 'object' : 'string' };
 
 const RATE_DESCRIPTIONS: Readonly<Record<(typeof RATE_HEADERS)[number], string>> = {
   'ratelimit-limit': 'Requests per minute allowed for this caller.',

@@ -28,6 +28,8 @@ export interface ResponseSpec {
   readonly schema?: z.ZodType;
   /** Default application/json. */
   readonly content?: string;
+  /** The response may be server-sent events instead. */
+  readonly mayStream?: true;
   readonly headers?: Readonly<Record<string, string>>;
 }
 

@@ -54,7 +54,11 @@ export const a2aRoutes: readonly Route[] = [
     isJsonRpc: true,
     body: z.looseObject({ jsonrpc: z.literal('2.0') }),
     responses: {
-      200: { description: 'A JSON-RPC response, or server-sent events that hold one each.', content: JSON_TYPE },
+      200: {
+        description: 'A JSON-RPC response, or server-sent events that hold one each.',
+        content: JSON_TYPE,
+        mayStream: true,
+      },
     },
     errors: ['NOT_EXPOSED', 'OVERLOADED', 'TOO_MANY_TASKS', 'THROTTLED', 'BROKER_UNAVAILABLE'],
     handle: async (call) => a2a().serveRpc(call),

@@ -22,7 +22,11 @@ const callMcp = route({
   isJsonRpc: true,
   body: z.looseObject({ jsonrpc: z.literal('2.0'), method: z.string().optional() }),
   responses: {
-    200: { description: 'The JSON-RPC response, as JSON or as server-sent events.', content: JSON_TYPE },
+    200: {
+      description: 'The JSON-RPC response, as JSON or as server-sent events.',
+      content: JSON_TYPE,
+      mayStream: true,
+    },
     202: { description: 'The notification was accepted.' },
     400: error,
     404: error,
