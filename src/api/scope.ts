@@ -7,6 +7,7 @@ import { splitTaskId } from '../base/names.js';
 import type { Scope } from '../features/access/contract.js';
 import { forbiddenCapability, tenantWithin } from '../features/access/rules.js';
 import { LetterNotFound } from '../features/dead-letters/errors.js';
+import type { DeadLetterStore } from '../features/dead-letters/store.js';
 import { TaskNotFound } from '../features/tasks/errors.js';
 import { areInScope, isInScope, isTreeInScope } from '../features/tasks/scope.js';
 import type { TaskStore } from '../features/tasks/store.js';
@@ -31,7 +32,7 @@ export async function handleInScope(
   if (scope === undefined) return handle(call);
   const what = `'${route.id}'`;
   const { work, filters, calls, refuses } = scopingOf(route);
-  const { tasks } = call.client.instance.ports;
+  const { tasks, letters } = call.client.instance.ports;
   const part = route.method === 'GET' ? 'query' : 'body';
   const input = (route.bodyType === undefined ? call[part] : undefined) as Fields | undefined;
   const given = { ...input, ...(call.params as Fields) } as never;
@@ -39,7 +40,9 @@ export async function handleInScope(
   const called = calls?.(given).filter((name) => name !== undefined) ?? [];
   const why = refuses?.(given, scope) ?? forbiddenCapability(scope.capabilities, called);
   if (why !== undefined) throw Forbidden(what, why);
-  for (const named of work?.(given) ?? []) if (named !== undefined) await requireWork(tasks, scope, named, what);
+  for (const named of work?.(given) ?? [])
+    if (named !== undefined && !(await isOwnLetter(letters, scope, named)))
+      await requireWork(tasks, scope, named, what);
   if (filters === undefined || filters.unless?.(given) === true) return handle(call);
 
   const { in: field, item } = filters;
@@ -77,6 +80,14 @@ export function scopeGuard({ principal: { scope }, client }: Pick<Call, 'princip
       checked.add(id);
     }
   };
+}
+
+/** A dead letter may outlast its task. It is then judged as the lists of dead letters judge it. */
+async function isOwnLetter(letters: DeadLetterStore, { tenants, capabilities }: Scope, work: Work): Promise<boolean> {
+  const letter = work.kind === 'letter' ? await letters.find(work.id) : undefined;
+  if (letter === undefined) return false;
+  const isOfTenant = tenants?.some((tenant) => tenant === letter.tenant) ?? true;
+  return isOfTenant && (capabilities?.includes(letter.capability) ?? true);
 }
 
 async function requireWork(tasks: TaskStore, scope: Scope, work: Work, what: string): Promise<void> {

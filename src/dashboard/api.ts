@@ -45,6 +45,8 @@ export function signIn(given: string): void {
 
 /** Shows the sign-in form. The API's reason helps only if there were credentials to reject. */
 export function requireSignIn(reason: string): void {
+  // The next credentials may have another scope.
+  caller.value = undefined;
   signInReason.value ??= key.value === undefined ? 'This installation requires you to sign in.' : reason;
 }
 

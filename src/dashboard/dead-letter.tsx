@@ -30,7 +30,7 @@ export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly 
               label="Replay only this one"
               run={async () => {
                 if (text !== undefined) throw new Problem(0, 'NOT_SAVED', 'Save the input first, or cancel the edit.');
-                const select = { ids: [found.id] };
+                const select = { ids: [found.id], tenant: found.tenant, capability: found.capability };
                 requireReplayed(await call('POST', '/api/v1/dead-letters/replay', { select }));
                 reload();
               }}

@@ -1,6 +1,6 @@
 // Permanently failed tasks, grouped by error: inspect one, fix its input, and replay the group.
 
-import { useRef } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import type { DeadLetter, DeadLetterGroup, LetterChange } from '../features/dead-letters/contract.js';
 import { withoutStepIds } from '../features/tasks/rules/error-line.js';
 import { DeadLetterPanel } from './dead-letter.js';
@@ -9,15 +9,18 @@ import type { listDeadLetters } from '../operations/dead-letters.js';
 import { Ago, WithData } from './components.js';
 import { count } from './format.js';
 import { useLoad } from './load.js';
-import { Replay, ReplayProgress } from './replay.js';
+import { Replay, ReplayOutcome, ReplayProgress } from './replay.js';
 import { address, at, go, setQuery } from './router.js';
+import { isScoped, letterFilters, listUrl } from './scope/scope.js';
 import type { Page, ResponseOf } from './types.js';
 import { shortId } from './work/rows.js';
 
 export function Failures() {
   const { path, query } = address.value;
   const letter = query.get('letter') ?? undefined;
-  const groups = useLoad<Page<DeadLetterGroup>>('/api/v1/dead-letters/groups?limit=1000');
+  const { capability } = letterFilters();
+  const groups = useLoad<Page<DeadLetterGroup>>(listUrl('/api/v1/dead-letters/groups', { capability, limit: 1000 }));
+  const [outcome, setOutcome] = useState<string | undefined>(undefined);
   // A link from a task identifies only its dead letter, not the group.
   const linked = useLoad<DeadLetter>(
     letter === undefined ? undefined : `/api/v1/dead-letters/${encodeURIComponent(letter)}?max_bytes=0`,
@@ -35,7 +38,16 @@ export function Failures() {
           wanted === undefined && letter === undefined ? (groupOf(first.current) ?? sorted[0]) : groupOf(wanted);
         first.current = chosen?.fingerprint;
         const replay = query.get('replay');
-        const progress = replay !== null && <ReplayProgress key={replay} id={replay} reload={groups.reload} />;
+        const progress =
+          replay !== null && !isScoped() ? (
+            <ReplayProgress key={replay} id={replay} reload={groups.reload} />
+          ) : (
+            outcome !== undefined && (
+              <div role="status" class="answer">
+                <ReplayOutcome text={outcome} hide={() => setOutcome(undefined)} />
+              </div>
+            )
+          );
         if (sorted.length === 0)
           return (
             <>
@@ -55,7 +67,7 @@ export function Failures() {
                 {sorted.slice(0, 100).map((group) => (
                   <li key={group.fingerprint} class={group === chosen ? 'chosen' : ''}>
                     <a
-                      href={at(['failures', group.fingerprint], replay === null ? {} : { replay })}
+                      href={at(['failures', group.fingerprint], { capability, replay: replay ?? undefined })}
                       data-row
                       aria-current={group === chosen ? 'true' : undefined}
                     >
@@ -78,6 +90,7 @@ export function Failures() {
                   group={chosen}
                   letter={isGone ? undefined : letter}
                   reload={groups.reload}
+                  onReplayed={setOutcome}
                 />
               ) : (
                 (wanted !== undefined || isGone) && (
@@ -103,14 +116,16 @@ interface GroupProps {
   readonly group: DeadLetterGroup;
   readonly letter: string | undefined;
   readonly reload: () => void;
+  readonly onReplayed: (outcome: string) => void;
 }
 
 const PAGE = 20;
 
-function Group({ group, letter, reload }: GroupProps) {
+function Group({ group, letter, reload, onReplayed }: GroupProps) {
+  const { tenant, capability } = letterFilters();
   const shown = Number(address.value.query.get('shown') ?? PAGE);
   const letters = useLoad<ResponseOf<typeof listDeadLetters>>(
-    `/api/v1/dead-letters?fingerprint=${group.fingerprint}&limit=${shown}`,
+    listUrl('/api/v1/dead-letters', { capability, fingerprint: group.fingerprint, limit: shown }),
   );
   // Keep showing the previous list until the longer one arrives.
   const listed = useRef(letters);
@@ -140,14 +155,19 @@ function Group({ group, letter, reload }: GroupProps) {
         <dd>
           first <Ago at={group.first_seen} />, last <Ago at={group.last_seen} />
         </dd>
-        <dt>Changes</dt>
-        <dd>
-          {group.changes.length === 0
-            ? 'nothing has changed'
-            : group.changes.map((each) => <Change key={JSON.stringify(each)} change={each} />)}
-        </dd>
+        {/* Successes are not recorded by tenant. */}
+        {(tenant === undefined || group.changes.length > 0) && (
+          <>
+            <dt>Changes</dt>
+            <dd>
+              {group.changes.length === 0
+                ? 'nothing has changed'
+                : group.changes.map((each) => <Change key={JSON.stringify(each)} change={each} />)}
+            </dd>
+          </>
+        )}
       </dl>
-      <Replay group={group} reload={changed} />
+      <Replay group={group} reload={changed} onReplayed={onReplayed} />
       <WithData of={listed.current}>
         {({ items, next }) => {
           const isListed = next !== undefined || items.some(({ id }) => id === first.current);

@@ -1,7 +1,7 @@
 // Keyboard shortcuts for screens, rows and the main button. A shortcut only focuses a button; Enter presses it.
 
 export const KEYS: readonly (readonly [string, string])[] = [
-  ['1 to 7', 'go to a screen'],
+  ['1, 2, …', 'go to a screen'],
   ['/', 'search by id, text or filters'],
   ['j, k', 'next and previous row; Enter opens it'],
   ['a, x', 'focus Approve or Refuse; Enter presses it'],

@@ -2,7 +2,7 @@
 import { type ComponentType, render } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { CallerInfo } from '../features/access/contract.js';
-import { caller, get, key, signInReason } from './api.js';
+import { caller, get, key, type Problem, signInReason } from './api.js';
 import { ApprovalCount } from './approvals/count.js';
 import { Approvals } from './approvals/inbox.js';
 import { Charts } from './charts/screen.js';
@@ -10,11 +10,21 @@ import { ExecutionScreen } from './execution/screen.js';
 import { Failures } from './failures.js';
 import { Fleet } from './fleet.js';
 import { KEYS, listenToKeys } from './keys.js';
-import { type Connection, connection, disconnectedAt, reconnect, type Subscription, setSubscription } from './live.js';
+import {
+  type Connection,
+  connection,
+  disconnectedAt,
+  onChange,
+  reconnect,
+  type Subscription,
+  setSubscription,
+} from './live.js';
 import { Now } from './now.js';
 import './base.css';
-import { formatTime, Question } from './components.js';
+import { ErrorMessage, formatTime, Question } from './components.js';
 import { address, at, followLinks, go } from './router.js';
+import { ScopeBar, ScopeName } from './scope/bar.js';
+import { isScoped } from './scope/scope.js';
 import { Sessions, VoteScreen } from './sessions.js';
 import { SignIn } from './sign-in/form.js';
 import { endSession, resumeSession } from './sign-in/session.js';
@@ -33,6 +43,8 @@ interface Screen {
   readonly under?: string;
   /** Shown if the URL has no id. */
   readonly list?: ComponentType;
+  /** It shows only work, so scoped credentials may use it, and it can be restricted to a tenant. */
+  readonly isOfWork?: true;
 }
 
 const WORK = ['task.*', 'run.*', 'workflow.#'];
@@ -44,22 +56,61 @@ const THREADS = ['thread.*', 'agent.message.*'];
 /** Keyed by the first path segment. Screens without `under` appear in the navigation bar, in this order. */
 const SCREENS: Readonly<Record<string, Screen>> = {
   '': { title: 'Now', show: Now, subscription: { pattern: [...FLEET, 'letter.*', 'vote.*', 'agent.action.*'] } },
-  work: { title: 'Work', show: Work, subscription: { pattern: WORK } },
-  approvals: { title: 'Approvals', show: Approvals, subscription: { pattern: [...WORK, 'agent.action.*'] } },
+  work: { title: 'Work', show: Work, subscription: { pattern: WORK }, isOfWork: true },
+  approvals: {
+    title: 'Approvals',
+    show: Approvals,
+    subscription: { pattern: [...WORK, 'agent.action.*'] },
+    isOfWork: true,
+  },
   failures: {
     title: 'Failures',
     show: Failures,
     subscription: { pattern: ['letter.*', 'task.dead', 'task.redriven'] },
+    isOfWork: true,
   },
   charts: { title: 'Charts', show: Charts, subscription: { pattern: ['store.*'] } },
   fleet: { title: 'Fleet', show: Fleet, subscription: { pattern: FLEET } },
   sessions: { title: 'Sessions', show: Sessions, subscription: { pattern: GROUP } },
   threads: { title: 'Threads', show: Thread, subscription: { pattern: THREADS }, under: 'sessions', list: Threads },
   votes: { title: 'Vote', show: VoteScreen, subscription: { pattern: ['vote.*'] }, under: 'sessions', list: Sessions },
-  runs: { title: 'Execution', show: ExecutionScreen, subscription: { pattern: WORK }, under: 'work', list: Work },
-  submit: { title: 'New task', show: Submit, subscription: { pattern: ['agent.*'] }, under: 'work' },
+  runs: {
+    title: 'Execution',
+    show: ExecutionScreen,
+    subscription: { pattern: WORK },
+    under: 'work',
+    list: Work,
+    isOfWork: true,
+  },
+  submit: { title: 'New task', show: Submit, subscription: { pattern: ['agent.*'] }, under: 'work', isOfWork: true },
 };
-const NAV_ITEMS = Object.entries(SCREENS).filter(([, { under }]) => under === undefined);
+const isAllowed = ({ isOfWork }: Screen): boolean => isOfWork === true || !isScoped();
+const navItems = () => Object.entries(SCREENS).filter(([, screen]) => screen.under === undefined && isAllowed(screen));
+
+/** Loads the caller, whose scope decides which requests the screens may make. Returns why it is unknown. */
+function useCaller(): string | undefined {
+  const [problem, setProblem] = useState<string | undefined>(undefined);
+  useEffect(() => {
+    if (signInReason.value !== undefined) return;
+    let isCurrent = true;
+    const load = (): void =>
+      void get<CallerInfo>('/api/v1/me').then(
+        (found) => {
+          if (!isCurrent) return;
+          caller.value = found;
+          setProblem(undefined);
+        },
+        (error: Problem) => isCurrent && setProblem(error.status === 401 ? undefined : error.message),
+      );
+    load();
+    const stop = onChange(() => caller.value === undefined && load());
+    return () => {
+      isCurrent = false;
+      stop();
+    };
+  }, [key.value, signInReason.value, connection.value === 'live']);
+  return problem;
+}
 
 /** The last visited URL of each list, with its filters. Esc returns there. */
 const lists = new Map<string, string>();
@@ -74,14 +125,24 @@ function Dashboard() {
   // A run's screen ignores the events of other runs.
   const run = name === 'runs' ? id?.split('.', 1)[0] : undefined;
   const reason = signInReason.value;
-  const isLive = connection.value === 'live';
+  const problem = useCaller();
+  const isRefused = screen !== undefined && !isAllowed(screen);
   useEffect(() => {
-    const show = (found?: CallerInfo): void => {
-      caller.value = found;
-    };
-    // If this fails, the screen's own request shows the error.
-    get<CallerInfo>('/api/v1/me').then(show, () => show());
-  }, [key.value, isLive]);
+    if (isRefused) go(at(['work']), { replace: true });
+  }, [isRefused]);
+  const hasScopeBar =
+    screen?.isOfWork && Screen !== ExecutionScreen && (Screen !== Submit || caller.value?.scope?.tenants);
+  const content = () => {
+    if (reason !== undefined) return <SignIn reason={reason} />;
+    if (caller.value === undefined) return problem !== undefined && <ErrorMessage>{problem}</ErrorMessage>;
+    if (Screen === undefined) return <NotFound />;
+    return (
+      <>
+        {hasScopeBar && <ScopeBar screen={name} />}
+        {!isRefused && <Screen />}
+      </>
+    );
+  };
   useEffect(() => {
     document.title = `${screen?.title ?? 'Not found'} · Muster`;
   }, [screen, id === undefined]);
@@ -89,7 +150,7 @@ function Dashboard() {
     if (screen !== undefined) setSubscription({ ...screen.subscription, ...(run !== undefined && { run }) });
   }, [screen, run]);
   useEffect(() => {
-    if (id === undefined) lists.set(name, at(path) + (query.size === 0 ? '' : `?${query}`));
+    if (id === undefined) lists.set(name, at(path, { tenant: undefined }) + (query.size === 0 ? '' : `?${query}`));
     // Move the focus, so that keyboard and screen reader users continue in the new screen.
     const isFirst = shown.current === undefined;
     if (!isFirst && (shown.current !== name || document.activeElement === document.body))
@@ -101,7 +162,7 @@ function Dashboard() {
       <Bar place={screen?.under ?? name} />
       <main ref={main} tabIndex={-1}>
         {reason === undefined && <DisconnectedBanner />}
-        {reason !== undefined ? <SignIn reason={reason} /> : Screen === undefined ? <NotFound /> : <Screen />}
+        {content()}
       </main>
       <Question />
       <ShortcutsDialog />
@@ -123,7 +184,7 @@ function Bar({ place }: { readonly place: string }) {
         Muster
       </a>
       <nav aria-label="Screens">
-        {NAV_ITEMS.map(([name, { title }]) => (
+        {navItems().map(([name, { title }]) => (
           <a key={name} href={at(name === '' ? [] : [name])} aria-current={name === place ? 'page' : undefined}>
             {title}
             {name === 'approvals' && <ApprovalCount />}
@@ -139,6 +200,7 @@ function Bar({ place }: { readonly place: string }) {
       {key.value !== undefined && (
         <span class="soft">
           {caller.value !== undefined && `${caller.value.label ?? caller.value.name}, ${caller.value.role} `}
+          <ScopeName />
           <button type="button" class="small" onClick={endSession}>
             Sign out
           </button>
@@ -169,6 +231,11 @@ const NotFound = () => (
   </>
 );
 
+function goToItem(position: number): void {
+  const [name] = navItems()[position] ?? [];
+  if (name !== undefined) go(at(name === '' ? [] : [name]));
+}
+
 function ShortcutsDialog() {
   const dialog = useRef<HTMLDialogElement>(null);
   const [isFirst, setFirst] = useState(true);
@@ -176,7 +243,7 @@ function ShortcutsDialog() {
     if (!isFirst) return;
     setFirst(false);
     listenToKeys({
-      ...Object.fromEntries(NAV_ITEMS.map(([name], i) => [`${i + 1}`, () => go(at(name === '' ? [] : [name]))])),
+      ...Object.fromEntries(Array.from({ length: 9 }).map((_, i) => [`${i + 1}`, () => goToItem(i)])),
       '/': () => document.getElementById('find')?.focus(),
       '?': () => dialog.current?.showModal(),
       Escape() {

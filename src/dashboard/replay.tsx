@@ -2,36 +2,50 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { DeadLetterGroup } from '../features/dead-letters/contract.js';
 import type { BackgroundReplay } from '../features/dead-letters/replays/contract.js';
-import type { planReplay } from '../operations/dead-letter-changes.js';
+import type { planReplay, replayDeadLetters } from '../operations/dead-letter-changes.js';
 import { call } from './api.js';
 import { Action, ask, post, WithData } from './components.js';
 import { count } from './format.js';
 import { useLoad } from './load.js';
 import { setQuery } from './router.js';
+import { isScoped, letterFilters } from './scope/scope.js';
 import type { ResponseOf } from './types.js';
 
 type Plan = ResponseOf<typeof planReplay>;
+type Report = ResponseOf<typeof replayDeadLetters>;
 
 interface ReplayProps {
   readonly group: DeadLetterGroup;
   readonly reload: () => void;
+  /** Receives the outcome of a replay that did not run in the background. */
+  readonly onReplayed: (outcome: string) => void;
 }
 
-export function Replay({ group: { fingerprint, count: all, capabilities, last_seen: until }, reload }: ReplayProps) {
+export function Replay({
+  group: { fingerprint, count: all, capabilities, last_seen: until },
+  reload,
+  onReplayed,
+}: ReplayProps) {
   const [first, setFirst] = useState(1);
   const [rate, setRate] = useState(50);
   const [to, setTo] = useState('');
   const [plan, setPlan] = useState<Plan | undefined>(undefined);
   // Select only the dead letters counted here. More may arrive in the meantime.
-  const select = { fingerprint, until };
+  const select = { ...letterFilters(), fingerprint, until };
   const options = {
     select,
     rate,
     ...(all > first && { canary: first }),
     ...(to.trim() !== '' && { to: { capability: to.trim() } }),
   };
-  // A manager runs the replay, so it continues if this tab is closed. Its id is kept in the URL.
   const replay = async (): Promise<void> => {
+    // Scoped credentials cannot replay in the background.
+    if (isScoped()) {
+      const report = await call<Report>('POST', '/api/v1/dead-letters/replay', options);
+      onReplayed(endOf({ ...report, refused: report.refused.length, refusals: report.refused }));
+      return reload();
+    }
+    // A manager runs the replay, so it continues if this tab is closed. Its id is kept in the URL.
     const { id } = await call<{ id: string }>('POST', '/api/v1/dead-letters/replay', { ...options, background: true });
     setQuery({ replay: id });
   };
@@ -109,12 +123,7 @@ export function ReplayProgress({ id, reload }: { readonly id: string; readonly r
               <Action label="Stop" run={() => post(`${path}/stop`).then(replay.reload)} />
             </>
           ) : (
-            <>
-              {endOf(found)}{' '}
-              <button type="button" class="small" onClick={() => setQuery({ replay: undefined })}>
-                Hide
-              </button>
-            </>
+            <ReplayOutcome text={endOf(found)} hide={() => setQuery({ replay: undefined })} />
           )
         }
       </WithData>
@@ -122,7 +131,21 @@ export function ReplayProgress({ id, reload }: { readonly id: string; readonly r
   );
 }
 
-function endOf({ selected, redriven, refused, refusals, canary, stopped, why }: BackgroundReplay): string {
+export const ReplayOutcome = ({ text, hide }: { readonly text: string; readonly hide: () => void }) => (
+  <>
+    {text}{' '}
+    <button type="button" class="small" onClick={hide}>
+      Hide
+    </button>
+  </>
+);
+
+interface Outcome extends Pick<BackgroundReplay, 'selected' | 'redriven' | 'refused' | 'canary' | 'why'> {
+  readonly refusals: Report['refused'];
+  readonly stopped?: string | undefined;
+}
+
+function endOf({ selected, redriven, refused, refusals, canary, stopped, why }: Outcome): string {
   const bad = refused === 0 ? '' : ` ${refused} refused: ${refusals[0]?.why ?? 'see the command muster replay show'}`;
   if (stopped === undefined) return `${count(redriven, 'task')} replayed.${bad}`;
   const failed = canary?.failed ?? 0;

@@ -1,6 +1,8 @@
 // The budget and labels of the submit form: from what the user typed to request fields, flags and SDK options.
 import type { RootFields } from '../features/tasks/contract.js';
 
+export type TaskFields = RootFields & { readonly tenant?: string | undefined };
+
 export interface TypedRoot {
   readonly budget: string;
   readonly asks: boolean;
@@ -39,15 +41,19 @@ export function rootFieldsOf(typed: TypedRoot): RootFields {
 }
 
 /** The CLI flags, each preceded by a space. */
-export function rootFlags({ budget = {}, on_budget_spent, labels = {} }: RootFields, quoted: (text: string) => string) {
+export function rootFlags(
+  { budget = {}, on_budget_spent, labels = {}, tenant }: TaskFields,
+  quoted: (text: string) => string,
+) {
   const flags = (flag: string, values: object): string[] =>
     Object.entries(values).map(([name, value]) => ` ${flag} ${quoted(`${name}=${value}`)}`);
   const policy = on_budget_spent === undefined ? [] : [` --on-budget-spent ${on_budget_spent}`];
-  return [...flags('--budget', budget), ...policy, ...flags('--label', labels)].join('');
+  const owner = tenant === undefined ? [] : [` --tenant ${tenant}`];
+  return [...owner, ...flags('--budget', budget), ...policy, ...flags('--label', labels)].join('');
 }
 
 /** The last argument of client.submit(), preceded by a comma; '' without options. */
-export function rootArgument({ budget, on_budget_spent: onBudgetSpent, labels }: RootFields): string {
-  const options = JSON.stringify({ budget, onBudgetSpent, labels });
+export function rootArgument({ budget, on_budget_spent: onBudgetSpent, labels, tenant }: TaskFields): string {
+  const options = JSON.stringify({ tenant, budget, onBudgetSpent, labels });
   return options === '{}' ? '' : `, ${options}`;
 }

@@ -30,9 +30,10 @@ function decode(name: string): string {
   }
 }
 
-/** A screen's URL: at(['runs', id]) is '/ui/runs/<id>'. Undefined parameters are omitted. */
+/** A screen's URL: at(['runs', id]) is '/ui/runs/<id>'. Undefined parameters are omitted. It keeps the tenant. */
 export function at(names: readonly string[], query: Readonly<Record<string, string | undefined>> = {}): string {
-  const given = Object.entries(query).filter((each): each is [string, string] => each[1] !== undefined);
+  const tenant = address.value.query.get('tenant') ?? undefined;
+  const given = Object.entries({ tenant, ...query }).filter((each): each is [string, string] => each[1] !== undefined);
   const search = new URLSearchParams(given).toString();
   return [BASE, ...names.map(encodeURIComponent)].join('/') + (search === '' ? '' : `?${search}`);
 }

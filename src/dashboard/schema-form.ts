@@ -2,7 +2,7 @@
 
 import { intendedSchema } from '../base/json/intended-schema.js';
 import type { RootFields } from '../features/tasks/contract.js';
-import { rootArgument, rootFlags } from './root-fields.js';
+import { rootArgument, rootFlags, type TaskFields } from './root-fields.js';
 
 export interface Field {
   readonly name: string;
@@ -111,7 +111,7 @@ export function programs(
   api: Api,
   capability: string,
   input: unknown,
-  root: RootFields = {},
+  root: TaskFields = {},
 ): Readonly<Record<string, string>> {
   const json = JSON.stringify(input);
   const body = JSON.stringify({ capability, parameters: input, ...root });

@@ -6,17 +6,56 @@ import type { AgentRecord } from '../features/registry/contract.js';
 import type { RootFields } from '../features/tasks/contract.js';
 import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import { WORKFLOW_TAG } from '../features/workflows/rules.js';
-import { call, Problem, thisApi } from './api.js';
+import { call, caller, Problem, thisApi } from './api.js';
 import { Action, Code, ErrorMessage, WithData } from './components.js';
 import { Fields } from './fields.js';
 import { type Loaded, useLoad } from './load.js';
-import { rootFieldsOf, type TypedRoot } from './root-fields.js';
+import { rootFieldsOf, type TaskFields, type TypedRoot } from './root-fields.js';
 import { address, at, go, setQuery } from './router.js';
 import { type Field, fieldsOf, inputOf, jsonOf, patternPrograms, programs } from './schema-form.js';
+import { currentTenant, isScoped } from './scope/scope.js';
 import { SubmitRun } from './submit-run.js';
 import type { Page } from './types.js';
 
-export function Submit() {
+export const Submit = () => (isScoped() ? <SubmitInScope /> : <SubmitToFleet />);
+
+/** Scoped credentials cannot read the agents, so there are no schemas to build a form from. */
+function SubmitInScope() {
+  const { tenants, capabilities } = caller.value?.scope ?? {};
+  const [capability, setCapability] = useState(capabilities?.[0] ?? '');
+  const choose = ({ currentTarget }: { readonly currentTarget: { readonly value: string } }): void =>
+    setCapability(currentTarget.value.trim());
+  const owner = tenants && { tenant: currentTenant() };
+  return (
+    <>
+      <h1>New task</h1>
+      <form class="filters" onSubmit={(event) => event.preventDefault()}>
+        <label for="capability">
+          Capability
+          {capabilities === undefined ? (
+            <input id="capability" autocomplete="off" onInput={choose} />
+          ) : (
+            <select id="capability" value={capability} onChange={choose}>
+              <Options label="In your scope" names={capabilities} />
+            </select>
+          )}
+        </label>
+      </form>
+      {capability !== '' && (
+        <Input
+          fields={undefined}
+          send={(parameters, root) => submitTask(capability, parameters, { ...root, ...owner })}
+          programs={(input, root) => programs(thisApi(), capability, input, { ...root, ...owner })}
+        />
+      )}
+    </>
+  );
+}
+
+const submitTask = async (capability: string, parameters: unknown, fields: TaskFields): Promise<string> =>
+  (await call<{ id: string }>('POST', '/api/v1/tasks', { capability, parameters, ...fields })).id;
+
+function SubmitToFleet() {
   const capability = address.value.query.get('capability') ?? '';
   const overview = useLoad<Overview>('/api/v1/overview');
   const agents = useLoad<Page<AgentRecord>>(
@@ -101,9 +140,7 @@ function Choose({ known, capability, agents }: ChooseProps) {
                 <Input
                   key={capability}
                   fields={fieldsOf(offer.current?.parameters)}
-                  send={async (parameters, root) =>
-                    (await call<{ id: string }>('POST', '/api/v1/tasks', { capability, parameters, ...root })).id
-                  }
+                  send={(parameters, root) => submitTask(capability, parameters, root)}
                   programs={(input, root) => programs(thisApi(), capability, input, root)}
                 />
               </>

@@ -3,6 +3,7 @@ import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { Inbox } from '../../features/approvals/contract.js';
 import { caller, get } from '../api.js';
+import { currentTenant, listUrl } from '../scope/scope.js';
 
 /** Each screen subscribes only to its own events, so the count is polled. */
 const POLL_MS = 10_000;
@@ -23,8 +24,10 @@ export function recount(): void {
   const show = (found?: Inbox): void => {
     if (request === requests) setWaiting(found?.total);
   };
+  // With a scope of capabilities, the total counts only the items of the page.
+  const limit = caller.value?.scope?.capabilities === undefined ? 1 : 50;
   // If this fails, the screen's own request shows the error.
-  get<Inbox>('/api/v1/approvals/inbox?limit=1').then(show, () => show());
+  get<Inbox>(listUrl('/api/v1/approvals/inbox', { limit })).then(show, () => show());
 }
 
 export function ApprovalCount() {
@@ -34,6 +37,6 @@ export function ApprovalCount() {
     recount();
     const timer = setInterval(() => document.hidden || recount(), POLL_MS);
     return () => clearInterval(timer);
-  }, [isSignedIn]);
+  }, [isSignedIn, currentTenant()]);
   return isSignedIn && waiting.value ? <span class="badge">{waiting.value.toLocaleString('en')}</span> : null;
 }

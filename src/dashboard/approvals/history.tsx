@@ -3,12 +3,13 @@ import type { PastDecision } from '../../features/approvals/contract.js';
 import { Ago, Command, Mark, WithData } from '../components.js';
 import { useLoad } from '../load.js';
 import { address, at } from '../router.js';
+import { listUrl } from '../scope/scope.js';
 import type { Page } from '../types.js';
 
 export function History({ children: tabs }: { readonly children: preact.ComponentChild }) {
   const cursor = address.value.query.get('cursor');
   const page = useLoad<Page<PastDecision>>(
-    `/api/v1/approvals/decisions?limit=50${cursor ? `&cursor=${encodeURIComponent(cursor)}` : ''}`,
+    listUrl('/api/v1/approvals/decisions', { limit: 50, cursor: cursor || undefined }),
   );
   return (
     <>

@@ -10,6 +10,7 @@ import { useLoad } from '../load.js';
 import { Conversation } from '../panel/conversation.js';
 import { Value } from '../panel/value.js';
 import { address, at, setQuery } from '../router.js';
+import { listUrl } from '../scope/scope.js';
 import { commandOf, KIND_LABELS, requestsOf, wordingOf } from './answer.js';
 import { setWaiting } from './count.js';
 import { ApprovalForm } from './form.js';
@@ -33,9 +34,7 @@ export function Approvals() {
 function Waiting({ children: tabs }: { readonly children: preact.ComponentChild }) {
   const { query } = address.value;
   const cursor = query.get('cursor') ?? undefined;
-  const inbox = useLoad<Inbox>(
-    `/api/v1/approvals/inbox?limit=50${cursor ? `&cursor=${encodeURIComponent(cursor)}` : ''}`,
-  );
+  const inbox = useLoad<Inbox>(listUrl('/api/v1/approvals/inbox', { limit: 50, cursor: cursor || undefined }));
   const items = inbox.data?.items ?? [];
   const id = query.get('item') ?? items[0]?.id;
   const selected = items.find((item) => item.id === id);

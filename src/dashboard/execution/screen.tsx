@@ -1,8 +1,9 @@
 // The execution screen: a summary, the tree of tasks and steps on a timeline, and the panel of the selected one.
-import { useEffect, useRef } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { WithData } from '../components.js';
 import { Panel } from '../panel/panel.js';
 import { address } from '../router.js';
+import { isScoped } from '../scope/scope.js';
 import './execution.css';
 import { defaultItem, selectedItem } from './selection.js';
 import { Summary } from './summary.js';
@@ -11,7 +12,26 @@ import { Views } from './views.js';
 
 export function ExecutionScreen() {
   const id = address.value.path[1] ?? '';
+  const [refused, setRefused] = useState<string | undefined>(undefined);
+  return refused === id ? <TaskAlone id={id} /> : <Whole id={id} onRefused={setRefused} />;
+}
+
+/** For a task in the scope of the credentials, whose tree is not. */
+const TaskAlone = ({ id }: { readonly id: string }) => (
+  <div class="execution-alone">
+    <h1>Task</h1>
+    <p class="soft">Its execution includes work outside your scope, so only the task is shown.</p>
+    <Panel task={id} execution={undefined} node={undefined} />
+  </div>
+);
+
+function Whole({ id, onRefused }: { readonly id: string; readonly onRefused: (id: string) => void }) {
   const loaded = useExecution(id);
+  const isRefused = isScoped() && loaded.problem?.status === 403;
+  useEffect(() => {
+    if (isRefused) onRefused(id);
+  }, [isRefused, id]);
+  if (isRefused) return null;
   return (
     <WithData of={loaded} title={id}>
       {(found) => <Loaded key={found.execution.root} {...found} id={id} reload={loaded.reload} />}

@@ -15,14 +15,14 @@ export function Actions({ offers, reload }: { readonly offers: readonly Offer[];
     if (letter !== undefined) requireReplayed(response);
     reload();
   };
-  const letter = offers.find((offer) => offer.letter !== undefined)?.letter;
+  const { letter, filters } = offers.find((offer) => offer.letter !== undefined) ?? {};
   return (
     <div class="actions left">
       {offers.map((offer) => (
         <Action key={offer.label} label={offer.label} main={offer.isMain} run={() => perform(offer)} />
       ))}
       {letter !== undefined && (
-        <a class="button" href={at(['failures'], { letter })}>
+        <a class="button" href={at(['failures'], { ...filters, letter })}>
           Edit and replay
         </a>
       )}

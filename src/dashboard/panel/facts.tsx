@@ -35,7 +35,7 @@ const budgetText = ({ limits, spent }: Budget): string =>
     .join(', ');
 
 export function Facts({ details: { task, budget, trace } }: { readonly details: TaskDetails }) {
-  const { id, capability, agent, priority, labels = {}, locks, submitted_at, finished_at } = task;
+  const { id, capability, tenant, agent, priority, labels = {}, locks, submitted_at, finished_at } = task;
   const chips = Object.entries(labels).map(([name, value]) => (
     <a key={name} class="chip" href={at(['work'], { list: 'tasks', label: `${name}=${value}` })}>
       {name}: {value}
@@ -46,6 +46,7 @@ export function Facts({ details: { task, budget, trace } }: { readonly details: 
       <Fact name="Capability">
         <a href={at(['work'], { capability })}>{capability}</a>
       </Fact>
+      <Fact name="Tenant">{tenant && <a href={at(['work'], { tenant })}>{tenant}</a>}</Fact>
       <Fact name="Agent">{agent}</Fact>
       <Fact name="Priority">{priority}</Fact>
       <Fact name="Submitted">{formatTime(submitted_at)}</Fact>

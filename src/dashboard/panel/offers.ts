@@ -1,4 +1,5 @@
 // The actions that apply to a task or step in its present state, each with its API call and its command. Pure functions.
+import type { Scope } from '../../features/access/contract.js';
 import type { TaskDetails } from '../../features/details/contract.js';
 import type { Task } from '../../features/tasks/contract.js';
 import type { WhyAction } from '../../features/tasks/views/contract.js';
@@ -17,6 +18,8 @@ export interface Offer {
   readonly isMain?: boolean;
   /** The dead letter that it replays. */
   readonly letter?: string;
+  /** The filters that the credentials need to select that dead letter. */
+  readonly filters?: { readonly tenant?: string | undefined; readonly capability?: string | undefined };
 }
 
 const ENDED: readonly string[] = ['completed', 'dead', 'cancelled', 'expired'];
@@ -24,7 +27,7 @@ export const isEnded = ({ status }: Pick<Task, 'status'>): boolean => ENDED.incl
 
 const pathOf = (list: string, id: string, verb: string): string => `/api/v1/${list}/${encodeURIComponent(id)}/${verb}`;
 
-export function taskOffers(details: TaskDetails, context: Context | undefined): Offer[] {
+export function taskOffers(details: TaskDetails, context: Context | undefined, scope?: Scope): Offer[] {
   const { task, why, workflow } = details;
   const verb = workflow?.paused ? 'resume' : 'pause';
   const pause = {
@@ -37,7 +40,7 @@ export function taskOffers(details: TaskDetails, context: Context | undefined): 
   const isStarved = task.status === 'dead' && (details.budget?.status ?? 'available') !== 'available';
   return [
     ...raise(details),
-    ...(why.action === undefined || isStarved ? [] : suggested(why.action, task.id)),
+    ...(why.action === undefined || isStarved ? [] : suggested(why.action, task, scope)),
     ...awaitedEvents(task).map((event) => send(task.id, event)),
     ...(workflow === undefined || isEnded(task) ? [] : [pause]),
     ...restore(context),
@@ -124,7 +127,16 @@ function raise({ task, budget, questions }: TaskDetails): Offer[] {
   ];
 }
 
-function suggested(action: WhyAction, id: string): Offer[] {
+/** Queues, breakers and agents serve the whole fleet, and a dead letter is selected by its own capability. */
+function isInScope(action: WhyAction, { id, capability }: Task, { capabilities }: Scope): boolean {
+  if (action.do !== 'replay') return false;
+  return capabilities === undefined || (action.letter === id && capabilities.includes(capability));
+}
+
+function suggested(action: WhyAction, task: Task, scope: Scope | undefined): Offer[] {
+  if (scope !== undefined && !isInScope(action, task, scope)) return [];
+  const { id, tenant, capability } = task;
+  const filters = { ...(scope?.tenants && { tenant }), ...(scope?.capabilities && { capability }) };
   switch (action.do) {
     case 'replay':
       return [
@@ -132,8 +144,9 @@ function suggested(action: WhyAction, id: string): Offer[] {
           label: action.letter === id ? 'Replay' : 'Replay the cause',
           command: `muster dlq replay ${action.letter}`,
           path: '/api/v1/dead-letters/replay',
-          body: () => ({ select: { ids: [action.letter] } }),
+          body: () => ({ select: { ...filters, ids: [action.letter] } }),
           letter: action.letter,
+          filters,
         },
       ];
     case 'resume':

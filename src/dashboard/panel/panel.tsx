@@ -13,15 +13,15 @@ import { TaskView } from './task.js';
 interface PanelProps {
   /** The selected task, or the task whose handler ran the selected step. */
   readonly task: string;
-  /** The source of times, costs, ancestors and the cause of a failure. */
-  readonly execution: Execution;
+  /** The source of times, costs, ancestors and the cause of a failure. undefined if the user may not read it. */
+  readonly execution: Execution | undefined;
   /** undefined for a task that the execution omits. */
   readonly node: ExecutionNode | undefined;
 }
 
 export function Panel({ task, execution, node }: PanelProps) {
   const details = useLoad<TaskDetails>(taskRequests(task).details.path);
-  const context = useMemo(() => node && contextOf(execution, node), [execution, node]);
+  const context = useMemo(() => node && execution && contextOf(execution, node), [execution, node]);
   return (
     <aside class="panel selection" aria-label="Selected task">
       <WithData of={details}>

@@ -3,6 +3,7 @@ import type { TaskDetails } from '../../features/details/contract.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { countedAttempt } from '../../features/tasks/rules/attempt-count.js';
 import { undoneBy } from '../../features/tasks/rules/of-workflow.js';
+import { caller } from '../api.js';
 import { ApprovalForm } from '../approvals/form.js';
 import { Ago } from '../components.js';
 import { markOf, patternOf, titleOf } from '../format.js';
@@ -29,7 +30,7 @@ export function TaskView({ details, context, reload }: Props) {
   const { id, error, attempts, progress } = task;
   const pattern = patternOf(task);
   const requests = questions.map((question) => ({ task: id, ...question }));
-  const offers = taskOffers(details, context);
+  const offers = taskOffers(details, context, caller.value?.scope);
   const hasOwnName = context !== undefined && undoneBy(task.parameters) === undefined;
   const isPassedOn = context?.cause !== undefined && task.failed_attempts <= 1;
   const isOnlyAttempt = attempts.length === 1 && attempts[0]!.error.message === error?.message;

@@ -3,6 +3,7 @@ import type { ListedExecution } from '../../features/search/contract.js';
 import { EXECUTION_STATES } from '../../features/search/rules.js';
 import { Ago, Elapsed, Table } from '../components.js';
 import { at } from '../router.js';
+import { currentTenant } from '../scope/scope.js';
 import { NameCell, StateCell } from './cells.js';
 import { CAPABILITY, type Field, FilterBar, LABEL, SINCE } from './filter-bar.js';
 import { inList, type View } from './filters.js';
@@ -66,7 +67,7 @@ const None = ({ view }: { readonly view: View }) =>
 const MAX_LABELS = 3;
 
 function Row({ execution, view }: { readonly execution: ListedExecution; readonly view: View }) {
-  const { id, name, error, cost, submitted_at: from, finished_at: to } = execution;
+  const { id, name, error, cost, tenant, submitted_at: from, finished_at: to } = execution;
   const labels = Object.entries(execution.labels).map((label) => label.join('='));
   const withLabel = (label: string): string => {
     const others = view.filters.filter(([filter, value]) => filter !== 'label' || value !== label);
@@ -78,6 +79,11 @@ function Row({ execution, view }: { readonly execution: ListedExecution; readonl
       <StateCell state={stateOfExecution(execution)} />
       <td class="soft">{progressOf(execution)}</td>
       <td class="labels">
+        {tenant !== undefined && currentTenant() === undefined && (
+          <a class="chip" href={urlOf({ ...view, filters: [...view.filters, ['tenant', tenant]] })}>
+            tenant: {tenant}
+          </a>
+        )}
         {labels.slice(0, MAX_LABELS).map((label) => (
           <a key={label} class="chip" href={withLabel(label)} title={label}>
             {label}

@@ -4,6 +4,7 @@ import { get } from '../api.js';
 import { WithData } from '../components.js';
 import { useLoad } from '../load.js';
 import { address } from '../router.js';
+import { currentTenant } from '../scope/scope.js';
 import type { Page } from '../types.js';
 import { type Filter, withTimes } from './filters.js';
 
@@ -37,6 +38,8 @@ interface ResultsProps<T> {
 export function Results<T>({ path, filters, urlOf, none, children }: ResultsProps<T>) {
   const cursor = address.value.query.get('cursor');
   const query = new URLSearchParams([...filters, ...(cursor === null ? [] : [['cursor', cursor]])] as string[][]);
+  const tenant = currentTenant();
+  if (tenant !== undefined) query.set('tenant', tenant);
   const page = useLoad<Page<T>>(`${path}?${query}`, readPage);
   if (page.data === undefined && page.problem === undefined) return <p class="empty soft">Searching…</p>;
   return (

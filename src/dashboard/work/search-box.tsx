@@ -1,6 +1,7 @@
 // The search box of the top bar. It opens the task or run with the typed id, and otherwise searches.
 import { get, Problem } from '../api.js';
 import { at, go } from '../router.js';
+import { isScoped, listUrl } from '../scope/scope.js';
 import type { Page } from '../types.js';
 import { viewOfSearch } from './filters.js';
 import { show } from './view.js';
@@ -10,6 +11,8 @@ const ID = /^[A-Za-z0-9][\w-]{0,63}(?:\.[a-z0-9][a-z0-9_-]{0,62})?$/;
 
 async function isStored(id: string): Promise<boolean> {
   try {
+    // With a scope, the API responds with 404 unless the id names work in it.
+    if (isScoped()) return (await get(listUrl('/api/v1/tasks', { root: id, limit: 1 }))) !== undefined;
     const found = await Promise.all([
       get<Page<unknown>>(`/api/v1/tasks?root=${id}&limit=1`),
       // A workflow that a program runs itself has no task.
