@@ -118,7 +118,7 @@ const voteResult = operation({
     try {
       return await client.votes.result(id, { timeoutMs: wait * 1000, signal });
     } catch (error) {
-      if ((error as { code?: unknown }).code !== 'WAIT_TIMEOUT') throw error;
+      if ((error as { code?: unknown }).code !== 'WAIT_TIMEOUT' && signal?.aborted !== true) throw error;
       const found = await client.votes.get(id);
       if (found === undefined) throw VoteNotFound(id);
       return found;

@@ -70,6 +70,17 @@ it('responds to waiting callers, and closes their connections', async () => {
   expect(await whole).toMatch(/^HTTP\/1.1 202 .*\r\nconnection: close\r\n/is);
 });
 
+it('responds with the open vote to a caller that waits for its result', async () => {
+  await open();
+  const votes = '/api/v1/collaboration/votes';
+  const { body: vote } = await http.ask(`POST ${votes}`, { body: { question: 'Ship?', voters: ['ann'] } });
+  const asked = underway((url) => url?.includes('/result') === true);
+  const response = http.ask(`GET ${votes}/${vote.id}/result`);
+  await asked;
+  await http.stop();
+  expect(await response).toMatchObject({ status: 200, body: vote });
+});
+
 it('closes a connection after ending its event stream', async () => {
   await open();
   const { heard, whole } = await dial(asking('events'));
