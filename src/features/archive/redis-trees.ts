@@ -282,7 +282,8 @@ function withTenantIndexes(runs: readonly RunLine[], tasks: WholeTree['tasks']):
   return runs.map((run) => {
     const ids = run.members?.map((key) => joinTaskId(run.id, key)) ?? [run.id];
     const names = ids.flatMap((id) => tenants.get(id) ?? []).map(tenantIndex);
-    return { ...run, indexes: [...new Set([...(run.indexes.match(/\S+/g) ?? []), ...names])].join(' ') };
+    const missing = [...new Set(names)].filter((name) => !run.indexes.includes(name));
+    return { ...run, indexes: [run.indexes, ...missing].join(' ') };
   });
 }
 

@@ -252,7 +252,8 @@ export async function keysOf({ redis, keyPrefix }: World, ids: readonly string[]
     set: async (key) => (await redis.smembers(key)).sort(),
     zset: (key) => redis.zrange(key, 0, '-1', 'WITHSCORES'),
   };
-  const shared = /:(runs|indexed|label:.*)$/;
+  // Dead letters and their indexes are not archived.
+  const shared = /:(runs|indexed|label:(?!#letters).*)$/;
   // Marks of charges expire within minutes, and record that a person has cancelled something.
   const own = (key: string) =>
     shared.test(key) || (ids.some((id) => key.includes(id)) && !/:(budget:charge|helped):/.test(key));

@@ -1,8 +1,12 @@
 // With `tenant`, every list has exactly the work of that tenant, wherever the work is stored.
+import { ManualClock } from '../../../src/base/time/manual-clock.js';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
+import { keysFor } from '../../../src/features/catalog.js';
+import { taskIndexer } from '../../../src/features/tasks/recovery/indexer.js';
 import { agent, capability, workflow } from '../../../src/index.js';
 import { Chance } from '../../../src/testing/index.js';
+import { environmentOf, json } from '../../cli/terminal.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
@@ -153,7 +157,10 @@ async function checkChanges(client: Client, api: Caller, work: readonly Work[]):
       .map(({ id }) => `${id}:1`)
       .sort(),
   );
-  expect(await post('replay', { select: { tenant: replaying, ids } })).toMatchObject({ selected: 3, redriven: 3 });
+  expect(await post('replay', { select: { tenant: replaying, ids }, limit: 1 })).toMatchObject({ redriven: 1 });
+  const { id: replay } = await post('replay', { select: { tenant: replaying }, limit: 2, background: true });
+  // An earlier version ignores the tenant, so the request names the dead letters.
+  expect((await client.instance.ports.replays.find(replay))!.request.filter.ids).toHaveLength(2);
   await eventually(
     () => client.tasks({ tenant: replaying, capability: 'broken' }),
     (tasks) => tasks.length === 3 && tasks.every(({ deaths }) => deaths === 2),
@@ -201,7 +208,7 @@ it('lists only the work of the tenant in memory', async () => {
 });
 
 it('lists only the work of the tenant in Redis, also work that an earlier version stored', () =>
-  onServers({}, ({ redis, prefix, client }) => [
+  onServers({}, (w, { redis, prefix, client } = w) => [
     async () => {
       const indexes = await redis.keys(`*${prefix}*:label:#*`);
       expect(indexes).not.toEqual([]);
@@ -210,7 +217,48 @@ it('lists only the work of the tenant in Redis, also work that an earlier versio
       await client.instance.ports.tasks.suspendTenantIndexes();
     },
     () => client.instance.ports.tasks.completeIndexes(new AbortController().signal),
+    async () => {
+      const commands = ['task list', 'runs', 'search', 'workflow list', 'approvals', 'approvals --history', 'dlq list'];
+      for (const command of [...commands, 'schedule list']) {
+        const { document } = await json([...command.split(' '), '--tenant', 'acme'], environmentOf(w));
+        const tenants = JSON.stringify(document).match(/"tenant":"[^"]*"/g);
+        expect([command, ...new Set(tenants)]).toEqual([command, '"tenant":"acme"']);
+      }
+    },
   ]));
+
+it('finds the work of an earlier version while it is connected, and indexes it once it has left', async () => {
+  const w = await world();
+  const { instance } = w.client;
+  const keys = keysFor(w.keyPrefix);
+  const clock = new ManualClock();
+  const indexer = taskIndexer(Object.create(instance, { ports: { value: { ...instance.ports, clock } } }));
+  const older = w.redis.duplicate();
+  try {
+    await older.subscribe(keys.instanceChannel('older'));
+    await indexer.start();
+    w.note('nobody', ['leaf']);
+    const { id } = await w.client.submit('leaf', {}, { tenant: 'acme' });
+    const afterTurns = (read: () => Promise<unknown>) =>
+      eventually(() => {
+        clock.advance(10_000);
+        return read();
+      }, Boolean);
+    await instance.ports.tasks.completeIndexes(new AbortController().signal);
+    await afterTurns(async () => {
+      await Promise.all([w.redis.del(keys.tenantRuns('acme')), w.redis.hdel(keys.indexed, id)]);
+      return (
+        (await w.client.tasks({ tenant: 'acme' })).length === 1 && !(await w.redis.exists(keys.tenantRuns('acme')))
+      );
+    });
+    await older.unsubscribe();
+    await afterTurns(() => w.redis.zscore(keys.tenantRuns('acme'), id));
+  } finally {
+    older.disconnect();
+    await indexer.stop();
+    await w.close();
+  }
+});
 
 describeWithPostgres('the archive', () => {
   it('lists only the work of the tenant, also trees that an earlier version archived', async () =>
