@@ -16,10 +16,20 @@ const COST_OF_ISSUE = 1024;
 
 export const costOfParsing = ({ nodes, widest }: JsonSize): number => nodes * COST_OF_NODE + widest * COST_OF_ISSUE;
 
+/** A signed body is only buffered until it is verified. Each chunk is an object of its own. */
+export const costOfUnverified = (chunk: Buffer): number => chunk.length + 512;
+/** It is then decoded, possibly as UTF-16, and parsed, but neither validated nor copied. */
+export const COST_OF_VERIFIED_BYTE = 2.5;
+export const COST_OF_VERIFIED_NODE = 32;
+
 const SHARE = 0.8;
 /** Small bodies have a larger share, so that an agent's results do not displace its own heartbeats. */
 const SMALL_SHARE = 0.9;
 const MAX_SMALL_COST = 262_144;
+/** All callers without credentials together get this part of a caller's share. */
+const ANONYMOUS_PART = 0.5;
+/** Larger signed bodies are processed one at a time, since their senders may not retry after a refusal. */
+const MAX_CONCURRENT_COST = 1_048_576;
 
 /** Leaves the rest of the heap, and of a container's memory, to the process itself and to responses. */
 export function defaultCapacity(): number {
@@ -33,49 +43,77 @@ export interface BodyAccount {
   requireFit(cost: number): void;
   /** Throws like requireFit(), or OVERLOADED if the memory is in use. */
   charge(cost: number): void;
+  /** Moves the charges to a caller that has proved its identity with the body. A large body first waits its turn. */
+  identify(caller: string): Promise<void>;
+  /** Releases the charges and the turn without waiting for the holders. */
+  release(): void;
   /** Returns a function to call once. The charges are released when every holder has called its function. */
   hold(): () => void;
 }
 
 export class BodyMemory {
   readonly #capacity: number;
-  readonly #byCaller = new Map<string, number>();
+  readonly #byCaller = new Map<string | undefined, number>();
   #used = 0;
+  #lastTurn = Promise.resolve();
 
   /** `capacity`: in bytes. */
   constructor(capacity: number) {
     this.#capacity = capacity;
   }
 
-  open(caller: string): BodyAccount {
-    let [charged, holders] = [0, 0];
+  /** `given`: undefined for a caller without credentials. */
+  open(given: string | undefined): BodyAccount {
+    let [caller, charged, holders] = [given, 0, 0];
+    const part = (): number => (caller === undefined ? ANONYMOUS_PART : 1);
     const requireFit = (cost: number): void => {
-      if (cost > this.#capacity * SHARE) throw BodyExceedsMemory(cost, this.#capacity * SHARE);
+      const limit = this.#capacity * SHARE * part();
+      if (cost > limit) throw BodyExceedsMemory(cost, limit);
+    };
+    let endTurn: (() => void) | undefined;
+    const release = (): void => {
+      this.#add(caller, -charged);
+      charged = 0;
+      endTurn?.();
     };
     return {
       requireFit,
+      release,
       charge: (cost) => {
         requireFit(charged + cost);
         const own = this.#byCaller.get(caller) ?? 0;
         const leftByOthers = this.#capacity - (this.#used - own);
-        if (own + cost > leftByOthers * (charged + cost <= MAX_SMALL_COST ? SMALL_SHARE : SHARE))
+        if (own + cost > leftByOthers * part() * (charged + cost <= MAX_SMALL_COST ? SMALL_SHARE : SHARE)) {
+          // Its chunks are dropped. Until its response is sent, its charges would get concurrent bodies refused too.
+          if (caller === undefined) release();
           throw BodyMemoryFull();
+        }
         charged += cost;
         this.#add(caller, cost);
+      },
+      identify: async (known) => {
+        if (charged > MAX_CONCURRENT_COST) {
+          const previous = this.#lastTurn;
+          this.#lastTurn = new Promise((resolve) => {
+            endTurn = resolve;
+          });
+          await previous;
+        }
+        this.#add(caller, -charged);
+        caller = known;
+        this.#add(caller, charged);
       },
       hold: () => {
         holders += 1;
         return () => {
           holders -= 1;
-          if (holders > 0) return;
-          this.#add(caller, -charged);
-          charged = 0;
+          if (holders === 0) release();
         };
       },
     };
   }
 
-  #add(caller: string, cost: number): void {
+  #add(caller: string | undefined, cost: number): void {
     const own = (this.#byCaller.get(caller) ?? 0) + cost;
     if (own === 0) this.#byCaller.delete(caller);
     else this.#byCaller.set(caller, own);

@@ -6,7 +6,7 @@ import { UnreadableRequest } from '../base/errors/http-errors.js';
 import { charsetOf, readText } from '../base/files/read-text.js';
 import { measureJson, readJson, unsafeKeyIn } from '../base/json/parse.js';
 import type { Clock } from '../base/time/clock.js';
-import { type BodyAccount, COST_OF_BYTE, costOfParsing } from './body-memory.js';
+import { type BodyAccount, COST_OF_BYTE, costOfParsing, costOfUnverified } from './body-memory.js';
 import { withIdleTimeout } from './request-timeouts.js';
 
 export const JSON_TYPE = 'application/json';
@@ -36,20 +36,33 @@ export function addBodyParsers(app: FastifyInstance, clock: Clock, accountOf: Ac
   );
 }
 
+/** The body of a route with the body type ANY_TYPE. The route charges what it needs beyond the bytes. */
+export interface RawBody {
+  readonly chunks: AsyncIterable<Buffer>;
+  readonly account: BodyAccount;
+}
+
 /** Adds a route with the body type ANY_TYPE, in a scope without the other parsers. */
 export async function addRawRoute(app: FastifyInstance, options: RouteOptions, accountOf: AccountOf): Promise<void> {
   await app.register(async (scope) => {
     scope.removeAllContentTypeParsers();
-    scope.addContentTypeParser('*', async (request: FastifyRequest) => chargedChunks(request.raw, accountOf(request)));
+    scope.addContentTypeParser('*', async (request: FastifyRequest): Promise<RawBody> => {
+      const account = accountOf(request);
+      return { chunks: chargedChunks(request.raw, account, costOfUnverified), account };
+    });
     scope.route(options);
   });
 }
 
 /** Charges bytes as they arrive, so that a slow sender cannot reserve memory by announcing a length. */
-async function* chargedChunks(stream: IncomingMessage, account: BodyAccount): AsyncGenerator<Buffer> {
+async function* chargedChunks(
+  stream: IncomingMessage,
+  account: BodyAccount,
+  costOf: (chunk: Buffer) => number,
+): AsyncGenerator<Buffer> {
   try {
     for await (const chunk of stream.iterator({ destroyOnReturn: false })) {
-      account.charge(chunk.length * COST_OF_BYTE);
+      account.charge(costOf(chunk));
       yield chunk;
     }
   } finally {
@@ -68,7 +81,7 @@ async function readBody(
   account.requireFit(announced * COST_OF_BYTE);
   const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const chunk of chargedChunks(raw, account)) {
+  for await (const chunk of chargedChunks(raw, account, ({ length }) => length * COST_OF_BYTE)) {
     bytes += chunk.length;
     if (bytes > bodyLimit) throw PayloadTooLarge('The body', bytes, bodyLimit);
     chunks.push(chunk);

@@ -209,7 +209,7 @@ class Server {
 
   accountOf(request: FastifyRequest): BodyAccount {
     const state = this.#stateOf(request);
-    state.account ??= this.#bodyMemory.open(callerOf(state.principal ?? ANONYMOUS));
+    state.account ??= this.#bodyMemory.open(state.principal && callerOf(state.principal));
     return state.account;
   }
 

@@ -125,7 +125,7 @@ export interface Stores {
 /** For operations that only read Redis, and work without RabbitMQ. */
 export interface StoreReader extends Stores {
   readonly config: Config;
-  readonly values: Pick<Values, 'load'>;
+  readonly values: Pick<Values, 'load' | 'maxBytes'>;
   /** Ms since 1970 on the Redis clock, for comparison with stored times. */
   now(): Promise<number>;
   broker(): Promise<'ready' | 'blocked' | 'unreachable'>;

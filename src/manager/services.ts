@@ -15,7 +15,7 @@ import { graphSweeper } from '../features/graphs/sweeper.js';
 import type { Instance } from '../features/instance.js';
 import { ledgerKeeper } from '../features/ledger/keeper.js';
 import { leftLocks, lockSweeper } from '../features/locks/sweeper.js';
-import { NotificationSender } from '../features/notifications/sender.js';
+import { notificationSender } from '../features/notifications/sender.js';
 import { notificationWatcher } from '../features/notifications/watcher.js';
 import { outputMerger } from '../features/output/merger.js';
 import { outputSweeper } from '../features/output/sweeper.js';
@@ -36,6 +36,7 @@ import { leftInboxes } from '../features/tasks/recovery/left-inboxes.js';
 import { rescueAll, rescuer } from '../features/tasks/recovery/rescuer.js';
 import { rewindWatch } from '../features/tasks/recovery/rewind.js';
 import { threadArchiver } from '../features/threads/archiver.js';
+import { deliveryWorker } from '../features/triggers/stored-delivery.js';
 import { topicListener } from '../features/triggers/topic-listener.js';
 import { triggerWatcher } from '../features/triggers/watcher.js';
 import { voteCloser } from '../features/votes/closer.js';
@@ -83,7 +84,8 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     indexSyncOf(instance).service(),
     successRecorder(instance),
     notificationWatcher(instance),
-    new NotificationSender(instance, settling),
+    notificationSender(instance, settling),
+    deliveryWorker(instance, settling),
     // Before the gateway, which forwards the published tasks that had no queue.
     ingest(instance),
     gateway(instance, settling),

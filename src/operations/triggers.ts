@@ -94,7 +94,7 @@ export const testTrigger = storeQuery({
   output: gives('TriggerPlan', plan),
   answer: 'The task that it would start, what it would send, or why it would ignore the event.',
   errors: ['TRIGGER_NOT_FOUND'],
-  run: ({ triggers }, { name, ...sample }) => tryTrigger(triggers, name, sample),
+  run: (stores, { name, ...sample }) => tryTrigger(stores, name, sample),
 });
 
 const resumeTrigger = operation({

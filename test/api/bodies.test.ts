@@ -100,3 +100,31 @@ it("keeps a charge until its last holder is done, and leaves room for the caller
   handler();
   memory.open('bob').charge(2_000_000);
 });
+
+it('leaves most of the memory to known callers, however many anonymous bodies arrive', async () => {
+  const memory = new BodyMemory(100_000_000);
+  const verified = memory.open(undefined);
+  verified.charge(30_000_000);
+  await verified.identify('webhook build');
+  let taken = 0;
+  expect(() => {
+    for (; ; taken += 1_000_000) memory.open(undefined).charge(1_000_000);
+  }).toThrow(expect.objectContaining({ code: 'OVERLOADED' }));
+  expect(taken).toBe(28_000_000);
+  // A small webhook and a large request still fit.
+  memory.open(undefined).charge(100_000);
+  memory.open('key ann').charge(30_000_000);
+});
+
+it('lets large signed bodies take turns instead of refusing one', async () => {
+  const memory = new BodyMemory(200_000_000);
+  const accounts = [memory.open(undefined), memory.open(undefined)];
+  for (const account of accounts) account.charge(25_000_000);
+  const process = async (account: (typeof accounts)[number]) => {
+    await account.identify('webhook build');
+    account.charge(100_000_000);
+    await new Promise(setImmediate);
+    account.release();
+  };
+  await expect(Promise.all(accounts.map(process))).resolves.toHaveLength(2);
+});

@@ -715,6 +715,7 @@ describe('every operation', () => {
     const spec = { ...path, when: GITHUB, task: { capability: 'mill', labels: { text: '${event.text}' } } };
     const deliver = async (...signed: Parameters<typeof fromGitHub>) =>
       (await call('receiveWebhook', { path, ...(await fromGitHub(...signed)) })).status;
+    fleet.note('manager', ['muster-trigger']);
     await call('setTrigger', { path, body: spec });
     expect((await call('testTrigger', { path, body: { event: {} } })).body.action).toBe('start');
     expect([await deliver({}), await deliver({})]).toEqual([202, 200]);

@@ -103,6 +103,20 @@ export const SCENARIOS: readonly Scenario[] = [
     result: 1,
   },
   {
+    title: 'a stored event starts one task after its trigger is corrected',
+    stores: ['triggers'],
+    async handle({ client, once }, self) {
+      const send = { workflow: 'late', inbox: 'paid' };
+      await client.triggers.set({ name: 'paid', when: { topic: 'paid' }, task: { capability: 'nobody' }, send });
+      await once('publish', () => client.publish('paid', {}));
+      await until(self, async () => (await client.tasks({ capability: 'muster-trigger' })).length > 0);
+      await client.triggers.set({ name: 'paid', when: { topic: 'paid' }, task: { capability: 'echo' } });
+      for (const { id } of await client.tasks({ capability: 'muster-trigger' })) await client.result(id);
+      return (await client.tasks({ capability: 'echo' })).length;
+    },
+    result: 1,
+  },
+  {
     title: 'a background replay runs a dead task once more',
     stores: ['letters', 'replays', 'journal'],
     async handle({ client, once }, self) {

@@ -1,13 +1,19 @@
 // The endpoint of webhook triggers. The signature of a delivery replaces credentials.
 import { z } from 'zod';
+import { measureJson } from '../../base/json/parse.js';
 import { gives } from '../../base/validation/named-schemas.js';
 import { triggerDelivery, triggerName } from '../../features/triggers/contract.js';
-import { DeliveryFailed, DeliveryLimited } from '../../features/triggers/errors.js';
 import { receiveWebhook } from '../../features/triggers/webhook.js';
-import { ANY_TYPE } from '../body-parsers.js';
+import { COST_OF_VERIFIED_BYTE, COST_OF_VERIFIED_NODE } from '../body-memory.js';
+import { ANY_TYPE, type RawBody } from '../body-parsers.js';
 import { route } from '../route.js';
 
-const received = gives('WebhookOutcome', triggerDelivery.pick({ outcome: true, reason: true, task: true }));
+const received = gives(
+  'WebhookOutcome',
+  triggerDelivery.pick({ outcome: true, reason: true, task: true }).extend({
+    challenge: z.string().optional().meta({ description: "The response to Slack's check of the URL." }),
+  }),
+);
 
 export const receiveHook = route({
   method: 'POST',
@@ -16,7 +22,7 @@ export const receiveHook = route({
   tag: 'triggers',
   summary: 'Deliver a signed webhook to a trigger',
   description:
-    'The signature replaces credentials. The response is sent after the work is stored, and a repeated delivery starts nothing.',
+    'The signature replaces credentials. The response is sent after the delivery or its work is stored, and a repeated delivery starts nothing.',
   role: 'anyone',
   params: z.strictObject({ name: triggerName }),
   bodyType: ANY_TYPE,
@@ -27,10 +33,14 @@ export const receiveHook = route({
     'webhook-signature': 'The signatures of a standard webhook.',
     'webhook-id': 'The id of a standard webhook.',
     'webhook-timestamp': 'When a standard webhook was signed, in seconds since 1970.',
+    'x-gitlab-token': "GitLab's secret token.",
+    'stripe-signature': "Stripe's timestamp and signatures.",
+    'x-slack-signature': "Slack's signature.",
+    'x-slack-request-timestamp': 'When Slack signed the body, in seconds since 1970.',
   },
   responses: {
     200: { description: 'The delivery is a duplicate, or the trigger ignores it.', schema: received },
-    202: { description: 'The work is stored.', schema: received },
+    202: { description: 'The work is stored, or the delivery is stored to be processed later.', schema: received },
   },
   errors: [
     'TRIGGER_NOT_FOUND',
@@ -44,17 +54,20 @@ export const receiveHook = route({
     'THROTTLED',
   ],
   async handle({ client, params, headers, body, traceparent }) {
-    const { retryInMs, ...delivered } = await receiveWebhook(client.instance, params.name, {
+    const { chunks = [], account } = (body as RawBody | undefined) ?? {};
+    const delivered = await receiveWebhook(client.instance, params.name, {
       header: (name) => [headers[name]].flat()[0] || undefined,
-      body: (body as AsyncIterable<Buffer> | undefined) ?? [],
+      body: chunks,
       traceparent,
-    });
-    const { outcome, reason = '' } = delivered;
-    if (outcome === 'failed') throw DeliveryFailed(reason);
-    if (retryInMs !== undefined) {
-      const seconds = Math.ceil(retryInMs / 1000);
-      throw DeliveryLimited(reason, seconds, { details: { retry_after_seconds: seconds } });
-    }
-    return { status: outcome === 'started' || outcome === 'sent' ? 202 : 200, body: delivered };
+      async beforeDecoding(bytes) {
+        await account?.identify(`webhook ${params.name}`);
+        account?.charge(Math.ceil(bytes * COST_OF_VERIFIED_BYTE));
+      },
+      beforeParsing: (json) => account?.charge(measureJson(json).nodes * COST_OF_VERIFIED_NODE),
+    }).finally(() => account?.release());
+    return {
+      status: delivered.outcome === 'ignored' || delivered.outcome === 'duplicate' ? 200 : 202,
+      body: delivered,
+    };
   },
 });

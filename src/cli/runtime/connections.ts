@@ -78,7 +78,11 @@ export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): 
     const stores: StoreReader = {
       config,
       ...joined,
-      values: { load: (record, maxBytes) => loadValues(() => blobs, record, maxBytes) },
+      values: {
+        load: (record, maxBytes) => loadValues(() => blobs, record, maxBytes),
+        maxBytes: async () =>
+          Math.max(config.MUSTER_MAX_PAYLOAD, (await blobs.available()) ? config.MUSTER_MAX_VALUE : 0),
+      },
       async now() {
         const [seconds, micros] = await redis.time();
         return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);

@@ -27,6 +27,9 @@ const LOCAL: ReadonlySet<EventName> = new Set([
   'store.state',
 ]);
 
+/** False for Muster's own events that never reach the broker. */
+export const isPublished = (topic: string): boolean => !LOCAL.has(topic as EventName);
+
 type Listening = 'unknown' | 'probing' | 'yes' | { readonly mutedUntil: number };
 interface Kind {
   listening: Listening;

@@ -15,6 +15,7 @@ import { bodyOf } from './formats.js';
 export const POST_TIMEOUT_MS = 10_000;
 /** Retryable status codes below 500: timeout, too early, too many requests. */
 const RETRIED_STATUS = new Set([408, 425, 429]);
+const MAX_REASON_CHARS = 100;
 
 export interface Undelivered extends RetryAdvice {
   readonly problem: string;
@@ -37,6 +38,14 @@ export function receiverOf(config: Config, { spec, isLocal }: StoredRule): Recei
   return { url: new URL(url), secret };
 }
 
+/** A code such as Slack's `channel_is_archived`. Any other text could repeat the URL, or come from a private service. */
+function reasonIn(body: string, url: URL): string | undefined {
+  const code = body.trim();
+  return code.length <= MAX_REASON_CHARS && /^[a-z]+(_[a-z]+)+$/.test(code) && !url.href.includes(code)
+    ? code
+    : undefined;
+}
+
 /** Resolves to undefined on a 2xx response. Redirects are not followed, since their target has not been checked. */
 export async function post(
   config: Config,
@@ -53,31 +62,43 @@ export async function post(
   return new Promise((resolve) => {
     const send = url.protocol === 'https:' ? requestHttps : requestHttp;
     const sent = send(url, { method: 'POST', headers, lookup: guardedLookup(callbackRules(config, rule.isLocal)) });
+    /** Set once the status is known. It stands if the body never ends. */
+    let refusal: Undelivered | undefined;
     const cancel = clock.after(POST_TIMEOUT_MS, () => {
-      resolve({ problem: `the receiver did not respond within ${POST_TIMEOUT_MS / 1000} s`, retryable: true });
+      resolve(
+        refusal ?? { problem: `the receiver did not respond within ${POST_TIMEOUT_MS / 1000} s`, retryable: true },
+      );
       sent.destroy();
     });
     sent.once('close', () => {
       cancel();
-      resolve({ problem: 'the receiver closed the connection', retryable: true });
+      resolve(refusal ?? { problem: 'the receiver closed the connection', retryable: true });
     });
     sent.on('error', (error) => {
       const { code } = errorRecord(error);
-      if (code !== 'FORBIDDEN') resolve({ problem: `the receiver is unreachable (${code})`, retryable: true });
+      if (refusal !== undefined) resolve(refusal);
+      else if (code !== 'FORBIDDEN') resolve({ problem: `the receiver is unreachable (${code})`, retryable: true });
       else resolve({ problem: 'MUSTER_CALLBACK_HOSTS does not allow the address of the receiver', retryable: false });
     });
     sent.once('response', (response) => {
       const status = response.statusCode ?? 0;
       const { retryAfterMs } = failedResponseIn([{ status, headers: response.headers }], clock.now()) ?? {};
-      // The body is not needed, and may be long.
-      response.destroy();
-      if (status >= 200 && status < 300) return resolve(undefined);
+      if (status >= 200 && status < 300) {
+        response.destroy();
+        return resolve(undefined);
+      }
       const retryable = status >= 500 || RETRIED_STATUS.has(status);
-      resolve({
-        problem: `the receiver responded with ${status}`,
-        retryable,
-        retryAfterMs,
-        rateLimited: status === 429,
+      const problem = `the receiver responded with ${status}`;
+      const failure = { problem, retryable, retryAfterMs, rateLimited: status === 429 };
+      refusal = failure;
+      let text = '';
+      response.on('data', (chunk) => {
+        text += chunk;
+        if (text.length > MAX_REASON_CHARS) response.destroy();
+      });
+      response.once('end', () => {
+        const reason = reasonIn(text, url);
+        resolve(reason === undefined ? failure : { ...failure, problem: `${problem} (${reason})` });
       });
     });
     sent.end(body);

@@ -7,12 +7,13 @@ import type { BreakerChange } from '../breakers/store.js';
 import { countLimited, waitingForAgents } from '../limits/backlog.js';
 import type { LimitBacklog } from '../limits/store.js';
 import type { LockState } from '../locks/store.js';
-import { NOTIFY_CAPABILITY, problemOf, type StoredRule } from '../notifications/contract.js';
+import { problemOf, type StoredRule } from '../notifications/contract.js';
 import { type AgentRecord, busySlots } from '../registry/contract.js';
 import type { Pause } from '../registry/store.js';
 import type { PendingAction } from '../sessions/pending.js';
 import { labelsText } from '../tasks/labels.js';
 import { withoutStepIds } from '../tasks/rules/error-line.js';
+import { isRunByManagers } from '../tasks/rules/of-managers.js';
 import { count, list, shorten } from '../tasks/rules/why-snapshot.js';
 import type { WaitingForApproval } from '../tasks/store-types.js';
 import { addTo, nothing, typicalMs } from '../throughput/rules.js';
@@ -278,8 +279,7 @@ function unofferedNeeds({ waiting, limited }: Fleet, offers: Offers): Need[] {
   return [...waiting].flatMap(([capability, { tasks: ready, isMore }]): Need[] => {
     const tasks = ready + waitingForAgents(atLimits.get(capability));
     const { agents = 0, offline = [] } = offers.get(capability) ?? {};
-    // Managers deliver notifications.
-    if (tasks === 0 || agents > 0 || capability === NOTIFY_CAPABILITY) return [];
+    if (tasks === 0 || agents > 0 || isRunByManagers(capability)) return [];
     const title =
       offline.length === 0
         ? `No agent offers ${capability}`

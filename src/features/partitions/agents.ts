@@ -83,6 +83,7 @@ export function joinAgentStores(
     forget: (instance) => everywhere((store) => store.forget(instance)),
     managers: () => first.managers(),
     needQueues: (...args) => everywhere((store) => store.needQueues(...args)),
+    hasQueues: (capability) => first.hasQueues(capability),
     async unneededQueues(...args) {
       const [queues, ...more] = await router.all((store) => store.unneededQueues(...args));
       const elsewhere = more.flat();

@@ -293,6 +293,10 @@ export class MemoryAgentStore implements AgentStore {
     return refused;
   }
 
+  async hasQueues(capability: string): Promise<boolean> {
+    return this.#world.queues.has(capability);
+  }
+
   async unneededQueues(idleMs: number, holdMs: number, limit: number): ReturnType<AgentStore['unneededQueues']> {
     const world = this.#world;
     const now = world.clock.now();

@@ -202,6 +202,10 @@ export class RedisAgentStore implements AgentStore {
     }));
   }
 
+  async hasQueues(capability: string): Promise<boolean> {
+    return (await withStoreErrors(() => this.#redis.zscore(this.#keys.queues, capability))) !== null;
+  }
+
   async unneededQueues(idleMs: number, holdMs: number, limit: number): ReturnType<AgentStore['unneededQueues']> {
     const reply = (await this.#run('unneededQueues', [idleMs, holdMs, limit])) as (string | number)[];
     return Array.from({ length: reply.length / 2 }, (_, i) => ({

@@ -109,6 +109,8 @@ export interface AgentStore {
     capabilities: readonly string[],
     max?: number,
   ): Promise<readonly { readonly capability: string; readonly why: 'removing' | 'too_many' }[]>;
+  /** Whether the queues of a capability were recorded as needed, and have not been deleted since. */
+  hasQueues(capability: string): Promise<boolean>;
   /**
    * Queues unused for `idleMs`: those of capabilities that no agent offers, and the inboxes of departed agents. They
    * are reserved for the caller for `holdMs`, and other processes that need them wait.

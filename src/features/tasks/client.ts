@@ -271,7 +271,7 @@ export const rootOptions = ({ budget, on_budget_spent, labels }: RootFields): Su
 });
 
 /** Renames the debounce options to their wire fields. The schema rejects anything else that is invalid. */
-function uniquenessOf(unique: SubmitOptions['unique']): unknown {
+export function uniquenessOf(unique: SubmitOptions['unique']): unknown {
   if (typeof unique !== 'object' || unique === null) return unique;
   const { debounceMs, maxWaitMs, ...rest } = unique as Partial<DebounceOptions>;
   return {

@@ -1,4 +1,5 @@
 // Validates the definition of a trigger, so that mistakes show when it is set and not when it fires.
+import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { checkJson } from '../../base/json/encode.js';
 import { urlProblem } from '../../base/net/addresses.js';
@@ -11,10 +12,11 @@ import { patternOf } from '../patterns/files.js';
 import { prepareTask } from '../tasks/prepare.js';
 import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import { InputNotMovable } from '../values/errors.js';
-import { type CheckedTrigger, type EventTrigger, type FailureTrigger, triggerSpec } from './contract.js';
+import { filterProblem } from './check-filter.js';
+import { misplacedTemplate, sampleOf, templateProblem } from './check-templates.js';
+import { type CheckedTrigger, type EventTrigger, type FailureTrigger, plannedTask, triggerSpec } from './contract.js';
 import { rulesOf } from './health-check.js';
-import { checkTemplates } from './plan.js';
-import { CAUSES_LABEL, TRIGGER_LABEL } from './rules.js';
+import { CAUSES_LABEL, isEventTrigger, TRIGGER_LABEL } from './rules.js';
 
 type Given = ReturnType<typeof triggerSpec.parse>;
 
@@ -26,13 +28,18 @@ const invalid = (problem: string) => InvalidInput('The trigger', problem);
 /** Throws INVALID_INPUT, PAYLOAD_TOO_LARGE or PATTERN_NOT_FOUND. `isLocal`: see StoredTrigger. */
 export function checkTrigger(spec: unknown, config: Config, isLocal: boolean): CheckedTrigger {
   checkJson(spec, 'The trigger');
+  // Before the schema, whose message would not mention templates.
+  const misplaced = misplacedTemplate(spec);
+  if (misplaced !== undefined) throw invalid(misplaced);
   const given = validate(triggerSpec, spec, 'The trigger');
   const { when } = given;
   const checked =
     'webhook' in when || 'topic' in when ? onEvents(given, when, config) : onFailures(given, when, config, isLocal);
-  checkBudgetTerms(checked.task);
+  const sample = isEventTrigger(checked) ? sampleOf(checked.task) : checked.task;
+  const { task } = validate(z.object({ task: plannedTask }), { task: sample }, 'The trigger');
+  checkBudgetTerms(task);
   const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
-  prepareTask('trigger', checked.task, `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`, limits);
+  prepareTask('trigger', task, `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`, limits);
   return checked;
 }
 
@@ -51,6 +58,8 @@ function onEvents(given: Given, when: EventTrigger['when'], config: Config): Eve
     throw invalid('most_per_hour: only for triggers on failures; use most_per_minute');
   if ('topic' in when && trusted !== undefined)
     throw invalid('trusted: only for webhooks; a topic trigger passes on the mark of each event');
+  if ('webhook' in when && when.webhook !== 'github' && when.same_body !== undefined)
+    throw invalid('when.same_body: only for GitHub; the deliveries of other senders are identified by their id');
   for (const secret of 'webhook' in when ? [when.secret_env].flat() : []) {
     const problem = secretNameProblem(config, secret);
     if (problem !== undefined) throw invalid(`when.secret_env: ${problem}`);
@@ -68,7 +77,8 @@ function onEvents(given: Given, when: EventTrigger['when'], config: Config): Eve
     ...(trusted !== undefined && { trusted }),
     most_per_minute,
   };
-  checkTemplates(checked);
+  const problem = filterProblem(when) ?? templateProblem(checked);
+  if (problem !== undefined) throw invalid(problem);
   return checked;
 }
 
@@ -80,7 +90,8 @@ function taskOf({ task, pattern }: Given): CheckedTrigger['task'] {
 }
 
 function checkSend({ task, pattern }: Given, send: NonNullable<Given['send']>): void {
-  const unused = pattern === undefined ? Object.keys(task).find((field) => field !== 'capability') : 'pattern';
+  const { capability: _, tenant: __, ...options } = task;
+  const unused = pattern === undefined ? Object.keys(options)[0] : 'pattern';
   if (unused !== undefined) throw invalid(`send starts no task, so it cannot be combined with ${unused}`);
   if ((send.workflow === undefined) === (send.labels === undefined))
     throw invalid('send: give either workflow or labels');

@@ -19,7 +19,7 @@ import {
 } from './contract.js';
 import { TriggerNotFound } from './errors.js';
 import { isEventTrigger, isWatched, toTrigger } from './rules.js';
-import type { StoredTrigger } from './store.js';
+import { REMOVAL, type StoredTrigger } from './store.js';
 import { allTriggers, findTrigger, tryTrigger } from './views.js';
 
 const MAX_TRIGGERS = 500;
@@ -64,6 +64,8 @@ export class Triggers {
       // The same topic keeps its queue, with the events that wait in it.
       const { queue = ports.names.name(8), isSubscribed } =
         topicOf(before?.spec) === topicOf(checked) ? (before ?? {}) : {};
+      const wasRemoved = before === undefined && (await ports.triggers.receipt(name, [REMOVAL.key])) !== undefined;
+      const generation = wasRemoved ? ports.names.name(8) : before?.generation;
       const next: StoredTrigger = {
         spec: checked,
         setBy: by,
@@ -74,6 +76,7 @@ export class Triggers {
         firings: before?.stoppedAt === undefined ? firings : [],
         ...(lastTask !== undefined && { lastTask }),
         ...(endedAt !== undefined && { endedAt }),
+        ...(generation !== undefined && { generation }),
         ...(topicOf(checked) !== undefined && { queue, isSubscribed }),
       };
       if (!(await ports.triggers.swap(name, before, next))) continue;
@@ -105,9 +108,10 @@ export class Triggers {
     return allTriggers(this.#instance.ports.triggers);
   }
 
-  /** Shows what a trigger would do with an event, and starts nothing. Rejects with TRIGGER_NOT_FOUND or INVALID_INPUT. */
+  /** Shows what a trigger would do with an event, and starts nothing. Rejects with TRIGGER_NOT_FOUND, INVALID_INPUT or PAYLOAD_TOO_LARGE. */
   async test(name: string, sample: SampleEvent): Promise<Plan> {
-    return tryTrigger(this.#instance.ports.triggers, name, validate(sampleEvent, sample, 'The sample'));
+    const { ports, config, values } = this.#instance;
+    return tryTrigger({ triggers: ports.triggers, config, values }, name, validate(sampleEvent, sample, 'The sample'));
   }
 
   /** Resumes a stopped trigger. Rejects with TRIGGER_NOT_FOUND. */

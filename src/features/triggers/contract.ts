@@ -1,12 +1,15 @@
 // Schemas of triggers: work that starts when something fails, a webhook arrives or an event is published.
 import { z } from 'zod';
 import { json } from '../../base/json/value.js';
-import { identity, isTopicPattern, limitKeyWithWeight, name, taskId } from '../../base/names.js';
+import { identity, isTopicPattern, limitKey, name, taskId } from '../../base/names.js';
 import { secretName } from '../../base/process/secrets.js';
 import { type Pattern, pattern } from '../patterns/contract.js';
 import { scheduledTask } from '../schedules/contract.js';
-import { taskLabels } from '../tasks/contract.js';
+import { taskLabels, uniqueness } from '../tasks/contract.js';
 import { stepName } from '../workflows/contract.js';
+
+/** The capability of stored deliveries, which managers run. */
+export const DELIVERY_CAPABILITY = 'muster-trigger';
 
 export const triggerName = name.meta({ description: 'The name of the trigger.' });
 
@@ -54,15 +57,15 @@ const match = z
   .optional()
   .meta({
     description:
-      'Paths in the event, each with the value that it must have or a list of such values. Or a condition in the language of patterns.',
+      "Paths in the event, each with the value that it must have or a list of such values; '*' stands for any text. Or a condition, such as ${event.action == 'opened' && !event.draft}.",
   });
 
-export const WEBHOOK_FORMATS = ['github', 'standard'] as const;
+export const WEBHOOK_FORMATS = ['github', 'standard', 'gitlab', 'stripe', 'slack'] as const;
 
 const whenWebhook = z.strictObject({
   webhook: z
     .enum(WEBHOOK_FORMATS)
-    .meta({ description: "How deliveries are signed: GitHub's way, or per Standard Webhooks." }),
+    .meta({ description: 'How deliveries are signed. standard: Standard Webhooks, or Svix.' }),
   secret_env: z
     .union([secretName, z.array(secretName).min(1).max(4)], {
       error: 'give the name of an environment variable, such as MUSTER_SECRET_GITHUB, or a list of up to 4',
@@ -73,9 +76,14 @@ const whenWebhook = z.strictObject({
     .min(1)
     .max(100)
     .optional()
-    .meta({ description: "The event types to accept, such as 'pull_request'. Default: all." }),
+    .meta({ description: "The event types to accept, such as 'pull_request' or 'invoice.*'. Default: all." }),
   match,
+  same_body: z.enum(['start', 'duplicate']).optional().meta({
+    description:
+      'For GitHub, which does not sign the id: what a known body with a new delivery id does. Default: it starts work only if it is a dispatch or a request to run a check.',
+  }),
 });
+export type WebhookCondition = z.output<typeof whenWebhook>;
 
 const whenTopic = z.strictObject({
   topic: z
@@ -86,6 +94,20 @@ const whenTopic = z.strictObject({
 });
 
 const template = z.string().min(1).max(1000);
+
+/** The task of a trigger after its templates are evaluated. */
+export const plannedTask = scheduledTask.extend({ unique: uniqueness.optional() });
+
+/** check.ts validates the strings that may hold templates. */
+const triggerTask = plannedTask.extend({
+  tenant: z.string().optional().meta({ description: 'The tenant of the work, and of a stored delivery.' }),
+  locks: z.array(z.string()).max(100).optional(),
+  limits: z
+    .array(z.union([z.string(), z.strictObject({ key: z.string(), weight: z.int().optional() })]))
+    .max(8)
+    .optional(),
+});
+
 const someLabels = taskLabels.refine((given) => Object.keys(given).length > 0, { error: 'give at least one label' });
 const send = z.strictObject({
   workflow: template.optional().meta({ description: 'The id of the recipient.' }),
@@ -99,7 +121,12 @@ const send = z.strictObject({
 
 /** `send` after its templates are evaluated. */
 const topicOfWorkflow = stepName.refine((text) => !text.startsWith('#'), "it begins with '#'").optional();
-export const recipient = send.extend({ workflow: taskId.optional(), event: topicOfWorkflow, inbox: topicOfWorkflow });
+export const recipient = send.extend({
+  workflow: taskId.optional(),
+  event: topicOfWorkflow,
+  inbox: topicOfWorkflow,
+  tenant: limitKey.optional(),
+});
 export type Recipient = z.output<typeof recipient>;
 
 interface UnionIssue {
@@ -118,9 +145,9 @@ function problemOf({ input, errors = [] }: UnionIssue): string {
 export const triggerSpec = z.strictObject({
   name: triggerName,
   when: z.union([whenUrl, whenFailing, whenWebhook, whenTopic], { error: problemOf }),
-  task: scheduledTask.partial({ capability: true }).meta({
+  task: triggerTask.partial({ capability: true }).meta({
     description:
-      'The task or workflow to submit. For a webhook or topic, `parameters`, `labels` and `order_key` may hold templates, and `parameters` defaults to the whole event.',
+      'The task or workflow to submit. For a webhook or topic, `parameters`, `labels`, `order_key`, `tenant`, `locks`, `limits` and `unique.key` may hold templates, and `parameters` defaults to the whole event.',
   }),
   pattern: z
     .union([name, pattern])
@@ -136,8 +163,7 @@ export const triggerSpec = z.strictObject({
       'For triggers on failures: the maximum number of tasks per hour. A trigger that would exceed it stops until an operator resumes it.',
   }),
   most_per_minute: z.int().min(1).max(100_000).optional().meta({
-    description:
-      'For webhooks and topics: the rate limit, by default 600. Further webhooks are refused, and further events wait.',
+    description: 'For webhooks and topics: the rate limit, by default 600. Further deliveries wait.',
   }),
 });
 export type TriggerSpec = z.input<typeof triggerSpec>;
@@ -145,14 +171,14 @@ export type TriggerSpec = z.input<typeof triggerSpec>;
 export interface FailureTrigger {
   readonly name: string;
   readonly when: z.output<typeof whenUrl | typeof whenFailing>;
-  readonly task: z.output<typeof scheduledTask>;
+  readonly task: z.output<typeof triggerTask>;
   readonly most_per_hour: number;
 }
 
 export interface EventTrigger {
   readonly name: string;
   readonly when: z.output<typeof whenWebhook | typeof whenTopic>;
-  readonly task: z.output<typeof scheduledTask>;
+  readonly task: z.output<typeof triggerTask>;
   readonly pattern?: Pattern;
   readonly send?: z.output<typeof send>;
   readonly trusted?: boolean;
@@ -165,20 +191,43 @@ export const triggerDelivery = z.strictObject({
   at: z.string(),
   id: z.string().optional().meta({ description: 'The id of the delivery.' }),
   type: z.string().optional().meta({ description: 'The event type, or the topic.' }),
-  outcome: z.enum(['started', 'sent', 'duplicate', 'ignored', 'limited', 'failed', 'refused']).meta({
+  outcome: z.enum(['started', 'sent', 'duplicate', 'ignored', 'limited', 'waiting', 'failed', 'refused']).meta({
     description:
-      'ignored: it does not match. limited: it exceeded the rate limit. failed: it matches, but its work is invalid or has no recipient. refused: it could not be verified or read.',
+      'ignored: it does not match. limited: it waits for the rate limit. waiting: for its recipient, or a server. failed: it becomes a dead letter. refused: it could not be verified or read.',
   }),
   reason: z.string().optional(),
-  task: taskId.optional().meta({ description: 'The task that it started, or the workflow that received it.' }),
+  task: taskId.optional().meta({
+    description: 'The task that it started, the workflow that received it, or the task as which it is stored.',
+  }),
 });
 export type TriggerDelivery = z.infer<typeof triggerDelivery>;
+
+/** The input of a task of DELIVERY_CAPABILITY. */
+export const storedDelivery = z.object({
+  trigger: triggerName,
+  id: z.string().optional(),
+  type: z.string().optional(),
+  /** As logged when it arrived. */
+  outcome: z.string(),
+  event: z.unknown().optional(),
+  /** Instead of `event`: a body that a task's input cannot hold as JSON. */
+  text: z.string().optional(),
+  /** See trim.ts. */
+  partial: z.array(z.array(z.string())).optional(),
+  receipts: z.object({
+    keys: z.tuple([z.string()], z.string()),
+    unless: z.array(z.string()).optional(),
+    keepMs: z.int().min(1),
+  }),
+  cause: z.object({ root: z.string(), triggers: z.array(z.string()) }).optional(),
+});
+export type StoredDelivery = z.output<typeof storedDelivery>;
 
 export const sampleEvent = z.strictObject({
   event: json.meta({ description: 'The body of a webhook, or the data of an event on a topic.' }),
   type: z.string().min(1).max(200).optional().meta({
     description:
-      "The event type, or the topic. Default: the `type` in a standard webhook, or else the trigger's first.",
+      "GitHub's event type, or the topic. Default: the trigger's first. Other senders put the type into the body.",
   }),
 });
 export type SampleEvent = z.input<typeof sampleEvent>;
@@ -186,7 +235,7 @@ export type SampleEvent = z.input<typeof sampleEvent>;
 /** What a trigger does with an event. */
 export const plan = z.discriminatedUnion('action', [
   z.strictObject({ action: z.literal('ignore'), reason: z.string() }),
-  z.strictObject({ action: z.literal('start'), task: scheduledTask }),
+  z.strictObject({ action: z.literal('start'), task: plannedTask }),
   z.strictObject({ action: z.literal('send'), send: recipient }),
 ]);
 export type Plan = z.output<typeof plan>;
@@ -195,9 +244,7 @@ export const TRIGGER_STATES = ['watching', 'working', 'stopped'] as const;
 
 export const trigger = z.strictObject({
   ...triggerSpec.shape,
-  task: scheduledTask
-    .extend({ limits: z.array(limitKeyWithWeight).optional() })
-    .meta({ description: 'The task to submit.' }),
+  task: triggerTask.extend({ limits: z.array(z.string()).optional() }).meta({ description: 'The task to submit.' }),
   most_per_hour: z.int().meta({ description: 'The maximum number of tasks per hour.' }),
   path: z.string().optional().meta({ description: 'The path of the API that receives its webhooks.' }),
   deliveries: z.array(triggerDelivery).optional().meta({

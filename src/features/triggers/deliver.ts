@@ -1,53 +1,82 @@
 // Starts the work that a webhook or event asks for, and records the outcome.
 //
+// Invariant: a delivery that matches is acknowledged only after its work is stored, it is recorded as a duplicate, or
+// the delivery itself is stored as a task (stored-delivery.ts).
+//
 // The work is stored first, under a key derived from the delivery, and the receipt afterwards. After a crash between
 // the two, the redelivery finds the same work. The receipt recognizes a redelivery after that work has been deleted.
 import { MusterError } from '../../base/errors/muster-error.js';
+import { errorMessage } from '../../base/errors/record.js';
+import { digestOf } from '../../base/json/digest.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import type { Instance } from '../instance.js';
-import { submitTask } from '../tasks/client.js';
-import { type Labels, TASK_STATES } from '../tasks/contract.js';
+import { TASK_STATES } from '../tasks/contract.js';
 import { isFinalState } from '../tasks/rules/states.js';
-import type { Untrusted } from '../tasks/untrusted/contract.js';
+import { type Untrusted, untrustedFrom } from '../tasks/untrusted/contract.js';
 import { findRoot, findTasks } from '../tasks/views/list.js';
 import { sendMessage } from '../workflows/outside.js';
-import type { EventTrigger, Plan, Recipient, TriggerDelivery } from './contract.js';
-import { type Arrival, planOf } from './plan.js';
-import { causesOf, labelsOf, loopProblem } from './rules.js';
-import type { Receipts } from './store.js';
+import type { EventTrigger, Recipient, TriggerDelivery } from './contract.js';
+import { type Arrival, reasonToIgnore, type Work, workOf } from './plan.js';
+import { labelsOf, loopProblem } from './rules.js';
+import type { Receipts, StoredTrigger } from './store.js';
+import { submitOnce } from './submit.js';
 
 export interface Incoming extends Arrival {
   readonly receipts: Receipts;
   readonly untrusted: Untrusted | undefined;
-  readonly traceparent?: string;
-  /** The work that caused the event: the root of its tree, and its labels. */
-  readonly cause?: { readonly root: string; readonly labels: Labels | undefined } | undefined;
+  readonly traceparent?: string | undefined;
+  /** The work that caused the event: the root of its tree, and the triggers that led to it. */
+  readonly cause?: { readonly root: string; readonly triggers: readonly string[] } | undefined;
+  /** The delivery is stored, so a full Redis does not refuse its work. */
+  readonly isAccepted?: boolean;
 }
 
-type Outcome = Pick<TriggerDelivery, 'outcome' | 'reason' | 'task'>;
-export type Delivered = Outcome & { readonly retryInMs?: number };
+export type Delivered = Pick<TriggerDelivery, 'outcome' | 'reason' | 'task'>;
+
+/** Why a delivery that matches is not work yet. Nothing about it has been recorded. */
+export type Blocked = { readonly reason: string } & (
+  | { readonly obstacle: 'rate'; readonly retryInMs: number }
+  | { readonly obstacle: 'outage'; readonly error: unknown }
+  | { readonly obstacle: 'recipient' | 'invalid' }
+);
+
+/** `receipts`: set if the delivery has started work. */
+type Acted = Blocked | (Delivered & { readonly receipts?: Receipts });
 
 const MAX_ID_CHARS = 200;
 const MAX_REASON_CHARS = 500;
 const UNFINISHED = TASK_STATES.filter((state) => !isFinalState(state));
 
+export const markOfWebhook = ({ name, trusted }: EventTrigger): Untrusted | undefined =>
+  trusted === true ? undefined : untrustedFrom(`webhook:${name}`);
+
+/** An error of a server, such as a refused login, says nothing about the delivery. */
+export const isOutage = (error: unknown): boolean =>
+  error instanceof MusterError && (error.retryable || error.status === 401);
+
 /** Rejects only if a server is unavailable. It is then safe to retry. */
-export async function deliver(instance: Instance, trigger: EventTrigger, incoming: Incoming): Promise<Delivered> {
+export async function tryDelivery(
+  instance: Instance,
+  trigger: StoredTrigger<EventTrigger>,
+  incoming: Incoming,
+): Promise<Delivered | Blocked> {
   const { ports, emitter } = instance;
-  const { name } = trigger;
-  const done = await act(instance, trigger, incoming).catch(failureOf);
+  const { name, when, task: given } = trigger.spec;
+  const acted = await act(instance, trigger, incoming).catch((error): Acted => {
+    const reason = errorMessage(error);
+    return isOutage(error) ? { obstacle: 'outage', reason, error } : { obstacle: 'invalid', reason };
+  });
+  if ('obstacle' in acted) return acted;
+  const { receipts, ...done } = acted;
   const entry = entryOf(instance, incoming, done);
-  const { outcome, task } = done;
-  const isNew = outcome === 'started' || outcome === 'sent';
-  if (!(await ports.triggers.record(name, entry, isNew ? incoming.receipts : undefined))) {
+  if (!(await ports.triggers.record(name, entry, receipts))) {
     await ports.triggers.record(name, { ...entry, outcome: 'duplicate' });
-    return { outcome: 'duplicate', task };
+    return { outcome: 'duplicate', task: done.task };
   }
-  if (outcome === 'started') {
-    const reason = 'topic' in trigger.when ? `an event on ${entry.type}` : 'a webhook';
-    emitter.emit('trigger.fired', { trigger: name, task: task!, capability: trigger.task.capability, reason });
+  if (done.outcome === 'started') {
+    const reason = 'topic' in when ? `an event on ${entry.type}` : 'a webhook';
+    emitter.emit('trigger.fired', { trigger: name, task: done.task!, capability: given.capability, reason });
   }
-  if (outcome === 'failed') emitter.emit('trigger.failed', { trigger: name, reason: entry.reason! });
   return done;
 }
 
@@ -55,7 +84,7 @@ export async function deliver(instance: Instance, trigger: EventTrigger, incomin
 export function entryOf(
   { ports }: Instance,
   { id, type }: Omit<Arrival, 'event'>,
-  { outcome, reason, task }: Outcome,
+  { outcome, reason, task }: Delivered,
 ): TriggerDelivery {
   return {
     at: new Date(ports.clock.now()).toISOString(),
@@ -67,68 +96,94 @@ export function entryOf(
   };
 }
 
-/** An error of the server, such as a refused login, can be repaired and must not discard the event. */
-function failureOf(error: unknown): Delivered {
-  const isOfEvent = error instanceof MusterError && !error.retryable && error.status > 401 && error.status < 500;
-  if (!isOfEvent) throw error;
-  return { outcome: 'failed', reason: error.message };
+async function act(instance: Instance, trigger: StoredTrigger<EventTrigger>, incoming: Incoming): Promise<Acted> {
+  const { spec } = trigger;
+  const ignored = reasonToIgnore(spec, incoming) ?? loopProblem(spec.name, incoming.cause?.triggers ?? []);
+  if (ignored !== undefined) return { outcome: 'ignored', reason: ignored };
+  const receipts = await unusedReceipts(instance, trigger, incoming.receipts);
+  if ('outcome' in receipts) return receipts;
+  const work = workOf(spec, incoming);
+  return work.action === 'send'
+    ? send(instance, spec, work.send, { ...incoming, receipts })
+    : start(instance, spec, work.task, { ...incoming, receipts });
 }
 
-async function act(instance: Instance, trigger: EventTrigger, incoming: Incoming): Promise<Delivered> {
-  const plan = planOf(trigger, incoming);
-  if (plan.action === 'ignore') return { outcome: 'ignored', reason: plan.reason };
-  const loop = loopProblem(trigger.name, causesOf(incoming.cause?.labels));
-  if (loop !== undefined) return { outcome: 'ignored', reason: loop };
+/**
+ * The receipts that this delivery would get, unless it is a duplicate. A receipt does not count if it predates the
+ * removal of the trigger, or if its task has failed and the trigger has been set again since.
+ */
+async function unusedReceipts(
+  { ports }: Instance,
+  { spec, generation, setAt }: StoredTrigger<EventTrigger>,
+  given: Receipts,
+): Promise<Receipts | Delivered> {
+  for (let receipts = generation === undefined ? given : within(given, generation); ; ) {
+    const task = await ports.triggers.receipt(spec.name, [...receipts.keys, ...(receipts.unless ?? [])]);
+    if (task === undefined) return receipts;
+    const found = spec.send === undefined ? await ports.tasks.find(task) : undefined;
+    const hasFailed = found?.status === 'dead' || found?.status === 'cancelled';
+    if (!hasFailed || Date.parse(found.submitted_at) >= setAt) return { outcome: 'duplicate', task };
+    receipts = within(receipts, task);
+  }
+}
+
+function within({ keys: [first, ...rest], unless, keepMs }: Receipts, scope: string): Receipts {
+  const scoped = (key: string): string => digestOf([scope, key]);
+  return { keys: [scoped(first), ...rest.map(scoped)], unless: unless?.map(scoped), keepMs };
+}
+
+/** Counts the delivery towards the rate limit. undefined: it is admitted. */
+async function admit({ ports }: Instance, trigger: EventTrigger, { keys }: Receipts): Promise<Acted | undefined> {
   const { name, most_per_minute: max } = trigger;
-  const admission = await instance.ports.triggers.admit(name, incoming.receipts.keys, max);
-  if (admission.outcome === 'duplicate') return admission;
-  if (admission.outcome === 'limited') return { ...admission, reason: `the limit of ${max} per minute is reached` };
-  return plan.action === 'send'
-    ? send(instance, trigger, plan.send, incoming)
-    : start(instance, name, plan.task, incoming);
+  const admission = await ports.triggers.admit(name, keys, max);
+  if (admission.outcome !== 'limited') return admission.outcome === 'duplicate' ? admission : undefined;
+  return { obstacle: 'rate', retryInMs: admission.retryInMs, reason: `the limit of ${max} per minute is reached` };
 }
 
 async function start(
   instance: Instance,
-  name: string,
-  task: Extract<Plan, { action: 'start' }>['task'],
-  { receipts, untrusted, cause, traceparent = newTraceparent(instance.ports.random, true) }: Incoming,
-): Promise<Outcome> {
-  const spec = { ...task, labels: { ...task.labels, ...labelsOf(name, causesOf(cause?.labels)) } };
-  const origin = { traceparent, caller: `trigger ${name}`, untrusted };
-  try {
-    const { id } = await submitTask(instance, spec, origin, { idempotencyKey: receipts.keys[0] });
-    return { outcome: 'started', task: id };
-  } catch (error) {
-    // An earlier try stored the task but no receipt, and the trigger has changed since.
-    if (!(error instanceof MusterError) || error.code !== 'IDEMPOTENCY_CONFLICT') throw error;
-    return { outcome: 'started', task: String(error.details.id) };
-  }
+  trigger: EventTrigger,
+  task: Extract<Work, { action: 'start' }>['task'],
+  { receipts, untrusted, cause, isAccepted, traceparent = newTraceparent(instance.ports.random, true) }: Incoming,
+): Promise<Acted> {
+  const refusal = await admit(instance, trigger, receipts);
+  if (refusal !== undefined) return refusal;
+  const spec = { ...task, labels: { ...task.labels, ...labelsOf(trigger.name, cause?.triggers ?? []) } };
+  const origin = { traceparent, untrusted, isAccepted };
+  const { id, deduplicated } = await submitOnce(instance, trigger.name, receipts.keys[0], spec, origin);
+  if (deduplicated && task.unique?.debounce_ms === undefined)
+    return { outcome: 'duplicate', reason: `task ${id} holds its unique key`, task: id };
+  return { outcome: 'started', task: id, receipts };
 }
 
-async function send(instance: Instance, trigger: EventTrigger, to: Recipient, incoming: Incoming): Promise<Outcome> {
+async function send(instance: Instance, trigger: EventTrigger, to: Recipient, incoming: Incoming): Promise<Acted> {
   const { capability } = trigger.task;
+  const { receipts, cause } = incoming;
   const task = await findRecipient(instance, capability, to);
-  // Not ignored: the workflow may be about to start, so the sender should try again.
-  if (task === undefined) return { outcome: 'failed', reason: `no unfinished workflow of ${capability} matches` };
-  if (incoming.cause !== undefined && incoming.cause.root === (await findRoot(instance.ports.tasks, task)))
+  if (task === undefined) return { obstacle: 'recipient', reason: `no unfinished workflow of ${capability} matches` };
+  if (cause !== undefined && cause.root === (await findRoot(instance.ports.tasks, task)))
     return { outcome: 'ignored', reason: 'the recipient caused it, so it could loop', task };
+  const refusal = await admit(instance, trigger, receipts);
+  if (refusal !== undefined) return refusal;
   const isNew = await sendMessage(instance, task, {
     to: to.inbox === undefined ? 'event' : 'inbox',
     topic: to.inbox ?? to.event!,
     data: to.data,
     agent: `trigger:${trigger.name}`,
     untrusted: incoming.untrusted,
-    key: `${trigger.name} ${incoming.receipts.keys[0]}`,
+    key: `${trigger.name} ${receipts.keys[0]}`,
   });
-  return isNew ? { outcome: 'sent', task } : { outcome: 'duplicate', reason: 'the workflow already has it', task };
+  if (isNew) return { outcome: 'sent', task, receipts };
+  return { outcome: 'duplicate', reason: 'the workflow already has it', task };
 }
 
-/** The event chooses the recipient, but only among the workflows of the trigger's capability. */
+/** The event chooses the recipient, but only among the workflows of the trigger's capability and tenant. */
 async function findRecipient({ ports }: Instance, capability: string, to: Recipient): Promise<string | undefined> {
-  if (to.workflow === undefined)
-    return (await findTasks(ports.tasks, { capability, labels: to.labels, states: UNFINISHED, limit: 1 }))[0]?.id;
+  const { workflow, labels, tenant } = to;
+  if (workflow === undefined)
+    return (await findTasks(ports.tasks, { capability, labels, tenant, states: UNFINISHED, limit: 1 }))[0]?.id;
+  const task = await ports.tasks.find(workflow);
   // After a loss of Redis, only the history may know the workflow.
-  const type = (await ports.tasks.find(to.workflow))?.capability ?? (await ports.workflows.find(to.workflow))?.type;
-  return type === capability ? to.workflow : undefined;
+  const type = task?.capability ?? (await ports.workflows.find(workflow))?.type;
+  return type === capability && (tenant === undefined || task?.tenant === tenant) ? workflow : undefined;
 }

@@ -13,7 +13,7 @@ export const triggerKeys = {
   ),
   triggerReceipt: key(
     (name: string, digest: string) => `trigger-receipt:${name}:${digest}`,
-    'string; the task that a webhook or event started; 30 days for GitHub, 7 for other webhooks, 1 for events',
+    'string; the task that a webhook or event started; 30 days for GitHub, 7 for other webhooks, 1 for events. `removed` marks a removed trigger for 31 days',
   ),
   triggerRate: key(
     (name: string, minute: string) => `trigger-rate:${name}:${minute}`,

@@ -8,6 +8,7 @@ import {
   LOG_LENGTHS,
   logOf,
   newestFirst,
+  REMOVAL,
   type Receipts,
   type StoredTrigger,
   type TriggerStore,
@@ -40,8 +41,14 @@ export class MemoryTriggerStore implements TriggerStore {
     if (this.#triggers.get(name) !== (from && JSON.stringify(from))) return false;
     if (to === undefined) this.#triggers.delete(name);
     else this.#triggers.set(name, JSON.stringify(to));
-    if (to === undefined) for (const byName of [this.#logs, this.#activity]) byName.delete(name);
+    if (to !== undefined) return true;
+    for (const byName of [this.#logs, this.#activity]) byName.delete(name);
+    this.#receipts.set(`${name}:${REMOVAL.key}`, { task: '', until: this.#clock.now() + REMOVAL.keepMs });
     return true;
+  }
+
+  async receipt(name: string, keys: readonly string[]): Promise<string | undefined> {
+    return this.#taskOf(name, keys);
   }
 
   async admit(name: string, keys: readonly string[], perMinute: number): Promise<Admission> {

@@ -1,64 +1,97 @@
-// What a trigger does with an event: its filter, and the work that its templates describe. Pure functions.
+// What a trigger does with an event: the work that its templates describe. Pure functions.
 import { InvalidInput } from '../../base/errors/errors.js';
-import { canonical } from '../../base/json/digest.js';
-import { show } from '../../base/names.js';
+import { limitKey, show } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
-import {
-  CONDITION,
-  expressionsIn,
-  fill,
-  holds,
-  parseExpression,
-  type Scope,
-  textOf,
-  valueAt,
-} from '../patterns/template.js';
-import { TRUTH } from '../patterns/truth.js';
-import { scheduledTask } from '../schedules/contract.js';
-import { type EventTrigger, type Plan, recipient } from './contract.js';
+import { type Expression, expressionsIn, fill, parseExpression, type Scope, textOf } from '../patterns/template.js';
+import { type EventTrigger, type Plan, plannedTask, recipient } from './contract.js';
+import { mismatch, type Path, pathsOfFilter } from './filter.js';
 
 /** A verified webhook, or an event on a topic. */
 export interface Arrival {
   /** The sender's id of the delivery. */
   readonly id?: string | undefined;
-  /** GitHub's event name, the `type` of a standard webhook, or the topic. */
+  /** The sender's event type, or the topic. */
   readonly type?: string | undefined;
   readonly event: unknown;
 }
 
+export type Work = Exclude<Plan, { action: 'ignore' }>;
+type Task = EventTrigger['task'];
+
 const WHOLE_EVENT = '${event}';
 const READABLE = /^(event(\..+)?|delivery(\.(id|type))?)$/;
 
-/** Throws INVALID_INPUT for a template that cannot be evaluated. */
-export function checkTemplates({ when: { match }, task, send }: EventTrigger): void {
-  const condition = typeof match === 'string' ? match : undefined;
-  if (condition !== undefined && !CONDITION.test(condition))
-    throw InvalidInput(
-      'The trigger',
-      `when.match: a condition needs a template and no other text, as in \${event.action == 'opened'}; to require several values, use an object`,
-    );
-  if (typeof match === 'object' && [...expressionsIn([Object.keys(match), match])].length > 0)
-    throw InvalidInput('The trigger', 'when.match: an object holds paths and values; use a string for a template');
-  for (const text of expressionsIn([condition, task.parameters, task.labels, task.order_key, send])) {
-    if (parseExpression(text)?.paths.every((path) => READABLE.test(path.join('.'))) === true) continue;
-    throw InvalidInput(
-      'The trigger',
-      `the template ${show(`\${${text}}`)} must read event, delivery.type or delivery.id, as in \${event.action}`,
-    );
-  }
+export const isReadable = (expression: Expression | undefined): boolean =>
+  expression?.paths.every((path) => READABLE.test(path.join('.'))) === true;
+
+/** The values of a definition that are evaluated. */
+export function templatesOf({ task, send }: EventTrigger): unknown[] {
+  const { parameters = WHOLE_EVENT, labels, order_key, tenant, locks, limits, unique } = task;
+  if (send !== undefined) return [tenant, { data: WHOLE_EVENT, ...send }];
+  return [parameters, labels, order_key, tenant, locks, limits, unique?.key];
 }
 
+/** The paths in an event that the filter and the templates read. */
+export function pathsRead(trigger: EventTrigger): Path[] {
+  const ofTemplates = [...expressionsIn(templatesOf(trigger))].flatMap((text) => parseExpression(text)?.paths ?? []);
+  return [...pathsOfFilter(trigger.when), ...ofTemplates].flatMap(([first, ...rest]) =>
+    first === 'event' ? [rest] : [],
+  );
+}
+
+/** Replaces the strings that name a tenant, a lock, a limit or a unique key. */
+export function withNames(task: Task, nameOf: (template: string, field: string) => string): Task {
+  const { tenant, locks, limits, unique } = task;
+  const limitOf = (limit: NonNullable<typeof limits>[number]) =>
+    typeof limit === 'string' ? nameOf(limit, 'limits') : { ...limit, key: nameOf(limit.key, 'limits') };
+  return {
+    ...task,
+    ...(tenant && { tenant: nameOf(tenant, 'tenant') }),
+    ...(locks && { locks: [...new Set(locks.map((lock) => nameOf(lock, 'locks')))] }),
+    ...(limits && { limits: limits.map(limitOf) }),
+    ...(unique && { unique: { ...unique, key: nameOf(unique.key, 'unique.key') } }),
+  };
+}
+
+const scopeOf = ({ id, type, event }: Arrival): Scope => ({ event, delivery: { id, type } });
+
+/** The first template without a value. Unrelated events would share a name that lacks a part. */
+const emptyIn = (template: string, scope: Scope): string | undefined =>
+  [...expressionsIn(template)].map((text) => `\${${text}}`).find((one) => textOf(fill(one, scope)) === '');
+
+function nameOf(template: string, field: string, scope: Scope): string {
+  // An earlier version stored any text as the name of a lock.
+  if (![...expressionsIn(template)].every((text) => isReadable(parseExpression(text)))) return template;
+  const empty = emptyIn(template, scope);
+  if (empty !== undefined) throw InvalidInput('The task', `${field}: the event has no value for ${show(empty)}`);
+  return textOf(fill(template, scope));
+}
+
+/** The tenant that a delivery belongs to, even if its work is invalid for another reason. */
+export function tenantOf({ task: { tenant } }: EventTrigger, arrival: Arrival): string | undefined {
+  const scope = scopeOf(arrival);
+  if (tenant === undefined || emptyIn(tenant, scope) !== undefined) return undefined;
+  return limitKey.safeParse(textOf(fill(tenant, scope))).data;
+}
+
+export const reasonToIgnore = ({ when }: EventTrigger, arrival: Arrival): string | undefined =>
+  mismatch(when, arrival.type, scopeOf(arrival));
+
 /** Throws INVALID_INPUT if the templates yield an invalid task or recipient. */
-export function planOf({ when, task, pattern, send }: EventTrigger, { id, type, event }: Arrival): Plan {
-  const scope = { event, delivery: { id, type } };
-  const reason = typeMismatch(when, type) ?? mismatch(when.match, scope);
-  if (reason !== undefined) return { action: 'ignore', reason };
+export function workOf({ task: given, pattern, send }: EventTrigger, arrival: Arrival): Work {
+  const scope = scopeOf(arrival);
+  const task = withNames(given, (template, field) => nameOf(template, field, scope));
   const text = (template: string): string => textOf(fill(template, scope));
   const texts = (templates: Readonly<Record<string, string>>) =>
     Object.fromEntries(Object.entries(templates).map(([name, template]) => [name, text(template)]));
   if (send !== undefined) {
     const { data = WHOLE_EVENT, labels, ...names } = send;
-    const to = { ...texts(names), ...(labels && { labels: texts(labels) }), data: fill(data, scope) };
+    const to = {
+      ...texts(names),
+      ...(labels && { labels: texts(labels) }),
+      ...(task.tenant && { tenant: task.tenant }),
+      data: fill(data, scope),
+    };
     return { action: 'send', send: validate(recipient, to, 'The recipient') };
   }
   const input = fill(task.parameters === undefined ? WHOLE_EVENT : task.parameters, scope);
@@ -68,23 +101,5 @@ export function planOf({ when, task, pattern, send }: EventTrigger, { id, type, 
     ...(task.labels && { labels: texts(task.labels) }),
     ...(task.order_key && { order_key: text(task.order_key) }),
   };
-  return { action: 'start', task: validate(scheduledTask, filled, 'The task') };
-}
-
-function typeMismatch(when: EventTrigger['when'], type: string | undefined): string | undefined {
-  if (!('webhook' in when)) return undefined;
-  if (when.webhook === 'github' && type === 'ping') return "it is GitHub's ping";
-  if (when.types === undefined || (type !== undefined && when.types.includes(type))) return undefined;
-  return `its type is ${type === undefined ? 'missing' : show(type)}, not ${when.types.join(' or ')}`;
-}
-
-/** The reason never includes a value of the event, since viewers read it. */
-function mismatch(match: EventTrigger['when']['match'], scope: Scope): string | undefined {
-  if (typeof match === 'string') return holds(match, scope, TRUTH) ? undefined : `${match} is false`;
-  for (const [path, wanted] of Object.entries(match ?? {})) {
-    const found = valueAt(scope.event, path.split('.')) ?? null;
-    const choices = [wanted].flat();
-    if (!choices.some((choice) => choice === found)) return `${path} is not ${choices.map(canonical).join(' or ')}`;
-  }
-  return undefined;
+  return { action: 'start', task: validate(plannedTask, filled, 'The task') };
 }

@@ -10,6 +10,7 @@ import {
   LOG_LENGTHS,
   logOf,
   newestFirst,
+  REMOVAL,
   type Receipts,
   type StoredTrigger,
   type TriggerStore,
@@ -41,7 +42,14 @@ export class RedisTriggerStore implements TriggerStore {
 
   async swap(...[name, from, to]: Parameters<TriggerStore['swap']>): Promise<boolean> {
     const [before, after] = [from, to].map((one) => (one === undefined ? '' : JSON.stringify(one))) as [string, string];
-    return (await runScript(this.#redis, swap, [this.#keys.prefix, name, before, after])) === 1;
+    const args = [this.#keys.prefix, name, before, after, REMOVAL.key, REMOVAL.keepMs];
+    return (await runScript(this.#redis, swap, args)) === 1;
+  }
+
+  async receipt(name: string, keys: readonly string[]): Promise<string | undefined> {
+    const read = (key: string) => this.#redis.get(this.#keys.triggerReceipt(name, key));
+    const tasks = await withStoreErrors(() => Promise.all(keys.map(read)), 'triggers');
+    return tasks.find((task) => task !== null) ?? undefined;
   }
 
   async admit(name: string, keys: readonly string[], perMinute: number): Promise<Admission> {

@@ -10,12 +10,20 @@ const HOUR_MS = 3_600_000;
 
 export const isEventTrigger = (spec: CheckedTrigger): spec is EventTrigger => 'most_per_minute' in spec;
 
+export const hasEvents = (trigger: StoredTrigger): trigger is StoredTrigger<EventTrigger> =>
+  isEventTrigger(trigger.spec);
+
+/** A trigger on `#` would otherwise react to its own deliveries. */
+export const OF_DELIVERIES: readonly string[] = ['trigger.fired', 'trigger.failed'];
+
 export type WatchedTrigger = StoredTrigger<FailureTrigger>;
 export const isWatched = (trigger: StoredTrigger): trigger is WatchedTrigger => !isEventTrigger(trigger.spec);
 
 /** The labels of a webhook's or event's work: its trigger, and the triggers whose work caused the event. */
 export const TRIGGER_LABEL = 'trigger';
 export const CAUSES_LABEL = 'trigger_causes';
+/** Replaces TRIGGER_LABEL on a stored delivery, so that a list of a trigger's work has only work. */
+export const DELIVERY_LABEL = 'trigger_delivery';
 /** The maximum length of a label. */
 const MAX_CAUSES_CHARS = 256;
 
@@ -24,9 +32,14 @@ export const labelsOf = (name: string, causes: readonly string[]): Labels => ({
   ...(causes.length > 0 && { [CAUSES_LABEL]: causes.join(' ') }),
 });
 
+export function labelsOfDelivery(name: string, causes: readonly string[]): Labels {
+  const { [TRIGGER_LABEL]: _, ...rest } = labelsOf(name, causes);
+  return { [DELIVERY_LABEL]: name, ...rest };
+}
+
 /** The triggers that led to a task with these labels, oldest first. */
 export const causesOf = (labels: Labels = {}): string[] =>
-  [labels[CAUSES_LABEL], labels[TRIGGER_LABEL]].flatMap((names) => names?.split(' ') ?? []);
+  [labels[CAUSES_LABEL], labels[TRIGGER_LABEL] ?? labels[DELIVERY_LABEL]].flatMap((names) => names?.split(' ') ?? []);
 
 /** Each trigger appears at most once in a chain of causes, so every chain ends. */
 export function loopProblem(name: string, causes: readonly string[]): string | undefined {

@@ -23,13 +23,20 @@ export interface StoredTrigger<Spec extends CheckedTrigger = CheckedTrigger> {
   readonly queue?: string;
   /** Whether a manager has declared that queue. */
   readonly isSubscribed?: boolean;
+  /** Set if a removed trigger had this name. It separates the receipts of the two. */
+  readonly generation?: string;
 }
 
 /** What identifies a delivery. One with any of the same keys is a duplicate for `keepMs`. */
 export interface Receipts {
   readonly keys: readonly [string, ...string[]];
+  /** Keys that also make it a duplicate, but that it does not store. */
+  readonly unless?: readonly string[] | undefined;
   readonly keepMs: number;
 }
+
+/** The receipt that the removal of a trigger leaves. It outlasts those of the trigger's deliveries. */
+export const REMOVAL = { key: 'removed', keepMs: 31 * 86_400_000 } as const;
 
 export type Admission =
   | { readonly outcome: 'admitted' }
@@ -62,6 +69,8 @@ export interface TriggerStore {
   find(name: string): Promise<StoredTrigger | undefined>;
   /** Compare-and-swap, where undefined means absent. Resolves to false if the stored trigger differs from `from`. */
   swap(name: string, from: StoredTrigger | undefined, to: StoredTrigger | undefined): Promise<boolean>;
+  /** The task in the first of these receipts that exists. */
+  receipt(name: string, keys: readonly string[]): Promise<string | undefined>;
   /** Counts a delivery towards the limit of the current clock minute, unless it has a receipt. */
   admit(name: string, keys: readonly string[], perMinute: number): Promise<Admission>;
   /**

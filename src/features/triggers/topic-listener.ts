@@ -1,12 +1,11 @@
 // Passes the events of topics to their triggers. Each trigger has a durable queue, which all managers consume. An event
-// is acknowledged after its work is stored, so a backlog or a rate limit delays only that trigger.
+// is acknowledged after it or its work is stored, so a backlog or a rate limit delays only that trigger.
 import { hash } from 'node:crypto';
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { repeat, reportFailure, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
 import { subscriptionQueue } from '../../base/bus/topology.js';
-import { MusterError } from '../../base/errors/muster-error.js';
 import { digestOf } from '../../base/json/digest.js';
 import { readJson } from '../../base/json/parse.js';
 import { taskId } from '../../base/names.js';
@@ -17,9 +16,10 @@ import { declareSubscription } from '../events/topics.js';
 import type { Instance } from '../instance.js';
 import { rootOfTask } from '../tasks/records.js';
 import { passedOn, untrusted, untrustedFrom } from '../tasks/untrusted/contract.js';
-import { deliver, entryOf, type Incoming } from './deliver.js';
-import { isEventTrigger } from './rules.js';
+import { type Blocked, entryOf, type Incoming, isOutage, tryDelivery } from './deliver.js';
+import { causesOf, hasEvents, OF_DELIVERIES } from './rules.js';
 import type { StoredTrigger } from './store.js';
+import { storeDelivery } from './stored-delivery.js';
 
 const LOOP = 'topic triggers';
 const INTERVAL_MS = 1000;
@@ -28,10 +28,7 @@ const PREFETCH = 8;
 /** Deletes the queue of a trigger that was removed while no manager ran. */
 const QUEUE_EXPIRES_MS = 30 * 86_400_000;
 const RECEIPT_MS = 86_400_000;
-/** A trigger on `#` would otherwise react to its own deliveries. */
-const OF_DELIVERIES: readonly string[] = ['trigger.fired', 'trigger.failed'];
-
-const isOutage = (error: unknown): boolean => error instanceof MusterError && (error.retryable || error.status === 401);
+const UNREADABLE: Blocked = { obstacle: 'invalid', reason: 'its body cannot be read as JSON' };
 
 export function topicListener(instance: Instance): Service {
   const { ports, config, emitter } = instance;
@@ -136,18 +133,27 @@ class Consumer {
     const type = message.routingKey.replace(/^event\./, '');
     if (OF_DELIVERIES.includes(type)) return undefined;
     const stored = await triggers.find(this.#name);
-    if (stored === undefined || !isEventTrigger(stored.spec) || !message.queue.endsWith(`.${stored.queue}`))
-      return undefined;
+    if (stored === undefined || !hasEvents(stored) || !message.queue.endsWith(`.${stored.queue}`)) return undefined;
+    const id = digestOf([type, message.messageId, message.headers[EVENT_NUMBER], hash('sha256', message.body)]);
+    const about = { id, type, receipts: { keys: [id], keepMs: RECEIPT_MS } } as const;
     const read = readJson(message.body);
     if ('problem' in read) {
-      const refusal = { outcome: 'refused', reason: 'its body cannot be read as JSON' } as const;
-      await triggers.record(this.#name, entryOf(this.#instance, { type }, refusal));
+      // The mark of its publisher cannot be read either.
+      const content = { event: undefined, text: message.body.toString(), untrusted: untrustedFrom(`topic:${type}`) };
+      await storeDelivery(this.#instance, stored, { ...about, ...content }, UNREADABLE);
       return undefined;
     }
-    const id = digestOf([type, message.messageId, message.headers[EVENT_NUMBER], hash('sha256', message.body)]);
-    const receipts = { keys: [id], keepMs: RECEIPT_MS } as const;
-    const origin = await originOf(this.#instance, type, read.value);
-    return (await deliver(this.#instance, stored.spec, { id, type, event: read.value, receipts, ...origin })).retryInMs;
+    const incoming = { ...about, event: read.value, ...(await originOf(this.#instance, type, read.value)) };
+    const tried = await tryDelivery(this.#instance, stored, incoming);
+    if (!('obstacle' in tried)) return undefined;
+    // The queue holds an event that waits for the rate limit or a server, and so keeps the order.
+    if (tried.obstacle === 'outage') throw tried.error;
+    if (tried.obstacle === 'rate') {
+      await triggers.record(this.#name, entryOf(this.#instance, about, { outcome: 'limited', reason: tried.reason }));
+      return tried.retryInMs;
+    }
+    await storeDelivery(this.#instance, stored, incoming, tried);
+    return undefined;
   }
 }
 
@@ -164,7 +170,7 @@ async function originOf(
     id === undefined
       ? undefined
       : ((await ports.tasks.find(id)) ?? (await ports.tasks.page({ run: id, limit: 1 })).tasks[0]);
-  const cause = task && { root: rootOfTask(task), labels: task.labels };
+  const cause = task && { root: rootOfTask(task), triggers: causesOf(task.labels) };
   if (fields.untrusted !== undefined)
     return { cause, untrusted: untrusted.safeParse(fields.untrusted).data ?? untrustedFrom(`topic:${type}`) };
   return { cause, untrusted: isOwn && task?.untrusted ? passedOn(task.id, task.untrusted) : undefined };

@@ -1,57 +1,101 @@
 // Receives a webhook: reads it, verifies it, and passes it to its trigger. Nothing is parsed before it is verified.
 import { UnreadableRequest } from '../../base/errors/http-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
-import { unsafeKeyIn } from '../../base/json/parse.js';
+import { readJson, unsafeKeyIn } from '../../base/json/parse.js';
 import { secretFromEnv } from '../../base/process/secrets.js';
+import { isStoreFull } from '../../base/redis/memory.js';
 import type { Instance } from '../instance.js';
-import { untrustedFrom } from '../tasks/untrusted/contract.js';
-import { type Delivered, deliver, entryOf } from './deliver.js';
-import { DeliveryRefused, DeliveryTooLarge, HookNotFound, HookNotReady } from './errors.js';
-import { isEventTrigger } from './rules.js';
-import { type Header, SENDERS } from './senders.js';
+import type { WebhookCondition } from './contract.js';
+import { type Delivered, entryOf, markOfWebhook, tryDelivery } from './deliver.js';
+import { DeliveryRefused, DeliveryTooLarge, HookFailed, HookLimited, HookNotFound, HookNotReady } from './errors.js';
+import { hasEvents } from './rules.js';
+import { challengeOf, digest, type Header, jsonIn, receiptsOf, SENDERS } from './senders.js';
+import { storeDelivery } from './stored-delivery.js';
+
+/** GitHub's limit. The limits of tasks apply to the work, which may need only a few fields. */
+const MAX_BODY_BYTES = 25 * 2 ** 20;
 
 export interface Webhook {
   readonly header: Header;
   readonly body: AsyncIterable<Buffer> | readonly Buffer[];
   readonly traceparent: string;
+  /** Called before a verified body is decoded, and before its JSON is parsed. They throw if memory is short. */
+  beforeDecoding(bytes: number): Promise<void>;
+  beforeParsing(json: string): void;
 }
 
-/** Rejects with TRIGGER_NOT_FOUND, PAYLOAD_TOO_LARGE, DELIVERY_REFUSED, SECRET_UNAVAILABLE or UNREADABLE_REQUEST. */
-export async function receiveWebhook(instance: Instance, name: string, webhook: Webhook): Promise<Delivered> {
-  const { config, ports } = instance;
-  const trigger = (await ports.triggers.find(name))?.spec;
-  if (trigger === undefined || !isEventTrigger(trigger) || !('webhook' in trigger.when)) throw HookNotFound(name);
+/**
+ * Once this resolves, or rejects with DELIVERY_FAILED, a delivery that matches is stored. Also rejects with
+ * TRIGGER_NOT_FOUND, PAYLOAD_TOO_LARGE, DELIVERY_REFUSED, SECRET_UNAVAILABLE, UNREADABLE_REQUEST or RATE_LIMITED.
+ */
+export async function receiveWebhook(
+  instance: Instance,
+  name: string,
+  webhook: Webhook,
+): Promise<Delivered & { readonly challenge?: string | undefined }> {
+  const trigger = await instance.ports.triggers.find(name);
+  if (trigger === undefined || !hasEvents(trigger) || !('webhook' in trigger.spec.when)) throw HookNotFound(name);
+  const { when } = trigger.spec;
   const { header, traceparent } = webhook;
-  const sender = SENDERS[trigger.when.webhook];
-  const id = header(sender.idHeader);
-  const refused = async (reason: string, error: MusterError): Promise<MusterError> => {
-    const about = { id, type: sender.typeOf(header, undefined) };
-    await ports.triggers.record(name, entryOf(instance, about, { outcome: 'refused', reason }));
-    return error;
-  };
-
-  const limit = config.MUSTER_MAX_PAYLOAD;
-  const body = await readBody(webhook, limit);
-  if (body === undefined) throw await refused(`its body exceeds ${limit} bytes`, DeliveryTooLarge(limit));
-  const { secrets, problems } = secretsOf(instance, [trigger.when.secret_env].flat());
-  // The caller is anonymous, so only the log names the variable.
-  if (secrets.length === 0) throw await refused(problems[0]!, HookNotReady(name));
-  const problem = sender.problem(header, body, secrets, ports.clock.now());
-  if (problem !== undefined) throw await refused(problem, DeliveryRefused(problem));
-  const read = sender.read(body);
-  const event = 'value' in read ? read.value : undefined;
-  const unreadable = 'problem' in read ? read.problem : unsafeKeyIn(event);
-  if (unreadable !== undefined)
-    throw await refused('its body cannot be read as JSON', UnreadableRequest('The body', unreadable));
-
-  return deliver(instance, trigger, {
-    id,
-    type: sender.typeOf(header, event),
-    event,
-    receipts: sender.receiptsOf(id!, body),
-    untrusted: trigger.trusted === true ? undefined : untrustedFrom(`webhook:${name}`),
+  const { idOf, typeOf } = SENDERS[when.webhook];
+  const read = await readEvent(instance, name, when, webhook);
+  if ('error' in read) {
+    const about = { id: idOf(header, undefined), type: typeOf(header, undefined) };
+    await instance.ports.triggers.record(name, entryOf(instance, about, { outcome: 'refused', reason: read.reason }));
+    throw read.error;
+  }
+  const { event, bodyDigest } = read;
+  const arrival = { id: idOf(header, event), type: typeOf(header, event), event };
+  const incoming = {
+    ...arrival,
+    receipts: receiptsOf(when, arrival, bodyDigest),
+    untrusted: markOfWebhook(trigger.spec),
     traceparent,
+  };
+  const tried = await tryDelivery(instance, trigger, incoming);
+  if (!('obstacle' in tried)) return { ...tried, challenge: challengeOf(when, arrival) };
+  const stored = await storeDelivery(instance, trigger, incoming, tried).catch((error) => {
+    if (tried.obstacle !== 'rate' || !isStoreFull(error)) throw error;
+    const seconds = Math.ceil(tried.retryInMs / 1000);
+    throw HookLimited(tried.reason, seconds, { details: { retry_after_seconds: seconds } });
   });
+  if (stored.outcome === 'failed') throw HookFailed(stored.reason!.replace(/\.$/, ''), stored.task!);
+  return stored;
+}
+
+type Read =
+  | { readonly event: unknown; readonly bodyDigest: string }
+  /** The trigger's log gets `reason`, and the sender `error`. */
+  | { readonly reason: string; readonly error: MusterError };
+
+/** A function of its own, so that the bytes and the text of a large body are freed before its work is stored. */
+async function readEvent(instance: Instance, name: string, when: WebhookCondition, webhook: Webhook): Promise<Read> {
+  const limit = Math.max(MAX_BODY_BYTES, instance.config.MUSTER_MAX_PAYLOAD);
+  const unreadable = (problem: string): Read => ({
+    reason: 'its body cannot be read as JSON',
+    error: UnreadableRequest('The body', problem),
+  });
+  try {
+    const body = await readBody(webhook, limit);
+    if (body === undefined) return { reason: `its body exceeds ${limit} bytes`, error: DeliveryTooLarge(limit) };
+    const { secrets, problems } = secretsOf(instance, [when.secret_env].flat());
+    // The caller is anonymous, so only the log names the variable.
+    if (secrets.length === 0) return { reason: problems[0]!, error: HookNotReady(name) };
+    const problem = SENDERS[when.webhook].problem(webhook.header, body, secrets, instance.ports.clock.now());
+    if (problem !== undefined) return { reason: problem, error: DeliveryRefused(problem) };
+    await webhook.beforeDecoding(body.length);
+    const json = jsonIn(body);
+    if ('problem' in json) return unreadable(json.problem);
+    webhook.beforeParsing(json.text);
+    const read = readJson(json.text);
+    if ('problem' in read) return unreadable(read.problem);
+    const danger = unsafeKeyIn(read.value);
+    return danger === undefined ? { event: read.value, bodyDigest: digest(body) } : unreadable(danger);
+  } catch (error) {
+    // The API lacks the memory. An operator must see that, since some senders never retry.
+    if (!(error instanceof MusterError)) throw error;
+    return { reason: error.message, error };
+  }
 }
 
 /** undefined: the body exceeds the limit. The rest is not read. */

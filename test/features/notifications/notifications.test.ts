@@ -153,6 +153,16 @@ it('retries after Retry-After and after a server error, with the same id', async
   expect((await client.notifications.list())[0]).not.toHaveProperty('problem');
 });
 
+it.each([
+  ['channel_is_archived', ' (channel_is_archived)'],
+  [`no hook at ${URL_TOKEN}`, ''],
+  ['x_'.repeat(100_000), ''],
+])('keeps the reason for a refusal only if it is a code (%#)', async (text, reason) => {
+  receiver.respond = (response) => response.writeHead(410).end(text);
+  await client.notifications.set({ ...rule, on: ['task.dead'] });
+  expect((await client.notifications.test('ops')).problem).toBe(`the receiver responded with 410${reason}`);
+});
+
 it('shows a rule that cannot deliver, and does not report its dead notification', async () => {
   receiver.respond = (response) => response.writeHead(302, { location: process.env[url_env]! }).end();
   await client.notifications.set({ ...rule, on: ['task.dead'] });

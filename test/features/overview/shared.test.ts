@@ -14,7 +14,7 @@ const stage = () => {
     stores: {
       ...memoryStores(world),
       config,
-      values: { load: async <T>(record: T) => record },
+      values: { load: async <T>(record: T) => record, maxBytes: async () => config.MUSTER_MAX_PAYLOAD },
       now: async () => clock.now(),
       broker: async () => 'ready' as const,
     },

@@ -88,6 +88,7 @@ export function testAgentStore(make: () => Promise<AgentStoreWorld>): void {
 
     it('are capped when a limit is given', async () => {
       expect(await store.needQueues(['one', 'two'], 2)).toEqual([]);
+      expect([await store.hasQueues('two'), await store.hasQueues('three')]).toEqual([true, false]);
       expect(await store.needQueues(['two', 'three'], 2)).toEqual([{ capability: 'three', why: 'too_many' }]);
       expect(await store.needQueues(['three'])).toEqual([]);
     });

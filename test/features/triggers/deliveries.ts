@@ -1,5 +1,5 @@
-// Signs webhooks with the senders' own libraries, and posts them.
-import { randomUUID } from 'node:crypto';
+// Signs webhooks with the senders' own libraries or by their documentation, and posts them.
+import { createHmac, randomUUID } from 'node:crypto';
 import { sign } from '@octokit/webhooks-methods';
 import { Webhook } from 'standardwebhooks';
 import { type Answered, ask } from '../../support/http.js';
@@ -40,6 +40,30 @@ export function standard(
   const signature = new Webhook(secret).sign(id, at, body);
   const timestamp = String(Math.floor(at.getTime() / 1000));
   return { body, headers: { 'webhook-id': id, 'webhook-timestamp': timestamp, 'webhook-signature': signature } };
+}
+
+export function svix(event: object, secret = STANDARD_SECRET): Signed {
+  const { body, headers } = standard(event, { secret });
+  const renamed = Object.entries(headers).map(([name, value]) => [name.replace('webhook', 'svix'), value]);
+  return { body, headers: Object.fromEntries(renamed) };
+}
+
+export const fromGitLab = (event: object, secret = SECRET): Signed => ({
+  body: JSON.stringify(event),
+  headers: { 'x-gitlab-token': secret, 'idempotency-key': randomUUID() },
+});
+
+const hmac = (secret: string, text: string): string => createHmac('sha256', secret).update(text).digest('hex');
+
+export function fromStripe(event: object, secret = STANDARD_SECRET, at = Date.now()): Signed {
+  const [body, t] = [JSON.stringify(event), Math.floor(at / 1000)];
+  return { body, headers: { 'stripe-signature': `t=${t},v1=00,v1=${hmac(secret, `${t}.${body}`)},v0=00` } };
+}
+
+export function fromSlack(event: object, secret = SECRET, at = Date.now()): Signed {
+  const [body, t] = [JSON.stringify(event), String(Math.floor(at / 1000))];
+  const signature = `v0=${hmac(secret, `v0:${t}:${body}`)}`;
+  return { body, headers: { 'x-slack-request-timestamp': t, 'x-slack-signature': signature } };
 }
 
 export const withHeaders = ({ body, headers }: Signed, more: Signed['headers']): Signed => ({

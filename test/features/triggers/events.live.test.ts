@@ -53,6 +53,39 @@ it('sets, tests and shows a webhook with the commands', async () => {
   expect((await json(['trigger', 'list'], environmentOf(w))).document).toMatchObject([{ when: GITHUB }]);
 });
 
+it('reports and replays a large delivery and an event that is not JSON, without a blob store', async () => {
+  w.note('manager', ['muster-trigger']);
+  await w.manager();
+  const run = (...words: string[]) => muster(words, environmentOf(w));
+  const set = (...words: string[]) =>
+    run('trigger', 'set', 'pr', '--webhook', 'github', '--secret-env', GITHUB.secret_env, '-c', 'work', ...words);
+  const dead = (count: number) =>
+    eventually(
+      () => w.client.instance.ports.letters.count(),
+      (found) => found === count,
+    );
+  await set('--tenant', '${event.org}');
+  const http = await serving(w.client);
+  const push = { org: 'acme', after: 'a1', added: Array(300_000).fill('a file') };
+  const { status, body } = await post(http.api.url, 'pr', await fromGitHub(push));
+  await http.stop();
+  expect([status, body.code]).toEqual([422, 'DELIVERY_FAILED']);
+  await dead(1);
+  expect((await run('status')).out).toContain("The trigger 'pr'");
+  await set('--tenant', '${event.org}', '-i', '"${event.after}"', '--unique', '${event.after}', '--debounce', '1h');
+  expect((await run('dlq', 'replay', '--capability', 'muster-trigger')).code).toBe(0);
+  await w.client.result(/task '(.+)'/.exec(body.detail)![1]!);
+  expect(await started('pr')).toMatchObject([{ parameters: 'a1', tenant: 'acme', status: 'scheduled' }]);
+  await dead(0);
+
+  const { triggers, bus } = w.client.instance.ports;
+  await w.client.triggers.set({ name: 'raw', when: { topic: 'raw' }, task: { capability: 'work' } });
+  w.noteDurable(`trigger.raw.${(await triggers.find('raw'))!.queue}`);
+  await bus.publish({ exchange: `${w.prefix}.event`, routingKey: 'event.raw', body: Buffer.from('{a') });
+  await dead(1);
+  expect((await run('dlq', 'list', '--json')).out).toContain('cannot be read as JSON');
+});
+
 it('runs each webhook once, although the API and the agent are killed', async () => {
   await w.manager();
   await w.client.triggers.set({ name: 'pr', when: GITHUB, task: { capability: 'work', parameters: {} } });

@@ -4,7 +4,7 @@ import { settings } from '../../../src/base/process/config.js';
 import { checkTrigger } from '../../../src/features/triggers/check.js';
 import type { FailureTrigger, TriggerDelivery } from '../../../src/features/triggers/contract.js';
 import type { WatchedTrigger } from '../../../src/features/triggers/rules.js';
-import { LOG_LENGTHS, type TriggerStore } from '../../../src/features/triggers/store.js';
+import { LOG_LENGTHS, REMOVAL, type TriggerStore } from '../../../src/features/triggers/store.js';
 import { eventually } from '../../support/eventually.js';
 
 export interface TriggerWorld {
@@ -63,6 +63,7 @@ export function testTriggerStore(make: () => Promise<TriggerWorld>): void {
     expect(await store.admit('a', ['z', 'y'], 9)).toEqual({ outcome: 'duplicate', task: 't1' });
     expect(await store.admit('a', ['z'], 9)).toEqual({ outcome: 'admitted' });
     expect(await store.admit('b', ['x'], 9)).toEqual({ outcome: 'admitted' });
+    expect([await store.receipt('a', ['z', 'y']), await store.receipt('a', ['z'])]).toEqual(['t1', undefined]);
     expect([...(await store.activity())]).toEqual([['a', { fired: 1, last: delivery(1) }]]);
     await store.record('a', delivery(3), { keys: ['short'], keepMs: 1 });
     await eventually(
@@ -84,7 +85,9 @@ export function testTriggerStore(make: () => Promise<TriggerWorld>): void {
     for (let n = 1; n <= 70; n++) await store.record('a', delivery(n, 'refused'));
     const refusals = Array.from({ length: LOG_LENGTHS.refusals }, (_, i) => delivery(70 - i, 'refused'));
     expect(await store.deliveries('a')).toEqual([...refusals, delivery(0)]);
+    expect(await store.receipt('a', [REMOVAL.key])).toBeUndefined();
     await store.swap('a', aTrigger('a'), undefined);
+    expect(await store.receipt('a', [REMOVAL.key])).toBe('');
     await store.record('a', delivery(71), { keys: ['y'], keepMs: 600_000 });
     expect([await store.deliveries('a'), (await store.activity()).size]).toEqual([[], 0]);
   });

@@ -6,7 +6,20 @@ import type { TriggerSpec } from '../../../src/features/triggers/contract.js';
 import { agent, type Client, connect, workflow } from '../../../src/index.js';
 import { prDeploymentContract } from '../../../src/reference/workflows/pr-deployment.js';
 import { type Caller, serving } from '../../support/http.js';
-import { fromGitHub, GITHUB, post, type Signed, STANDARD, standard, useSecrets, withHeaders } from './deliveries.js';
+import {
+  fromGitHub,
+  fromGitLab,
+  fromSlack,
+  fromStripe,
+  GITHUB,
+  post,
+  type Signed,
+  STANDARD,
+  standard,
+  svix,
+  useSecrets,
+  withHeaders,
+} from './deliveries.js';
 
 useSecrets();
 let client: Client;
@@ -140,7 +153,6 @@ it('refuses what it cannot verify or read, with the reason', async () => {
     [hub, withHeaders(good, { 'x-hub-signature-256': 'sha256=ü' }), 401, 'does not match'],
     [hub, fromGitHub('{"a":'), 400, 'cannot be read'],
     [hub, fromGitHub('{"__proto__":{}}'), 400, 'cannot be read'],
-    [hub, fromGitHub({ text: 'x'.repeat(400_000) }), 413, '50000 bytes'],
     [shop, good, 401, 'no webhook-signature header'],
     [shop, withHeaders(standard({}), { 'webhook-id': 'other' }), 401, 'does not match'],
     [shop, stale(-400_000), 401, 'in the past'],
@@ -155,10 +167,108 @@ it('refuses what it cannot verify or read, with the reason', async () => {
 
 it('refuses an oversized body without a length before its end', async () => {
   const upload = request(`${http.api.url}/hooks/${(await hook()).name}`, { method: 'POST' });
-  upload.on('error', () => undefined).write('x'.repeat(60_000));
+  upload.on('error', () => undefined).write(Buffer.alloc(25 * 2 ** 20 + 1));
   const [response] = (await once(upload, 'response')) as [IncomingMessage];
   expect(response.statusCode).toBe(413);
   upload.destroy();
+});
+
+it('reads a field of a body of 25 MB, also as a form', async () => {
+  const { post, tasks } = await hook({ task: { capability: 'build', parameters: '${event.after}' } });
+  const push = (after: string) => ({ after, message: 'x'.repeat(25_000_000) });
+  for (const body of [push('a1'), `payload=${encodeURIComponent(JSON.stringify(push('b2')))}`])
+    expect((await post(fromGitHub(body, { type: 'push' }))).body.outcome).toBe('started');
+  expect((await tasks()).map(({ parameters }) => parameters).sort()).toEqual(['a1', 'b2']);
+}, 30_000);
+
+it.each<[string, object, object, string]>([
+  ['repository_dispatch', {}, {}, 'started'],
+  ['check_run', { action: 'rerequested' }, {}, 'started'],
+  ['push', {}, {}, 'duplicate'],
+  ['push', {}, { same_body: 'start' }, 'started'],
+  ['repository_dispatch', {}, { same_body: 'duplicate' }, 'duplicate'],
+])('takes a known %s body %j with a new id and the options %j as %s', async (type, event, options, outcome) => {
+  const { post } = await hook({ when: { ...GITHUB, ...options } });
+  const outcomes = [];
+  for (const id of ['a', 'b', 'a']) outcomes.push((await post(fromGitHub(event, { type, id }))).body.outcome);
+  expect(outcomes).toEqual(['started', outcome, 'duplicate']);
+});
+
+it('does not start a known body again under the type of a dispatch', async () => {
+  const { post } = await hook();
+  await post(fromGitHub(opened));
+  expect((await post(fromGitHub(opened, { type: 'repository_dispatch' }))).body.outcome).toBe('duplicate');
+});
+
+it('starts a redelivery once more after the trigger was removed, or corrected because its task failed', async () => {
+  const { name, post } = await hook();
+  const signed = await fromGitHub(opened);
+  const corrected = { name, when: GITHUB, task: { capability: 'other' } };
+  const twice = async () => [(await post(signed)).body, (await post(signed)).body];
+  await post(signed);
+  await client.triggers.remove(name);
+  await client.triggers.set(corrected);
+  const [second, repeated] = await twice();
+  expect([second.outcome, repeated]).toEqual(['started', { outcome: 'duplicate', task: second.task }]);
+  await client.cancel(second.task);
+  expect((await post(signed)).body.outcome).toBe('duplicate');
+  await client.triggers.set(corrected);
+  const [third, again] = await twice();
+  expect([third.outcome, again]).toEqual(['started', { outcome: 'duplicate', task: third.task }]);
+  expect(third.task).not.toBe(second.task);
+});
+
+it('evaluates the tenant, locks, limits and unique key', async () => {
+  const task = {
+    capability: 'deploy',
+    tenant: '${event.org}',
+    locks: ['env:${event.env}', '${event.lock}'],
+    limits: ['org:${event.org}=${event.cost}'],
+    unique: { key: '${event.org} ${event.env}' },
+  };
+  const { name, post, tasks } = await hook({ task });
+  const event = { org: 'acme', env: 'live', lock: 'env:live', cost: 3 };
+  const { body } = await post(fromGitHub(event));
+  const expected = { tenant: 'acme', locks: ['env:live'] };
+  expect(await tasks()).toMatchObject([{ ...expected, weights: { 'org:acme': 3 } }]);
+  expect(await client.triggers.test(name, { event })).toMatchObject({ task: expected });
+  expect((await post(fromGitHub({ ...event, cost: 4 }))).body).toMatchObject({ outcome: 'duplicate', task: body.task });
+  const lacking = { ...event, env: undefined };
+  expect((await post(fromGitHub(lacking))).body).toMatchObject({ status: 422, code: 'DELIVERY_FAILED' });
+  await expect(client.triggers.test(name, { event: lacking as never })).rejects.toThrow('no value for "${event.env}"');
+});
+
+it('debounces deliveries, and does not let a redelivery restore an earlier input', async () => {
+  const { post, tasks } = await hook({ task: { capability: 'index', unique: { key: 'all', debounce_ms: 600_000 } } });
+  const first = await fromGitHub({ n: 1 });
+  for (const signed of [first, fromGitHub({ n: 2 }), first]) await post(signed);
+  expect(await tasks()).toMatchObject([{ parameters: { n: 2 }, merged: 1 }]);
+});
+
+it.each([
+  ['standard', STANDARD, svix, { type: 'order.paid' }],
+  ['gitlab', GITHUB, fromGitLab, { object_kind: 'order.paid' }],
+  ['gitlab', STANDARD, (event: object, secret?: string) => standard(event, { secret }), { object_kind: 'order.paid' }],
+  ['stripe', STANDARD, fromStripe, { id: 'evt_1', type: 'order.paid' }],
+  ['slack', GITHUB, fromSlack, { event_id: 'Ev1', type: 'event_callback', event: { type: 'order.paid' } }],
+] as const)('verifies, filters and deduplicates a %s webhook', async (webhook, { secret_env }, sign, event) => {
+  const { name, post } = await hook({ when: { webhook, secret_env, types: ['order.*'] } });
+  const signed = sign(event);
+  expect((await post(sign(event, 'whsec_b3RoZXI='))).status).toBe(401);
+  expect([(await post(signed)).body.outcome, (await post(signed)).body.outcome]).toEqual(['started', 'duplicate']);
+  expect((await client.triggers.test(name, { event })).action).toBe('start');
+  expect((await post(sign({}))).body.outcome).toBe('ignored');
+  expect((await client.triggers.test(name, { event: {} })).action).toBe('ignore');
+});
+
+it("answers Slack's check of the URL, and refuses old signatures of Slack and Stripe", async () => {
+  const slack = await hook({ when: { ...GITHUB, webhook: 'slack' } });
+  const stripe = await hook({ when: { ...STANDARD, webhook: 'stripe' } });
+  const checked = await slack.post(fromSlack({ type: 'url_verification', challenge: 'c1' }));
+  expect(checked).toMatchObject({ status: 200, body: { challenge: 'c1' } });
+  const old = Date.now() - 400_000;
+  for (const answer of [slack.post(fromSlack({}, undefined, old)), stripe.post(fromStripe({}, undefined, old))])
+    expect((await answer).body.detail).toContain('in the past');
 });
 
 it('has no endpoint for other triggers', async () => {
@@ -179,17 +289,12 @@ it('accepts any listed secret and any of several signatures, and names a missing
   expect((await unset.log())[0]?.reason).toContain('MUSTER_SECRET_UNSET is not set');
 });
 
-it('refuses deliveries above the rate limit', async () => {
+it('accepts deliveries above the rate limit for later', async () => {
   const { post } = await hook({ most_per_minute: 1 });
   // A new minute may begin between two of them.
-  const answers = [
-    await post(fromGitHub({ n: 1 })),
-    await post(fromGitHub({ n: 2 })),
-    await post(fromGitHub({ n: 3 })),
-  ];
-  const limited = answers.find(({ status }) => status === 429);
-  expect(answers[0]?.status).toBe(202);
-  expect(Number(limited?.headers.get('retry-after'))).toBeGreaterThan(0);
+  const answers = await Promise.all([1, 2, 3].map((n) => post(fromGitHub({ n }))));
+  expect(answers.map(({ status }) => status)).toEqual([202, 202, 202]);
+  expect(answers.map(({ body }) => body.outcome)).toContain('limited');
 });
 
 it('sends to a waiting workflow of its capability, found by label or id', async () => {
@@ -202,12 +307,11 @@ it('sends to a waiting workflow of its capability, found by label or id', async 
   });
   const built = await hook({ task, send: { workflow: '${event.id}', event: 'built' } });
   const early = await fromGitHub({ number: 8, by: 'ann' });
-  expect((await closed.post(early)).body).toMatchObject({ code: 'DELIVERY_FAILED' });
   const { id } = await client.submit('waits', {}, { labels: { pr: '8' } });
   expect((await closed.post(early)).body).toEqual({ outcome: 'sent', task: id });
   expect((await closed.post(early)).body).toEqual({ outcome: 'duplicate', task: id });
   for (const other of [(await client.submit('other', {})).id, 'not an id'])
-    expect((await built.post(fromGitHub({ id: other }))).status).toBe(422);
+    expect((await built.post(fromGitHub({ id: other }))).text).toMatch(/no unfinished workflow|is not a task id/);
   await built.post(fromGitHub({ id }));
   expect(await client.result(id)).toEqual(['ann', { id }]);
   await waiter.stop();
@@ -247,6 +351,27 @@ it.each<[Partial<TriggerSpec>, string]>([
   [{ task: { capability: 'a', parameters: '${input.a}' } }, 'must read event'],
   [{ task: { capability: 'a', labels: { a: '${event.a +}' } } }, 'must read event'],
   [{ task: { capability: 'a', labels: { trigger: 'b' } } }, "sets the label 'trigger' itself"],
+  [{ when: { ...GITHUB, match: "${event.ref == 'refs/tags/*'}" } }, "write event.ref.startsWith('refs/tags/')"],
+  [{ when: { ...GITHUB, match: '${event.a && event.b === "x"}' } }, "event.action == 'opened'"],
+  [{ when: { ...GITHUB, match: '${event.a && action}' } }, 'must read event'],
+  [{ when: { ...GITHUB, match: "${delivery.type == 'issues.opened'}" } }, 'use the type "issues"'],
+  [{ when: { ...GITHUB, match: { 'event.action': 'opened' } } }, 'write "action"'],
+  [{ when: { ...GITHUB, match: { ref: '^refs/tags/.*' } } }, 'as in "refs/tags/*"'],
+  [{ when: { ...GITHUB, types: ['pull_request.opened'] } }, 'type "pull_request" with the match {"action":"opened"}'],
+  [{ when: { ...GITHUB, types: ['Pull-Request'] } }, 'use the type "pull_request"'],
+  [{ when: { ...GITHUB, types: ['ping'] } }, 'always ignored'],
+  [{ when: { ...GITHUB, webhook: 'gitlab', types: ['Push Hook'] } }, 'object_kind'],
+  [{ when: { ...STANDARD, same_body: 'start' } }, 'only for GitHub'],
+  [{ when: { topic: 'trigger.failed' } }, 'emits task.dead'],
+  [{ task: { capability: 'a', assigned_to: '${event.by}' } }, 'task.assigned_to is not evaluated'],
+  [{ task: { capability: 'a', retry: { retry_on: ['${event.code}'] } } }, 'task.retry.retry_on.0 is not evaluated'],
+  [{ task: { capability: 'a', labels: { '${event.a}': 'b' } } }, 'only values may hold templates'],
+  [{ task: { capability: 'a', labels: { a: '{{ event.a }}' } } }, 'write ${event.a}'],
+  [{ task: { capability: 'a', parameters: { a: '${event.a' } } }, "closing '}'"],
+  [{ task: { capability: 'a', tenant: 'a b ${event.a}' } }, 'task.tenant'],
+  [{ task: { capability: 'a', locks: ['env-${event.a}'] } }, 'task.locks.0'],
+  [{ task: { capability: 'a', unique: { key: '${event.a}', max_wait_ms: 5 } } }, 'no debounce time'],
+  [{ when: { capability: 'a' }, task: { capability: 'a', parameters: '${event}' } }, 'has no event'],
   [{ task: {} }, 'task.capability is missing'],
   [{ most_per_hour: 3 }, 'use most_per_minute'],
   [{ send: { event: 'a' } }, 'either workflow or labels'],

@@ -19,13 +19,13 @@ import type { Partitions } from '../../../client/partitions.js';
 import { RedisKeyStore } from '../../../features/access/redis-store.js';
 import { keysFor } from '../../../features/catalog.js';
 import { formatProblems } from '../../../features/formats/rules.js';
-import { NOTIFY_CAPABILITY } from '../../../features/notifications/contract.js';
 import { archiveProblems } from '../../../features/overview/archive.js';
 import { ReadyCount } from '../../../features/overview/ready-count.js';
 import { REDIS_CLI } from '../../../features/overview/server-rules.js';
 import { serverProblems } from '../../../features/overview/servers.js';
 import { readReserved, stallsOf } from '../../../features/overview/stalls.js';
 import { redisStores, type Stores } from '../../../features/stores.js';
+import { isRunByManagers } from '../../../features/tasks/rules/of-managers.js';
 import { countReady } from '../../../features/tasks/views/ready.js';
 import { type Output, paint } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
@@ -265,8 +265,7 @@ async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: 
   for (const agent of agents)
     for (const { name } of agent.capabilities) countOf(name).online += agent.status === 'offline' ? 0 : 1;
   for (const [name, classes] of ready.of) countOf(name).ready = classes.reduce((sum, one) => sum + one, 0);
-  // Managers deliver notifications.
-  if (counts.has(NOTIFY_CAPABILITY)) countOf(NOTIFY_CAPABILITY).online += managers.length;
+  for (const [name, known] of counts) if (isRunByManagers(name)) known.online += managers.length;
   const capabilities: CapabilityInfo[] = [];
   const deadLetters: Record<string, number> = {};
   const messagesIn = async (queue: string): Promise<number> => (await bus?.inspect(queue))?.messages ?? 0;

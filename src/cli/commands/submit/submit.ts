@@ -20,6 +20,7 @@ import {
   readTenant,
 } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
+import { readUnique } from '../../input/unique-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted } from '../../output/output.js';
 import { StreamPrinter } from '../../output/stream-printer.js';
@@ -169,22 +170,4 @@ function retryOf(options: Options): Pick<SubmitOptions, 'retry'> {
 function read<T>(options: Options, option: string, as: (value: string) => T): T | undefined {
   const value = text(options, option);
   return value === undefined ? undefined : as(value);
-}
-
-function readUnique(options: Options): SubmitOptions['unique'] {
-  const [key, span] = [text(options, 'unique'), text(options, 'uniqueFor')];
-  const debounceMs = read(options, 'debounce', (value) => Math.ceil(readDuration(value, '--debounce')));
-  const maxWaitMs = read(options, 'maxWait', (value) => Math.ceil(readDuration(value, '--max-wait')));
-  if (maxWaitMs !== undefined && debounceMs === undefined) throw InvalidInput('--max-wait', 'it needs --debounce');
-  if (key === undefined) {
-    if (debounceMs !== undefined) throw InvalidInput('--debounce', 'it needs a key; add --unique');
-    if (span !== undefined) throw InvalidInput('--unique-for', 'it needs a key; add --unique');
-    return undefined;
-  }
-  if (key === '' || key.length > 256) throw InvalidInput('--unique', 'a key has 1 to 256 characters');
-  if (debounceMs !== undefined && span !== undefined)
-    throw InvalidInput('--debounce', 'it cannot be used with --unique-for');
-  if (span === undefined) return debounceMs === undefined ? { key } : { key, debounceMs, maxWaitMs };
-  if (span === 'until_started' || span === 'until_finished') return { key, for: span };
-  return { key, for: readDuration(span, '--unique-for') / 1000 };
 }

@@ -13,13 +13,17 @@ export function registerTriggers(program: Command): void {
         .argument('<name>', 'the name of the trigger')
         .option('-c, --capability <name>', 'the capability of the task to submit')
         .option('--pattern <name>', 'instead of --capability: a built-in pattern to run')
-        .option('--webhook <format>', 'fire on signed deliveries to /hooks/NAME: github or standard')
+        .option(
+          '--webhook <format>',
+          'fire on signed deliveries to /hooks/NAME: github, gitlab, stripe, slack or standard',
+        )
         .option(
           '--secret-env <variable>',
           "the API's variable with the webhook's secret; repeat it for a rotation",
           collect,
         )
         .option('--type <type>', 'accept only this event type, such as pull_request; may be repeated', collect)
+        .option('--same-body <outcome>', 'for a known GitHub body with a new delivery id: start or duplicate')
         .option('--trusted', 'do not mark the work of the webhook as untrusted')
         .option('--topic <topic>', "fire on the events of a topic; '*' is one word, '#' any number")
         .option('--match <filter>', 'JSON with paths and their values, or a condition with templates')
@@ -35,6 +39,16 @@ export function registerTriggers(program: Command): void {
         .option('-i, --input <json>', 'the input of the task: JSON, @file, or - for stdin (default: {}, or the event)')
         .option('-p, --priority <class>', 'P0 (most urgent) to P3, critical to low, or 1-10 (default: P2)')
         .option('--order-key <key>', 'run each task after all earlier tasks with this key have finished')
+        .option('--tenant <name>', 'the tenant of the work; may hold templates')
+        .option('--lock <name>', 'a lock that the task needs; may hold templates and be repeated', collect)
+        .option('--limit <key>', 'a limit to apply; may hold templates and be repeated', collect)
+        .option('--unique <key>', 'start nothing while an unfinished task has this key; may hold templates')
+        .option(
+          '--unique-for <span>',
+          'how long the key stays unique: until_started, until_finished (default), or a duration',
+        )
+        .option('--debounce <duration>', 'with --unique: start this long after the latest delivery, with its input')
+        .option('--max-wait <duration>', 'with --debounce: the maximum delay after the first delivery')
         .option('--most-per-hour <count>', 'stop the trigger after this many tasks in an hour (default: 3)'),
       'each task',
     ),
@@ -50,7 +64,7 @@ export function registerTriggers(program: Command): void {
       .command('test')
       .argument('<name>', 'the name of the trigger')
       .argument('<file>', 'the JSON body of a webhook or the data of an event, or - for stdin')
-      .option('--type <type>', "the event type or topic (default: the body's type, or the trigger's first)"),
+      .option('--type <type>', "GitHub's event type, or the topic (default: the trigger's first)"),
     async () => (await module()).triggerTest,
   );
 }

@@ -1,6 +1,7 @@
 // `muster trigger set|list|show|test`: manages triggers, which start work on failures, webhooks or events.
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { parseJson } from '../../../base/json/parse.js';
+import { uniquenessOf } from '../../../features/tasks/client.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import type { Trigger } from '../../../features/triggers/contract.js';
 import { TriggerNotFound } from '../../../features/triggers/errors.js';
@@ -9,6 +10,7 @@ import { checked, perform } from '../../../operations/operation.js';
 import { setTrigger, testTrigger } from '../../../operations/triggers.js';
 import { readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
+import { readUnique } from '../../input/unique-options.js';
 import { dashboardUrl, knownApi } from '../../output/dashboard-address.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, pairs, table } from '../../output/output.js';
@@ -23,7 +25,7 @@ type Args = readonly (string | undefined)[];
 const KINDS = {
   url: ['fails', 'every'],
   failing: ['percent', 'within', 'atLeast'],
-  webhook: ['secretEnv', 'type', 'match'],
+  webhook: ['secretEnv', 'type', 'match', 'sameBody'],
   topic: ['match'],
 } as const;
 
@@ -40,6 +42,10 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
     parameters: hasEvents && input === undefined ? undefined : readInput(input),
     ...(priority !== undefined && { priority: readPriority(priority) }),
     order_key: text(options, 'orderKey'),
+    tenant: text(options, 'tenant'),
+    locks: options.lock,
+    limits: options.limit,
+    unique: uniquenessOf(readUnique(options)),
     ...readRootOptions(options),
   };
   const spec = defined({
@@ -90,6 +96,7 @@ function readWhen(options: Options): object {
     at_least: count(options, 'atLeast'),
     secret_env: secrets?.length === 1 ? secrets[0] : secrets,
     types: options.type,
+    same_body: options.sameBody,
     match: match?.trimStart().startsWith('{') ? parseJson(match, '--match') : match,
   });
 }
@@ -132,6 +139,8 @@ export async function triggerShow(output: Output, [word = '']: Args): Promise<nu
       ['secret', 'webhook' in shown.when ? [shown.when.secret_env].flat().join(', ') : undefined],
       ['action', action(shown)],
       ['input', jsonOf(shown.send ?? shown.task.parameters)],
+      ['tenant', shown.task.tenant],
+      ['unique', jsonOf(shown.task.unique)],
       ['trusted', shown.trusted === true ? 'yes' : undefined],
       ['limit', shown.most_per_minute ? `${shown.most_per_minute} per minute` : `${shown.most_per_hour} per hour`],
       ['state', painted(shown.status)],
@@ -152,7 +161,7 @@ export async function triggerShow(output: Output, [word = '']: Args): Promise<nu
               one.id ?? '-',
               one.type ?? '-',
               one.outcome,
-              one.reason ?? one.task ?? '',
+              [one.task, one.reason].filter(Boolean).join(': '),
             ]),
           ),
         ]),
@@ -167,7 +176,7 @@ export async function triggerTest(output: Output, [word = '', file]: Args, optio
     defined({ name, event: readInput(file === '-' ? file : `@${file}`), type: options.type }),
     'The sample',
   );
-  const plan = await withStores(({ triggers }) => tryTrigger(triggers, name, { event, type }));
+  const plan = await withStores((stores) => tryTrigger(stores, name, { event, type }));
   output.redactedResult(plan, (shown) => {
     if (shown.action === 'ignore') return `${name} would ignore it: ${shown.reason}`;
     const [verb, what] = shown.action === 'send' ? ['send', shown.send] : ['submit', shown.task];

@@ -2,8 +2,8 @@
 // replay, because another process may have replayed the dead letter in the meantime.
 
 import { splitTaskId } from '../../../base/names.js';
-import { NOTIFY_CAPABILITY } from '../../notifications/contract.js';
 import type { Task } from '../../tasks/contract.js';
+import { isRunByManagers } from '../../tasks/rules/of-managers.js';
 import { hasUndoKey } from '../../tasks/rules/of-workflow.js';
 import type { DeadLetter } from '../contract.js';
 
@@ -83,7 +83,7 @@ export function planLetter(seen: PlanInput): Planned {
       ? [`${revives} ${revives === 1 ? 'failed dependent task is' : 'failed dependent tasks are'} revived`]
       : []),
     ...(offering === 0 &&
-    letter.capability !== NOTIFY_CAPABILITY &&
+    !isRunByManagers(letter.capability) &&
     letter.source !== 'submit' &&
     letter.source !== 'result'
       ? [`no online agent offers '${letter.capability}', so the task will wait`]

@@ -5,9 +5,9 @@ import { AsyncResource } from 'node:async_hooks';
 import { reportFailure } from '../../../base/async/service.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
-import { NOTIFY_CAPABILITY } from '../../notifications/contract.js';
 import type { AgentStore } from '../../registry/store.js';
 import { isFinal } from '../contract.js';
+import { isRunByManagers } from '../rules/of-managers.js';
 import { unofferedOf } from '../rules/unoffered.js';
 import type { TaskStore } from '../store.js';
 
@@ -39,8 +39,7 @@ export class OfferWatch {
   }
 
   submitted(capability: string, task: string): void {
-    // Managers deliver notifications.
-    if (capability === NOTIFY_CAPABILITY) return;
+    if (isRunByManagers(capability)) return;
     const { clock } = this.#deps;
     const now = clock.monotonic();
     if (now - (this.#checkedAt.get(capability) ?? Number.NEGATIVE_INFINITY) < RECHECK_MS) return;

@@ -4,9 +4,9 @@
 import { describeError } from '../../../base/errors/describe.js';
 import { PRIORITIES } from '../../../base/priority.js';
 import { fleetBreaker, tenantBreaker, triedIn } from '../../breakers/rules.js';
-import { NOTIFY_CAPABILITY } from '../../notifications/contract.js';
 import { type AgentRecord, busySlots } from '../../registry/contract.js';
 import type { WhyReason } from '../views/contract.js';
+import { isRunByManagers } from './of-managers.js';
 import { unofferedOf } from './unoffered.js';
 import { formatDuration } from './waterfall.js';
 import {
@@ -158,8 +158,8 @@ function noAgentTakesIt(snapshot: StoredTaskSnapshot, fleet: Fleet): Cause | und
   const { offline, unhealthy, draining, broken, full, free } = fleet;
   const all = offline.length + unhealthy.length + draining.length + broken.length + full.length + free.length;
   const capability = `'${task.capability}'`;
-  if (all === 0 && task.capability === NOTIFY_CAPABILITY)
-    return ['no_manager', 'managers deliver notifications, and none has taken this one yet'];
+  if (all === 0 && isRunByManagers(task.capability))
+    return ['no_manager', `managers run the tasks of ${capability}, and none has taken this one yet`];
   if (all === 0) {
     const known = agents.filter((agent) => agent.status !== 'offline').length;
     const near = unofferedOf([task.capability], agents)[0]?.alike ?? [];
