@@ -160,7 +160,7 @@ async function checkChanges(client: Client, api: Caller, work: readonly Work[]):
   expect(await post('replay', { select: { tenant: replaying, ids }, limit: 1 })).toMatchObject({ redriven: 1 });
   const { id: replay } = await post('replay', { select: { tenant: replaying }, limit: 2, background: true });
   // An earlier version ignores the tenant, so the request names the dead letters.
-  expect((await client.instance.ports.replays.find(replay))!.request.filter.ids).toHaveLength(2);
+  expect((await client.instance.ports.replays.find(replay))!.request).toHaveProperty('filter.ids.length', 2);
   await eventually(
     () => client.tasks({ tenant: replaying, capability: 'broken' }),
     (tasks) => tasks.length === 3 && tasks.every(({ deaths }) => deaths === 2),
