@@ -12,6 +12,7 @@ import type { Amounts } from '../features/budgets/contract.js';
 import type { Reservation } from '../features/budgets/reservations.js';
 import { spend } from '../features/budgets/spend.js';
 import { RETRYABLE_KEY } from '../features/exposure/contract.js';
+import { isUnderBudget } from '../features/tasks/lineage.js';
 import { remoteSource } from '../features/tasks/untrusted/contract.js';
 import { isGivenUp, stateOf, submitCleanup } from './cleanup.js';
 import { codeOf, failed, failedPermanently, mayPass, REFUSED, refused, UNAVAILABLE } from './errors.js';
@@ -69,7 +70,7 @@ export class RemoteCall {
     const attempt = this.#attempt;
     await attempt.markUntrusted(remoteSource(attempt.capability));
     // A spent budget lets a task resume only if it has a recorded step, and the call may spend the rest of it.
-    if (attempt.message.budgeted === true) await attempt.sleep('begin', 0);
+    if (isUnderBudget(attempt.message)) await attempt.sleep('begin', 0);
     while ((await attempt.effects.recall(this.#key('ended'))) !== undefined) this.#round += 1;
     const message = this.#message('start', input);
     const { sent, response } = await this.#start(message);

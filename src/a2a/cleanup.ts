@@ -5,11 +5,10 @@ import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import { capability, type Offer } from '../agent/capability.js';
 import { taskId } from '../base/names.js';
-import { originBelow } from '../features/tasks/lineage.js';
+import { CLEANUP_STEP, CLEANUP_SUFFIX, originBelow } from '../features/tasks/lineage.js';
 import { codeOf } from './errors.js';
 import type { Peer } from './peer.js';
 
-export const CLEANUP_SUFFIX = '-cleanup';
 /** Only waits with a timeout are separate steps, which is needed to wait again after a replay. */
 const WAIT_MS = 365 * 86_400_000;
 const WAIT_ENDS: readonly unknown[] = ['TASK_DEAD', 'TASK_CANCELLED', 'TASK_NOT_FOUND', 'WAIT_TIMEOUT'];
@@ -40,7 +39,7 @@ export async function submitCleanup(attempt: Attempt, key: string, remoteTask: s
   // It costs nothing and submits nothing, so neither a spent budget nor the limit on depth may stop it.
   const hops = Math.min(message.hops ?? 0, client.instance.config.MUSTER_MAX_HOPS - 1);
   const origin = { ...originBelow(id, { message, traceparent, root, hops }), budgeted: undefined };
-  const options = { idempotencyKey: `${id}/${key}`, detached: true, step: 'cleanup' };
+  const options = { idempotencyKey: `${id}/${key}`, detached: true, step: CLEANUP_STEP };
   const input = { task: id, remote_task: remoteTask };
   return (await client.onBehalfOf(origin).submit(attempt.capability + CLEANUP_SUFFIX, input, options)).id;
 }

@@ -2,10 +2,12 @@
 import type { Attempt } from '../agent/attempt/attempt.js';
 import { throughOutages } from '../agent/durable/outage.js';
 import type { Amounts } from '../features/budgets/contract.js';
-import type { Reservation } from '../features/budgets/reservations.js';
+import { findBudgets, type Reservation } from '../features/budgets/reservations.js';
+import { firstSpent, spentError, tightest } from '../features/budgets/rules.js';
 import { spend } from '../features/budgets/spend.js';
-import { NO_BUDGET, type StoredBudget } from '../features/budgets/store.js';
+import type { StoredBudget } from '../features/budgets/store.js';
 import type { Instance } from '../features/instance.js';
+import { announceStop } from '../features/tasks/budget/gate.js';
 import { Answers, DEFAULT_TTL_MS } from './cache.js';
 import type { CallOptions } from './candidates.js';
 import { identityOf } from './endpoint.js';
@@ -34,9 +36,25 @@ export class Account {
     return this.#attempt.message.tenant;
   }
 
+  /** The budgets of the tree and the tenant, as one. */
   async budget(): Promise<StoredBudget> {
+    return tightest(await this.#budgets());
+  }
+
+  /** The error for a call that was cut off because the budgets do not cover `wanted`. */
+  async spentError(wanted: Amounts): Promise<Error> {
     const { client, signal, root } = this.#attempt;
-    return (await throughOutages(client.instance, signal, () => client.instance.ports.budgets.find(root))) ?? NO_BUDGET;
+    const budgets = await this.#budgets();
+    // The budget may have been raised since.
+    const budget =
+      firstSpent(budgets, wanted) ?? budgets.findLast(({ limits }) => Object.keys(limits).length > 0) ?? budgets[0]!;
+    await throughOutages(client.instance, signal, () => announceStop(client.instance, budget));
+    return spentError(root, budget, wanted);
+  }
+
+  #budgets(): Promise<readonly StoredBudget[]> {
+    const { client, signal } = this.#attempt;
+    return throughOutages(client.instance, signal, () => findBudgets(client.instance.ports.budgets, this));
   }
 
   /** Reserves `most`, or what is left of the budget if that is less and still covers `needed`. */

@@ -7,7 +7,6 @@ import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import { propertyOf } from '../base/errors/record.js';
 import type { Amounts } from '../features/budgets/contract.js';
-import { spentError } from '../features/budgets/rules.js';
 import { NO_BUDGET } from '../features/budgets/store.js';
 import { MAX_MODEL_NAME } from '../features/costs/contract.js';
 import { addAmounts } from '../features/costs/rules.js';
@@ -190,8 +189,7 @@ class Call {
     if (paid === undefined) return undefined;
     chosen.meter.requirePrice(paid.cost);
     if (!isCutOff(chosen, paid.answer)) return this.#judge(chosen, paid);
-    if (account !== undefined && uncapped !== undefined)
-      throw spentError(account.root, await account.budget(), uncapped);
+    if (account !== undefined && uncapped !== undefined) throw await account.spentError(uncapped);
     throw ModelCallFailed(
       model.modelId,
       `its answer is longer than ${cap} tokens, the default limit under a budget. Set maxOutputTokens to allow more`,

@@ -7,7 +7,7 @@ import { adviceOf } from '../base/errors/retry-advice.js';
 import { warnOnce } from '../base/errors/warn-once.js';
 import type { Clock } from '../base/time/clock.js';
 import type { Amounts } from '../features/budgets/contract.js';
-import { asks, isSpent } from '../features/budgets/rules.js';
+import { isSpent, suspends } from '../features/budgets/rules.js';
 import type { StoredBudget } from '../features/budgets/store.js';
 import { PriceUnknown } from '../features/models/errors.js';
 import type { Contender } from './choice.js';
@@ -96,7 +96,7 @@ export class Meter {
     const isCovered = (output: number): boolean => !isSpent(budget, likely(output));
     if (isCovered(limit)) return { fit: 'full', ...whole };
     // The reservation may still succeed: after a raise, or for compensation.
-    if (!needsCap || asks(budget) || !isCovered(MIN_OUTPUT_TOKENS)) return { fit: 'none', ...whole };
+    if (!needsCap || suspends(budget) || !isCovered(MIN_OUTPUT_TOKENS)) return { fit: 'none', ...whole };
     let [covered, tooMany] = [MIN_OUTPUT_TOKENS, limit];
     while (tooMany - covered > 1) {
       const middle = (covered + tooMany) >> 1;

@@ -10,6 +10,7 @@ import { propertyOf } from '../base/errors/record.js';
 import { digestOf } from '../base/json/digest.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import { spend } from '../features/budgets/spend.js';
+import { budgetsOf } from '../features/budgets/tenant.js';
 import type { ChoiceReason } from '../features/models/contract.js';
 import { CALL } from '../features/tasks/rules/reserved-keys.js';
 import { type Exact, fromExact, toExact } from './exact.js';
@@ -73,10 +74,11 @@ export class Receipts {
   /** Call when the step is recorded. */
   discard(): void {
     if (this.#charges.size === 0) return;
-    const { id, root, client } = this.#attempt;
+    const { id, spender, client } = this.#attempt;
     const { emitter, ports } = client.instance;
     const deleted = ports.tasks.forget(id, [...this.#charges.keys()]);
-    const closed = deleted.then(() => ports.budgets.closeCharges(root, id, [...this.#charges.values()]));
+    const close = (budget: string) => ports.budgets.closeCharges(budget, id, [...this.#charges.values()]);
+    const closed = deleted.then(() => Promise.all(budgetsOf(spender).map(close)));
     inBackground(emitter, 'delete the receipts of a model call', closed);
   }
 

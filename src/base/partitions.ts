@@ -45,6 +45,7 @@ export const colocatedId = (other: string, run: string): string =>
 /** The fields that determine whether a task can be spread. */
 export interface PlacedTask {
   readonly capability: string;
+  readonly tenant?: string | undefined;
   readonly limits?: readonly unknown[] | undefined;
   readonly locks?: readonly string[] | undefined;
   readonly unique?: unknown;

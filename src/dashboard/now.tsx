@@ -34,6 +34,7 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   notification_failing: 'alert',
   paused: 'hold',
   limit_blocked: 'hold',
+  tenant_spent: 'hold',
   approval: 'ask',
   session_action: 'ask',
   vote: 'ask',

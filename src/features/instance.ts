@@ -188,6 +188,10 @@ export class Instance {
       backup: this.backup,
       partitions: ports.partitions,
       spreads: readCapabilities(config.MUSTER_SPREAD),
+      async isTenantLimited(tenant) {
+        const { limitOfTenant } = require('./tenants/read.js') as typeof import('./tenants/read.js');
+        return (await ports.tenants.find(tenant)) !== undefined && (await limitOfTenant(ports, tenant)) !== undefined;
+      },
       tasks,
       dispatcher: this.dispatcher,
       outcomes: this.outcomes,

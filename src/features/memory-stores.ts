@@ -67,9 +67,9 @@ export class MemoryWorld {
   /** @internal */
   readonly apiKeys = new MemoryKeyStore();
   /** @internal */
-  readonly tenants = new MemoryTenantStore();
+  readonly tenants: MemoryTenantStore;
   /** @deprecated Use `ManualWorld.client`. */
-  readonly budgets = new MemoryBudgetStore();
+  readonly budgets: MemoryBudgetStore;
   /** @deprecated Use `ManualWorld.client`. */
   readonly answers: MemoryAnswerCache;
   /** @deprecated Use `ManualWorld.client`. */
@@ -139,6 +139,8 @@ export class MemoryWorld {
     });
     const retention = following(this.retention, { idleMs: options.threadIdleMs });
     this.tasks = options.tasks ?? new MemoryTaskWorld(this.clock, retention);
+    this.tenants = new MemoryTenantStore(this.tasks);
+    this.budgets = new MemoryBudgetStore(this.clock, (name) => this.tenants.read(name));
     this.tasks.budgets = this.budgets;
     useBudgets(this.tasks.model, (root) => this.budgets.read(root).round);
     this.breakers = new MemoryBreakerWorld(this.clock);

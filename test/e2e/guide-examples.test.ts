@@ -113,6 +113,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['ann', 'research'],
       ],
     ],
+    ['tenants', [['ann', 'chat']]],
     [
       'labels',
       [

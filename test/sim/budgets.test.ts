@@ -4,6 +4,7 @@ import { capability } from '../../src/agent/capability.js';
 import type { Client } from '../../src/client/client.js';
 import type { OnBudgetSpent } from '../../src/features/budgets/contract.js';
 import type { StoredBudget } from '../../src/features/budgets/store.js';
+import { tenantBudget } from '../../src/features/budgets/tenant.js';
 import { drawFaults } from '../../src/testing/simulation/faults.js';
 import type { Self } from '../../src/testing/simulation/fleet.js';
 import { Chance } from '../../src/testing/simulation/seeded-random.js';
@@ -14,7 +15,8 @@ const AGENTS = ['agent-1', 'agent-2', 'agent-3', 'agent-4'];
 const TASKS = 1000;
 const LIMIT = 300;
 
-async function play(seed: number, on_budget_spent: OnBudgetSpent, more: readonly Operation[] = []) {
+/** With `tenant`, the limit is that tenant's, and the tree has no budget. */
+async function play(seed: number, on_budget_spent: OnBudgetSpent, more: readonly Operation[] = [], tenant?: string) {
   const chance = Chance.of(seed, 'budgets');
   const seen = { overshoot: 0, budget: undefined as StoredBudget | undefined };
   const started = new Set<string>();
@@ -24,15 +26,18 @@ async function play(seed: number, on_budget_spent: OnBudgetSpent, more: readonly
       const reservation = await context.reserve({ usd: 2 });
       await self.sleep(chance.from(500, 3000));
       await reservation.settle({ usd: 1 });
-      const budget = (await context.client.instance.ports.budgets.find('run'))!;
+      const budget = (await context.client.instance.ports.budgets.find(tenant ? tenantBudget(tenant) : 'run'))!;
       const { spent, reserved, limits } = budget;
       seen.overshoot = Math.max(seen.overshoot, spent.usd! + (reserved.usd ?? 0) - limits.usd!);
       if (spent.usd! >= (seen.budget?.spent.usd ?? 0)) seen.budget = budget;
     }),
   ];
-  const tasks = Array.from({ length: TASKS }, (_, n) => ({ key: `t${n}`, capability: 'pay' }));
-  const perform = async (client: Client) =>
-    (await client.run({ id: 'run', budget: { usd: LIMIT }, on_budget_spent, tasks })).tasks;
+  const tasks = Array.from({ length: TASKS }, (_, n) => ({ key: `t${n}`, capability: 'pay', tenant }));
+  const budget = { usd: LIMIT };
+  const perform = async (client: Client) => {
+    if (tenant !== undefined) await client.tenants.create({ name: tenant, budget });
+    return (await client.run({ id: 'run', ...(tenant === undefined && { budget, on_budget_spent }), tasks })).tasks;
+  };
   const kinds = ['kill', 'vanish', 'lose_answers', 'lose_calls'] as const;
   const faults = drawFaults(chance, { count: 4, untilMs: 6000, kinds, targets: AGENTS });
   const { violations } = await simulate({
@@ -58,6 +63,13 @@ it.each(seeds)('uses the budget up, and never exceeds it (seed %i)', async (seed
   // The last dollar does not cover a reservation.
   expect((await play(seed, 'fail')).spent).toBe(LIMIT - 1);
 });
+
+it.each(seeds.slice(0, Math.ceil(SEEDS / 2)))(
+  "uses a tenant's budget up, and never exceeds it (seed %i)",
+  async (seed) => {
+    expect((await play(seed, 'fail', [], 'acme')).spent).toBe(LIMIT - 1);
+  },
+);
 
 it.each(seeds)('finishes all tasks through approvals, of which at most one is open (seed %i)', async (seed) => {
   const open: number[] = [];

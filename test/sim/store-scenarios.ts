@@ -140,4 +140,17 @@ export const SCENARIOS: readonly Scenario[] = [
     },
     result: { usd: 1 },
   },
+  {
+    title: 'a tenant is created once, and charged once',
+    stores: ['tenants', 'apiKeys', 'budgets'],
+    async handle({ client, id, once, reserve, subtask }) {
+      if ((await client.task(id))?.tenant !== undefined)
+        return once('pay', async () => (await reserve({ usd: 1 })).settle());
+      await client.tenants.create({ name: 'acme', budget: { usd: 3 } });
+      await subtask('pay', 'scenario', {}, { tenant: 'acme' });
+      const { spent, reserved } = await client.tenants.get('acme');
+      return [spent, reserved];
+    },
+    result: [{ usd: 1 }, {}],
+  },
 ];

@@ -70,6 +70,8 @@ it("lets an event's agent override the agent in the base fields", () => {
 
 // Every field that an event may have, so that each message in the table can be formatted.
 const everything = {
+  tenant: 'acme',
+  resets_at: '2026-02-01T00:00:00.000Z',
   effect: 'tasks wait',
   next: 'muster doctor',
   checkpoint: 'c1',
@@ -251,6 +253,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'task.rescued',
       'task.retrying',
       'task.unoffered',
+      'tenant.budget_spent',
       'trigger.failed',
       'trigger.stopped',
       'workflow.recovered',

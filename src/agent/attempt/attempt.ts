@@ -77,7 +77,7 @@ export class Attempt implements Context, Host {
   readonly lockHolder: AttemptHolder;
   /** Set if this is the context of a workflow. */
   flow: Flow | undefined;
-  /** Set if the budget of the task asks for more. */
+  /** Set if a budget of the task suspends it once it is spent. */
   workGuard: WorkGuard | undefined;
   readonly #deps: AttemptDeps;
   readonly #offered: OfferedTask;
@@ -335,7 +335,7 @@ export class Attempt implements Context, Host {
     const { AttemptBudget } = require('./budget.js') as typeof import('./budget.js');
     this.#resources.budget = new AttemptBudget({
       instance: this.client.instance,
-      attempt: { id: this.id, token: this.token, root: this.#task.root },
+      attempt: { id: this.id, token: this.token, root: this.#task.root, tenant: this.#task.message.tenant },
       spender: () => this.spender,
       lineage: this.#task.message,
       signal: this.signal,

@@ -8,8 +8,8 @@ import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { type Amounts, amounts, type ReserveOptions } from '../../features/budgets/contract.js';
 import { BudgetReserved } from '../../features/budgets/errors.js';
-import type { Reservation } from '../../features/budgets/reservations.js';
-import { isSpent, leftOf } from '../../features/budgets/rules.js';
+import { type Reservation, releaseInAll } from '../../features/budgets/reservations.js';
+import { isSpent, leftOf, ownerOf, tightest } from '../../features/budgets/rules.js';
 import { spend } from '../../features/budgets/spend.js';
 import type { UsageOptions } from '../../features/costs/contract.js';
 import { addAmounts, type Spender } from '../../features/costs/rules.js';
@@ -54,7 +54,7 @@ interface Section {
 const current = new AsyncLocalStorage<Section>();
 
 export class AttemptBudget {
-  /** For a budget that asks for more. */
+  /** For a budget that suspends its tasks. */
   readonly guard: WorkGuard = {
     around: (work) => this.#inSection(work),
     beforeWork: async () => {
@@ -92,11 +92,11 @@ export class AttemptBudget {
     const spender = this.#deps.spender();
     const section = this.#section;
     const { sawBudgetSpent } = section;
-    const budget = await spend(instance, { ...spender, model: options?.model }, used, { isOver });
-    section.sawBudgetSpent = isSpent(budget);
-    const stop = await this.#policy.afterReport(budget, () => sawBudgetSpent);
+    const budgets = await spend(instance, { ...spender, model: options?.model }, used, { isOver });
+    section.sawBudgetSpent = budgets.some((budget) => isSpent(budget));
+    const stop = await this.#policy.afterReport(budgets, () => sawBudgetSpent);
     if (stop !== undefined) throw this.#stopWith(stop);
-    return leftOf(budget);
+    return leftOf(tightest(budgets));
   }
 
   async reserve(given: Amounts, options: ReserveOptions = {}): Promise<Reservation> {
@@ -115,7 +115,7 @@ export class AttemptBudget {
   async reserveUpTo(needed: Amounts, most: Amounts, { timeoutMs }: ReserveOptions): Promise<Reservation> {
     const { instance, attempt, signal } = this.#deps;
     const { random } = instance.ports;
-    const { id: task, token, root } = attempt;
+    const { id: task, token } = attempt;
     const id = `${task}:${token}:${++this.#count}`;
     // Of several attempts in a deadlock, one gives up first, and the others continue.
     const holderStallMs = HOLDER_STALL_MS * (1 + random() / 2);
@@ -126,14 +126,14 @@ export class AttemptBudget {
     this.#checkRunning();
     this.#stored.add(id);
     const answer = await this.#policy.reserve({ id, holder: instance.id, needed, upTo, signal, givesUp });
-    if (answer !== 'blocked' && 'granted' in answer) {
+    if ('granted' in answer) {
       if (upTo === undefined) this.#fixed.set(id, needed);
       return this.#granted(id, answer.granted);
     }
     this.#stored.delete(id);
-    if (answer !== 'blocked') throw this.#stopWith(answer.stop);
+    if ('stop' in answer) throw this.#stopWith(answer.stop);
     this.#checkRunning();
-    throw BudgetReserved(root, Math.round(stallMs() / 1000));
+    throw BudgetReserved(ownerOf(answer.blockedBy), Math.round(stallMs() / 1000));
   }
 
   async #granted(id: string, reserved: Amounts): Promise<Reservation> {
@@ -152,10 +152,10 @@ export class AttemptBudget {
     const settle = async (used: Amounts, model: string | undefined): Promise<Amounts> => {
       // The usage has occurred, so it is recorded even after the attempt has ended.
       const options = { id: id.slice(attempt.id.length + 1), settles: id, isOver: () => instance.closed };
-      const budget = await spend(instance, { ...spender, model }, used, options);
+      const budgets = await spend(instance, { ...spender, model }, used, options);
       this.#stored.delete(id);
       end();
-      return leftOf(budget);
+      return leftOf(tightest(budgets));
     };
     return {
       amounts: reserved,
@@ -190,7 +190,7 @@ export class AttemptBudget {
     const { instance, attempt, isOver } = this.#deps;
     const { budgets, clock } = instance.ports;
     const retrying = { what: 'release reservations', clock, emitter: instance.emitter, isOver };
-    await untilStored(retrying, () => budgets.release(attempt.root, ids));
+    await untilStored(retrying, () => releaseInAll(budgets, attempt, ids));
     for (const id of ids) this.#stored.delete(id);
   }
 

@@ -122,7 +122,7 @@ export class Executor {
       if (admission.end === 'cancelled') throw this.#lifetime.lose();
       return admission.end;
     }
-    if (admission.budget?.onSpent === 'ask') this.attempt.guardWork();
+    if (admission.maySuspend) this.attempt.guardWork();
     signal.throwIfAborted();
     return undefined;
   }

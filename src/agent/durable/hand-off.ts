@@ -79,7 +79,8 @@ export async function requestHandOff(
       return { number, until: ask ? now + expiresMs : undefined };
     },
   );
-  if (host.message.budgeted === true) await host.effects.once(handoffKeyOf(host.token, asked.number), () => true);
+  if (host.message.budgeted === true || host.message.tenant !== undefined)
+    await host.effects.once(handoffKeyOf(host.token, asked.number), () => true);
   const target = `#handoff:${asked.number}`;
   const answer = await host.effects.recall(target);
   if (answer !== undefined) {

@@ -3,7 +3,8 @@
 
 import { digestOf } from '../../base/json/digest.js';
 import type { Amounts } from '../../features/budgets/contract.js';
-import { leftOf } from '../../features/budgets/rules.js';
+import { releaseInAll } from '../../features/budgets/reservations.js';
+import { leftOf, ownerOf, readBudgetTarget, tightest } from '../../features/budgets/rules.js';
 import { spend } from '../../features/budgets/spend.js';
 import type { StoredBudget } from '../../features/budgets/store.js';
 import { spenderOf } from '../../features/costs/rules.js';
@@ -32,11 +33,11 @@ export interface HttpUsage {
   readonly step?: string | undefined;
 }
 
-/** A recorded report of usage, and the budget after it. */
+/** A recorded report of usage, and the budgets after it. */
 interface Report {
   readonly id: string;
   readonly step: string | undefined;
-  readonly budget: StoredBudget;
+  readonly budgets: readonly StoredBudget[];
 }
 
 const rootOf = (task: Task): string => task.root ?? task.run;
@@ -46,7 +47,7 @@ export function budgetPolicyFor(instance: Instance, { task, token, holder }: Loc
   const { tasks } = instance.ports;
   return new BudgetPolicy({
     instance,
-    attempt: { id: task.id, token, root: rootOf(task) },
+    attempt: { id: task.id, token, root: rootOf(task), tenant: task.tenant },
     lineage: async () => JSON.parse((await tasks.body(task.id)) ?? '{}') as TaskMessage,
     checkRunning: async () => {
       if ((await tasks.token(task.id, holder)) !== token) throw LeaseLost(task.id);
@@ -63,21 +64,21 @@ export class HttpBudgets {
 
   async record(task: Task, token: number, { used, model, step }: HttpUsage, key?: string): Promise<Report> {
     const id = `${token}:${key ?? this.#instance.ports.names.name(12)}`;
-    return { id, step, budget: await spend(this.#instance, { ...spenderOf(task), model }, used, { id }) };
+    return { id, step, budgets: await spend(this.#instance, { ...spenderOf(task), model }, used, { id }) };
   }
 
   /** Resolves to the budget that remains after a report. Rejects with BUDGET_SPENT or SUSPENDED. */
-  async enforce(attempt: HttpAttempt, { id, step, budget }: Report): Promise<Amounts> {
+  async enforce(attempt: HttpAttempt, { id, step, budgets }: Report): Promise<Amounts> {
     const { task, token } = attempt;
     // Stores the first report that finds the budget spent. A repeated request has the same id.
-    const sawBudgetSpent = async (): Promise<boolean> => {
-      const key = `#budget:${token}:${budget.round}${step === undefined ? '' : `:${digestOf(step)}`}`;
+    const sawBudgetSpent = async ({ round, tenant }: StoredBudget): Promise<boolean> => {
+      const key = `#budget:${token}:${tenant === undefined ? '' : 'tenant:'}${round}${step === undefined ? '' : `:${digestOf(step)}`}`;
       const first = await this.#instance.ports.tasks.once(task.id, token, key, JSON.stringify(id));
       return first.outcome === 'kept' && first.result !== JSON.stringify(id);
     };
-    const stop = await budgetPolicyFor(this.#instance, attempt).afterReport(budget, sawBudgetSpent);
+    const stop = await budgetPolicyFor(this.#instance, attempt).afterReport(budgets, sawBudgetSpent);
     if (stop !== undefined) throw await this.#stopWith(attempt, stop);
-    return leftOf(budget);
+    return leftOf(tightest(budgets));
   }
 
   /** Resolves to false if other reservations are still in the way. Rejects with BUDGET_SPENT or SUSPENDED. */
@@ -92,18 +93,18 @@ export class HttpBudgets {
       signal,
       givesUp: () => clock.monotonic() >= until,
     });
-    if (answer !== 'blocked' && 'stop' in answer) throw await this.#stopWith(attempt, answer.stop);
-    return answer !== 'blocked';
+    if ('stop' in answer) throw await this.#stopWith(attempt, answer.stop);
+    return 'granted' in answer;
   }
 
   /** Resolves to the remaining budget. */
   async settle(task: Task, token: number, key: string, { used, model }: HttpUsage): Promise<Amounts> {
     const options = { id: `${token}:reserved:${key}`, settles: reservationId(task, token, key) };
-    return leftOf(await spend(this.#instance, { ...spenderOf(task), model }, used, options));
+    return leftOf(tightest(await spend(this.#instance, { ...spenderOf(task), model }, used, options)));
   }
 
   release({ task, token }: LockingAttempt, key: string): Promise<void> {
-    return this.#instance.ports.budgets.release(rootOf(task), [reservationId(task, token, key)]);
+    return releaseInAll(this.#instance.ports.budgets, spenderOf(task), [reservationId(task, token, key)]);
   }
 
   /** Resolves to the error for the agent. */
@@ -111,6 +112,7 @@ export class HttpBudgets {
     if (stop instanceof Error) return stop;
     const history = await this.#instance.ports.workflows.find(task.id);
     await settle({ ...stop, keepsLocks: history !== undefined && history.isHidden !== true });
-    return Suspended(task.id, `a larger budget for '${rootOf(task)}'`);
+    const { root } = stop.for.map(readBudgetTarget).find(Boolean)!;
+    return Suspended(task.id, `a larger budget for ${ownerOf(root)}`);
   }
 }

@@ -17,6 +17,7 @@ import {
 } from '../../features/tasks/attempts/claim.js';
 import { dispatchReleased } from '../../features/tasks/attempts/settle.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
+import { tenantLimitKey } from '../../features/tenants/contract.js';
 import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
 import { OfferedTask } from '../attempt/offered-task.js';
 import type { ClaimVerifier } from './claim-verifier.js';
@@ -46,7 +47,7 @@ export class TaskRunner {
   readonly #ackAfterMs: number;
   readonly #handover: ProcessPlace;
   readonly #services: readonly Service[];
-  /** The capabilities whose latest grant had declared limits, which another agent may have declared. */
+  /** The capabilities, and the limit keys of the tenants, whose latest grant had limits that its message did not name. */
   readonly #limited = new Set<string>();
   #isStopped = false;
   /** How many duplicate messages wait for their next claim. */
@@ -139,15 +140,19 @@ export class TaskRunner {
     const task = await readTask(instance, delivery, claimer);
     if (task === undefined) return false;
     // The claim would release the unique key, or take slots and tokens of limits, so it waits until the task has a slot.
-    const { capability, unique, limits } = task.message;
-    const isLimited = limits !== undefined || this.#limited.has(capability);
+    const { capability, unique, limits, tenant } = task.message;
+    const ofTenant = tenant && tenantLimitKey(tenant);
+    const isLimited = limits !== undefined || this.#limited.has(capability) || this.#limited.has(ofTenant ?? '');
     if (state === 'prefetching' && (unique?.for === 'until_started' || isLimited)) return true;
     tasks.identify(work, task.id);
     work.task = await claimTask(instance, task, delivery, claimer);
     if (work.task === undefined) return false;
     tasks.identify(work, work.task.grant.id);
-    if (work.task.grant.limits === undefined) this.#limited.delete(capability);
-    else this.#limited.add(capability);
+    const granted = work.task.grant.limits ?? [];
+    if (granted.some((use) => use !== ofTenant)) this.#limited.add(capability);
+    else this.#limited.delete(capability);
+    if (ofTenant && granted.includes(ofTenant)) this.#limited.add(ofTenant);
+    else if (ofTenant) this.#limited.delete(ofTenant);
     if (state === 'prefetching' && work.task.grant.limits !== undefined) {
       inBackground(instance.emitter, 'decline', decline(instance, work.task.grant, delivery));
       return false;

@@ -3,11 +3,12 @@
 // partition. It also covers tasks that were claimed early.
 import { errorRecord } from '../../base/errors/record.js';
 import { LimitsSpread, partitionOf } from '../../base/partitions.js';
-import type { StoredBudget } from '../budgets/store.js';
+import { budgetsOf } from '../budgets/tenant.js';
 import type { Instance } from '../instance.js';
 import type { ClaimedTask } from '../tasks/attempts/claim.js';
 import { unstarted } from '../tasks/attempts/settle.js';
 import { admitUnderBudget } from '../tasks/budget/gate.js';
+import { isUnderBudget } from '../tasks/lineage.js';
 import type { AttemptEnd } from '../tasks/rules/verdict.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { admitUntrusted, type GuardedAttempt } from '../tasks/untrusted/gate.js';
@@ -15,10 +16,10 @@ import { admitUntrusted, type GuardedAttempt } from '../tasks/untrusted/gate.js'
 type Claimed = Pick<ClaimedTask, 'grant' | 'message' | 'root'>;
 
 /**
- * Either the attempt ends without its handler, or it starts, under `budget` if one applies. 'cancelled': the task has
- * ended already, so there is nothing to settle.
+ * Either the attempt ends without its handler, or it starts. 'cancelled': the task has ended already, so there is
+ * nothing to settle. `maySuspend`: a budget may suspend the handler between its steps.
  */
-export type Admission = { readonly end: AttemptEnd | 'cancelled' } | { readonly budget: StoredBudget | undefined };
+export type Admission = { readonly end: AttemptEnd | 'cancelled' } | { readonly maySuspend: boolean };
 
 export const markOfClaimed = ({ grant, message }: Claimed): Untrusted | undefined =>
   grant.untrusted ?? message.untrusted;
@@ -28,7 +29,7 @@ const escapesLimits = ({ grant }: Claimed): boolean => grant.limits !== undefine
 
 /** Whether admitAttempt() has anything to check. For most tasks it has not. */
 export const needsAdmission = (task: Claimed): boolean =>
-  task.message.budgeted === true || markOfClaimed(task) !== undefined || escapesLimits(task);
+  isUnderBudget(task.message) || markOfClaimed(task) !== undefined || escapesLimits(task);
 
 /** Safe to repeat. Rejects with LEASE_LOST or STORE_UNAVAILABLE. */
 export async function admitAttempt(
@@ -46,7 +47,13 @@ export async function admitAttempt(
   // The guard comes first, so that nobody is asked to pay for work that may not run.
   const end = mark && (await admitUntrusted(instance, { id, token, message, agent }, mark));
   if (end !== undefined) return { end: end === 'cancelled' ? end : unstarted(end) };
-  if (message.budgeted !== true) return { budget: undefined };
-  const admission = await admitUnderBudget(instance, { id, token, root }, message);
-  return 'end' in admission ? { end: unstarted(admission.end) } : admission;
+  if (!isUnderBudget(message)) return { maySuspend: false };
+  const attempt = { id, token, root, tenant: message.tenant };
+  let maySuspend = false;
+  for (const budgetId of budgetsOf(attempt).filter((each) => each !== root || message.budgeted === true)) {
+    const admission = await admitUnderBudget(instance, attempt, message, budgetId);
+    if ('end' in admission) return { end: unstarted(admission.end) };
+    maySuspend ||= (admission.budget?.onSpent ?? 'fail') !== 'fail';
+  }
+  return { maySuspend };
 }

@@ -1,4 +1,5 @@
--- Adds the limits that are declared on a task's capability to the task's own. Part of the module limits().
+-- Adds the limits that are declared on a task's capability, and its tenant's limit, to the task's own. Part of the
+-- module limits().
 --
 -- TASK.limit holds the result, so the rest of admission sees one list. TASK.declared records the declaration that it
 -- includes, and try_start refuses a task whose record is outdated.
@@ -20,7 +21,7 @@ end
 -- Brings a task up to date with the declaration. It must hold no slot, invitation or position at a limit.
 local function apply_declared(id, task)
   local key, own = key_of('task', id), task.own_limit or not task.declared and task.limit or nil
-  task.declared = declaration_of(task.capability)
+  task.declared = declaration_of(task.capability, task.tenant)
   task.own_limit = task.declared and own
   task.limit = join_uses(own, task.declared and string.match(task.declared, ' (.*)'))
   task.resumes, has_new_limits[id] = nil, true

@@ -1,15 +1,28 @@
 -- The prelude of the scripts that change a budget. keys.ts describes the fields, and memory-store.ts is the model.
 --
--- ARGV[1..3], in every script: key prefix, root, 1 with PostgreSQL | 0
-local IDLE_MS = 30 * 24 * 3600 * 1000
-local prefix, root, has_postgres = ARGV[1], ARGV[2], ARGV[3] == '1'
-if is_archived(root) then return { 'archived', root } end
+-- ARGV[1..3], in every script: key prefix, root | '#tenant:<name> <the caller's day>', 1 with PostgreSQL | 0
+local prefix, has_postgres = ARGV[1], ARGV[3] == '1'
+local tenant, day = string.match(ARGV[2], '^#tenant:(.+) (%S+)$')
+local root = tenant and '#tenant:' .. tenant or ARGV[2]
+-- A tenant's usage must outlast a month.
+local IDLE_MS = (tenant and 35 or 30) * 24 * 3600 * 1000
+if not tenant and is_archived(root) then return { 'archived', root } end
 local key = prefix .. ':budget:{' .. root .. '}'
 local reservations = prefix .. ':budget:reserved:{' .. root .. '}'
 
 local budget = {}
 local stored = redis.call('HGETALL', key)
 for i = 1, #stored, 2 do budget[stored[i]] = stored[i + 1] end
+
+-- As ofTenant() in tenant.ts. These fields are derived, and never stored.
+local record = tenant and redis.call('HGET', prefix .. ':budget:tenants', tenant)
+if record then
+  local terms = cjson.decode(record)
+  local period = terms.per == 'day' and day or string.sub(day, 1, 7)
+  for unit, limit in pairs(terms.budget) do
+    budget['most:' .. unit], budget['spent:' .. unit] = limit, budget['used:' .. period .. ':' .. unit]
+  end
+end
 
 -- As exact() in contract.ts.
 local function exact(amount) return string.format('%.15g', amount) end
@@ -49,8 +62,8 @@ local function record_change(charge)
     .. (has_limits and ',"budget":' .. cjson.encode(fields) or '') .. '}')
 end
 
--- -> {outcome, {all fields and values}}
+-- -> {outcome, {all fields and values}, the tenant's record | nil}
 local function reply(outcome)
   redis.call('PEXPIRE', key, IDLE_MS)
-  return { outcome, redis.call('HGETALL', key) }
+  return { outcome, redis.call('HGETALL', key), record }
 end

@@ -4,14 +4,14 @@ import { defineError } from '../../base/errors/muster-error.js';
 export const BudgetSpent = defineError(
   'BUDGET_SPENT',
   { status: 409, retryable: false },
-  (root: string, unit: string, usage: string) =>
-    `The budget of '${root}' is spent: its tasks have used ${usage} To continue, run 'muster budget raise ${root} ${unit}=AMOUNT --replay'.`,
+  (owner: string, usage: string, command: string) =>
+    `The budget of ${owner} is spent: its tasks have used ${usage} To continue, run '${command}'.`,
 );
 export const BudgetReserved = defineError(
   'BUDGET_RESERVED',
   { status: 409, retryable: true },
-  (root: string, seconds: number) =>
-    `The rest of the budget of '${root}' is reserved, and no reservation has ended for ${seconds} s. Settle or release each reservation before waiting for another one, a lock or a task.`,
+  (owner: string, seconds: number) =>
+    `The rest of the budget of ${owner} is reserved, and no reservation has ended for ${seconds} s. Settle or release each reservation before waiting for another one, a lock or a task.`,
 );
 export const TooManyDescendants = defineError(
   'TOO_MANY_DESCENDANTS',

@@ -12,6 +12,16 @@ export const budgetEvents = {
     level: 'warn',
     message: (e) => `the budget of ${e.root} asks for more: ${e.question}`,
   }),
+  /** Once per period, and again after each change of the budget. */
+  'tenant.budget_spent': event<{
+    readonly tenant: string;
+    readonly limits: Amounts;
+    readonly spent: Amounts;
+    readonly resets_at: string;
+  }>({
+    level: 'warn',
+    message: (e) => `the budget of the tenant ${e.tenant} stops its tasks until ${e.resets_at}`,
+  }),
   'budget.raised': event<{ readonly root: string; readonly limits: Amounts; readonly by: string }>({
     level: 'info',
     message: (e) => {

@@ -1,9 +1,11 @@
 // The in-memory BudgetStore, and the model of its scripts. It lives only as long as the process, so nothing expires.
+import { type Clock, systemClock } from '../../base/time/clock.js';
 import { MemoryCostStore } from '../costs/memory-store.js';
 import { addAmounts, type Charge } from '../costs/rules.js';
 import type { Decision, RecordDecision } from '../journal/decisions.js';
+import type { TenantRecord } from '../tenants/contract.js';
 import { type Amounts, exact, type OnBudgetSpent } from './contract.js';
-import { amountOf, asks, fitOf } from './rules.js';
+import { amountOf, fitOf, suspends } from './rules.js';
 import {
   type Asking,
   type BudgetStore,
@@ -14,16 +16,41 @@ import {
   type StoredBudget,
   type StoredReservation,
 } from './store.js';
+import { chargeIdOfTenant, ofTenant, periodOf, tenantBudget, tenantOfBudget } from './tenant.js';
+
+interface TenantUsage {
+  readonly periods: Map<string, Amounts>;
+  stoppedUntil?: number | undefined;
+  checked?: string;
+}
 
 export class MemoryBudgetStore implements BudgetStore {
   readonly costs = new MemoryCostStore();
   recordDecision: RecordDecision | undefined;
   readonly #roots = new Map<string, StoredBudget>();
   readonly #reservations = new Map<string, Map<string, StoredReservation>>();
+  readonly #tenants = new Map<string, TenantUsage>();
+  readonly #clock: Clock;
+  readonly #recordOf: (tenant: string) => TenantRecord | undefined;
+
+  constructor(clock = systemClock, recordOf: (tenant: string) => TenantRecord | undefined = () => undefined) {
+    this.#clock = clock;
+    this.#recordOf = recordOf;
+  }
 
   /** For the memory task store, whose commands are synchronous. */
-  read(root: string): StoredBudget {
-    return this.#roots.get(root) ?? NO_BUDGET;
+  read(root: string, at = this.#clock.now()): StoredBudget {
+    const [stored, tenant] = [this.#roots.get(root) ?? NO_BUDGET, tenantOfBudget(root)];
+    if (tenant === undefined) return stored;
+    const { periods, ...marks } = this.#tenants.get(tenant) ?? {};
+    const usageOf = (period: string): Amounts => periods?.get(period) ?? {};
+    return ofTenant(stored, tenant, this.#recordOf(tenant), { ...marks, usageOf }, at);
+  }
+
+  #usageOf(tenant: string): TenantUsage {
+    const usage = this.#tenants.get(tenant) ?? { periods: new Map() };
+    this.#tenants.set(tenant, usage);
+    return usage;
   }
 
   #change(root: string, changes: Partial<StoredBudget>): ChangedBudget {
@@ -67,7 +94,7 @@ export class MemoryBudgetStore implements BudgetStore {
 
   async ask(root: string, { task, round, replaces, offers }: Asking): Promise<ChangedBudget> {
     const before = this.read(root);
-    if (round !== before.round || !asks(before) || ![undefined, task, replaces].includes(before.asker))
+    if (round !== before.round || !suspends(before) || ![undefined, task, replaces].includes(before.asker))
       return this.#unchanged(root);
     return this.#change(root, { asker: task, offers: offers ?? before.offers });
   }
@@ -87,13 +114,59 @@ export class MemoryBudgetStore implements BudgetStore {
     return { ...this.read(root), isRepeated };
   }
 
+  async spendOfTenant(charge: Charge & { readonly tenant: string }, settles?: string): Promise<ChargedBudget> {
+    const { at, id, tenant, used } = charge;
+    const isRepeated = !this.costs.mark({ ...charge, id: chargeIdOfTenant(id) });
+    const { periods } = this.#usageOf(tenant);
+    for (const period of isRepeated ? [] : [periodOf('day', at), periodOf('month', at)])
+      periods.set(period, addAmounts(periods.get(period) ?? {}, used));
+    if (settles !== undefined) this.#endReservation(tenantBudget(tenant), settles);
+    return { ...this.read(tenantBudget(tenant), at), isRepeated };
+  }
+
+  async stopTenant(tenant: string, round: number, resetsAt: number): Promise<boolean> {
+    const usage = this.#usageOf(tenant);
+    if (round !== this.read(tenantBudget(tenant)).round || resetsAt <= (usage.stoppedUntil ?? 0)) return false;
+    usage.stoppedUntil = resetsAt;
+    return true;
+  }
+
+  async stoppedTenants(limit: number): Promise<readonly string[]> {
+    const now = this.#clock.now();
+    return [...this.#tenants]
+      .flatMap(([name, { stoppedUntil = 0 }]) => (stoppedUntil > now ? [name] : []))
+      .slice(0, limit);
+  }
+
+  async renewTenant(tenant: string): Promise<number> {
+    const { round } = this.read(tenantBudget(tenant));
+    this.#usageOf(tenant).stoppedUntil = undefined;
+    this.#change(tenantBudget(tenant), { round: round + 1 });
+    return round;
+  }
+
+  async restoreTenant(tenant: string, period: string, used: Amounts, checked: string): Promise<boolean> {
+    const usage = this.#usageOf(tenant);
+    const before = usage.periods.get(period) ?? {};
+    const missing = Object.entries(used).filter(([unit, amount]) => amount > amountOf(before, unit) * (1 + 1e-12));
+    usage.periods.set(period, { ...before, ...Object.fromEntries(missing) });
+    usage.checked = checked;
+    return missing.length > 0;
+  }
+
+  async forgetTenant(tenant: string): Promise<void> {
+    this.#tenants.delete(tenant);
+    this.#roots.delete(tenantBudget(tenant));
+    this.#reservations.delete(tenantBudget(tenant));
+  }
+
   /** This store has no outbox, so a record never has anything that it lacks. */
   async restore(): Promise<boolean> {
     return false;
   }
 
-  async closeCharges(_root: string, task: string, ids: readonly string[]): Promise<void> {
-    for (const id of ids) this.costs.close(task, id);
+  async closeCharges(root: string, task: string, ids: readonly string[]): Promise<void> {
+    for (const id of ids) this.costs.close(task, tenantOfBudget(root) === undefined ? id : chargeIdOfTenant(id));
   }
 
   async reserve(root: string, reservation: StoredReservation, isForced = false): Promise<Fit> {
@@ -132,6 +205,6 @@ export class MemoryBudgetStore implements BudgetStore {
   }
 
   async find(root: string): Promise<StoredBudget | undefined> {
-    return structuredClone(this.#roots.get(root));
+    return structuredClone(tenantOfBudget(root) === undefined ? this.#roots.get(root) : this.read(root));
   }
 }

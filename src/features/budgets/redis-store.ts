@@ -2,14 +2,15 @@
 import type { Redis } from 'ioredis';
 import { type Argument, loadScript, runScript, type Script } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
+import { type Clock, systemClock } from '../../base/time/clock.js';
 import { unlessArchived } from '../archive/refusal.js';
 import type { Keys } from '../catalog.js';
 import { chargeForLua } from '../costs/redis-store.js';
-import { type Charge, REPEAT_WINDOW_MS } from '../costs/rules.js';
+import { type Charge, dayOf, REPEAT_WINDOW_MS } from '../costs/rules.js';
 import type { TreeRecord } from '../costs/store.js';
 import type { Decision } from '../journal/decisions.js';
 import type { Amounts, OnBudgetSpent } from './contract.js';
-import { toStoredBudget } from './fields.js';
+import { toStoredBudget, toTenantCounts } from './fields.js';
 import type {
   Asking,
   BudgetStore,
@@ -19,21 +20,25 @@ import type {
   StoredBudget,
   StoredReservation,
 } from './store.js';
+import { chargeIdOfTenant, ofTenant, tenantBudget, tenantOfBudget } from './tenant.js';
 
 const ARCHIVE_MARKS = '../archive/lua/marks';
 const COMMON = [ARCHIVE_MARKS, '../ledger/outbox', 'budget-common'];
 const terms = loadScript('features/budgets', 'budget', ['open-budget', ...COMMON]);
 const restore = loadScript('features/budgets', 'restore', ['../costs/tree-costs', ...COMMON]);
 const usage = loadScript('features/budgets', 'usage', ['../costs/tree-costs', '../costs/record-cost', ...COMMON]);
+const periods = loadScript('features/budgets', 'tenant', COMMON);
 const descend = loadScript('features/budgets', 'descend', [ARCHIVE_MARKS, 'descendants']);
 
 export class RedisBudgetStore implements BudgetStore {
   readonly #redis: Redis;
   readonly #keys: Keys;
   readonly #hasPostgres: boolean;
+  readonly #clock: Clock;
 
   /** With `hasPostgres`, charges and changes of limits are added to the outbox. */
-  constructor(redis: Redis, keys: Keys, { hasPostgres = false } = {}) {
+  constructor(redis: Redis, keys: Keys, { hasPostgres = false, clock = systemClock } = {}) {
+    this.#clock = clock;
     this.#hasPostgres = hasPostgres;
     this.#redis = redis;
     this.#keys = keys;
@@ -43,10 +48,17 @@ export class RedisBudgetStore implements BudgetStore {
     return unlessArchived(await runScript(this.#redis, descend, [this.#keys.prefix, ...descent])) === 1;
   }
 
-  async #run(script: Script, root: string, ...args: readonly Argument[]): Promise<[string, StoredBudget]> {
-    const reply = await runScript(this.#redis, script, [this.#keys.prefix, root, Number(this.#hasPostgres), ...args]);
-    const [outcome, flat] = unlessArchived(reply) as [string, string[]];
-    return [outcome, toStoredBudget(new Map(flat.flatMap((field, i) => (i % 2 === 0 ? [[field, flat[i + 1]!]] : []))))];
+  #run(script: Script, root: string, ...args: readonly Argument[]): Promise<[string, StoredBudget]> {
+    return this.#runAt(this.#clock.now(), script, root, args);
+  }
+
+  /** `at` selects the period of a tenant. */
+  async #runAt(at: number, script: Script, root: string, args: readonly Argument[]): Promise<[string, StoredBudget]> {
+    const id = tenantOfBudget(root) === undefined ? root : `${root} ${dayOf(at)}`;
+    const reply = await runScript(this.#redis, script, [this.#keys.prefix, id, Number(this.#hasPostgres), ...args]);
+    const [outcome, flat, record] = unlessArchived(reply) as [string, string[], string | null | undefined];
+    const fields = new Map(flat.flatMap((field, i) => (i % 2 === 0 ? [[field, flat[i + 1]!]] : [])));
+    return [outcome, budgetOf(root, fields, record, at)];
   }
 
   async #change(root: string, ...args: readonly Argument[]): Promise<ChangedBudget> {
@@ -77,12 +89,46 @@ export class RedisBudgetStore implements BudgetStore {
     return { ...budget, isRepeated: outcome === 'repeated' };
   }
 
+  async spendOfTenant(charge: Charge & { readonly tenant: string }, settles = ''): Promise<ChargedBudget> {
+    const { at, id, tenant, used } = charge;
+    const args = ['spend', JSON.stringify(used), chargeForLua({ ...charge, id: chargeIdOfTenant(id) }), settles];
+    const [outcome, budget] = await this.#runAt(at, usage, tenantBudget(tenant), args);
+    return { ...budget, isRepeated: outcome === 'repeated' };
+  }
+
+  async stopTenant(tenant: string, round: number, resetsAt: number): Promise<boolean> {
+    return (
+      (await this.#run(periods, tenantBudget(tenant), 'stop', round, resetsAt, this.#clock.now()))[0] === 'changed'
+    );
+  }
+
+  stoppedTenants(limit: number): Promise<readonly string[]> {
+    const after = `(${this.#clock.now()}`;
+    return withStoreErrors(() =>
+      this.#redis.zrangebyscore(this.#keys.stoppedTenants, after, '+inf', 'LIMIT', 0, limit),
+    );
+  }
+
+  async renewTenant(tenant: string): Promise<number> {
+    return (await this.#run(periods, tenantBudget(tenant), 'renew'))[1].round - 1;
+  }
+
+  async restoreTenant(tenant: string, period: string, used: Amounts, checked: string): Promise<boolean> {
+    const [outcome] = await this.#run(periods, tenantBudget(tenant), 'restore', period, JSON.stringify(used), checked);
+    return outcome === 'changed';
+  }
+
+  async forgetTenant(tenant: string): Promise<void> {
+    await this.#run(periods, tenantBudget(tenant), 'forget');
+  }
+
   async restore(root: string, { fields, charges }: TreeRecord): Promise<boolean> {
     const args = [this.#keys.prefix, root, 1, JSON.stringify(fields), ...charges.map(chargeForLua)];
     return ((await runScript(this.#redis, restore, args)) as [string])[0] === 'changed';
   }
 
-  async closeCharges(_root: string, task: string, ids: readonly string[]): Promise<void> {
+  async closeCharges(root: string, task: string, given: readonly string[]): Promise<void> {
+    const ids = tenantOfBudget(root) === undefined ? given : given.map(chargeIdOfTenant);
     const close = (id: string) => this.#redis.pexpire(this.#keys.charge(`${task}:${id}`), REPEAT_WINDOW_MS);
     await withStoreErrors(() => Promise.all(ids.map(close)));
   }
@@ -111,7 +157,22 @@ export class RedisBudgetStore implements BudgetStore {
   }
 
   async find(root: string): Promise<StoredBudget | undefined> {
-    const fields = Object.entries(await withStoreErrors(() => this.#redis.hgetall(this.#keys.budget(root))));
-    return fields.length === 0 ? undefined : toStoredBudget(new Map(fields));
+    const tenant = tenantOfBudget(root);
+    // The round is read before the record, so that a task never waits for the end of a round whose terms it has not seen.
+    const [stored, record] = await withStoreErrors(() =>
+      Promise.all([
+        this.#redis.hgetall(this.#keys.budget(root)),
+        tenant && this.#redis.hget(this.#keys.tenants, tenant),
+      ]),
+    );
+    const fields = new Map(Object.entries(stored));
+    return fields.size === 0 && tenant === undefined ? undefined : budgetOf(root, fields, record, this.#clock.now());
   }
+}
+
+/** `record`: the JSON of the tenant's record, if the root stands for a tenant that has one. */
+function budgetOf(root: string, fields: ReadonlyMap<string, string>, record: string | null | undefined, at: number) {
+  const [stored, tenant] = [toStoredBudget(fields), tenantOfBudget(root)];
+  if (tenant === undefined) return stored;
+  return ofTenant(stored, tenant, record ? JSON.parse(record) : undefined, toTenantCounts(fields), at);
 }

@@ -1,4 +1,4 @@
-// Waits for room in a budget, and releases the reservations of attempts that have ended.
+// Reserves in the budgets of an attempt, waits for room in one, and releases the reservations of attempts that have ended.
 import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground } from '../../base/async/service.js';
 import { agentOf, keepsStoreConnection } from '../../base/instances.js';
@@ -6,10 +6,12 @@ import { sleep } from '../../base/time/clock.js';
 import type { UsageOptions } from '../costs/contract.js';
 import { addAmounts } from '../costs/rules.js';
 import type { Instance } from '../instance.js';
+import { isStoreUnavailable } from '../journal/record.js';
 import type { Stores } from '../stores.js';
 import type { Amounts } from './contract.js';
 import { fitOf } from './rules.js';
-import { NO_BUDGET, type StoredReservation } from './store.js';
+import { type BudgetStore, type Fit, NO_BUDGET, type StoredBudget, type StoredReservation } from './store.js';
+import { budgetsOf, tenantOfBudget } from './tenant.js';
 
 /** Amounts that are set aside until they are settled or released, or their attempt ends. */
 export interface Reservation {
@@ -29,6 +31,36 @@ const SWEEP_EVERY_MS = 1000;
 const SWEEP_SIZE = 200;
 /** If no reservation has ended for this long, live agents are no longer trusted to release their own. */
 const DISTRUST_MS = 10_000;
+/** Of the reservations of a tenant, this share is followed by a sweep, since nobody may ever wait for its budget. */
+const SWEEP_SHARE = 0.002;
+
+type Payer = Parameters<typeof budgetsOf>[0];
+
+export const findBudgets = (budgets: BudgetStore, payer: Payer): Promise<readonly StoredBudget[]> =>
+  Promise.all(budgetsOf(payer).map(async (id) => (await budgets.find(id)) ?? NO_BUDGET));
+
+export async function releaseInAll(budgets: BudgetStore, payer: Payer, ids: readonly string[]): Promise<void> {
+  for (const id of budgetsOf(payer)) await budgets.release(id, ids);
+}
+
+/** Stores the reservation in all of these budgets, or in none: it then resolves to the refusal. Safe to repeat. */
+export async function reserveInAll(
+  { ports, emitter }: Instance,
+  budgetIds: readonly string[],
+  reservation: StoredReservation,
+  forced: ReadonlySet<string>,
+): Promise<{ readonly by: string; readonly fit: Exclude<Fit, 'granted'> } | undefined> {
+  for (const [index, by] of budgetIds.entries()) {
+    const fit = await ports.budgets.reserve(by, reservation, forced.has(by));
+    if (fit !== 'granted') {
+      for (const earlier of budgetIds.slice(0, index)) await ports.budgets.release(earlier, [reservation.id]);
+      return { by, fit };
+    }
+    if (tenantOfBudget(by) !== undefined && ports.random() < SWEEP_SHARE)
+      inBackground(emitter, 'release abandoned reservations', releaseAbandoned(ports, by));
+  }
+  return undefined;
+}
 
 /**
  * Releases reservations whose attempts have ended. A live SDK agent releases its own once the handler has returned,
@@ -45,9 +77,14 @@ export async function releaseAbandoned(
     const agent = await agents.find(agentOf(holder));
     return agent?.instance !== holder || agent.status === 'offline';
   };
+  // The tasks of a tenant are in several partitions. One that is unavailable must not hold up the others.
+  const keep = (error: unknown): false => {
+    if (tenantOfBudget(root) === undefined || !isStoreUnavailable(error)) throw error;
+    return false;
+  };
   for (;;) {
     const some = await budgets.reservations(root, SWEEP_SIZE);
-    const verdicts = await Promise.all(some.map(isAbandoned));
+    const verdicts = await Promise.all(some.map((one) => isAbandoned(one).catch(keep)));
     const ids = some.filter((_, i) => verdicts[i]).map(({ id }) => id);
     if (ids.length > 0) await budgets.release(root, ids);
     if (ids.length === 0 || some.length < SWEEP_SIZE) return;

@@ -1,7 +1,9 @@
 // Pure rules of budgets: when one is spent, what fits, and what it asks for.
+import type { ErrorRecord } from '../../base/errors/record.js';
 import { type Amounts, type Budget, exact } from './contract.js';
 import { BudgetSpent } from './errors.js';
 import type { Fit, Offer, StoredBudget } from './store.js';
+import { tenantBudget, tenantOfBudget } from './tenant.js';
 
 /** A unit may be called 'constructor'. */
 export const amountOf = (amounts: Amounts, unit: string): number => (Object.hasOwn(amounts, unit) ? amounts[unit]! : 0);
@@ -19,8 +21,29 @@ export function isSpent(budget: StoredBudget, wanted: Amounts = {}): boolean {
   return budget.asker !== undefined || budget.refused !== undefined || shortUnits(budget, wanted).length > 0;
 }
 
-/** Whether tasks wait for an approval, instead of failing, once the budget is spent. */
-export const asks = ({ onSpent, refused }: StoredBudget): boolean => onSpent === 'ask' && refused === undefined;
+/** Whether tasks wait, for an approval or the next period, instead of failing once the budget is spent. */
+export const suspends = ({ onSpent, refused }: StoredBudget): boolean => onSpent !== 'fail' && refused === undefined;
+
+/** The first of an attempt's budgets that has no room for `wanted`. */
+export const firstSpent = (budgets: readonly StoredBudget[], wanted: Amounts = {}): StoredBudget | undefined =>
+  budgets.find((budget) => isSpent(budget, wanted));
+
+/** The budgets of an attempt as one: for each unit, the limit and usage of the budget that has the least left. */
+export function tightest(budgets: readonly StoredBudget[]): StoredBudget {
+  const deciding = new Map<string, StoredBudget>();
+  for (const budget of budgets)
+    for (const [unit, left] of Object.entries(leftOf(budget)))
+      if (!deciding.has(unit) || left < leftOf(deciding.get(unit)!)[unit]!) deciding.set(unit, budget);
+  const tree = budgets.at(-1)!;
+  const merged = (field: 'limits' | 'spent'): Amounts =>
+    Object.fromEntries(
+      budgets.flatMap((budget) =>
+        Object.entries(budget[field]).filter(([unit]) => (deciding.get(unit) ?? tree) === budget),
+      ),
+    );
+  const onSpent = [...deciding.values()].find(suspends)?.onSpent ?? 'fail';
+  return { ...tree, limits: merged('limits'), spent: merged('spent'), onSpent };
+}
 
 export const isExceeded = ({ limits, spent }: StoredBudget): boolean =>
   Object.entries(limits).some(([unit, limit]) => amountOf(spent, unit) > limit);
@@ -56,14 +79,56 @@ export function spentError(root: string, budget: StoredBudget, wanted: Amounts =
   const needed = amount === 0 ? '' : `, so ${amount} more cannot be reserved`;
   const refused = budget.refused === undefined ? '' : ` ${budget.refused}`;
   const usage = `${amountOf(budget.spent, unit)} of ${budget.limits[unit]} ${unit}`;
-  return BudgetSpent(root, unit, `${usage}${needed}.${refused}`);
+  const { tenant } = budget;
+  if (tenant === undefined)
+    return BudgetSpent(
+      ownerOf(root),
+      `${usage}${needed}.${refused}`,
+      `muster budget raise ${root} ${unit}=AMOUNT --replay`,
+    );
+  const period = tenant.per === 'day' ? 'today' : 'this month';
+  const resets = `It resets at ${new Date(tenant.resetsAt).toISOString()}.`;
+  return BudgetSpent(
+    ownerOf(tenantBudget(tenant.name)),
+    `${usage} ${period}${needed}. ${resets}`,
+    raiseCommand(budget, wanted),
+  );
+}
+
+/** Names a root or a tenantBudget() in a message. */
+export function ownerOf(id: string): string {
+  const tenant = tenantOfBudget(id);
+  return tenant === undefined ? `'${id}'` : `the tenant '${tenant}'`;
+}
+
+/** For the budget of a tenant. The command replaces all units, so it repeats those that are not short. */
+export function raiseCommand(budget: StoredBudget, wanted: Amounts = {}): string {
+  const short = shortUnits(budget, wanted);
+  const options = Object.entries(budget.limits).map(
+    ([unit, limit]) => `--budget ${unit}=${short.length === 0 || short.includes(unit) ? 'AMOUNT' : limit}`,
+  );
+  return `muster tenant set ${budget.tenant!.name} ${options.join(' ')}`;
+}
+
+/** The tenant whose budget has caused an error, and the command that raises it. Agents pass on only code and message. */
+export function spentTenantOf({ code, message, cause, errors = [] }: ErrorRecord): SpentTenant | undefined {
+  const [, command, tenant] =
+    (code === 'BUDGET_SPENT' && /run '(muster tenant set ([\w.:-]+)( --budget [\w.=+-]+)+)'/.exec(message)) || [];
+  if (tenant !== undefined) return { tenant, command: command! };
+  return [...(cause === undefined ? [] : [cause]), ...errors].map(spentTenantOf).find(Boolean);
+}
+
+interface SpentTenant {
+  readonly tenant: string;
+  readonly command: string;
 }
 
 export function toBudget(root: string, stored: StoredBudget): Budget {
   const { descendants, limits, spent, reserved, onSpent, asker, refused } = stored;
   const status =
     refused !== undefined ? 'refused' : asker !== undefined ? 'asking' : isSpent(stored) ? 'spent' : 'available';
-  return { root, descendants, limits, spent, reserved, status, on_budget_spent: onSpent, ...(asker && { asker }) };
+  const on_budget_spent = onSpent === 'ask' ? onSpent : 'fail';
+  return { root, descendants, limits, spent, reserved, status, on_budget_spent, ...(asker && { asker }) };
 }
 
 // ---------------------------------------------------------------- the question

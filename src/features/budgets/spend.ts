@@ -1,25 +1,32 @@
-// Debits the budget that a task shares with all tasks of its root.
+// Debits the budgets that a task shares with all tasks of its root, and of its tenant.
 import { validate } from '../../base/validation/validate.js';
 import { modelName } from '../costs/contract.js';
 import { type ChargeDeps, type ChargeOptions, recordCharge } from '../costs/record.js';
 import type { Spender } from '../costs/rules.js';
 import type { ChargeStore } from '../costs/store.js';
 import { type Amounts, amounts } from './contract.js';
+import { tightest } from './rules.js';
 import type { BudgetStore, StoredBudget } from './store.js';
 
-/** Records usage, even beyond the limit, and ends the reservation `settles`. Resolves to the updated budget. */
+/** Records usage, even beyond the limit, and ends the reservation `settles`. Resolves to its budgetsOf() afterwards. */
 export async function spend(
   deps: ChargeDeps & { readonly ports: { readonly budgets: BudgetStore; readonly charges?: ChargeStore } },
   spender: Spender,
   used: Amounts,
   { settles, ...options }: ChargeOptions & { readonly settles?: string } = {},
-): Promise<StoredBudget> {
+): Promise<readonly StoredBudget[]> {
   const usage = validate(amounts, used, 'The usage');
   if (spender.model !== undefined) validate(modelName, spender.model, 'The model');
-  const budget = await recordCharge(deps, spender, usage, options, (charge) =>
-    deps.ports.budgets.spend(charge, settles),
-  );
+  const { budgets: store, charges } = deps.ports;
+  const { tenant } = spender;
+  const { limits, budgets } = await recordCharge(deps, spender, usage, options, async (charge) => {
+    // The two may be in different partitions. The tenant's comes first, so that it has every charge that the costs have.
+    const ofTenant = tenant === undefined ? [] : [await store.spendOfTenant({ ...charge, tenant }, settles)];
+    const ofTree = await store.spend(charge, settles);
+    const all = [...ofTenant, ofTree];
+    return { ...tightest(all), isRepeated: ofTree.isRepeated, budgets: all };
+  });
   // Losing this charge would refill the budget. Managers store the other charges.
-  if (Object.keys(budget.limits).length > 0) await deps.ports.charges?.flush(spender.root);
-  return budget;
+  if (Object.keys(limits).length > 0) await charges?.flush(spender.root);
+  return budgets;
 }

@@ -2,6 +2,7 @@
 import type { Charge } from '../costs/rules.js';
 import type { TreeRecord } from '../costs/store.js';
 import type { Decision } from '../journal/decisions.js';
+import type { Per } from '../tenants/contract.js';
 import type { Amounts, OnBudgetSpent } from './contract.js';
 
 /** One wording of the question for more, and the limits that approving it sets. */
@@ -22,7 +23,8 @@ export interface StoredBudget {
   readonly reserved: Amounts;
   /** The number of reservations that have ended. */
   readonly ended: number;
-  readonly onSpent: OnBudgetSpent;
+  /** Only a tenant's budget waits. */
+  readonly onSpent: OnBudgetSpent | 'wait';
   /** The number of raises and refusals. Each round has at most one question. */
   readonly round: number;
   /** The task whose approval is this round's question. */
@@ -33,6 +35,19 @@ export interface StoredBudget {
   readonly asked?: string | undefined;
   /** Who refused to raise the budget, and why. Cleared by a raise. */
   readonly refused?: string | undefined;
+  /** Set for the budget of a tenant, whose `spent` is that of the current period. */
+  readonly tenant?: TenantPeriod | undefined;
+}
+
+export interface TenantPeriod {
+  readonly name: string;
+  readonly per: Per;
+  /** In Unix ms. */
+  readonly resetsAt: number;
+  /** Whether the budget has stopped a task in this period and round. */
+  readonly hasStopped: boolean;
+  /** What restoreTenant() has last recorded. */
+  readonly checked: string | undefined;
 }
 
 export const NO_BUDGET: StoredBudget = {
@@ -78,8 +93,10 @@ export interface Asking {
 
 /**
  * Each method is atomic. `root`: the run on whose behalf tasks were submitted, directly or indirectly. A budget expires
- * 30 days after its last use. Methods reject with STORE_UNAVAILABLE if the outcome is unknown. All except descend() are
- * idempotent.
+ * 30 days after its last use. Methods reject with STORE_UNAVAILABLE if the outcome is unknown. All except descend()
+ * and renewTenant() are idempotent.
+ *
+ * reserve(), release(), reservations(), closeCharges() and find() also take a tenantBudget() as the root.
  *
  * Invariant: a reservation that is not forced never brings spent plus reserved above a limit.
  */
@@ -106,6 +123,18 @@ export interface BudgetStore {
   descend(root: string, tasks: number, limit: number): Promise<boolean>;
   /** Adds to the usage, even beyond the limit, and to the costs. Ends the reservation `settles` in the same step. */
   spend(charge: Charge, settles?: string): Promise<ChargedBudget>;
+  /** The same for the budget of the charge's tenant. It adds to the day and month of the charge, and not to the costs. */
+  spendOfTenant(charge: Charge & { readonly tenant: string }, settles?: string): Promise<ChargedBudget>;
+  /** Records that the budget has stopped a task, unless the round has ended. Resolves to false if that is known already. */
+  stopTenant(tenant: string, round: number, resetsAt: number): Promise<boolean>;
+  /** Up to `limit` tenants whose budgets have stopped a task in their current period and round. */
+  stoppedTenants(limit: number): Promise<readonly string[]>;
+  /** Call after a change of the tenant's budget. Ends its round, and resolves to the round that has ended. */
+  renewTenant(tenant: string): Promise<number>;
+  /** Raises the usage of a period to these amounts, and records `checked`. Resolves to whether usage was missing. */
+  restoreTenant(tenant: string, period: string, usage: Amounts, checked: string): Promise<boolean>;
+  /** Deletes the usage and the reservations. */
+  forgetTenant(tenant: string): Promise<void>;
   /** Raises the usage, limits and round to those of the record. If usage was missing, replaces the costs and returns true. */
   restore(root: string, record: TreeRecord): Promise<boolean>;
   /** These open charges of a task will not be repeated. */
@@ -116,6 +145,6 @@ export interface BudgetStore {
   release(root: string, ids: readonly string[]): Promise<void>;
   /** Up to `limit` open reservations. Repeated calls eventually return each of them. */
   reservations(root: string, limit: number): Promise<readonly StoredReservation[]>;
-  /** undefined: the root has no budget and no descendants. */
+  /** undefined: the root has no budget and no descendants. A tenant always has a budget, possibly without limits. */
   find(root: string): Promise<StoredBudget | undefined>;
 }

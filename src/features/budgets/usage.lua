@@ -14,6 +14,28 @@ if change == 'release' then
   return reply('done')
 end
 
+-- Of the earlier periods of this length, keeps the latest, which a caller with a slower clock may still be in.
+local function add_to_period(period, amounts)
+  local earlier, latest = {}, ''
+  for field in pairs(budget) do
+    local other = string.match(field, '^used:([%d-]+):')
+    if other and #other == #period and other < period then earlier[field], latest = other, other > latest and other or latest end
+  end
+  for field, other in pairs(earlier) do
+    if other ~= latest then set(field, nil) end
+  end
+  for unit, amount in pairs(amounts) do add('used:' .. period .. ':' .. unit, amount) end
+end
+
+if change == 'spend' and tenant then
+  local is_new = is_new_charge(prefix, cjson.decode(ARGV[6]))
+  if is_new then
+    for _, period in ipairs({ day, string.sub(day, 1, 7) }) do add_to_period(period, cjson.decode(ARGV[5])) end
+  end
+  if ARGV[7] ~= '' then end_reservation(ARGV[7]) end
+  return reply(is_new == false and 'repeated' or 'done')
+end
+
 if change == 'spend' then
   local is_new = record_cost(prefix, root, ARGV[6], has_postgres)
   if is_new then

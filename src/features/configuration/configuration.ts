@@ -59,6 +59,9 @@ export class Configuration implements ConfigurationStore {
   /** How often Redis has reconnected. */
   #connections = 0;
 
+  /** The run_id of the Redis process, as of the latest verify(). */
+  process = '';
+
   constructor(deps: ConfigurationDeps) {
     this.#deps = deps;
     this.#clock = deps.clock ?? systemClock;
@@ -93,6 +96,7 @@ export class Configuration implements ConfigurationStore {
     // Before the read: a check that this process sees meanwhile may be later than the one that it reads.
     const seen = kinds.map((kind) => this.#seen.get(kind) ?? 0);
     const { now, process, checks } = await this.#copy.checks(kinds);
+    this.process = process;
     const isLost = checks.some((check, i) => seen[i]! - (check?.at ?? 0) > REWOUND_MS);
     const isSuspect =
       kinds.some((kind) => !this.#trusted.has(kind)) ||

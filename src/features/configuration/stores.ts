@@ -9,6 +9,7 @@ import type { TaskStore } from '../tasks/store.js';
 import type { StoredTrigger } from '../triggers/store.js';
 import { Configuration, type ConfigurationDeps } from './configuration.js';
 import { CONTROLS, type Kind } from './kinds.js';
+import { restoringTenants } from './tenant-budgets.js';
 
 type Method = (...args: unknown[]) => Promise<unknown>;
 
@@ -46,6 +47,7 @@ export function withConfiguration(stores: Stores, deps: ConfigurationDeps): Stor
       ...reading(['pause'], agents, 'paused', 'pauses'),
       setPaused: (name, ...rest) => change('pause', name, () => agents.setPaused(name, ...rest)),
     }),
+    budgets: restoringTenants(stores, configuration, deps),
     breakers: overlay(breakers, {
       ...reading(['breaker'], breakers, 'list'),
       open: (name, order) => change('breaker', name, () => breakers.open(name, order)),

@@ -48,8 +48,8 @@ export class MemoryCostStore implements CostStore {
   /** The times of open charges. */
   readonly #open = new Map<string, number>();
 
-  /** For the budget store. false: the charge was recorded before, and must not be added to the budget either. */
-  record(charge: Charge): boolean {
+  /** Marks a charge as counted. false: it was counted before. */
+  mark(charge: Charge): boolean {
     if (Object.keys(charge.used).length === 0) return true;
     for (const [mark, at] of this.#recent) {
       if (at > charge.at - REPEAT_WINDOW_MS) break;
@@ -58,7 +58,13 @@ export class MemoryCostStore implements CostStore {
     const mark = `${charge.task}:${charge.id}`;
     if (this.#recent.has(mark) || this.#open.has(mark)) return false;
     (charge.isOpen ? this.#open : this.#recent).set(mark, charge.at);
+    return true;
+  }
 
+  /** For the budget store. false: the charge was recorded before, and must not be added to the budget either. */
+  record(charge: Charge): boolean {
+    if (Object.keys(charge.used).length === 0) return true;
+    if (!this.mark(charge)) return false;
     const row = rowOf(charge);
     const tasks = entry(this.#roots, charge.root, () => new Map());
     const ofTask = entry(tasks, charge.task, () => new Map());

@@ -68,12 +68,18 @@ local function add_to_day(prefix, charge)
   for _, dimension in ipairs(omitted) do add_to_split(prefix, charge, values, row, unpack(dimension)) end
 end
 
--- -> true if it has recorded the charge | false if it was recorded before | nil if it has no usage
-local function record_cost(prefix, root, charge_json, has_postgres)
-  local charge = cjson.decode(charge_json)
+-- Marks a charge as counted. -> true | false if it was counted before | nil if it has no usage
+local function is_new_charge(prefix, charge)
   if next(charge.used) == nil then return nil end
   local mark = prefix .. ':budget:charge:' .. charge.task .. ':' .. charge.id
-  if not redis.call('SET', mark, 1, 'NX', 'PX', charge.is_open and ROOT_MS or REPEAT_WINDOW_MS) then return false end
+  return redis.call('SET', mark, 1, 'NX', 'PX', charge.is_open and ROOT_MS or REPEAT_WINDOW_MS) and true
+end
+
+-- Records a new charge. -> as is_new_charge()
+local function record_cost(prefix, root, charge_json, has_postgres)
+  local charge = cjson.decode(charge_json)
+  local is_new = is_new_charge(prefix, charge)
+  if not is_new then return is_new end
   add_to_tree(prefix, root, charge)
   if not has_postgres then add_to_day(prefix, charge) end
   return true

@@ -8,6 +8,9 @@ import type { InboxItem } from '../approvals/contract.js';
 import { actionItems, taskItems } from '../approvals/inbox.js';
 import { tenantOf } from '../breakers/contract.js';
 import { capabilityOf } from '../breakers/rules.js';
+import { spentTenantOf } from '../budgets/rules.js';
+import { tenantBudget } from '../budgets/tenant.js';
+import { dayOf } from '../costs/rules.js';
 import type { DeadLetter } from '../dead-letters/contract.js';
 import type { Ports } from '../instance.js';
 import type { LetterAt } from '../overview/store.js';
@@ -150,6 +153,11 @@ function ofLetter({ id, task, run, root = run, capability, error, fingerprint, d
     },
   };
   if (root === undefined || !isCausedByBudget(error as ErrorRecord)) return [dead];
+  const { tenant } = spentTenantOf(error as ErrorRecord) ?? {};
+  if (tenant !== undefined) {
+    const item = { ...dead.item, title: `tenant ${tenant}`, command: `muster tenant show ${tenant}` };
+    return [dead, { event: 'budget.spent', source: 'letters', identity: [tenantBudget(tenant), dayOf(at)], at, item }];
+  }
   const item = { ...about, title: root, page: page('runs', root), command: `muster budget show ${root}`, root };
   return [dead, { event: 'budget.spent', source: 'letters', identity: [root], at, item }];
 }

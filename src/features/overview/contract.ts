@@ -15,6 +15,7 @@ export const NEED_KINDS = [
   'server_degraded',
   'paused',
   'limit_blocked',
+  'tenant_spent',
   'approval',
   'session_action',
   'vote',
@@ -24,7 +25,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory or may evict data.',
+      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory or may evict data.',
   }),
   title: z.string().meta({ description: 'A one-sentence summary of the problem, without a full stop.' }),
   detail: z.string().optional().meta({
@@ -45,6 +46,7 @@ export const need = z.strictObject({
   breaker: z.string().optional(),
   lock: z.string().optional(),
   limit: z.string().optional(),
+  tenant: z.string().optional(),
   session: z.string().optional(),
   action: z.string().optional().meta({ description: 'The id of the action within its session.' }),
   vote: z.string().optional(),

@@ -15,6 +15,7 @@ import { ReadyCount } from './ready-count.js';
 import { type Fleet, MAX_NEEDS, MINUTES, type WaitingVote } from './rules.js';
 import type { ServerProblem } from './server-rules.js';
 import { serverProblems } from './servers.js';
+import { readSpentTenants } from './spent-tenants.js';
 import { readReserved } from './stalls.js';
 
 /** Bounds on the open votes, and on their voters, that are checked for missing ballots. */
@@ -22,6 +23,7 @@ const MAX_VOTES = 200;
 const MAX_PEOPLE = 50;
 /** The held locks that are checked for long waits, in the order of their names. */
 const MAX_LOCKS = 500;
+const MAX_TENANTS = 100;
 /** How long the server health is cached, since reading it opens connections. */
 const SERVERS_MS = 15_000;
 
@@ -62,6 +64,7 @@ export class FleetReader {
       limited,
       readers,
       ofArchive,
+      spentTenants,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -82,6 +85,7 @@ export class FleetReader {
       stores.limits.backlog(),
       stores.formats.readers(),
       archiveProblems(stores),
+      readSpentTenants(stores.budgets, MAX_TENANTS),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -94,6 +98,7 @@ export class FleetReader {
       managers: managers.length,
       agents: records,
       waiting,
+      spentTenants,
       limited,
       running,
       paused,

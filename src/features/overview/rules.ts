@@ -4,6 +4,7 @@ import { similarNames } from '../../base/validation/closest.js';
 import { tenantOf } from '../breakers/contract.js';
 import { capabilityOf } from '../breakers/rules.js';
 import type { BreakerChange } from '../breakers/store.js';
+import type { StoredBudget } from '../budgets/store.js';
 import { countLimited, waitingForAgents } from '../limits/backlog.js';
 import type { LimitBacklog } from '../limits/store.js';
 import type { LockState } from '../locks/store.js';
@@ -26,6 +27,7 @@ import { lockWaitNeeds } from './lock-waits.js';
 import type { ServerProblem } from './server-rules.js';
 import { sessionActionNeed } from './session-actions.js';
 import { shellQuote } from './shell-quote.js';
+import { spentTenantNeed } from './spent-tenants.js';
 import { type Stall, stallsOf } from './stalls.js';
 
 /** The minutes of history per capability, including the current minute. */
@@ -75,6 +77,7 @@ export interface Fleet {
   readonly reserved: ReadonlyMap<string, number>;
   readonly waiting: ReadonlyMap<string, Waiting>;
   readonly limited: LimitBacklog;
+  readonly spentTenants?: readonly StoredBudget[];
   readonly running: ReadonlyMap<string, number>;
   readonly paused: ReadonlyMap<string, Pause>;
   readonly breakers: readonly BreakerChange[];
@@ -152,6 +155,7 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   notification_failing: 2,
   paused: 3,
   limit_blocked: 3,
+  tenant_spent: 3,
   approval: 4,
   session_action: 4,
   vote: 4,
@@ -190,6 +194,7 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...lockWaitNeeds(fleet.locks, fleet.nowMs),
     ...[...fleet.paused].map(([capability, pause]) => pausedNeed(capability, pause, fleet)),
     ...blockedLimitNeeds(fleet.limited, fleet.nowMs),
+    ...(fleet.spentTenants ?? []).map(spentTenantNeed),
     ...fleet.approvals.map(approvalNeed),
     ...fleet.actions.map(sessionActionNeed),
     ...fleet.votes.map(voteNeed),

@@ -15,6 +15,7 @@ import {
   colocatedId,
   globalNeed,
   isKnown,
+  isSpread,
   PartitionUnknown,
   type PlacedTask,
   partitionOf,
@@ -186,6 +187,7 @@ export interface TaskCommandsDeps {
   readonly partitions?: Partitioning | undefined;
   /** Whether the tasks of a capability may be in any partition. */
   readonly spreads: (capability: string) => boolean;
+  readonly isTenantLimited: (tenant: string) => Promise<boolean>;
 }
 
 interface StoreOptions {
@@ -220,7 +222,8 @@ export class TaskCommands {
     await this.#deps.dispatcher.waitForCapacity();
     if (chosenId !== undefined && !isKnown(chosenId, this.#deps.partitions)) throw PartitionUnknown(chosenId);
     const idempotencyKey = chosenId ?? key;
-    const id = chosenId ?? this.#newRun([spec], origin, key);
+    let id = chosenId ?? this.#newRun([spec], origin, key);
+    if (isSpread(id)) id = await this.#atTenantLimits(id, [spec], origin, chosenId === undefined);
     checkColocated(id, [spec]);
     const { budget, on_budget_spent } = spec;
     checkBudgetTerms(spec);
@@ -408,7 +411,8 @@ export class TaskCommands {
     }
     const { id, idempotency_key: key, parent } = spec;
     const origin = parent === undefined ? caller : await originOfParent(this.#deps.tasks, parent, caller);
-    const run = appendTo ?? id ?? this.#newRun(spec.tasks, origin, key);
+    let run = appendTo ?? id ?? this.#newRun(spec.tasks, origin, key);
+    if (isSpread(run)) run = await this.#atTenantLimits(run, spec.tasks, origin, (appendTo ?? id) === undefined);
     checkColocated(run, spec.tasks);
     checkBudgetTerms(spec);
     const { backup } = this.#deps;
@@ -525,6 +529,24 @@ export class TaskCommands {
     if (hops > 0 && root !== undefined) return colocatedId(root, id);
     const mayMove = (task: PlacedTask): boolean => spreads(task.capability) && globalNeed(task) === undefined;
     return partitions.used > 1 && tasks.every(mayMove) ? spreadId(id, partitions.used) : id;
+  }
+
+  /**
+   * Limits apply only in the first partition, so the new run of a tenant with a limit gets an id that is not spread.
+   * Throws INVALID_INPUT if the run cannot move. A tree that began before its tenant had a limit may continue.
+   */
+  async #atTenantLimits(run: string, tasks: readonly PlacedTask[], origin: Origin, isNew: boolean): Promise<string> {
+    const isBelow = (origin.hops ?? 0) > 0 && origin.root !== undefined;
+    for (const tenant of new Set(tasks.map((task) => task.tenant ?? origin.tenant))) {
+      if (tenant === undefined || (isBelow && tenant === origin.tenant)) continue;
+      if (!(await this.#deps.isTenantLimited(tenant))) continue;
+      if (isNew && !isBelow) return this.#deps.names.runId();
+      throw InvalidInput(
+        `The task of the tenant '${tenant}'`,
+        `the tenant's limit has no effect because run '${run}' may be in any partition; submit the task as a new run`,
+      );
+    }
+    return run;
   }
 
   /** The keys and labels of the run that tasks are added to. New tasks inherit the labels and the budget. */

@@ -53,6 +53,15 @@ export const pathOf = ({ parent, ancestors = [] }: Pick<Lineage, 'parent' | 'anc
 export const hasOwnBudget = (task: { readonly lineage?: Lineage } | undefined): boolean =>
   task?.lineage?.budgeted === true && task.lineage.parent === undefined;
 
+/** The step of the task that cancels a remote A2A task. */
+export const CLEANUP_STEP = 'cleanup';
+export const CLEANUP_SUFFIX = '-cleanup';
+
+/** Whether a budget may stop the task from starting: that of its root, or of its tenant. */
+export const isUnderBudget = (message: Pick<TaskMessage, 'budgeted' | 'capability' | 'step' | 'tenant'>): boolean =>
+  message.budgeted === true ||
+  (message.tenant !== undefined && !(message.step === CLEANUP_STEP && message.capability.endsWith(CLEANUP_SUFFIX)));
+
 /** The root and depth of a task that is stored again from its message. */
 export const placeOf = (id: string, { root, hops = 0 }: Lineage): { root: string; hops: number } => ({
   root: root ?? splitTaskId(id).run,

@@ -1,11 +1,15 @@
 // client.tenants: creates tenants, and changes their budgets and limits.
-import { isDeepStrictEqual } from 'node:util';
 import type { z } from 'zod';
+import { reportFailure } from '../../base/async/service.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { digestOf } from '../../base/json/digest.js';
 import { LIMIT_PATTERN } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
 import { ApiKeys } from '../access/api-keys.js';
+import { ANY_PROCESS, restoreTenantUsage } from '../budgets/restore-tenant.js';
+import { periodOf } from '../budgets/tenant.js';
 import type { Instance } from '../instance.js';
+import { isStoreUnavailable } from '../journal/record.js';
 import { type LimitOptions, Limits } from '../limits/client.js';
 import { BURST_PROBLEM, isBurstValid, readRate } from '../limits/contract.js';
 import {
@@ -21,6 +25,7 @@ import {
 } from './contract.js';
 import { TenantExists, TenantNotFound } from './errors.js';
 import { describeTenants, limitOfTenant, readTenant } from './read.js';
+import { resumeWaiting } from './remove.js';
 
 export class Tenants {
   readonly #instance: Instance;
@@ -43,8 +48,9 @@ export class Tenants {
     const limit = checkLimit(name, { concurrency, rate, burst });
     const created_at = new Date(clock.now()).toISOString();
     const fresh: TenantRecord = { name, budget, per, on_budget_spent, created_at, created_by: by };
+    await this.#countUsage(fresh);
     const record = (await tenants.swap(name, undefined, fresh)) ? fresh : await this.#record(name);
-    if (!isDeepStrictEqual(termsOf(record), termsOf(fresh))) throw TenantExists(name);
+    if (!isSame(termsOf(record), termsOf(fresh))) throw TenantExists(name);
     if (record.key !== undefined) {
       const existing = await this.get(name);
       if (!isSameLimit(existing.limit ?? {}, limit)) throw TenantExists(name);
@@ -64,7 +70,7 @@ export class Tenants {
   async set(name: string, changes: TenantChanges): Promise<Tenant> {
     const { ports } = this.#instance;
     const { concurrency, rate, burst, ...terms } = validate(tenantChanges, changes, 'The settings of the tenant');
-    await this.#record(validate(tenantName, name, 'The tenant'));
+    const { per } = await this.#record(validate(tenantName, name, 'The tenant'));
     if ((concurrency ?? rate ?? burst) !== undefined) {
       const before = await limitOfTenant(ports, name);
       const limit = {
@@ -74,12 +80,15 @@ export class Tenants {
       };
       await this.#setLimit(name, checkLimit(name, limit));
     }
+    if ((terms.budget ?? terms.per ?? terms.on_budget_spent) === undefined) return this.get(name);
+    await this.#countUsage({ name, per: terms.per ?? per });
     await this.#change(name, (record) => ({
       ...record,
       budget: terms.budget ?? record.budget,
       per: terms.per ?? record.per,
       on_budget_spent: terms.on_budget_spent ?? record.on_budget_spent,
     }));
+    await resumeWaiting(this.#instance, name);
     return this.get(name);
   }
 
@@ -101,13 +110,23 @@ export class Tenants {
     return record;
   }
 
+  /** Before a budget applies. While PostgreSQL is unavailable, the budget begins with what Redis has counted. */
+  async #countUsage(tenant: Pick<TenantRecord, 'name' | 'per'>): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    const now = ports.clock.now();
+    await restoreTenantUsage(ports, tenant, now).catch(async (error) => {
+      if (!isStoreUnavailable(error)) throw error;
+      reportFailure(emitter, 'count the usage of a tenant', error);
+      await ports.budgets.restoreTenant(tenant.name, periodOf(tenant.per, now), {}, ANY_PROCESS);
+    });
+  }
+
   /** Resolves to the record afterwards. */
   async #change(name: string, change: (record: TenantRecord) => TenantRecord): Promise<TenantRecord> {
     for (;;) {
       const before = await this.#record(name);
       const after = change(before);
-      if (isDeepStrictEqual(before, after) || (await this.#instance.ports.tenants.swap(name, before, after)))
-        return after;
+      if (isSame(before, after) || (await this.#instance.ports.tenants.swap(name, before, after))) return after;
     }
   }
 
@@ -130,6 +149,8 @@ export class Tenants {
   }
 }
 
+const isSame = (a: unknown, b: unknown): boolean => digestOf(a) === digestOf(b);
+
 const termsOf = ({ budget, per, on_budget_spent }: TenantRecord) => ({ budget, per, on_budget_spent });
 
 const isLimiting = ({ concurrency, rate }: LimitOptions): boolean => (concurrency ?? rate) !== undefined;
@@ -137,7 +158,7 @@ const isLimiting = ({ concurrency, rate }: LimitOptions): boolean => (concurrenc
 /** '60/min' equals '60/60s'. */
 function isSameLimit(...limits: [LimitOptions, LimitOptions]): boolean {
   const [a, b] = limits.map(({ concurrency, rate = '', burst }) => [concurrency, readRate(rate), burst]);
-  return isDeepStrictEqual(a, b);
+  return isSame(a, b);
 }
 
 /** Throws INVALID_INPUT. */

@@ -70,7 +70,10 @@ const time = z.iso.datetime();
 
 export const tenant = z.strictObject({
   name: tenantName,
-  status: z.enum(['available', 'spent']).meta({ description: 'spent: its budget lets no further task start.' }),
+  status: z.enum(['available', 'short', 'spent']).meta({
+    description:
+      'short: the rest of its budget has not covered a reservation. spent: its budget lets no further task start.',
+  }),
   budget,
   per,
   on_budget_spent: onSpent,

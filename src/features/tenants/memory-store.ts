@@ -1,9 +1,19 @@
 // The TenantStore in memory.
+import type { MemoryTaskWorld } from '../tasks/memory/store.js';
 import type { TenantRecord } from './contract.js';
 import { byName, type TenantStore } from './store.js';
 
 export class MemoryTenantStore implements TenantStore {
-  readonly #records = new Map<string, TenantRecord>();
+  readonly #tasks: MemoryTaskWorld;
+
+  /** The records are in the model of the tasks, whose admission reads them. */
+  constructor(tasks: MemoryTaskWorld) {
+    this.#tasks = tasks;
+  }
+
+  get #records(): Map<string, TenantRecord> {
+    return this.#tasks.model.tenants;
+  }
 
   /** For the other memory stores, whose commands are synchronous. */
   read(name: string): TenantRecord | undefined {

@@ -1,6 +1,12 @@
 // Describes tenants: their settings, the usage of the current period, and their keys.
 import { viewOf } from '../access/api-keys.js';
 import type { KeyRecord } from '../access/redis-store.js';
+import { exact } from '../budgets/contract.js';
+import { releaseAbandoned } from '../budgets/reservations.js';
+import { restoreTenantUsage } from '../budgets/restore-tenant.js';
+import { amountOf, isSpent, leftOf } from '../budgets/rules.js';
+import type { StoredBudget } from '../budgets/store.js';
+import { tenantBudget } from '../budgets/tenant.js';
 import { toLimit } from '../limits/client.js';
 import type { Limit } from '../limits/contract.js';
 import type { Stores } from '../stores.js';
@@ -23,19 +29,22 @@ export async function describeTenants(stores: Stores, records: readonly TenantRe
 
 async function describe(stores: Stores, record: TenantRecord, keys: KeyRecord[], now: number): Promise<Tenant> {
   const { name, budget, per, on_budget_spent, created_at, created_by } = record;
-  const limit = await limitOfTenant(stores, name);
-  const today = new Date(now);
-  const [year, month, day] = [today.getUTCFullYear(), today.getUTCMonth(), today.getUTCDate()];
+  const [limit, usage] = await Promise.all([limitOfTenant(stores, name), usageOf(stores, record, now)]);
+  const { spent, reserved } = usage;
+  const left = Object.entries(leftOf(usage)).map(([unit, sum]) => [
+    unit,
+    exact(Math.max(0, sum - amountOf(reserved, unit))),
+  ]);
   return {
     name,
-    status: 'available',
+    status: isSpent(usage) ? 'spent' : usage.tenant!.hasStopped ? 'short' : 'available',
     budget,
     per,
     on_budget_spent,
-    spent: {},
-    reserved: {},
-    remaining: budget,
-    resets_at: new Date(per === 'day' ? Date.UTC(year, month, day + 1) : Date.UTC(year, month + 1)).toISOString(),
+    spent,
+    reserved,
+    remaining: Object.fromEntries(left),
+    resets_at: new Date(usage.tenant!.resetsAt).toISOString(),
     ...(limit && { limit }),
     keys: keys.map((key) => {
       const { id, label, role, state, expires_at } = viewOf(key, now);
@@ -44,6 +53,16 @@ async function describe(stores: Stores, record: TenantRecord, keys: KeyRecord[],
     created_at,
     created_by,
   };
+}
+
+async function usageOf(stores: Stores, record: TenantRecord, now: number): Promise<StoredBudget> {
+  const id = tenantBudget(record.name);
+  const budget = (await stores.budgets.find(id))!;
+  const isUnchecked = budget.tenant!.checked === undefined;
+  const hasReservations = Object.keys(budget.reserved).length > 0;
+  if (isUnchecked) await restoreTenantUsage(stores, record, now);
+  if (hasReservations) await releaseAbandoned(stores, id);
+  return isUnchecked || hasReservations ? (await stores.budgets.find(id))! : budget;
 }
 
 /** A pattern such as 'tenant:*' does not count, since it applies only to tasks that name a key. */

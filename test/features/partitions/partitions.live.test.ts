@@ -27,6 +27,7 @@ import { sharedRedisUrl } from '../../support/shared-servers.js';
 import { step, type World, world } from '../../support/world.js';
 import { theApproval } from '../budgets/fleet.js';
 import { entriesWithCuts, outline } from '../output/reading.js';
+import * as payments from '../tenants/payments.js';
 
 let cluster: RedisCluster;
 let w: World;
@@ -136,6 +137,26 @@ it('a handler submits into its own partition, and can wait for a task in another
   const waiting = await everywhere('other', late);
   expect(await Promise.all(waiting.map((id) => w.client.result(id)))).toEqual(waiting.map(() => 'slow'));
 }, 120_000);
+
+it("a tenant's budget and limit cover all partitions", async () => {
+  const { pay, payAll, tenant } = payments;
+  const { client } = w;
+  await client.tenants.create({ name: tenant, budget: { usd: 31 } });
+  for (const id of ['ann', 'bob']) await w.join(id, pay, { concurrency: 20 });
+  const paid = await payAll(w, 50);
+  expect(paid).toHaveLength(30);
+  expect(new Set(paid.map(partitionOf)).size).toBeGreaterThan(1);
+
+  await client.tenants.set(tenant, { on_budget_spent: 'wait' });
+  const waiting = await everywhere('pay', {}, { tenant });
+  for (const task of waiting) await w.until('task.suspended', { task });
+  await client.tenants.set(tenant, { budget: { usd: 1000 } });
+  // Sooner than such a task checks for itself.
+  for (const id of waiting) await client.result(id, { timeoutMs: 20_000 });
+
+  await client.tenants.set(tenant, { concurrency: 2 });
+  expect(new Set((await payAll(w, 10)).map(partitionOf))).toEqual(new Set([0]));
+});
 
 it('a budget stops and resumes tasks outside the partition of their root', async () => {
   const { client } = w;

@@ -9,7 +9,7 @@ import type { BudgetPolicy } from '../../../features/tasks/budget/policy.js';
 import type { Origin } from '../../../features/tasks/commands.js';
 import type { Task, TaskMessage } from '../../../features/tasks/contract.js';
 import { LeaseLost, Suspended } from '../../../features/tasks/errors.js';
-import { originBelow, placeOf } from '../../../features/tasks/lineage.js';
+import { isUnderBudget, originBelow, placeOf } from '../../../features/tasks/lineage.js';
 import type { AttemptEnd } from '../../../features/tasks/rules/verdict.js';
 import type { Untrusted } from '../../../features/tasks/untrusted/contract.js';
 import { createHandlerLog } from '../../../telemetry/handler-log.js';
@@ -47,7 +47,7 @@ export class RemoteHost implements Host {
   readonly client: Client;
   readonly effects: Effects;
   readonly calls: RecordedCalls;
-  /** Set if the tree of the task has a budget. */
+  /** Set if the task has a tenant, or its tree has a budget. */
   readonly budget: BudgetPolicy | undefined;
   readonly waitsWithClient = false;
   turn: number | undefined;
@@ -91,7 +91,7 @@ export class RemoteHost implements Host {
     const below = originBelow(id, { message, traceparent, root, hops: placeOf(id, message).hops });
     this.origin = withLiveMark({ ...origin, ...below }, this);
     this.client = client.onBehalfOf(this.origin);
-    this.budget = message.budgeted === true ? budgetPolicyFor(client.instance, running) : undefined;
+    this.budget = isUnderBudget(message) ? budgetPolicyFor(client.instance, running) : undefined;
     const { ports, emitter, values } = client.instance;
     const shared = { id, token, tasks: ports.tasks, clock: ports.clock, emitter, isOver: () => this.signal.aborted };
     this.calls = new RecordedCalls({ ...shared, suspension: () => undefined, storeOutput: () => undefined });

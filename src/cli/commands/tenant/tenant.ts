@@ -21,7 +21,7 @@ export async function tenantCreate(output: Output, [name]: Args, options: Option
   const key = { role: text(options, 'role'), expires_in_seconds: seconds };
   const given = checked(createTenant, { name, ...readSettings(options), ...key }, 'The tenant');
   const tenant = await withClient((client) => perform(createTenant, cliCaller(client), given));
-  output.result(tenant, () => tenant.key ?? []);
+  if (output.json || tenant.key !== undefined) output.result(tenant, () => tenant.key!);
   if (output.json) return undefined;
   output.note(
     tenant.key === undefined
@@ -121,6 +121,6 @@ function limitsOf({ limit }: Tenant): string | undefined {
   ]);
 }
 
-const statusOf = ({ status }: Tenant): string => (status === 'spent' ? paint.red(status) : status);
+const statusOf = ({ status }: Tenant): string => (status === 'available' ? status : paint.red(status));
 
 const summaryOf = (tenant: Tenant): string => `${budgetOf(tenant) ?? 'no budget'}; ${limitsOf(tenant) ?? 'no limits'}`;

@@ -1,26 +1,28 @@
 // Decides whether a handler may start or resume under a spent budget. policy.ts decides for handlers that are running.
-import { asks, isSpent, spentError } from '../../budgets/rules.js';
+import { isSpent, spentError, suspends } from '../../budgets/rules.js';
 import type { StoredBudget } from '../../budgets/store.js';
 import type { Instance } from '../../instance.js';
 import { failedWith } from '../attempts/settle.js';
+import { isFinal } from '../contract.js';
 import { type Lineage, pathOf } from '../lineage.js';
 import { hasUndoKey, undoneBy } from '../rules/of-workflow.js';
 import { handoffKeyOf } from '../rules/reserved-keys.js';
 import type { AttemptEnd } from '../rules/verdict.js';
 import { awaitAnswer, type BudgetedAttempt } from './question.js';
 
-/** The budget's part of admitAttempt(). Safe to repeat. */
+/** The part of admitAttempt() for one of the attempt's budgetsOf(). Safe to repeat. */
 export async function admitUnderBudget(
   instance: Instance,
   attempt: BudgetedAttempt,
   lineage: Lineage,
+  budgetId: string,
 ): Promise<{ readonly end: AttemptEnd } | { readonly budget: StoredBudget | undefined }> {
   const { budgets, tasks, workflows } = instance.ports;
   const { id, token, root } = attempt;
   for (;;) {
-    const budget = await budgets.find(root);
+    const budget = await budgets.find(budgetId);
     if (budget === undefined || !isSpent(budget)) return { budget };
-    if (await isCompensating(instance, id, lineage)) return { budget: undefined };
+    if (await isCompensating(instance, id, lineage, budget.tenant !== undefined)) return { budget: undefined };
     const history = await workflows.find(id);
     // A handler with recorded steps is resuming, not starting. It has to collect results and handle failures.
     const hasBegun = history !== undefined && history.token > 0 && !(await handedOff(instance, attempt, history.token));
@@ -29,10 +31,20 @@ export async function admitUnderBudget(
       if (budget.refused !== undefined) await tasks.once(id, token, resumedKeyOf(budget), 'true');
       return { budget };
     }
-    if (!asks(budget)) return { end: failedWith(spentError(root, budget), { retryable: false }) };
+    await announceStop(instance, budget);
+    if (!suspends(budget)) return { end: failedWith(spentError(root, budget), { retryable: false }) };
     const suspension = await awaitAnswer(instance, attempt, budget);
     if (suspension !== undefined) return { end: { ...suspension, keepsLocks: hasBegun && history.isHidden !== true } };
   }
+}
+
+/** Call when a budget stops a task. For a tenant's budget, the first call makes that known. */
+export async function announceStop({ ports, emitter }: Instance, budget: StoredBudget): Promise<void> {
+  const { tenant, round, limits, spent } = budget;
+  if (tenant === undefined || tenant.hasStopped) return;
+  if (!(await ports.budgets.stopTenant(tenant.name, round, tenant.resetsAt))) return;
+  const resets_at = new Date(tenant.resetsAt).toISOString();
+  emitter.emit('tenant.budget_spent', { tenant: tenant.name, limits, spent, resets_at });
 }
 
 const resumedKeyOf = ({ round }: StoredBudget): string => `#budget-resumed:${round}`;
@@ -64,9 +76,25 @@ async function handedOff({ ports }: Instance, { id, token }: BudgetedAttempt, ea
   return accepted && (await ports.tasks.once(id, token, handoffKeyOf(earlier, handoffs.length))).outcome === 'kept';
 }
 
-/** Whether the task undoes the steps of a workflow, or descends from a task that does. No budget stops such a task. */
-export async function isCompensating({ ports }: Instance, id: string, lineage: Lineage): Promise<boolean> {
-  const candidates = [...pathOf(lineage), id].filter(hasUndoKey);
-  const tasks = await Promise.all(candidates.map((each) => ports.tasks.find(each)));
-  return tasks.some((task) => undoneBy(task?.parameters) !== undefined);
+/**
+ * Whether the task undoes the steps of a workflow, or descends from a task that does. No budget stops such a task.
+ * A tenant chooses the keys, inputs and parents of its tasks, so its budget exempts only compensation that is in
+ * progress for a workflow of the same capability.
+ */
+export async function isCompensating(
+  { ports: { tasks, workflows } }: Instance,
+  id: string,
+  lineage: Lineage,
+  ofTenant: boolean,
+): Promise<boolean> {
+  for (const candidate of [...pathOf(lineage), id].filter(hasUndoKey)) {
+    const task = await tasks.find(candidate);
+    const workflow = undoneBy(task?.parameters);
+    if (task === undefined || workflow === undefined) continue;
+    if (!ofTenant) return true;
+    if (task.attempt === 0 || isFinal(task.status)) continue;
+    const history = await workflows.find(workflow);
+    if (history?.type === task.capability && history.isHidden !== true) return true;
+  }
+  return false;
 }

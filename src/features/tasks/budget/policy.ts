@@ -1,16 +1,17 @@
-// What a budget allows a running attempt to do, for every kind of agent. It only decides: the caller passes an error on
+// What its budgets allow a running attempt to do, for every kind of agent. It only decides: the caller passes an error on
 // to the handler, or ends the attempt with a suspension.
 import { isDeepStrictEqual } from 'node:util';
 import type { Amounts } from '../../budgets/contract.js';
-import { type RoomWait, waitForRoom } from '../../budgets/reservations.js';
-import { asks, isExceeded, isSpent, spentError, withinBudget } from '../../budgets/rules.js';
-import { NO_BUDGET, type StoredBudget } from '../../budgets/store.js';
+import { findBudgets, type RoomWait, reserveInAll, waitForRoom } from '../../budgets/reservations.js';
+import { firstSpent, isExceeded, isSpent, spentError, suspends, tightest, withinBudget } from '../../budgets/rules.js';
+import type { StoredBudget } from '../../budgets/store.js';
+import { budgetsOf } from '../../budgets/tenant.js';
 import type { Instance } from '../../instance.js';
 import type { Lineage } from '../lineage.js';
-import { isCompensating, recordStop, resumedAfterRefusal } from './gate.js';
+import { announceStop, isCompensating, recordStop, resumedAfterRefusal } from './gate.js';
 import { awaitAnswer, type BudgetedAttempt, type Suspension } from './question.js';
 
-/** BUDGET_SPENT for the handler, or the end of its attempt while a person is asked for more. */
+/** BUDGET_SPENT for the handler, or the end of its attempt while it waits for more. */
 export type BudgetStop = Error | Suspension;
 
 export interface BudgetPolicyDeps {
@@ -35,8 +36,14 @@ export interface ReservationRequest extends Omit<RoomWait, 'amounts'> {
   readonly upTo?: { readonly most: Amounts; readonly held: () => Amounts } | undefined;
 }
 
-/** 'blocked': other reservations were still in the way when the wait ended. */
-export type ReservationAnswer = { readonly granted: Amounts } | { readonly stop: BudgetStop } | 'blocked';
+/** `blockedBy`: the budget in which other reservations were still in the way when the wait ended. */
+export type ReservationAnswer =
+  | { readonly granted: Amounts }
+  | { readonly stop: BudgetStop }
+  | { readonly blockedBy: string };
+
+/** Includes a budget whose question was refused. */
+const maySuspend = ({ onSpent }: StoredBudget): boolean => onSpent !== 'fail';
 
 /** No method stops compensation. All may reject with LEASE_LOST, or with an outage. */
 export class BudgetPolicy {
@@ -46,12 +53,12 @@ export class BudgetPolicy {
     this.#deps = deps;
   }
 
-  /** What keeps a new step or effect from starting, without asking anybody yet. Only a budget that asks stops them. */
+  /** What keeps a new step or effect from starting, without asking anybody yet. Only a budget that suspends stops them. */
   async obstacleToWork(): Promise<Error | 'ask' | undefined> {
     const { instance, attempt } = this.#deps;
-    const budget = await this.#find();
-    if (budget.onSpent !== 'ask' || !isSpent(budget) || (await this.#isCompensating())) return undefined;
-    if (asks(budget)) return 'ask';
+    const budget = firstSpent((await this.#find()).filter(maySuspend));
+    if (budget === undefined || (await this.#isCompensating(budget.tenant !== undefined))) return undefined;
+    if (suspends(budget)) return 'ask';
     const handlesRefusal = await this.#call(() => resumedAfterRefusal(instance, attempt, budget));
     return handlesRefusal ? undefined : spentError(attempt.root, budget);
   }
@@ -59,49 +66,56 @@ export class BudgetPolicy {
   /** Call before the code of a step or effect. */
   async beforeWork(): Promise<BudgetStop | undefined> {
     const obstacle = await this.obstacleToWork();
-    return obstacle === 'ask' ? this.#stopIfSpent() : obstacle;
+    return obstacle === 'ask' ? this.#stopIfSpent({}, maySuspend) : obstacle;
   }
 
   /**
-   * Call after a report of usage, with the budget that includes it. `sawBudgetSpent`: whether an earlier report from
-   * the same step or effect has found the budget spent.
+   * Call after a report of usage, with the budgets that include it. `sawBudgetSpent`: whether an earlier report from
+   * the same step or effect has found that budget spent.
    */
   async afterReport(
-    budget: StoredBudget,
-    sawBudgetSpent: () => boolean | Promise<boolean>,
+    budgets: readonly StoredBudget[],
+    sawBudgetSpent: (budget: StoredBudget) => boolean | Promise<boolean>,
   ): Promise<BudgetStop | undefined> {
-    // The work is paid for, so a budget that asks lets it finish. It stops only code that continues to spend.
-    const mustStop = asks(budget) ? isSpent(budget) && (await sawBudgetSpent()) : isExceeded(budget);
-    if (!mustStop || (await this.#isCompensating())) return undefined;
-    return asks(budget) ? this.#stopIfSpent() : spentError(this.#deps.attempt.root, budget);
+    for (const budget of budgets) {
+      // The work is paid for, so a budget that suspends lets it finish. It stops only code that continues to spend.
+      const mustStop = suspends(budget) ? isSpent(budget) && (await sawBudgetSpent(budget)) : isExceeded(budget);
+      if (!mustStop || (await this.#isCompensating(budget.tenant !== undefined))) continue;
+      if (suspends(budget)) return this.#stopIfSpent({}, maySuspend);
+      await this.#call(() => announceStop(this.#deps.instance, budget));
+      return spentError(this.#deps.attempt.root, budget);
+    }
+    return undefined;
   }
 
   async reserve({ id, holder, needed, upTo, ...wait }: ReservationRequest): Promise<ReservationAnswer> {
     const { instance, attempt, checkRunning } = this.#deps;
-    const { id: task, token, root } = attempt;
+    const { id: task, token } = attempt;
     let amounts = upTo?.most ?? needed;
-    for (let isForced = false; ; await checkRunning()) {
+    for (const forced = new Set<string>(); ; await checkRunning()) {
       const reservation = { id, task, token, holder, amounts };
-      const fit = await this.#call(() => instance.ports.budgets.reserve(root, reservation, isForced));
-      if (fit === 'granted') return { granted: amounts };
-      const fitting = upTo === undefined ? amounts : withinBudget(await this.#find(), upTo.held(), needed, upTo.most);
+      const refusal = await this.#call(() => reserveInAll(instance, budgetsOf(attempt), reservation, forced));
+      if (refusal === undefined) return { granted: amounts };
+      const fitting =
+        upTo === undefined ? amounts : withinBudget(tightest(await this.#find()), upTo.held(), needed, upTo.most);
       if (!isDeepStrictEqual(fitting, amounts)) amounts = fitting;
-      else if (await this.#isCompensating()) isForced = true;
-      else if (fit === 'spent') {
+      else if (await this.#isCompensating(refusal.by !== attempt.root)) forced.add(refusal.by);
+      else if (refusal.fit === 'spent') {
         const stop = await this.#stopIfSpent(needed);
         if (stop !== undefined) return { stop };
-      } else if (!(await waitForRoom(instance, root, { ...wait, amounts }))) return 'blocked';
+      } else if (!(await waitForRoom(instance, refusal.by, { ...wait, amounts }))) return { blockedBy: refusal.by };
     }
   }
 
-  /** undefined: the budget was raised in the meantime. */
-  async #stopIfSpent(wanted: Amounts = {}): Promise<BudgetStop | undefined> {
+  /** undefined: the budget was raised in the meantime. `applies` selects among the budgets of the attempt. */
+  async #stopIfSpent(wanted: Amounts, applies = (_: StoredBudget) => true): Promise<BudgetStop | undefined> {
     const { instance, attempt, checkRunning, drain } = this.#deps;
     for (let isDrained = false; ; isDrained = true) {
       await checkRunning();
-      const budget = await this.#find();
-      if (!isSpent(budget, wanted)) return undefined;
-      if (!asks(budget)) return spentError(attempt.root, budget, wanted);
+      const budget = firstSpent((await this.#find()).filter(applies), wanted);
+      if (budget === undefined) return undefined;
+      await this.#call(() => announceStop(instance, budget));
+      if (!suspends(budget)) return spentError(attempt.root, budget, wanted);
       if (!isDrained && drain !== undefined) {
         await drain();
         continue;
@@ -113,14 +127,14 @@ export class BudgetPolicy {
     }
   }
 
-  async #find(): Promise<StoredBudget> {
+  #find(): Promise<readonly StoredBudget[]> {
     const { instance, attempt } = this.#deps;
-    return (await this.#call(() => instance.ports.budgets.find(attempt.root))) ?? NO_BUDGET;
+    return this.#call(() => findBudgets(instance.ports.budgets, attempt));
   }
 
-  #isCompensating(): Promise<boolean> {
+  #isCompensating(ofTenant: boolean): Promise<boolean> {
     const { instance, attempt, lineage } = this.#deps;
-    return this.#call(async () => isCompensating(instance, attempt.id, await lineage()));
+    return this.#call(async () => isCompensating(instance, attempt.id, await lineage(), ofTenant));
   }
 
   #call<T>(call: () => Promise<T>): Promise<T> {

@@ -11,6 +11,7 @@ import {
   type TreeProgress,
 } from '../../budgets/rules.js';
 import type { StoredBudget } from '../../budgets/store.js';
+import { tenantBudget } from '../../budgets/tenant.js';
 import type { Instance } from '../../instance.js';
 import { membersOf } from '../cancellation/members.js';
 import { isFinal } from '../contract.js';
@@ -26,6 +27,7 @@ export interface BudgetedAttempt {
   readonly id: string;
   readonly token: number;
   readonly root: string;
+  readonly tenant?: string | undefined;
 }
 
 export type Suspension = Extract<AttemptEnd, { kind: 'suspended' }>;
@@ -48,7 +50,13 @@ export async function awaitAnswer(
 ): Promise<Suspension | undefined> {
   const { budgets, tasks } = instance.ports;
   const { id, root } = attempt;
-  const { asker, round } = budget;
+  const { asker, round, tenant } = budget;
+  // A tenant's budget asks nobody: its tasks wait for a change of the budget, or for the next period.
+  if (tenant !== undefined) {
+    const untilResetMs = Math.max(1, tenant.resetsAt - instance.ports.clock.now());
+    const afterMs = partitionOf(id) === 0 ? untilResetMs : Math.min(untilResetMs, OTHER_PARTITION_MS);
+    return { kind: 'suspended', for: [budgetTarget(tenantBudget(tenant.name), round)], any: true, afterMs };
+  }
   if (asker !== undefined && asker !== id) {
     const status = (await tasks.find(asker))?.status;
     if (status !== undefined && !isFinal(status)) {

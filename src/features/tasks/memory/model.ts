@@ -6,6 +6,7 @@ import type { PriorityClass } from '../../../base/priority.js';
 import type { WaitQueue } from '../../limits/rules.js';
 import type { LimitDefinition } from '../../limits/store.js';
 import type { StoredSchedule } from '../../schedules/store.js';
+import type { TenantRecord } from '../../tenants/contract.js';
 import type { CancelMark } from '../cancellation/store.js';
 import type { FailureRule, PastAttempt, TaskReason } from '../contract.js';
 import type { ClassOrder } from '../rules/class-order.js';
@@ -316,6 +317,8 @@ export interface TaskModel {
   readonly busOnly: Map<string, number>;
   /** By capability: the limits that its agents declare. */
   readonly declared: Map<string, string>;
+  /** The records of tenants, which the tenant store changes. */
+  readonly tenants: Map<string, TenantRecord>;
   /** By name: the tasks of a lane and when they joined it, or -1 for its head. */
   readonly lanes: Map<string, Index>;
   /** By limit key or LOCKS_PLACE: the lanes whose head waits there. */
@@ -390,6 +393,7 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     invitations: new Map(),
     busOnly: new Map(),
     declared: new Map(),
+    tenants: new Map(),
     refills: new Map(),
     freed: [],
     closedGates: new Map(),

@@ -76,7 +76,8 @@ function helpFailedDependency({ origin, dependencies }: StoredTaskSnapshot): Hel
   return first?.status === 'dead' ? replay(first.id) : {};
 }
 
-function helpSuspended({ task, question, budgetAsker }: StoredTaskSnapshot): Help {
+function helpSuspended({ task, question, budgetAsker, tenantBudget }: StoredTaskSnapshot): Help {
+  if (tenantBudget !== undefined) return { hint: `muster tenant show ${task.tenant}` };
   if (budgetAsker !== undefined && budgetAsker !== task.id) return { hint: `muster task why ${budgetAsker}` };
   const [approval] = task.waiting_for.filter((target) => target.startsWith(`${APPROVAL}:`));
   if (approval !== undefined) {

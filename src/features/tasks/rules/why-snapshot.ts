@@ -2,6 +2,7 @@
 // All data is as of `nowMs`, on the store's clock.
 
 import type { BreakerState } from '../../breakers/store.js';
+import type { StoredBudget } from '../../budgets/store.js';
 import type { LimitPlace, LimitState } from '../../limits/store.js';
 import type { LockState } from '../../locks/store.js';
 import type { AgentRecord } from '../../registry/contract.js';
@@ -73,6 +74,8 @@ export interface WhySnapshot {
   readonly question?: string | undefined;
   /** The task whose approval raises the budget. If this task waits for the budget, `question` is the asker's. */
   readonly budgetAsker?: string | undefined;
+  /** Set if the task waits for the budget of its tenant. */
+  readonly tenantBudget?: StoredBudget | undefined;
   /** The awaited locks that are currently held. */
   readonly locks?: readonly LockState[];
   /** The agent lease duration and the heartbeat interval of bus-only agents, in ms. */

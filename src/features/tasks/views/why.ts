@@ -118,6 +118,7 @@ async function budgetQuestionOf(
   if (task.budgeted && waitsOnlyForTasks && dependencies.some(({ status }) => status === 'suspended'))
     return { budgetAsker: (await budgets.find(rootOfTask(task)))?.asker };
   const budget = wait && (await budgets.find(wait.root));
+  if (budget?.tenant !== undefined) return { tenantBudget: budget };
   return budget?.asker === undefined ? {} : { budgetAsker: budget.asker, question: budget.offers.at(-1)?.question };
 }
 

@@ -233,18 +233,24 @@ local function place_ready(id, task, ready)
   redis.call('ZADD', ready_key(task.priority), digits(now + DISPATCH_MS), id)
 end
 
--- The limits that agents declare on a capability (registry/declarations.lua), as TASK.declared records them. Read once
--- per call. -> '<capability> <limits>' | nil
+-- The limits that agents declare on a capability (registry/declarations.lua) and the limit of a tenant that has a record,
+-- as TASK.declared records them. Read once per call. -> '<capability> <limits>' | nil
 local declarations = {}
-local function declaration_of(capability)
+local function declaration_of(capability, tenant)
   if declarations[capability] == nil then
     local declared = redis.call('HGET', PREFIX .. ':turns:declared', capability)
     declarations[capability] = declared and capability .. ' ' .. declared
   end
-  return declarations[capability] or nil
+  local declared, key = declarations[capability] or nil, tenant and 'tenant:' .. tenant
+  if key and declarations[key] == nil then
+    local of_tenant = HMGET(PREFIX .. ':limit:' .. key, LIMIT.concurrency, LIMIT.tokens)
+    declarations[key] = (of_tenant.concurrency or of_tenant.tokens or false)
+      and redis.call('HEXISTS', PREFIX .. ':budget:tenants', tenant) == 1
+  end
+  return key and declarations[key] and (declared and declared .. ',' or capability .. ' ') .. key or declared
 end
 
-local function has_outdated_limits(task) return task.declared ~= declaration_of(task.capability) end
+local function has_outdated_limits(task) return task.declared ~= declaration_of(task.capability, task.tenant) end
 
 -- Makes a task ready, or limited if it must wait for its limits or locks. `task`: the result of read_task, if already
 -- read.

@@ -1,0 +1,59 @@
+// With PostgreSQL, a tenant's budget admits work only after its usage has been compared with the charges in the
+// current Redis process. Neither an emptied Redis, a restored backup nor a failover therefore refills it.
+import { errorMessage } from '../../base/errors/record.js';
+import { overlay } from '../../base/overlay.js';
+import { systemClock } from '../../base/time/clock.js';
+import type { BudgetStore, StoredBudget, TenantPeriod } from '../budgets/store.js';
+import { tenantOfBudget } from '../budgets/tenant.js';
+import { isStoreUnavailable } from '../journal/record.js';
+import type { Stores } from '../stores.js';
+import type { Configuration, ConfigurationDeps } from './configuration.js';
+
+/** After a failed comparison, usage that is at most somewhat behind is used for this long without another. */
+const RETRY_MS = 30_000;
+
+export function restoringTenants(
+  stores: Stores,
+  configuration: Configuration,
+  { report, clock = systemClock }: ConfigurationDeps,
+): BudgetStore {
+  const { budgets } = stores;
+  const running = new Map<string, Promise<void>>();
+  let failedAt = Number.NEGATIVE_INFINITY;
+
+  const restore = (tenant: TenantPeriod): Promise<void> => {
+    const { restoreTenantUsage } =
+      require('../budgets/restore-tenant.js') as typeof import('../budgets/restore-tenant.js');
+    const { name } = tenant;
+    const done =
+      running.get(name) ??
+      restoreTenantUsage(stores, tenant, clock.now(), configuration.process).finally(() => running.delete(name));
+    running.set(name, done);
+    return done;
+  };
+
+  const findRestored = async (id: string): Promise<StoredBudget> => {
+    await configuration.verify(['tenant'], { strict: true });
+    const budget = (await budgets.find(id))!;
+    const { checked } = budget.tenant!;
+    if (Object.keys(budget.limits).length === 0 || checked === configuration.process) return budget;
+    if (checked !== undefined && clock.monotonic() - failedAt < RETRY_MS) return budget;
+    try {
+      await restore(budget.tenant!);
+    } catch (error) {
+      // All of the usage may be missing, so the caller waits for PostgreSQL.
+      if (checked === undefined || !isStoreUnavailable(error)) throw error;
+      failedAt = clock.monotonic();
+      report(`Using the usage of tenants in Redis: ${errorMessage(error)}`);
+    }
+    return (await budgets.find(id))!;
+  };
+
+  return overlay(budgets, {
+    find: (id) => (tenantOfBudget(id) === undefined ? budgets.find(id) : findRestored(id)),
+    async reserve(id, ...rest) {
+      if (tenantOfBudget(id) !== undefined) await findRestored(id);
+      return budgets.reserve(id, ...rest);
+    },
+  });
+}
