@@ -67,7 +67,7 @@ async function run(operation: Operation | StoreQuery, call: AnyCall): Promise<Ro
     operation.needs === 'stores'
       ? await operation.run(scopedReader(storeReader(client.instance), call.principal.scope), input)
       : await performOrDefer(operation, later, callerOf(operation, call), input);
-  const location = (later ?? creates)?.location?.replace(/\{(\w+)\}/, (_, name) => String((body as Fields)[name]));
+  const location = (later ?? creates)?.location?.replace(/\{(\w+)\}/g, (_, name) => String((body as Fields)[name]));
   const notice = capabilities && (await noticeHeader(client.instance, capabilities(input)));
   return {
     status: later === undefined ? statusOf(operation) : 202,

@@ -18,6 +18,7 @@ import { requestRoutes } from './routes/requests.js';
 import { runResult, taskResult } from './routes/results.js';
 import { exportRun } from './routes/run-file.js';
 import { streamTask } from './routes/stream.js';
+import { exportTenant } from './routes/tenant-export.js';
 
 /** The routes in routes/, keyed by the id of the operation that precedes them in the reference. */
 const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
@@ -34,6 +35,7 @@ const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   releaseTask: eventRoutes,
   countDeadLetters: [exportDeadLetters],
   discardDeadLetters: [importDeadLetters],
+  showTenant: [exportTenant],
   repairAudit: [...a2aRoutes, ...healthRoutes],
 };
 

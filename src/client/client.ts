@@ -742,7 +742,8 @@ export class Client {
   /** Publishes an event to a topic, such as 'build.finished'. Succeeds even if there are no subscribers. */
   async publish(topic: string, data: unknown): Promise<void> {
     this.#checkOpen();
-    await publishTopic(this.#instance, topic, data, { root: this.#origin?.root, untrusted: this.#origin?.untrusted });
+    const { root, tenant, untrusted } = this.#origin ?? {};
+    await publishTopic(this.#instance, topic, data, { root, tenant, untrusted });
   }
 
   /**

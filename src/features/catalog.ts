@@ -91,6 +91,7 @@ import * as taskErrors from './tasks/errors.js';
 import { taskEvents } from './tasks/events.js';
 import { taskKeys } from './tasks/keys.js';
 import type * as taskMetrics from './tasks/metrics.js';
+import { erasureKeys } from './tenants/data/keys.js';
 import * as tenantErrors from './tenants/errors.js';
 import { tenantKeys } from './tenants/keys.js';
 import * as threadErrors from './threads/errors.js';
@@ -185,6 +186,7 @@ export const KEYS = {
   ...notificationKeys,
   ...outputKeys,
   ...archiveKeys,
+  ...erasureKeys,
 };
 
 /** The key names under `prefix`, which is MUSTER_PREFIX. */

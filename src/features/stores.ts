@@ -46,6 +46,7 @@ import type { ScheduleStore } from './schedules/store.js';
 import type { SessionStore } from './sessions/store.js';
 import { RedisTaskStore } from './tasks/redis/store.js';
 import type { TaskStore } from './tasks/store.js';
+import type { TenantData } from './tenants/data/store.js';
 import type { TenantStore } from './tenants/store.js';
 import type { ThreadStore } from './threads/store.js';
 import type { ThroughputStore } from './throughput/store.js';
@@ -76,6 +77,8 @@ export interface Stores {
   readonly retention: RetentionStore;
   /** With PostgreSQL: the archive of each partition. */
   readonly archives?: readonly Archive[];
+  /** For the export and erasure of a tenant, by partition. Unset in memory. */
+  readonly tenantData?: readonly TenantData[];
   readonly tasks: TaskStore;
   readonly schedules: ScheduleStore;
   readonly limits: LimitStore;
@@ -205,6 +208,13 @@ function storesOn(connections: StoreConnections): Stores {
   return {
     retention,
     tasks: new RedisTaskStore(redis, subscriber, keys, following(retention, { hasPostgres })),
+    tenantData: [
+      atFirstUse(() => {
+        const { RedisTenantData } =
+          require('./tenants/data/redis-store.js') as typeof import('./tenants/data/redis-store.js');
+        return new RedisTenantData(redis, keys, { retention, hasPostgres, journal: journalOf(connections) });
+      }),
+    ],
     schedules: atFirstUse(() => {
       const { RedisScheduleStore } =
         require('./schedules/redis-store.js') as typeof import('./schedules/redis-store.js');

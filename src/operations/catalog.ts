@@ -145,7 +145,7 @@ export const FEATURES: readonly Feature[] = [
     tag: 'tenants',
     about: 'Customers or teams that share the installation, with their budgets, limits and keys.',
     command: 'tenant',
-    files: () => [require('./tenants.js')],
+    files: () => [require('./tenants.js'), require('./tenant-erasure.js')],
   },
   {
     tag: 'costs',

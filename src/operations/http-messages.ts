@@ -72,7 +72,12 @@ const publishEvent = operation({
   async run({ client, origin }, { topic, data, parent }) {
     const { instance, identity: by } = client;
     const from = parent === undefined ? origin : await originOfParent(instance.ports.tasks, parent, origin);
-    await publishTopic(instance, topic, data, { root: from?.root, by, untrusted: from?.untrusted });
+    await publishTopic(instance, topic, data, {
+      root: from?.root,
+      tenant: from?.tenant,
+      by,
+      untrusted: from?.untrusted,
+    });
   },
 });
 

@@ -95,8 +95,10 @@ describe('roles', () => {
     expect(ids(({ method, role }) => method === 'GET' && !['guest', 'viewer', 'agent'].includes(role))).toEqual([
       'audit',
       'exportDeadLetters',
+      'exportTenant',
       'listDecisions',
       'listJournal',
+      'showErasure',
     ]);
   });
 });

@@ -104,6 +104,16 @@ describe('every operation', () => {
     expect((await call('showTenant', { path })).body.remaining).toEqual({ usd: 5 });
     expect((await call('showTenant', { path: { tenant: 'nobody' } })).status).toBe(404);
     expect((await call('listTenants')).body.items).toContainEqual(expect.objectContaining({ name: 'onboarded' }));
+    const gone = { path };
+    expect((await call('exportTenant', gone)).text).toContain('"kind":"end"');
+    expect((await call('showErasure', gone)).status).toBe(404);
+    expect((await call('eraseTenant', { ...gone, body: { background: false } })).body.status).toBe('completed');
+    expect((await call('showErasure', gone)).status).toBe(200);
+    expect((await call('eraseTenant', { ...gone, body: {} })).status).toBe(202);
+    await eventually(
+      () => call('showErasure', gone),
+      (answer) => answer.body.status === 'completed',
+    );
   });
 
   it('health and documents', async () => {

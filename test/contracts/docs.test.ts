@@ -133,6 +133,7 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     syncCall: ['release-42', 'x7k2p9'],
     syncParty: ['release-42', 'release-42.deploy'],
     outbox: 'charges',
+    erasure: ['acme', 'last'],
     appendedDecision: '9f86d081',
     daySplits: '2026-01-31',
     daySplitBucket: ['2026-01-31', '7', 'label:customer'],

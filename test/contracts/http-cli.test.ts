@@ -19,6 +19,7 @@ const OTHER_ROUTES: Readonly<Record<string, string>> = {
   downloadArtifact: 'task artifacts',
   exportDeadLetters: 'dlq export',
   importDeadLetters: 'dlq import',
+  exportTenant: 'tenant export',
   streamEvents: 'events',
   socketOfEvents: 'events',
   isAlive: 'health',

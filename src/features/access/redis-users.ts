@@ -92,6 +92,7 @@ export const MORE_COMMANDS: readonly string[] = [
   'xlen',
   'xtrim',
   'xread',
+  'rename',
   'zremrangebyrank',
   'config|get',
   'acl|whoami',
@@ -101,7 +102,7 @@ type KeyName = Exclude<keyof Keys, 'prefix'>;
 /** Keys that agents and clients may not change: operator, manager and access control data. */
 const NOT_FOR_AGENTS: readonly KeyName[] = [
   ...(['journal', 'journalHead', 'accessKeys', 'pulse', 'epoch', 'schedule', 'schedules', 'pauses'] as const),
-  ...(['keptDecisions', 'appendedDecision'] as const),
+  ...(['keptDecisions', 'appendedDecision', 'erasure', 'streamCopy', 'streamCopier'] as const),
   ...(['letters', 'shelves', 'letter', 'edited', 'redriven', 'discarded', 'replay', 'replays'] as const),
   ...([
     'feed',

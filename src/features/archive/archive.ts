@@ -9,7 +9,7 @@ import type { TaskStore } from '../tasks/store.js';
 import { Marks } from './marks.js';
 import { ArchiveTables, type ExpiredTree } from './postgres-store.js';
 import { ArchiveReader } from './reader.js';
-import { MAX_RECORD_BYTES } from './record.js';
+import { MAX_RECORD_BYTES, unpack } from './record.js';
 import { type Claim, RedisTrees, type WholeTree } from './redis-trees.js';
 import { toRow } from './rows.js';
 import type { Archive, Archiving } from './store.js';
@@ -163,6 +163,31 @@ export class PostgresArchive implements Archive {
       if (scores.some((score) => score !== null)) return true;
     }
     return false;
+  }
+
+  async effects(id: string): ReturnType<Archive['effects']> {
+    const task = (await this.reader.find(id, await this.marks.locate(id)))?.task(id);
+    return task && (task.once ?? {});
+  }
+
+  async *treesOf(tenant: string): ReturnType<Archive['treesOf']> {
+    let page = await this.tables.ofTenant(tenant, '', PAGE);
+    for (; page.length > 0; page = await this.tables.ofTenant(tenant, page.at(-1)!.root, PAGE)) yield* page;
+  }
+
+  async hasOnly(root: string, tenant: string): Promise<boolean> {
+    const [record = null] = await this.tables.records([root]);
+    return (await unpack(record)).lines.every((line) => line.kind !== 'task' || line.fields.tenant === tenant);
+  }
+
+  async erase(root: string): Promise<void> {
+    await this.tables.deleteIf(root, (names) => this.marks.remove(names).then(() => true));
+  }
+
+  async withdraw(root: string): Promise<boolean> {
+    await this.reader.restore(root);
+    // While the row is locked, so that a manager that archives the tree afterwards stores a new one.
+    return this.tables.deleteIf(root, () => this.marks.keepInRedis(root));
   }
 
   async expireChunks(before: number): Promise<void> {

@@ -55,6 +55,11 @@ export class Marks {
       await this.#run(scripts.unmark, ...names.slice(from, from + 4 * BATCH));
   }
 
+  /** Stops a move of the tree to the archive. Resolves to false if it is not in Redis. */
+  async keepInRedis(root: string): Promise<boolean> {
+    return (await this.#run(scripts.keep, root)) === 1;
+  }
+
   /** Restores a page of the marks that Redis may have lost. Resolves to whether all are there. */
   async check(read: (after: string) => Promise<{ pairs: string[]; last: string | undefined }>): Promise<boolean> {
     const [loss, progress] = (await this.#run(scripts.checkMarks)) as [string, string];

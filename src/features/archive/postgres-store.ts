@@ -341,6 +341,29 @@ export class ArchiveTables {
     });
   }
 
+  /** Locks a tree, and deletes it if `confirm` agrees, which gets its root and runs. Resolves to that answer. */
+  deleteIf(root: string, confirm: (names: string[]) => Promise<boolean>): Promise<boolean> {
+    const [schema, values] = [this.#schema, [this.#part, root]];
+    return this.#tables.transaction(async (query) => {
+      const where = 'WHERE part = $1 AND root = $2';
+      const trees = await query(`SELECT FROM ${schema}.archived_trees ${where} FOR UPDATE`, values);
+      const runs = await query<{ run: string }>(`SELECT run FROM ${schema}.archived_runs ${where}`, values);
+      const isConfirmed = await confirm(trees.length === 0 ? [] : [root, ...runs.map(({ run }) => run)]);
+      if (!isConfirmed || trees.length === 0) return isConfirmed;
+      await query(`DELETE FROM ${schema}.archived_trees ${where}`, values);
+      await this.#deleteParts(query, [root], []);
+      return true;
+    });
+  }
+
+  ofTenant(tenant: string, after: string, limit: number): Promise<{ root: string; tasks: number }[]> {
+    return this.#tables.query(
+      `SELECT root, tasks FROM ${this.#schema}.archived_trees WHERE part = $1 AND tenant = $2 AND root > $3
+      ORDER BY root LIMIT $4`,
+      [this.#part, tenant, after, limit],
+    );
+  }
+
   /** Deletes the chunks of up to `limit` trees that ended before a time, and resolves to their number. */
   async deleteChunks(before: number, limit: number): Promise<number> {
     const rows = await this.#tables.query(

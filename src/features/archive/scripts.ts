@@ -12,6 +12,7 @@ export const scripts = {
   locate: script('locate'),
   checkMarks: script('check-marks'),
   overdue: script('overdue'),
+  keep: script('keep'),
   unmark: script('unmark'),
   watchEnds: script('watch-ends'),
 };

@@ -38,4 +38,14 @@ export interface Archive {
   expire(terms: Purge): AsyncIterable<Reviewed>;
   /** Deletes the chunks of the trees that ended before a time, unless a replay may continue them. */
   expireChunks(before: number): Promise<void>;
+  /** The recorded effects of a task, by key. undefined: it is not archived. */
+  effects(id: string): Promise<Readonly<Record<string, string>> | undefined>;
+  /** The stored trees whose root belongs to a tenant, including outdated copies. */
+  treesOf(tenant: string): AsyncIterable<{ readonly root: string; readonly tasks: number }>;
+  /** Whether all tasks in the stored copy of a tree belong to a tenant. */
+  hasOnly(root: string, tenant: string): Promise<boolean>;
+  /** Deletes a tree, whatever still needs it. */
+  erase(root: string): Promise<void>;
+  /** Returns a tree to Redis, and deletes its copy. false: it is not in Redis, and nothing was deleted. */
+  withdraw(root: string): Promise<boolean>;
 }

@@ -10,7 +10,7 @@ import { Conditions } from '../ledger/conditions.js';
 import { flusher } from '../ledger/flusher.js';
 import { type Applied, drainer, type Outbox } from '../ledger/outbox.js';
 import { type Charge, type CostRow, DAY_MS, dayOf, KEPT_DAYS, stepPath, totalOf } from './rules.js';
-import type { ChargeStore, DayQuery, TreeRecord } from './store.js';
+import type { ChargeStore, DayQuery, StoredCharge, TreeRecord } from './store.js';
 
 const VERSIONS: readonly Version[] = [
   (schema) => `
@@ -53,6 +53,7 @@ const pendingCharge = z.object({
 type PendingCharge = z.infer<typeof pendingCharge>;
 
 const EXPIRE_BATCH_SIZE = 5000;
+const PAGE = 1000;
 const COLUMNS: Readonly<Record<string, string>> = { step: 'step_group', model: 'model', tenant: 'tenant' };
 
 /** One row for each unit of a charge's usage and savings. */
@@ -161,6 +162,30 @@ export class PostgresChargeStore implements ChargeStore {
   async budgeted(roots: readonly string[]): Promise<readonly string[]> {
     const text = `SELECT root FROM ${this.#tables.schema}.budgets WHERE root = ANY($1)`;
     return (await this.#tables.query<{ root: string }>(text, [roots])).map(({ root }) => root);
+  }
+
+  async *ofTenant(tenant: string): AsyncGenerator<readonly StoredCharge[]> {
+    for (let last = { day: '-infinity', root: '', id: '' }; ; ) {
+      const rows = await this.#tables.query<{ charge: StoredCharge }>(
+        `SELECT jsonb_strip_nulls(to_jsonb(charges)) AS charge FROM ${this.#tables.schema}.charges
+         WHERE tenant = $1 AND day >= $2 AND (day, root, id) > ($2, $3, $4) ORDER BY day, root, id LIMIT ${PAGE}`,
+        [tenant, last.day, last.root, last.id],
+      );
+      if (rows.length === 0) return;
+      yield rows.map(({ charge }) => charge);
+      last = rows.at(-1)!.charge;
+    }
+  }
+
+  async delete(charges: readonly StoredCharge[]): Promise<void> {
+    await this.#tables.query(
+      `DELETE FROM ${this.#tables.schema}.charges WHERE (root, id) IN (SELECT * FROM unnest($1::text[], $2::text[]))`,
+      [charges.map(({ root }) => root), charges.map(({ id }) => id)],
+    );
+  }
+
+  async forgetBudget(root: string): Promise<void> {
+    await this.#tables.query(`DELETE FROM ${this.#tables.schema}.budgets WHERE root = $1`, [root]);
   }
 
   async expire(now: number): Promise<boolean> {

@@ -10,7 +10,7 @@ import type { CostStore, DayQuery, StepCostRow, TaskCostRow } from './store.js';
 
 /** Tasks per command, so that a large tree does not block Redis. */
 const PAGE_SIZE = 1000;
-const ROW_ID_LENGTH = 12;
+export const ROW_ID_LENGTH = 12;
 const DAY_LENGTH = 'YYYY-MM-DD'.length;
 
 /** Savings are summed like usage, under their unit with this prefix. No unit contains a colon. */
@@ -149,7 +149,7 @@ export function toStepRow(row: TaskCostRow): StepCostRow {
   return { ...row, task: row.task.slice(0, space), innerStep: row.task.slice(space + 1) };
 }
 
-function toRow(day: string, name: string, sums: StoredSums): CostRow {
+export function toRow(day: string, name: string, sums: StoredSums): CostRow {
   const [capability, stored] = JSON.parse(name) as [string, Dimension[] | object];
   // cjson writes an empty list as {}.
   const dimensions = Array.isArray(stored) ? stored : [];

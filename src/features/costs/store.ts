@@ -60,6 +60,14 @@ export interface ChargeStore {
   record(root: string, since?: number): Promise<TreeRecord | undefined>;
   /** Those of the roots whose budgets have been charged, raised or refused. */
   budgeted(roots: readonly string[]): Promise<readonly string[]>;
+  /** The stored charges of a tenant, in pages, oldest day first. */
+  ofTenant(tenant: string): AsyncIterable<readonly StoredCharge[]>;
+  delete(charges: readonly StoredCharge[]): Promise<void>;
+  /** Deletes the stored limits of a root's budget. */
+  forgetBudget(root: string): Promise<void>;
   /** Deletes some charges that are older than KEPT_DAYS. true: more may remain. */
   expire(now: number): Promise<boolean>;
 }
+
+/** A row of the table of charges, by the names of its columns. */
+export type StoredCharge = { readonly root: string; readonly id: string; readonly day: string };

@@ -22,6 +22,8 @@ export interface TopicEvent {
   readonly source: string;
   /** The root of the tree, if a task's handler published it. */
   readonly root?: string;
+  /** The tenant of that task. */
+  readonly tenant?: string;
   /** The caller, if it was published over HTTP. */
   readonly by?: string;
   /** Set if untrusted work published it. */
@@ -40,7 +42,7 @@ export async function publishTopic(
   instance: Instance,
   topic: string,
   data: unknown,
-  about: Pick<TopicEvent, 'root' | 'by' | 'untrusted'> = {},
+  about: Pick<TopicEvent, 'root' | 'tenant' | 'by' | 'untrusted'> = {},
 ): Promise<void> {
   if (!isTopic(topic)) {
     throw InvalidInput(

@@ -40,6 +40,8 @@ export interface Chain {
   links(onProgress?: OnProgress): AsyncIterable<Link>;
   /** Verifies the chain, and reports the first invalid entry. `anchors`: heads that were stored elsewhere. */
   verify(anchors?: readonly Head[], onProgress?: OnProgress): Promise<Verdict>;
+  /** For a journal that copies the stream in Redis: erases the copies of the decisions that `owns` accepts. */
+  eraseCopies?(tenant: string, owns: (entry: JournalEntry) => Promise<boolean>): Promise<void>;
 }
 
 export function seal(head: Head | undefined, at: string, entry: NewJournalEntry, digest?: string): Sealed {
@@ -67,6 +69,22 @@ export function reseal(head: Head | undefined, link: Link): Sealed {
 
 export const saltOf = ({ content = '' }: Link): string | undefined => /^\{"salt":"(\w{1,64})"/.exec(content)?.[1];
 
+/** The action of the entries that record the erasure of a tenant, which is their object. */
+export const ERASE_ACTION = 'tenant.erase';
+const ERASED = /^\{"source":"([0-9a-f]{64})","erased":("[^"]+")\}$/;
+
+export const isErasable = (link: Link): boolean => saltOf(link) !== undefined;
+
+/** What replaces the content of a decision. The salt is erased too, and its digest still identifies the decision. */
+export const erasedContent = (link: Link, tenant: string): string =>
+  JSON.stringify({ source: hashOf(saltOf(link)!), erased: tenant });
+
+/** undefined: the entry is not erased. `tenant` is JSON. */
+export function erasureOf({ content = '' }: Link): { readonly source: string; readonly tenant: string } | undefined {
+  const [, source, tenant] = ERASED.exec(content) ?? [];
+  return source === undefined ? undefined : { source, tenant: tenant! };
+}
+
 const erasable = z.object({
   reason: z.string().exactOptional(),
   details: z.record(z.string(), z.unknown()).exactOptional(),
@@ -81,6 +99,7 @@ const DAMAGED = "the entry is damaged; 'muster audit verify' finds the first dam
 export function toEntry({ id, text, content = '{}' }: Link): JournalEntry {
   try {
     const { at, entry } = stored.parse(JSON.parse(text));
+    if (ERASED.test(content)) return { id, at, ...entry, details: { erased: true } };
     return { id, at, ...entry, ...erasable.parse(JSON.parse(content)) };
   } catch {
     const at = new Date(Number(id.split('-', 1)[0])).toISOString();
@@ -99,6 +118,8 @@ export function compareIds(id: string, other: string): number {
 function problemOf({ text, hash, content }: Link, place = readPlace(text)): string | undefined {
   if (hash === undefined || hashOf(text) !== hash) return 'its content does not match its hash';
   if (place === undefined) return 'it cannot be read';
+  // ChainWalk checks that the erasure is recorded.
+  if (place.digest !== undefined && ERASED.test(content ?? '')) return undefined;
   if (place.digest !== (content === undefined ? undefined : hashOf(content)))
     return 'its details do not match their digest';
   return undefined;
@@ -133,6 +154,8 @@ export class ChainWalk {
   #anchored = 0;
   #keptAnchored = 0;
   #broken: Broken | undefined;
+  /** By the JSON of a tenant: its first erased entry, or null once an entry has recorded its erasure. */
+  readonly #erasures = new Map<string, Broken | null>();
 
   /** `head`: the last entry when verification started. Later entries may follow it. */
   constructor(head: Head | undefined, anchors: readonly Head[] = []) {
@@ -156,6 +179,7 @@ export class ChainWalk {
       this.#broken = { n: expected, id: link.id, why };
       return;
     }
+    this.#followErasures(link, expected);
     if (this.#anchors.has(expected)) this.#anchored += 1;
     if (link.isKept && this.#last === undefined) {
       this.#keptAnchored = this.#anchored;
@@ -163,6 +187,16 @@ export class ChainWalk {
     }
     this.#first ??= expected;
     this.#last = { n: expected, hash: link.hash! };
+  }
+
+  /** Otherwise anyone could remove the details of a decision unnoticed. A kept decision outlives that record. */
+  #followErasures(link: Link, n: number): void {
+    const tenant = erasureOf(link)?.tenant;
+    if (tenant !== undefined && !link.isKept && !this.#erasures.has(tenant))
+      this.#erasures.set(tenant, { n, id: link.id, why: 'its details were erased, but no entry records that erasure' });
+    if (!link.text.includes(ERASE_ACTION)) return;
+    const { action, object } = toEntry(link);
+    if (action === ERASE_ACTION) this.#erasures.set(JSON.stringify(object), null);
   }
 
   #problemWith(link: Link, place: Place | undefined, expected: number): string | undefined {
@@ -184,6 +218,7 @@ export class ChainWalk {
     const last = this.#last?.n ?? trimmed;
     const anchors = [...this.#anchors.keys()];
     this.#broken ??= this.#checkEnds(last, trimmed, Math.max(0, ...anchors));
+    this.#broken ??= [...this.#erasures.values()].find((unrecorded) => unrecorded !== null);
     return {
       whole: this.#broken === undefined,
       entries: this.#entries,

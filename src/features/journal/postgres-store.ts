@@ -11,7 +11,11 @@ import {
   type Chain,
   ChainWalk,
   compareIds,
+  erasedContent,
+  erasureOf,
   type Head,
+  hashOf,
+  isErasable,
   type Link,
   type OnProgress,
   readPlace,
@@ -117,13 +121,14 @@ export class PostgresJournal implements Journal, Chain {
     const { schema } = this.#tables;
     const state = await this.#state(query, 'FOR UPDATE');
     const found = await query<{ source: string }>(`SELECT source FROM ${schema}.journal WHERE source = ANY($1)`, [
-      links.map(sourceOf),
+      links.flatMap(sourcesOf),
     ]);
     const known = new Set(found.map(({ source }) => source));
     const rows: object[] = [];
     for (const link of links) {
-      const source = sourceOf(link);
-      if (!known.has(source)) rows.push(rowOf(chained(state, link, trimmed), source));
+      const sources = sourcesOf(link);
+      const [source] = sources;
+      if (!sources.some((one) => known.has(one))) rows.push(rowOf(chained(state, link, trimmed), source));
       known.add(source);
     }
     const { id, hash } = links.at(-1)!;
@@ -164,6 +169,23 @@ export class PostgresJournal implements Journal, Chain {
     );
     const links = rows.map((row) => ({ ...row, hash: row.hash ?? undefined, content: row.content ?? undefined }));
     return after === undefined ? links.reverse() : links;
+  }
+
+  async eraseCopies(tenant: string, owns: (entry: JournalEntry) => Promise<boolean>): Promise<void> {
+    await this.#catchUp();
+    for (let [after, size] = ['0-0', PAGE]; size === PAGE; ) {
+      const page = await this.#page({ after, limit: PAGE, filter: { of: 'decisions' } });
+      [after, size] = [page.at(-1)?.id ?? after, page.length];
+      const isOwn = await Promise.all(page.map((link) => isErasable(link) && owns(toEntry(link))));
+      const own = page.filter((_, i) => isOwn[i]);
+      if (own.length === 0) continue;
+      await this.#tables.query(
+        `UPDATE ${this.#tables.schema}.journal
+         SET content = erased.content, source = erased.content::jsonb ->> 'source', tenant = NULL, labels = NULL
+         FROM unnest($1::text[], $2::text[]) AS erased (salt, content) WHERE source = erased.salt`,
+        [own.map(saltOf), own.map((link) => erasedContent(link, tenant))],
+      );
+    }
   }
 
   async expire(before: number): Promise<boolean> {
@@ -209,8 +231,15 @@ export class PostgresJournal implements Journal, Chain {
   }
 }
 
-/** Identifies an entry of the stream. A decision may be appended again after Redis is restored from a backup. */
-const sourceOf = (link: Link): string => saltOf(link) ?? `${link.id} ${link.hash?.slice(0, 64)}`;
+/**
+ * What identifies an entry of the stream, and what does once its copy is erased. A decision may be appended again after
+ * Redis is restored from a backup.
+ */
+function sourcesOf(link: Link): [string, ...string[]] {
+  const salt = saltOf(link);
+  if (salt !== undefined) return [salt, hashOf(salt)];
+  return [erasureOf(link)?.source ?? `${link.id} ${link.hash?.slice(0, 64)}`];
+}
 
 const nextId = (id: string): string => id.replace(/\d+$/, (sequence) => `${Number(sequence) + 1}`);
 

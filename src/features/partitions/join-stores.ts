@@ -34,6 +34,7 @@ export function joinStores(
     budgets: joinBudgetStores(each('budgets')),
     costs: joinCostStores(each('costs')),
     output: joinOutputStores(each('output')),
+    ...(first.tenantData && { tenantData: partitions.flatMap(({ tenantData = [] }) => tenantData) }),
     ...(first.archives && { archives: partitions.flatMap(({ archives = [] }) => archives) }),
   };
   return copyingGates(joined, partitions, report);

@@ -234,8 +234,8 @@ export class TaskCommands {
     const filled = confine(withDefaults(spec, origin), origin.scope);
     const template = isPlain ? filled : { ...filled, ...inherit(origin, spec.labels), submitted_by };
     let task = prepareTask(id, template, origin.traceparent, NO_LIMITS);
-    if (oversize(task, this.#deps.limits) !== undefined)
-      task = await withInputOffloaded(this.#deps, task, this.#context(id, origin, {}).root);
+    const isLarge = oversize(task, this.#deps.limits) !== undefined;
+    if (isLarge) task = await withInputOffloaded(this.#deps, task, this.#context(id, origin, {}).root);
     const { backup } = this.#deps;
     if (backup !== undefined) await backup.prepare(task, idempotencyKey !== undefined);
     const entrance = await this.#deps.watermark.entrance(id, origin, budget !== undefined);
@@ -243,6 +243,9 @@ export class TaskCommands {
       await this.#openBudget(id, origin, spec, idempotencyKey !== undefined);
     const digest = idempotencyKey === undefined ? '' : digestOf(withoutStep(spec));
     const answer = await this.#storeCounted(task, origin, digest, entrance);
+    // No task refers to this input, so the erasure of its tenant would not find it.
+    if (isLarge && answer.outcome === 'deduplicated' && answer.id !== id)
+      await this.#deps.values.discard(JSON.parse(task.body).parameters_blob);
     if (answer.outcome === 'full') throw storeFull(entrance.full ?? answer.memory);
     if (answer.outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
     if (answer.outcome === 'too_many') throw this.#tooMany(origin);

@@ -13,3 +13,9 @@ export const TenantExists = defineError(
   (tenant: string) =>
     `The tenant '${tenant}' exists with another budget or other limits, so nothing was changed. To change them, run 'muster tenant set ${tenant}'.`,
 );
+export const ErasureNotFound = defineError(
+  'ERASURE_NOT_FOUND',
+  { status: 404, retryable: false },
+  (tenant: string) =>
+    `No erasure of the tenant '${tenant}' has run in the last 7 days. 'muster journal --action tenant.erase' lists earlier ones.`,
+);

@@ -107,6 +107,14 @@ export class Values {
     return this.#deps.blobs().put(root, json);
   }
 
+  /** Deletes a value whose reference was never stored. If that fails, a manager deletes it later. */
+  async discard(ref: ValueRef): Promise<void> {
+    const { blobs, emitter } = this.#deps;
+    await blobs()
+      .discard(ref)
+      .catch((error) => reportFailure(emitter, 'delete a large value', error));
+  }
+
   /** Rejects with BLOB_MISSING, BLOB_CORRUPT, or a retryable error of the store. */
   async read(ref: ValueRef): Promise<string> {
     return readValue(this.#deps.blobs(), ref);

@@ -1,7 +1,6 @@
 // `muster dlq replay|discard|export|import|rebuild`. On Ctrl-C, replay and import stop cleanly and print a report.
 
-import { closeSync, openSync, writeSync } from 'node:fs';
-import { InvalidInput } from '../../../base/errors/errors.js';
+import { closeSync, writeSync } from 'node:fs';
 import {
   DeadLetters,
   type Imported,
@@ -16,6 +15,7 @@ import { currentActor } from '../../../features/journal/actor.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { count } from '../../../features/tasks/rules/why-snapshot.js';
 import { chunksOf, readCount, readDuration, readName } from '../../input/option-values.js';
+import { openForWriting } from '../../output/file.js';
 import { type Output, paint, printableJson, progressBar, write } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS, exitOfCode } from '../../program/exits.js';
@@ -171,15 +171,6 @@ export async function dlqExport(output: Output, words: Args, options: Options): 
     else output.note(summary);
     return (counts.missing + deadLetters.coming > 0 ? EXITS.failed : EXITS.ok).code;
   });
-}
-
-function openForWriting(file: string): number {
-  try {
-    // Owner-only, because the messages may contain confidential data.
-    return openSync(file, 'w', 0o600);
-  } catch (error) {
-    throw InvalidInput(file, `it cannot be written (${error instanceof Error ? error.message : String(error)})`);
-  }
 }
 
 export async function dlqImport(output: Output, [file]: Args): Promise<number> {

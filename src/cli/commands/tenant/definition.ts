@@ -24,4 +24,16 @@ export function registerTenants(program: Command): void {
   withAction(withSettings(named('set'), "; 'none' removes it"), async () => (await module()).tenantSet);
   withAction(tenant.command('list'), async () => (await module()).tenantList);
   withAction(named('show'), async () => (await module()).tenantShow);
+  withAction(
+    named('export')
+      .description("write a tenant's data, one JSON document per line")
+      .option('-o, --output <file>', 'write to this file instead of stdout'),
+    async () => (await import('./data.js')).tenantExport,
+  );
+  withAction(
+    named('erase')
+      .option('--dry-run', 'only count what would be erased')
+      .option('-y, --yes', 'do not ask for confirmation'),
+    async () => (await import('./data.js')).tenantErase,
+  );
 }

@@ -53,6 +53,9 @@ export const taskScript = (name: string, ...shared: (string | LuaModule)[]) =>
 export const taskReader = (name: string, ...shared: (string | LuaModule)[]) =>
   loadReader(FOLDER, name, ['common', ...LIMITS_AND_LOCKS, ...shared]);
 
+/** For the erasure of a tenant. */
+export const ERASE = taskScript('erase', ARCHIVE_MARKS, ...EXPIRING);
+
 export const scripts = {
   submit: taskScript(
     'submit',

@@ -1,0 +1,22 @@
+#!lua flags=allow-oom
+-- Deletes the chunks and log lines of tasks. Included after output/common.lua.
+--
+-- ARGV[2..]: task ids
+-- Reply: how many of the tasks are dealt with
+local STEP = 100
+local records_left = 2000
+for i = 2, #ARGV do
+  local id = ARGV[i]
+  for _, channel in ipairs({ 'chunks', 'logs' }) do
+    local root = redis.call('HGET', state_key(channel, id), OUTPUT.root) or id
+    repeat
+      if records_left <= 0 then return i - 2 end
+      local _, count = delete_oldest(channel, id, root, STEP)
+      records_left = records_left - count
+    until count < STEP
+    redis.call('UNLINK', state_key(channel, id))
+    redis.call('ZREM', DUE, channel .. ' ' .. id)
+  end
+  redis.call('ZREM', UNMERGED, id)
+end
+return #ARGV - 1
