@@ -9,6 +9,7 @@ import type { Client } from '../client/client.js';
 import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, watchOffers } from '../client/connect.js';
 import { isPoolUser, poolUser } from '../features/access/identity.js';
 import { Instance } from '../features/instance.js';
+import { outsideWork } from '../features/tasks/untrusted/work.js';
 import { RunningAgent } from './agent.js';
 import { AGENT_OPTIONS, type AgentOptions } from './agent-options.js';
 import type { Offer } from './capability.js';
@@ -42,37 +43,34 @@ export function agent(
       throw error;
     }
   };
-  return {
-    id,
-    offers: list,
-    async start(over = {}) {
-      // The id becomes part of queue, key and connection names.
-      validate(agentName, id, 'The agent id');
-      if ('instance' in over) {
-        const { ports, config } = over.instance;
-        const instance = await Instance.open(ports, config, id);
-        return startOn(instance, async () => undefined);
-      }
-      checkOptions('start', over, CONNECT_OPTIONS);
-      const config = configOf(over);
-      const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id);
-      try {
-        const instance = await Instance.open(ports, config, id);
-        watchOffers(instance);
-        let closeMetrics = async (): Promise<void> => {};
-        const running = await startOn(instance, async () => {
-          // Closed last, so that health probes get a response while the agent drains.
-          await closeMetrics();
-          await ports.close();
-        });
-        closeMetrics = await serveMetrics(running, config.MUSTER_METRICS_PORT);
-        return running;
-      } catch (error) {
+  const start = async (over: Client | ConnectOptions): Promise<RunningAgent> => {
+    // The id becomes part of queue, key and connection names.
+    validate(agentName, id, 'The agent id');
+    if ('instance' in over) {
+      const { ports, config } = over.instance;
+      const instance = await Instance.open(ports, config, id);
+      return startOn(instance, async () => undefined);
+    }
+    checkOptions('start', over, CONNECT_OPTIONS);
+    const config = configOf(over);
+    const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id);
+    try {
+      const instance = await Instance.open(ports, config, id);
+      watchOffers(instance);
+      let closeMetrics = async (): Promise<void> => {};
+      const running = await startOn(instance, async () => {
+        // Closed last, so that health probes get a response while the agent drains.
+        await closeMetrics();
         await ports.close();
-        throw error;
-      }
-    },
+      });
+      closeMetrics = await serveMetrics(running, config.MUSTER_METRICS_PORT);
+      return running;
+    } catch (error) {
+      await ports.close();
+      throw error;
+    }
   };
+  return { id, offers: list, start: (over = {}) => outsideWork(() => start(over)) };
 }
 
 /** The pool whose RabbitMQ login the process uses, if any. */

@@ -24,6 +24,7 @@ import type { Origin } from '../features/tasks/commands.js';
 import { UntrustedRefused } from '../features/tasks/errors.js';
 import { type Untrusted, untrustedFrom } from '../features/tasks/untrusted/contract.js';
 import { chainText } from '../features/tasks/untrusted/rules.js';
+import { runAs, type Work } from '../features/tasks/untrusted/work.js';
 import type { Context, Log } from './attempt/context.js';
 import type { Offer } from './capability.js';
 import type { requestSteps } from './durable/request-steps.js';
@@ -141,7 +142,7 @@ export class Responder {
   async #invoke(offer: Offer, event: RequestEvent, context: RequestContext): Promise<Outcome> {
     try {
       context.checkGuard();
-      const result = (await offer.invoke(event.parameters, context)) ?? null;
+      const result = (await runAs(context.work, () => offer.invoke(event.parameters, context))) ?? null;
       return { status: 'success', result: result as ResponseEvent['result'] };
     } catch (error) {
       const record = { ...withoutStack(redactError(errorRecord(error))) };
@@ -228,6 +229,8 @@ class RequestContext implements Context {
   readonly #offer: Offer;
   #traceparent: string | undefined;
   #workspace: Directory | undefined;
+  #isOver = false;
+  readonly work = this.#asWork();
 
   constructor(deps: ResponderDeps, event: RequestEvent, message: IncomingMessage, offer: Offer) {
     this.#deps = deps;
@@ -263,7 +266,7 @@ class RequestContext implements Context {
 
   abort(why: Error): void {
     this.#abortReason = why;
-    this.#abort?.abort(why);
+    runAs(this.work, () => this.#abort?.abort(why));
   }
 
   get workspace(): string {
@@ -284,6 +287,20 @@ class RequestContext implements Context {
       priority: this.priority,
       get untrusted() {
         return context.untrusted;
+      },
+      onUntrusted: async (mark) => this.#mark(mark),
+    };
+  }
+
+  #asWork(): Work {
+    const context = this;
+    return {
+      tasks: [],
+      get untrusted() {
+        return context.untrusted;
+      },
+      get isOver() {
+        return context.#isOver;
       },
       onUntrusted: async (mark) => this.#mark(mark),
     };
@@ -362,6 +379,7 @@ class RequestContext implements Context {
   }
 
   async dispose(): Promise<void> {
+    this.#isOver = true;
     await this.#workspace?.remove(this.#deps.emitter);
   }
 }

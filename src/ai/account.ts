@@ -87,6 +87,6 @@ export class Account {
     if (!cache) return undefined;
     const { client, capability } = this.#attempt;
     const { ttlMs = DEFAULT_TTL_MS, key } = cache === true ? {} : cache;
-    return new Answers(client.instance, { tenant: this.tenant, capability, ttlMs, key });
+    return new Answers(client.instance, { tenant: this.tenant, capability, ttlMs, key }, client.marks);
   }
 }

@@ -1,10 +1,12 @@
 // Stores answers for reuse. The cache is an optimization: if its store fails, the call proceeds without it.
+
 import type { Context } from '../agent/attempt/context.js';
 import { decodeValue, encodeValue } from '../agent/durable/values.js';
 import { inBackground, reportFailure } from '../base/async/service.js';
 import { propertyOf } from '../base/errors/record.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import type { Instance } from '../features/instance.js';
+import { type CallerMark, type Marked, marked } from '../features/tasks/untrusted/caller.js';
 import type { CallOptions } from './call.js';
 import { endpointOf, identityOf } from './endpoint.js';
 import { type Exact, exactDigest, fromExact, isPlain, toExact } from './exact.js';
@@ -46,17 +48,23 @@ interface Scope {
 export class Answers {
   readonly #instance: Instance;
   readonly #scope: Scope;
+  readonly #marks: CallerMark;
 
-  constructor(instance: Instance, scope: Scope) {
+  constructor(instance: Instance, scope: Scope, marks: CallerMark) {
+    this.#marks = marks;
     this.#instance = instance;
     this.#scope = scope;
   }
 
   async find(question: Question): Promise<Paid | undefined> {
-    if (!this.#covers(question)) return undefined;
+    const found = this.#covers(question) ? await this.#marks.pass(await this.#read(question)) : undefined;
+    return found && { answer: found.answer, tokens: found.tokens, cost: found.cost };
+  }
+
+  async #read(question: Question): Promise<(Paid & Marked) | undefined> {
     try {
       const json = await this.#instance.ports.answers.get(this.#keyOf(question));
-      return json ? fromExact(decodeValue(JSON.parse(json)) as Exact<Paid>) : undefined;
+      return json ? fromExact(decodeValue(JSON.parse(json)) as Exact<Paid & Marked>) : undefined;
     } catch (error) {
       reportFailure(this.#instance.emitter, 'read the cache of model answers', error);
       return undefined;
@@ -68,7 +76,7 @@ export class Answers {
     try {
       const { tenant = null, ttlMs } = this.#scope;
       // The key is a digest, so the erasure of a tenant finds its answers by this property.
-      const json = JSON.stringify({ tenant, ...encodeValue(toExact(paid), 'The answer') });
+      const json = JSON.stringify({ tenant, ...encodeValue(toExact({ ...paid, ...marked(this.#marks.mark) }), 'The answer') });
       await this.#instance.ports.answers.put(this.#keyOf(question), json, ttlMs);
     } catch (error) {
       reportFailure(this.#instance.emitter, 'write to the cache of model answers', error);

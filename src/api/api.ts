@@ -1,4 +1,5 @@
 // Starts and stops the HTTP API: the server with its routes, the event WebSocket and the metrics port.
+
 import { setMaxListeners } from 'node:events';
 import type { FastifyInstance } from 'fastify';
 import { InvalidConfig } from '../base/errors/errors.js';
@@ -7,6 +8,7 @@ import { serverTls } from '../base/net/tls.js';
 import type { Config } from '../base/process/config.js';
 import type { Client } from '../client/client.js';
 import type { Authenticator } from '../features/access/store.js';
+import { outsideWork } from '../features/tasks/untrusted/work.js';
 import type { Exposition } from '../telemetry/exposition.js';
 import { portRefused, serveExposition } from '../telemetry/metrics-endpoint.js';
 import type { MetricsServer } from '../telemetry/prometheus.js';
@@ -38,7 +40,11 @@ export interface Api {
 }
 
 /** Resolves once the API is listening. Rejects with INVALID_CONFIG if it cannot bind the address. */
-export async function startApi(client: Client, options: ApiOptions): Promise<Api> {
+export function startApi(client: Client, options: ApiOptions): Promise<Api> {
+  return outsideWork(() => start(client, options));
+}
+
+async function start(client: Client, options: ApiOptions): Promise<Api> {
   const { host, authenticator } = options;
   requireTls(host, client.instance.config);
   const stopping = new AbortController();

@@ -58,9 +58,10 @@ import { originOfParent } from '../features/tasks/parent.js';
 import { validateRunSpec } from '../features/tasks/prepare.js';
 import type { RunOutcome } from '../features/tasks/store-types.js';
 import type { TaskTree } from '../features/tasks/tree-view/contract.js';
-import { markOnRead, type OnRead } from '../features/tasks/untrusted/caller.js';
+import { CallerMark } from '../features/tasks/untrusted/caller.js';
 import { markOfResult, type Untrusted } from '../features/tasks/untrusted/contract.js';
 import { findGuard } from '../features/tasks/untrusted/guard.js';
+import { forOperators, requireOwnWork, requireTrusted } from '../features/tasks/untrusted/operator-actions.js';
 import { chainText } from '../features/tasks/untrusted/rules.js';
 import { listApprovals } from '../features/tasks/views/approvals.js';
 import type { WaitingApproval } from '../features/tasks/views/contract.js';
@@ -91,6 +92,7 @@ export class Client {
   readonly #close: () => Promise<void>;
   readonly #await: Await;
   readonly #calls: Calls;
+  #marks: CallerMark | undefined;
   #schedules: Schedules | undefined;
   #limits: Limits | undefined;
   #budgets: Budgets | undefined;
@@ -127,20 +129,27 @@ export class Client {
     this.#origin = origin;
   }
 
+  /** @internal The untrusted mark of whoever is calling this client. */
+  get marks(): CallerMark {
+    this.#marks ??= new CallerMark(this.#instance.ports.tasks, this.#origin);
+    return this.#marks;
+  }
+
   /** Recurring tasks. */
   get schedules(): Schedules {
     if (this.#schedules === undefined) {
       // Loaded lazily, along with the cron library, since most processes use no schedules.
       const { Schedules } =
         require('../features/schedules/client.js') as typeof import('../features/schedules/client.js');
-      this.#schedules = new Schedules(this.#instance, this.#origin);
+      const schedules = new Schedules(this.#instance, this.#origin);
+      this.#schedules = forOperators('schedules', schedules, this.marks, ['get', 'list', 'moments']);
     }
     return this.#schedules;
   }
 
   /** Concurrency and rate limits, by key. */
   get limits(): Limits {
-    this.#limits ??= new Limits(this.#instance);
+    this.#limits ??= forOperators('limits', new Limits(this.#instance), this.marks, ['get', 'list']);
     return this.#limits;
   }
 
@@ -149,7 +158,8 @@ export class Client {
     if (this.#locks === undefined) {
       // Loaded lazily, since most processes use no locks.
       const { Locks } = require('../features/locks/client.js') as typeof import('../features/locks/client.js');
-      this.#locks = new Locks(this.#instance, this.#holder);
+      const locks = new Locks(this.#instance, this.#holder);
+      this.#locks = forOperators('locks', locks, this.marks, ['acquire', 'get', 'list']);
     }
     return this.#locks;
   }
@@ -163,6 +173,7 @@ export class Client {
         tenant: this.#origin?.tenant,
         caller: this.#origin?.caller,
         calls: this.#calls,
+        marks: this.marks,
       });
     }
     return this.#threads;
@@ -173,7 +184,7 @@ export class Client {
     if (this.#artifacts === undefined) {
       const { Artifacts } =
         require('../features/artifacts/client.js') as typeof import('../features/artifacts/client.js');
-      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs, this.#onRead);
+      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs, this.marks.readTasks);
     }
     return this.#artifacts;
   }
@@ -182,7 +193,8 @@ export class Client {
   get triggers(): Triggers {
     if (this.#triggers === undefined) {
       const { Triggers } = require('../features/triggers/client.js') as typeof import('../features/triggers/client.js');
-      this.#triggers = new Triggers(this.#instance, this.identity, this.#origin);
+      const triggers = new Triggers(this.#instance, this.identity);
+      this.#triggers = forOperators('triggers', triggers, this.marks, ['get', 'list']);
     }
     return this.#triggers;
   }
@@ -192,7 +204,8 @@ export class Client {
     if (this.#notifications === undefined) {
       const { Notifications } =
         require('../features/notifications/client.js') as typeof import('../features/notifications/client.js');
-      this.#notifications = new Notifications(this.#instance, this.identity);
+      const notifications = new Notifications(this.#instance, this.identity);
+      this.#notifications = forOperators('notifications', notifications, this.marks, ['list']);
     }
     return this.#notifications;
   }
@@ -201,7 +214,8 @@ export class Client {
   get autonomy(): Autonomy {
     if (this.#autonomy === undefined) {
       const { Autonomy } = require('../features/autonomy/client.js') as typeof import('../features/autonomy/client.js');
-      this.#autonomy = new Autonomy(this.#instance, this.identity);
+      const autonomy = new Autonomy(this.#instance, this.identity);
+      this.#autonomy = forOperators('autonomy', autonomy, this.marks, ['shares', 'rules', 'routing']);
     }
     return this.#autonomy;
   }
@@ -214,7 +228,7 @@ export class Client {
       this.#workflows = new Workflows(this.#instance, {
         ...this.#participant,
         submit: (capability, input, options) => this.submit(capability, input, options),
-        untrusted: () => this.#origin?.untrusted,
+        marks: this.marks,
       });
     }
     return this.#workflows;
@@ -228,6 +242,7 @@ export class Client {
       this.#coordination = new Coordination(this.#instance, {
         ...this.#participant,
         votes: this.votes,
+        marks: this.marks,
         wait: this.#await,
         calls: this.#calls,
         run: (spec) => this.run(spec),
@@ -240,7 +255,7 @@ export class Client {
   get tenants(): Tenants {
     if (this.#tenants === undefined) {
       const { Tenants } = require('../features/tenants/client.js') as typeof import('../features/tenants/client.js');
-      this.#tenants = new Tenants(this.#instance, this.identity);
+      this.#tenants = forOperators('tenants', new Tenants(this.#instance, this.identity), this.marks, ['get', 'list']);
     }
     return this.#tenants;
   }
@@ -250,7 +265,7 @@ export class Client {
     if (this.#budgets === undefined) {
       const { Budgets } =
         require('../features/tasks/budget/client.js') as typeof import('../features/tasks/budget/client.js');
-      this.#budgets = new Budgets(this.#instance, this.identity);
+      this.#budgets = forOperators('budgets', new Budgets(this.#instance, this.identity), this.marks, ['get']);
     }
     return this.#budgets;
   }
@@ -259,7 +274,7 @@ export class Client {
   get handoffs(): Handoffs {
     if (this.#handoffs === undefined) {
       const { Handoffs } = require('../features/handoffs/client.js') as typeof import('../features/handoffs/client.js');
-      this.#handoffs = new Handoffs(this.#instance, this.identity, this.#calls);
+      this.#handoffs = new Handoffs(this.#instance, this.identity, this.#calls, this.marks);
     }
     return this.#handoffs;
   }
@@ -272,6 +287,7 @@ export class Client {
         ...this.#participant,
         caller: this.#origin?.caller,
         calls: this.#calls,
+        marks: this.marks,
         wait: (id, options, wait, stateOf) =>
           waitWith(this.#instance, id, options, (signal) => this.#await(id, wait, signal), stateOf),
       });
@@ -298,7 +314,13 @@ export class Client {
       // Loaded lazily, since most processes use no sessions.
       const { Sessions } = require('../features/sessions/client.js') as typeof import('../features/sessions/client.js');
       const { task, began } = this.#holder ?? {};
-      this.#sessions = new Sessions(this.#instance, this.#participant, task && `${task}/${began}/`, this.#calls);
+      this.#sessions = new Sessions(
+        this.#instance,
+        this.#participant,
+        this.marks,
+        task && `${task}/${began}/`,
+        this.#calls,
+      );
     }
     return this.#sessions;
   }
@@ -349,8 +371,12 @@ export class Client {
     spec.step ??= step;
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
-    const submit = () =>
-      submitTask(this.#instance, spec, this.#origin, { idempotencyKey, after: after?.map(String), parent });
+    const submit = async (): Promise<TaskHandle> => {
+      const how = { idempotencyKey, after: after?.map(String), parent, untrusted: this.marks.mark };
+      const task = await submitTask(this.#instance, spec, this.#origin, how);
+      if (!task.deduplicated) this.marks.recordStarted([task.id]);
+      return task;
+    };
     if (idempotencyKey === undefined || spec.unique?.debounce_ms === undefined || step !== undefined)
       return withOutputTypes(await submit(), named);
     // A handler may run again after the surviving task and its aliases were deleted, and would then submit its old
@@ -383,7 +409,9 @@ export class Client {
       workflowType: checked.labels?.workflow_type,
     };
     return submitSpan(about, ports.random, async (traceparent) => {
-      const { run, tasks } = await manager.submitRun(checked, { ...origin, traceparent });
+      const untrusted = origin?.untrusted ?? this.marks.mark;
+      const { run, tasks } = await manager.submitRun(checked, { ...origin, traceparent, untrusted });
+      this.marks.recordStarted(tasks);
       submittedRun(run);
       for (const [i, task] of tasks.entries()) this.#instance.offerWatch?.submitted(checked.tasks[i]!.capability, task);
       return { id: run, tasks };
@@ -410,17 +438,8 @@ export class Client {
     const outcome = await waitWith(this.#instance, id, options, (signal) =>
       this.#await(id, (until) => this.#instance.outcomes.wait(id, until), signal),
     );
-    if (outcome.untrusted !== undefined) await this.#read(markOfResult(outcome));
+    if (outcome.untrusted !== undefined) await this.marks.read(markOfResult(outcome));
     return outcomeOf(task, outcome);
-  }
-
-  /** Marks the caller, if it is a handler and `mark` is set. */
-  async #read(mark: Untrusted | undefined): Promise<void> {
-    if (mark !== undefined) await this.#origin?.onUntrusted?.(mark);
-  }
-
-  get #onRead(): OnRead | undefined {
-    return markOnRead(this.#instance.ports.tasks, this.#origin);
   }
 
   /** Throws UNTRUSTED_REFUSED if any agent guards the action, whichever agent would get the request. */
@@ -442,7 +461,7 @@ export class Client {
     this.#checkOpen();
     checkOptions('stream', options, { after: true, tree: true, signal: true });
     const { readStream } = require('../features/output/stream.js') as typeof import('../features/output/stream.js');
-    return readStream(this.#instance, runIdOf(task), { ...options, during: this.#await, onRead: this.#onRead });
+    return readStream(this.#instance, runIdOf(task), { ...options, during: this.#await, onRead: this.marks.readTasks });
   }
 
   /**
@@ -453,7 +472,7 @@ export class Client {
     this.#checkOpen();
     checkOptions('logs', options, { after: true, tree: true, follow: true, level: true, signal: true });
     const { readLogs } = require('../features/output/logs/read.js') as typeof import('../features/output/logs/read.js');
-    return readLogs(this.#instance, runIdOf(task), { ...options, onRead: this.#onRead });
+    return readLogs(this.#instance, runIdOf(task), { ...options, onRead: this.marks.readTasks });
   }
 
   /**
@@ -494,6 +513,10 @@ export class Client {
     const { taskCommands, ports } = this.#instance;
     // Array methods pass an index here, as in tasks.map(cancel).
     if (typeof options === 'object') checkOptions('cancel', options, { tree: true });
+    if (this.marks.mark !== undefined)
+      await requireOwnWork(ports.tasks, this.marks, {
+        task: (await ports.tasks.survivorOf(String(task))) ?? String(task),
+      });
     return orSurvivor(ports.tasks, String(task), (id) =>
       options.tree === true
         ? taskCommands.trees.cancelTask(id, this.identity)
@@ -506,6 +529,7 @@ export class Client {
    * have that priority too. Resolves to the previous one. Rejects with PRIORITY_FIXED if it is running or has ended.
    */
   async setPriority(task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
+    requireTrusted(this.marks.mark, 'setPriority');
     const { taskCommands, ports } = this.#instance;
     const wanted = toPriority(validate(priorityInput, priority, 'The priority'));
     return orSurvivor(ports.tasks, String(task), (id) => taskCommands.setPriority(id, wanted, this.identity));
@@ -516,6 +540,7 @@ export class Client {
    * run's own tasks that it cancelled.
    */
   async cancelRun(run: RunHandle | string): Promise<number> {
+    await requireOwnWork(this.#instance.ports.tasks, this.marks, { run: runIdOf(run) });
     return (await this.#instance.taskCommands.trees.cancelRun(runIdOf(run), this.identity)).cancelled;
   }
 
@@ -524,6 +549,7 @@ export class Client {
    * false if the task was not waiting for it.
    */
   async approve(task: TaskHandle | string, options: ApproveOptions = {}): Promise<boolean> {
+    requireTrusted(this.marks.mark, 'approve');
     checkOptions('approve', options, {
       key: true,
       note: true,
@@ -535,8 +561,7 @@ export class Client {
     });
     const { taskCommands: manager, ports } = this.#instance;
     const id = String(task);
-    // Untrusted work is not a person, whatever its credentials.
-    const byAgent = (this.#participant.isAgent || this.#origin?.untrusted !== undefined) && { isByAgent: true };
+    const byAgent = this.#participant.isAgent && { isByAgent: true };
     const answer = { by: this.identity, ...options, ...byAgent };
     const approve = (): Promise<boolean> => orSurvivor(ports.tasks, id, (found) => manager.approve(found, answer));
     if (!isTracing()) return approve();
@@ -552,6 +577,7 @@ export class Client {
    * false if the task was not waiting for approval.
    */
   async refuse(task: TaskHandle | string, options: RefuseOptions): Promise<boolean> {
+    requireTrusted(this.marks.mark, 'refuse');
     checkOptions('refuse', options, { reason: true, key: true, by: true, byLabel: true, question: true });
     const { taskCommands, ports } = this.#instance;
     return orSurvivor(ports.tasks, String(task), (id) => taskCommands.refuse(id, { by: this.identity, ...options }));
@@ -563,7 +589,9 @@ export class Client {
   ): Promise<readonly WaitingApproval[]> {
     checkOptions('approvals', options, { tenant: true, limit: true });
     const { tasks } = this.#instance.ports;
-    return (await listApprovals(tasks, listLimit(options.limit), undefined, listTenant(options.tenant))).items;
+    const { items } = await listApprovals(tasks, listLimit(options.limit), undefined, listTenant(options.tenant));
+    await this.marks.readTasks(items.map(({ task }) => task));
+    return items;
   }
 
   /**
@@ -580,7 +608,7 @@ export class Client {
     const { ports, values } = this.#instance;
     const task = await findOrSurvivor(ports.tasks, String(id));
     const { ownCost } = require('../features/costs/read.js') as typeof import('../features/costs/read.js');
-    await this.#read(task && markOfResult(task));
+    await this.marks.read(task && markOfResult(task));
     return task && { ...(await values.load(task)), ...(await ownCost(ports, task)) };
   }
 
@@ -599,7 +627,7 @@ export class Client {
       until: true,
     });
     const found = await findTasks(this.#instance.ports.tasks, toPageFilter(filter));
-    await this.#read(found.map(markOfResult).find(Boolean));
+    await this.marks.read(found.map(markOfResult).find(Boolean));
     return found;
   }
 
@@ -620,7 +648,9 @@ export class Client {
     const { storeReader } = require('../features/stores.js') as typeof import('../features/stores.js');
     const { readTaskTree } =
       require('../features/tasks/tree-view/read.js') as typeof import('../features/tasks/tree-view/read.js');
-    return readTaskTree(storeReader(this.#instance), runIdOf(member), { fold: false });
+    const tree = await readTaskTree(storeReader(this.#instance), runIdOf(member), { fold: false });
+    await this.marks.readTasks(tree?.nodes.filter(({ error }) => error !== undefined).map(({ id }) => id) ?? []);
+    return tree;
   }
 
   /** The progress of a run, or undefined if it does not exist or has expired. */
@@ -663,7 +693,7 @@ export class Client {
     this.#checkOpen();
     checkOptions('request', options, REQUEST_OPTIONS);
     const { requests, config } = this.#instance;
-    if (this.#origin?.untrusted) await this.#checkGuard(action, this.#origin.untrusted);
+    if (this.marks.mark) await this.#checkGuard(action, this.marks.mark);
     const candidates = await candidatesFor(this.#instance, target, action, options.strategy);
     const about = {
       id: '',
@@ -675,7 +705,7 @@ export class Client {
     const response = await requestSpan(about, options.traceparent ?? this.#origin?.traceparent, (traceparent) =>
       requests.ask(target, action, parameters, candidates, this.#requestOptions(options, traceparent)),
     );
-    if (response.untrusted !== undefined) await this.#read(response.untrusted);
+    if (response.untrusted !== undefined) await this.marks.read(response.untrusted);
     return response;
   }
 
@@ -684,7 +714,8 @@ export class Client {
     options: RequestOptions,
     traceparent = options.traceparent ?? this.#origin?.traceparent,
   ): SentOptions {
-    const { hops = 0, asked = 0, source, untrusted } = this.#origin ?? {};
+    const { hops = 0, asked = 0, source } = this.#origin ?? {};
+    const { mark: untrusted } = this.marks;
     const { MUSTER_MAX_HOPS: maxHops } = this.#instance.config;
     if (asked > maxHops)
       throw InvalidInput(
@@ -707,13 +738,13 @@ export class Client {
   ) {
     this.#checkOpen();
     checkOptions('gather', options, REQUEST_OPTIONS);
-    if (this.#origin?.untrusted) await this.#checkGuard(action, this.#origin.untrusted);
+    if (this.marks.mark) await this.#checkGuard(action, this.marks.mark);
     const registry = await this.#instance.agents();
     const agents = targets === 'all' ? registry.byCapability(action) : targets.map((target) => registry.get(target));
     const present = agents.filter((agent) => agent !== undefined && agent.status !== 'offline') as AgentRecord[];
     const candidates = present.map(candidateOf);
     const answer = await this.#instance.requests.gather(action, parameters, candidates, this.#requestOptions(options));
-    await this.#read(answer.untrusted);
+    await this.marks.read(answer.untrusted);
     const absent =
       targets === 'all'
         ? []
@@ -729,7 +760,7 @@ export class Client {
   ): Promise<void> {
     this.#checkOpen();
     checkOptions('broadcast', options, { exclude: true, ...REQUEST_OPTIONS });
-    if (this.#origin?.untrusted) await this.#checkGuard(action, this.#origin.untrusted);
+    if (this.marks.mark) await this.#checkGuard(action, this.marks.mark);
     const traceparent = options.traceparent ?? currentTraceparent() ?? this.#origin?.traceparent;
     this.#instance.requests.broadcast(
       action,
@@ -742,8 +773,8 @@ export class Client {
   /** Publishes an event to a topic, such as 'build.finished'. Succeeds even if there are no subscribers. */
   async publish(topic: string, data: unknown): Promise<void> {
     this.#checkOpen();
-    const { root, tenant, untrusted } = this.#origin ?? {};
-    await publishTopic(this.#instance, topic, data, { root, tenant, untrusted });
+    const { root, tenant } = this.#origin ?? {};
+    await publishTopic(this.#instance, topic, data, { root, tenant, untrusted: this.marks.mark });
   }
 
   /**
@@ -759,8 +790,7 @@ export class Client {
     this.#checkOpen();
     checkOptions('subscribe', options, { durable: true, root: true });
     const { root, durable } = options;
-    const hear: TopicHandler = (event) =>
-      event.untrusted === undefined ? handler(event) : this.#read(event.untrusted).then(() => handler(event));
+    const hear: TopicHandler = this.marks.listener(handler);
     if (root === undefined) return subscribe(this.#instance, pattern, hear, options);
     const { subscribeToTree } =
       require('../features/tasks/tree-view/subscribe.js') as typeof import('../features/tasks/tree-view/subscribe.js');

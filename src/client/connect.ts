@@ -21,6 +21,7 @@ import { policyOf } from '../features/retention/rules.js';
 import { tracedEvents, traceEvents } from '../features/spans.js';
 import { redisStores } from '../features/stores.js';
 import { OfferWatch } from '../features/tasks/dispatch/unoffered-warnings.js';
+import { outsideWork } from '../features/tasks/untrusted/work.js';
 import type { Manager } from '../manager/manager.js';
 import { createLog, type LogLevel, logged } from '../telemetry/log.js';
 import type { Tracing } from '../telemetry/tracing-sdk.js';
@@ -50,7 +51,7 @@ export interface ConnectOptions {
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
   checkOptions('connect', options, CONNECT_OPTIONS);
-  return openClient(configOf(options), options);
+  return outsideWork(() => openClient(configOf(options), options));
 }
 
 /** Like connect(), with settings that are already loaded. They may have REDIS_URL without AMQP_URL. */

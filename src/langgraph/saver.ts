@@ -21,6 +21,8 @@ import { systemRandom } from '../base/time/clock.js';
 import type { Client } from '../client/client.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint, Token } from '../features/graphs/store.js';
 import { LeaseLost } from '../features/tasks/errors.js';
+import { type Marked, marked } from '../features/tasks/untrusted/caller.js';
+import type { Untrusted } from '../features/tasks/untrusted/contract.js';
 
 /**
  * The resolution of a version's random fraction, which keeps two branches from one checkpoint from giving the same
@@ -29,11 +31,13 @@ import { LeaseLost } from '../features/tasks/errors.js';
 const FRACTIONS = 2 ** 30;
 const PAGE = 20;
 
-interface StoredText {
+interface StoredText extends Marked {
   readonly checkpoint: Omit<Checkpoint, 'channel_values'>;
   readonly metadata: CheckpointMetadata;
   readonly parent: string | undefined;
 }
+
+type StoredWrite = readonly [channel: string, path: string, value: unknown, untrusted?: Untrusted];
 
 export class MusterSaver extends BaseCheckpointSaver<number> {
   readonly #client: Client;
@@ -121,7 +125,12 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       valueName(channel, version),
       await this.#dump(state[channel], `The state of '${channel}'`),
     ]);
-    const text: StoredText = { checkpoint: rest, metadata, parent };
+    const text: StoredText = {
+      checkpoint: rest,
+      metadata,
+      parent,
+      ...marked(await this.#markAfter(thread, namespace, parent)),
+    };
     const stored = await this.#store.put(
       { thread, namespace, id: checked('checkpoint_id', checkpoint.id) },
       {
@@ -136,14 +145,32 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     return { configurable: { thread_id: thread, checkpoint_ns: namespace, checkpoint_id: checkpoint.id } };
   }
 
+  /** The mark of a new checkpoint, which continues the state of its parent. */
+  async #markAfter(thread: string, namespace: string, parent: string | undefined): Promise<Untrusted | undefined> {
+    const { mark, isReader } = this.#client.marks;
+    // A handler has acquired the parent's mark by reading it.
+    if (mark !== undefined || isReader || parent === undefined) return mark;
+    const found = await this.#store.find(thread, namespace, parent);
+    return found && this.#markOf(found);
+  }
+
+  async #markOf({ text, writes }: StoredCheckpoint): Promise<Untrusted | undefined> {
+    const marks = writes.map(async (write) => ((await this.#load(write.text)) as StoredWrite)[3]);
+    return [((await this.#load(text)) as StoredText).untrusted, ...(await Promise.all(marks))].find(Boolean);
+  }
+
   async putWrites(config: RunnableConfig, writes: PendingWrite[], taskId: string, taskPath = ''): Promise<void> {
     const { thread, namespace, id } = placeOf(config);
     if (id === undefined) throw InvalidInput('A node write', 'its config has no checkpoint_id');
     const task = checked('task id', taskId);
+    const { mark } = this.#client.marks;
     const texts = writes.map(async ([channel, value], i) => ({
       task,
       number: WRITES_IDX_MAP[channel] ?? i,
-      text: await this.#dump([channel, taskPath, value], `A node write to '${String(channel)}'`),
+      text: await this.#dump(
+        [channel, taskPath, value, ...(mark ? [mark] : [])],
+        `A node write to '${String(channel)}'`,
+      ),
     }));
     if (!(await this.#store.write({ thread, namespace, id }, await Promise.all(texts), this.#token)))
       throw LeaseLost(thread);
@@ -155,6 +182,8 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   async #tuple(found: StoredCheckpoint): Promise<CheckpointTuple> {
     const { thread, namespace, id } = found;
+    const { marks } = this.#client;
+    if (marks.isReader) await marks.read(await this.#markOf(found));
     const { checkpoint, metadata, parent } = (await this.#load(found.text)) as StoredText;
     const values = Object.entries(found.values).map(async ([name, text]) => [
       name.slice(0, name.lastIndexOf(' ')),
@@ -173,7 +202,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   async #writesOf({ writes }: StoredCheckpoint): Promise<CheckpointPendingWrite[]> {
     const read = writes.map(async ({ task, number, text }) => {
-      const [channel, path, value] = (await this.#load(text)) as [string, string, unknown];
+      const [channel, path, value] = (await this.#load(text)) as StoredWrite;
       return { key: [path, task, number] as const, write: [task, channel, value] as CheckpointPendingWrite };
     });
     return (await Promise.all(read)).sort((a, b) => compareWritesSortKeys(a.key, b.key)).map(({ write }) => write);

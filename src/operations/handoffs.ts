@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { httpAgentsOf } from '../agent/http/agents.js';
+import { directCalls } from '../base/calls.js';
 import { agentName, messageId, runId, taskId } from '../base/names.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import type { Client } from '../client/client.js';
@@ -13,7 +14,8 @@ import { OF_AGENT, workOf } from './scoping.js';
 
 const params = z.strictObject({ id: handoffId });
 const by = agentName.optional().meta({ description: 'Your agent id. Default: the agent of the credentials.' });
-const handoffsOf = (client: Client, agent = client.identity): Handoffs => new Handoffs(client.instance, agent);
+const handoffsOf = (client: Client, agent = client.identity): Handoffs =>
+  new Handoffs(client.instance, agent, directCalls, client.marks);
 const ERRORS = ['HANDOFF_NOT_FOUND', 'HANDOFF_OVER', 'NOT_ASKED'];
 
 const requestHandoff = operation({

@@ -23,6 +23,7 @@ import { Attempt, type AttemptDeps } from './attempt.js';
 import { type Ending, Lifetime } from './lifetime.js';
 import type { GatedOffer, OfferedTask } from './offered-task.js';
 import { Resources } from './resources.js';
+import { AttemptWork } from './untrusted.js';
 
 export interface ExecutorDeps extends AttemptDeps {
   readonly limitStore: LimitStore;
@@ -63,7 +64,7 @@ export class Executor {
     this.#announce();
     this.#startTimeout();
     this.#watchLocks();
-    const end = await this.#lifetime.run(() => this.#perform());
+    const end = await this.#lifetime.run(new AttemptWork(this.attempt, this.#lifetime), () => this.#perform());
     this.#close(end);
     const slotFree = this.#cleanUp();
     return { answer: await this.#settle(end), slotFree };

@@ -8,6 +8,7 @@ import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import { LeaseLost, Suspended } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
+import { runAs, type Work } from '../../features/tasks/untrusted/work.js';
 import { awaitedBy, type EarlyEnd } from '../durable/host.js';
 import { AttemptHolder } from './lock-holder.js';
 import { TimeLimit } from './time-limit.js';
@@ -29,6 +30,7 @@ export class Lifetime {
   readonly #clock: Clock;
   #abort: AbortController | undefined;
   #end: ((end: Ending) => void) | undefined;
+  #work: Work | undefined;
   #handler: Promise<void> | undefined;
   #suspension: EarlyEnd | undefined;
   #cancelLinger: Cancel | undefined;
@@ -66,11 +68,12 @@ export class Lifetime {
   }
 
   /** Resolves when `handler` does, or when the attempt is stopped. `handler` must not reject. */
-  run(handler: () => Promise<AttemptEnd>): Promise<Ending> {
+  run(work: Work, handler: () => Promise<AttemptEnd>): Promise<Ending> {
+    this.#work = work;
     return new Promise((resolve) => {
       this.#end = resolve;
       // The handler may have caught SUSPENDED, and then returned or thrown a different error.
-      this.#handler = handler().then((returned) => resolve(this.#suspension ?? returned));
+      this.#handler = runAs(work, handler).then((returned) => resolve(this.#suspension ?? returned));
     });
   }
 
@@ -125,6 +128,9 @@ export class Lifetime {
 
   #abortWith(why: Error): void {
     this.abortReason ??= why;
-    this.#abort?.abort(why);
+    const abort = (): void => this.#abort?.abort(why);
+    // The listeners of the signal are code of this handler, whoever aborts it.
+    if (this.#work === undefined) abort();
+    else runAs(this.#work, abort);
   }
 }

@@ -5,7 +5,9 @@ import type { Origin } from '../../features/tasks/commands.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import { passedOn, type Untrusted } from '../../features/tasks/untrusted/contract.js';
 import { type GuardedAttempt, interruptUntrusted } from '../../features/tasks/untrusted/gate.js';
+import type { Work } from '../../features/tasks/untrusted/work.js';
 import type { Host, Suspension } from '../durable/host.js';
+import type { Lifetime } from './lifetime.js';
 
 export interface AcquiringDeps {
   readonly instance: Instance;
@@ -47,4 +49,35 @@ export function withLiveMark(origin: Origin, host: Pick<Host, 'id' | 'untrusted'
     },
     onUntrusted: (mark) => host.readUntrusted(mark),
   };
+}
+
+/** An attempt, for the clients that its handler uses besides `context.client`. */
+export class AttemptWork implements Work {
+  readonly #host: Pick<Host, 'id' | 'untrusted' | 'readUntrusted'>;
+  readonly #lifetime: Lifetime;
+  /** What code has read after the attempt ended. It can no longer reach the result of the task. */
+  #late: Untrusted | undefined;
+
+  constructor(host: Pick<Host, 'id' | 'untrusted' | 'readUntrusted'>, lifetime: Lifetime) {
+    this.#host = host;
+    this.#lifetime = lifetime;
+  }
+
+  get untrusted(): Untrusted | undefined {
+    const { id, untrusted } = this.#host;
+    return untrusted === undefined ? this.#late : passedOn(id, untrusted);
+  }
+
+  get tasks(): readonly string[] {
+    return [this.#host.id];
+  }
+
+  get isOver(): boolean {
+    return !this.#lifetime.isOpen;
+  }
+
+  async onUntrusted(mark: Untrusted): Promise<void> {
+    if (this.isOver && !this.#lifetime.isSuspended) this.#late ??= mark;
+    else await this.#host.readUntrusted(mark);
+  }
 }

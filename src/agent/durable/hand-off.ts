@@ -1,8 +1,10 @@
 // Implements context.handOff(): transfers the task to another capability, or requests that and waits for the response.
+
 import type { Json } from '../../base/json/value.js';
 import { validate } from '../../base/validation/validate.js';
 import { type Handoff, handoffTerms, readHandoffId } from '../../features/handoffs/contract.js';
 import { handoffKeyOf } from '../../features/tasks/rules/reserved-keys.js';
+import type { Marked } from '../../features/tasks/untrusted/caller.js';
 import { shortKey } from './context-steps.js';
 import type { Execution, Rules } from './execution.js';
 import type { Host } from './host.js';
@@ -84,7 +86,12 @@ export async function requestHandOff(
   const target = `#handoff:${asked.number}`;
   const answer = await host.effects.recall(target);
   if (answer !== undefined) {
-    const { accepted, by, reason } = JSON.parse(answer) as { accepted: boolean; by: string; reason?: string };
+    const { accepted, by, reason, untrusted } = JSON.parse(answer) as {
+      accepted: boolean;
+      by: string;
+      reason?: string;
+    } & Marked;
+    if (untrusted !== undefined) await host.readUntrusted(untrusted);
     // Once it is accepted, this attempt only has to end.
     return accepted ? { target, until: undefined } : { accepted, by, reason };
   }

@@ -1,7 +1,9 @@
 // Reads and appends to the history of a task for one attempt. `progress` always reflects a prefix of the stored
 // history: an entry is added to it only after it is stored, at the position that the store gave it.
+
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { ObservedTask } from '../../features/tasks/store-types.js';
+import { passedOn } from '../../features/tasks/untrusted/contract.js';
 import { ValueTooLarge } from '../../features/values/errors.js';
 import { blobBytes } from '../../features/values/values.js';
 import type { StateData } from '../../features/workflows/contract.js';
@@ -117,6 +119,8 @@ export class History {
   update(change: (state: StateData) => StepEntry & { readonly state: StateData }): Promise<void> {
     const alone = async (): Promise<void> => {
       for (;;) {
+        const { untrusted } = this.workflow;
+        if (untrusted !== undefined) await this.#host.readUntrusted(untrusted);
         const entry = change(structuredClone(this.workflow.state));
         if (await this.#write([entry], { state: entry.state }, this.workflow.version)) return;
         await this.#refresh();
@@ -189,8 +193,8 @@ export class History {
     const { values } = this.#host.client.instance;
     const entries = [...given];
     const { untrusted } = this.#host;
-    if (untrusted !== undefined && this.progress.untrusted === undefined && entries.length > 0)
-      entries[0] = Object.assign({ untrusted }, entries[0]);
+    const isFirstMarked = untrusted !== undefined && this.progress.untrusted === undefined && entries.length > 0;
+    if (isFirstMarked) entries[0] = Object.assign({ untrusted }, entries[0]);
     const texts = entries.map((entry) => JSON.stringify(entry));
     for (const [i, text] of texts.entries()) {
       if (!values.isLarge(text)) continue;
@@ -203,7 +207,7 @@ export class History {
     this.#batch += 1;
     const change: Change = {
       entries: texts,
-      set: Object.assign({}, this.listener?.fields(), set),
+      set: Object.assign({}, this.listener?.fields(), set, isFirstMarked && { untrusted: passedOn(id, untrusted) }),
       ...(this.#token !== undefined && { token: this.#token, batch: this.#batch }),
       ...(version !== undefined && { version }),
     };

@@ -8,7 +8,9 @@ import { TaskNotFound } from '../../features/tasks/errors.js';
 import type { TaskCycle } from '../../features/tasks/rules/cycle.js';
 import { WAIT_CYCLES } from '../../features/tasks/rules/reserved-keys.js';
 import type { RequestedApproval, TaskTimes } from '../../features/tasks/store-types.js';
+import { marked } from '../../features/tasks/untrusted/caller.js';
 import { markOfResult } from '../../features/tasks/untrusted/contract.js';
+import { findVote } from '../../features/votes/client.js';
 import { VoteNotFound } from '../../features/votes/errors.js';
 import { type MessageEntry, type Numbered, questionOf } from '../../features/workflows/history.js';
 import {
@@ -147,10 +149,12 @@ export class Observer {
 
   async #ofVote({ entry }: OpenWait, step: VoteStep<unknown>, now: number): Promise<Finding> {
     const id = entry.target!;
-    const vote = await this.#view.call(() => this.#host.client.votes.get(id));
+    // Not through the client, which would mark the task before the step has a result.
+    const vote = await this.#view.call(() => findVote(this.#host.client.instance.ports.votes, id));
     if (vote === undefined) return 'create' in step.target ? 'missing' : { at: now, end: failedWith(VoteNotFound(id)) };
     this.closings.set(id, Date.parse(vote.closes_at));
-    return vote.ended_at === undefined ? undefined : { at: Date.parse(vote.ended_at), end: { output: vote } };
+    if (vote.ended_at === undefined) return undefined;
+    return { at: Date.parse(vote.ended_at), end: { output: vote, ...marked(vote.untrusted) } };
   }
 }
 

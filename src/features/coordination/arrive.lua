@@ -8,9 +8,10 @@
 --   timeout_ms, retention_ms
 --   call: an idempotency key | ''
 --   task | ''
+--   untrusted: JSON | ''
 -- Reply: {"arrived", round number, closing time in ms, 1 if the round is new | 0, JSON of the parties if it passes now}
 --   | {"stranger"} | {"conflict"}
-local party, parties, at_least, terms, timeout_ms, retention_ms, call, task = unpack(ARGV, 4, 11)
+local party, parties, at_least, terms, timeout_ms, retention_ms, call, task, untrusted = unpack(ARGV, 4, 12)
 local function ms(value) return string.format('%.0f', value) end
 local function has(list, wanted)
   for _, each in ipairs(list) do if each == wanted then return true end end
@@ -59,6 +60,7 @@ if not round.passed and number ~= last then
   local arrived = cjson.decode(round.arrived)
   arrived[#arrived + 1] = party
   redis.call('HSET', round_key, ROUND.closes_at, ms(round.closes_at), ROUND.arrived, cjson.encode(arrived))
+  if untrusted ~= '' then redis.call('HSETNX', round_key, ROUND.untrusted, untrusted) end
   keep(round_key, round.closes_at)
   if #arrived >= tonumber(at_least) then
     completes = cjson.encode(arrived)

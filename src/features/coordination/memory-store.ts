@@ -3,11 +3,14 @@
 import { notifyLater } from '../../base/async/notify-later.js';
 import { digestOf } from '../../base/json/digest.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
+import { marked } from '../tasks/untrusted/caller.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { Arrival, Arrived, RoundRef, RoundState, SyncStore } from './store.js';
 
 interface Round extends RoundRef {
   readonly arrived: string[];
   hasPassed: boolean;
+  untrusted?: Untrusted | undefined;
   /** The idempotency keys of the round's arrivals. */
   readonly calls: Set<string>;
 }
@@ -73,7 +76,9 @@ export class MemorySyncStore implements SyncStore {
     this.#syncs.set(id, sync);
 
     const answer = { outcome: 'arrived', round: refOf(round), isFirst: joined === undefined } as const;
-    if (round.hasPassed || round.number === last || round.arrived.push(party) < atLeast) return answer;
+    if (round.hasPassed || round.number === last) return answer;
+    round.untrusted ??= arrival.untrusted;
+    if (round.arrived.push(party) < atLeast) return answer;
     round.hasPassed = true;
     for (const each of this.#listeners) if (each.id === id) this.#notify(each.listener);
     return { ...answer, completes: [...round.arrived] };
@@ -82,7 +87,7 @@ export class MemorySyncStore implements SyncStore {
   async read(id: string, { number, closesAt }: RoundRef): Promise<RoundState> {
     const round = this.#syncs.get(id)?.rounds.find((each) => each.number === number && each.closesAt === closesAt);
     if (round === undefined || this.#isOld(round)) return { status: 'expired' };
-    if (round.hasPassed) return { status: 'passed', arrived: [...round.arrived] };
+    if (round.hasPassed) return { status: 'passed', arrived: [...round.arrived], ...marked(round.untrusted) };
     const leftMs = closesAt - this.#clock.now();
     return leftMs > 0 ? { status: 'waiting', leftMs } : { status: 'expired' };
   }

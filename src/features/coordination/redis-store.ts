@@ -7,6 +7,7 @@ import { scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
+import { marked } from '../tasks/untrusted/caller.js';
 import type { Arrival, Arrived, RoundRef, RoundState, SyncStore } from './store.js';
 
 const script = (name: string) => loadScript('features/coordination', name, ['common']);
@@ -33,10 +34,11 @@ export class RedisSyncStore implements SyncStore {
     this.#notices = new Channels(subscriber, (round) => [round]);
   }
 
-  async arrive({ id, party, parties, atLeast, timeoutMs, key = '', task = '' }: Arrival): Promise<Arrived> {
+  async arrive({ id, party, parties, atLeast, timeoutMs, key = '', task = '', untrusted }: Arrival): Promise<Arrived> {
     const { retentionMs = 86_400_000 } = this.#options;
     const terms = [jsonForLua(parties), atLeast, digestOf([parties, atLeast])];
-    const reply = await this.#run('arrive', id, [party, ...terms, timeoutMs, retentionMs, key, task]);
+    const mark = JSON.stringify(untrusted) ?? '';
+    const reply = await this.#run('arrive', id, [party, ...terms, timeoutMs, retentionMs, key, task, mark]);
     const [outcome, number, closesAt, isFirst, completes] = reply;
     if (outcome === 'stranger' || outcome === 'conflict') return { outcome };
     return {
@@ -48,8 +50,9 @@ export class RedisSyncStore implements SyncStore {
   }
 
   async read(id: string, { number, closesAt }: RoundRef): Promise<RoundState> {
-    const [status, value] = await this.#run('read', id, [number, closesAt]);
-    if (status === 'passed') return { status, arrived: JSON.parse(String(value)) as string[] };
+    const [status, value, mark] = await this.#run('read', id, [number, closesAt]);
+    const untrusted = typeof mark === 'string' ? JSON.parse(mark) : undefined;
+    if (status === 'passed') return { status, arrived: JSON.parse(String(value)) as string[], ...marked(untrusted) };
     return status === 'waiting' ? { status, leftMs: Number(value) } : { status: 'expired' };
   }
 

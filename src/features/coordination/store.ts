@@ -1,7 +1,9 @@
 // The interface of the sync point store.
-import type { Cancel } from '../../base/time/clock.js';
 
-export interface Arrival {
+import type { Cancel } from '../../base/time/clock.js';
+import type { Marked } from '../tasks/untrusted/caller.js';
+
+export interface Arrival extends Marked {
   /** The id of the sync point. */
   readonly id: string;
   readonly party: string;
@@ -39,7 +41,8 @@ export type Arrived =
   | { readonly outcome: 'stranger' | 'conflict' };
 
 export type RoundState =
-  | { readonly status: 'passed'; readonly arrived: readonly string[] }
+  /** `untrusted`: the first mark among the arrivals. */
+  | ({ readonly status: 'passed'; readonly arrived: readonly string[] } & Marked)
   | { readonly status: 'waiting'; readonly leftMs: number }
   /** The round closed with too few parties, or its retention period has ended. */
   | { readonly status: 'expired' };

@@ -11,6 +11,7 @@ import { validate } from '../../base/validation/validate.js';
 import type { Await } from '../../base/waiting.js';
 import type { Instance } from '../instance.js';
 import { IdempotencyConflict } from '../tasks/errors.js';
+import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import type { Votes } from '../votes/client.js';
 import { announceEnded } from '../votes/closer.js';
 import { voteSpec } from '../votes/contract.js';
@@ -31,6 +32,7 @@ export interface SyncOptions {
 export interface SyncDeps extends Participant {
   readonly votes: Votes;
   readonly calls: Calls;
+  readonly marks: CallerMark;
   readonly wait: Await;
 }
 
@@ -45,7 +47,7 @@ export async function sync(
 ): Promise<readonly string[] | undefined> {
   const { parties, atLeast, timeoutMs } = checked(name, options);
   const { ports, emitter } = instance;
-  const { identity, task, calls } = deps;
+  const { identity, task, calls, marks } = deps;
   const id = `sync-${digestOf([name])}`;
   if (await arriveAtVote(instance, deps, id)) {
     const { decision, ballots = [] } = await deps.votes.result(id);
@@ -55,7 +57,8 @@ export async function sync(
   const sorted = parties.toSorted();
   const arrival = { name: 'coordination.arrive', content: [name, sorted, atLeast], by: identity };
   const round = await calls.once(arrival, async ({ by, key }) => {
-    const answer = await ports.syncs.arrive({ id, party: by, parties: sorted, atLeast, timeoutMs, key, task });
+    const terms = { id, parties: sorted, atLeast, timeoutMs };
+    const answer = await ports.syncs.arrive({ ...terms, party: by, key, task, ...marked(marks.mark) });
     if (answer.outcome !== 'arrived')
       throw answer.outcome === 'conflict'
         ? IdempotencyConflict(name)
@@ -73,7 +76,10 @@ export async function sync(
   const ended = await calls.once({ name: 'coordination.pass', content: [name, round], by: identity }, () =>
     deps.wait(id, (signal) => endOf(instance, id, round, signal)),
   );
-  return ended.status === 'passed' ? parties.filter((party) => ended.arrived.includes(party)) : undefined;
+  if (ended.status !== 'passed') return undefined;
+  // As with a dependency in a run: the parties usually go on to read what the others have produced.
+  await marks.read(ended.untrusted);
+  return parties.filter((party) => ended.arrived.includes(party));
 }
 
 function checked(name: string, options: SyncOptions): Required<SyncOptions> {

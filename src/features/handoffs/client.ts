@@ -10,6 +10,7 @@ import type { Instance } from '../instance.js';
 import { LeaseLost, TaskNotFound } from '../tasks/errors.js';
 import { idOfKey } from '../tasks/prepare.js';
 import type { StoredHandoff, Transfer } from '../tasks/store-types.js';
+import { CallerMark, type Marked, marked, markOfTasks } from '../tasks/untrusted/caller.js';
 import { Threads } from '../threads/client.js';
 import { MAX_METADATA } from '../threads/contract.js';
 import { type Handoff, type HandoffTerms, handoffTerms, readHandoffId, toHandoffId } from './contract.js';
@@ -17,7 +18,7 @@ import { HandoffNotFound, HandoffOver, NotAsked, TooManyHandoffs } from './error
 
 /** The stored JSON of a request and its response. */
 type Request = HandoffTerms & { readonly from: string; readonly at: string };
-interface Answer {
+interface Answer extends Marked {
   readonly accepted: boolean;
   readonly by: string;
   readonly reason?: string;
@@ -43,9 +44,16 @@ export class Handoffs {
   readonly #instance: Instance;
   readonly #identity: string;
   readonly #calls: Calls;
+  readonly #marks: CallerMark;
 
   /** Use client.handoffs. `identity`: the name under which requests are accepted or declined. */
-  constructor(instance: Instance, identity: string, calls: Calls = directCalls) {
+  constructor(
+    instance: Instance,
+    identity: string,
+    calls: Calls = directCalls,
+    marks = new CallerMark(instance.ports.tasks),
+  ) {
+    this.#marks = marks;
     this.#calls = calls;
     this.#instance = instance;
     this.#identity = identity;
@@ -54,6 +62,12 @@ export class Handoffs {
   /** The handoffs of a task, oldest first. */
   async list(task: string | { readonly id: string }): Promise<readonly Handoff[]> {
     const id = typeof task === 'string' ? task : task.id;
+    const found = await this.#marks.pass(await this.#list(id));
+    if (found.length > 0) await this.#marks.readTasks([id]);
+    return found;
+  }
+
+  async #list(id: string): Promise<readonly Handoff[]> {
     return (await this.#instance.ports.tasks.handoffs(id)).map((stored, i) => toHandoff(id, i + 1, stored));
   }
 
@@ -76,17 +90,27 @@ export class Handoffs {
       const asked = await this.#find(id, by);
       if (key !== undefined && asked.status === 'declined' && asked.answered_by === by) return;
       if (asked.agent === undefined) await this.#requireCapability(asked, by);
-      await this.#answer(asked, { accepted: false, by, reason });
+      await this.#answer(asked, {
+        accepted: false,
+        by,
+        reason,
+        ...marked(reason === '' ? undefined : this.#marks.mark),
+      });
     });
   }
 
   /** @internal Closes the threads of a task's expired handoffs. */
   async closeExpired(task: string): Promise<void> {
-    const threads = new Threads(this.#instance, { identity: this.#identity, caller: undefined, calls: directCalls });
-    for (const { id, status } of await this.list(task)) {
-      const thread = status === 'expired' ? await threads.get(idOfKey(threadKey(id), undefined)) : undefined;
-      if (thread?.status === 'open') await thread.close();
+    const threads = this.#threadsOf(this.#identity, this.#marks);
+    for (const { id, status } of await this.#list(task)) {
+      const thread = idOfKey(threadKey(id), undefined);
+      if (status === 'expired' && (await this.#instance.ports.threads.find(thread))?.status === 'open')
+        await threads.close(thread);
     }
+  }
+
+  #threadsOf(identity: string, marks: CallerMark): Threads {
+    return new Threads(this.#instance, { identity, caller: undefined, calls: directCalls, marks });
   }
 
   async #requireCapability({ id, capability }: Handoff, by: string): Promise<void> {
@@ -97,7 +121,7 @@ export class Handoffs {
 
   async #find(id: string, by: string): Promise<Handoff> {
     const place = readHandoffId(id);
-    const found = place && (await this.list(place.task))[place.number - 1];
+    const found = place && (await this.#list(place.task))[place.number - 1];
     if (found === undefined) throw HandoffNotFound(id);
     if (found.agent !== undefined && found.agent !== by) throw NotAsked(by, id, `agent '${found.agent}'`);
     return found;
@@ -144,7 +168,8 @@ export class Handoffs {
     const { id: task, agent: from } = attempt;
     const { capability, agent, reason, context } = terms;
     const id = toHandoffId(task, number);
-    const threads = new Threads(this.#instance, { identity: from, caller: undefined, calls: directCalls });
+    const { tasks } = this.#instance.ports;
+    const threads = this.#threadsOf(from, new CallerMark(tasks, { untrusted: await markOfTasks(tasks, [task]) }));
     const idempotencyKey = threadKey(id);
     const thread = await threads.open(`Handoff of task ${task}`, {
       task,
@@ -182,7 +207,7 @@ export class Handoffs {
     });
     if (recorded.outcome === 'noted') return recorded.number;
     if (recorded.outcome === 'stale') throw LeaseLost(id);
-    const path = (await this.list(id)).filter(({ status }) => status === 'accepted').map((each) => each.from);
+    const path = (await this.#list(id)).filter(({ status }) => status === 'accepted').map((each) => each.from);
     throw TooManyHandoffs(id, config.MUSTER_MAX_HOPS, [...path, from]);
   }
 }
@@ -195,12 +220,13 @@ export function toHandoff(task: string, number: number, stored: StoredHandoff): 
   const { at: requested_at, ...request } = JSON.parse(stored.request) as Request;
   const about = { id: toHandoffId(task, number), task, ...request, requested_at };
   if (stored.answer === undefined) return { ...about, status: stored.isExpired === true ? 'expired' : 'requested' };
-  const { accepted, by, reason, at } = JSON.parse(stored.answer) as Answer;
+  const { accepted, by, reason, at, untrusted } = JSON.parse(stored.answer) as Answer;
   return {
     ...about,
     status: accepted ? 'accepted' : 'declined',
     answered_by: by,
     answered_at: at,
     ...(reason === undefined || reason === '' ? {} : { answer: reason }),
+    ...marked(untrusted),
   };
 }

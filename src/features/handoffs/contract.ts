@@ -1,7 +1,9 @@
 // Schemas of handoffs, in which an agent transfers a running task to another capability or agent.
+
 import { z } from 'zod';
 import { json } from '../../base/json/value.js';
 import { agentName, identity, name, show, TASK_ID_PATTERN, taskId } from '../../base/names.js';
+import { untrusted } from '../tasks/untrusted/contract.js';
 
 export const MAX_REASON = 2000;
 const HANDOFF_ID = /^(.+):(\d{1,9})$/;
@@ -43,5 +45,6 @@ export const handoff = z.strictObject({
   answer: z.string().optional().meta({ description: 'The reason for declining.' }),
   requested_at: z.string(),
   answered_at: z.string().optional(),
+  untrusted: untrusted.optional().meta({ description: 'Set if untrusted work gave the answer.' }),
 });
 export type Handoff = z.infer<typeof handoff>;

@@ -10,7 +10,6 @@ import { TaskHandle } from '../tasks/client.js';
 import type { Origin } from '../tasks/commands.js';
 import { OrderKeyFull } from '../tasks/errors.js';
 import { MAX_PER_ORDER_KEY } from '../tasks/rules/order.js';
-import { requireTrusted } from '../tasks/untrusted/caller.js';
 import { InputNotMovable } from '../values/errors.js';
 import type { Schedule, ScheduleSpec } from './contract.js';
 import { ScheduleExists, ScheduleNotFound } from './errors.js';
@@ -44,7 +43,6 @@ export class Schedules {
    */
   async add(spec: ScheduleSpec, options: { readonly replace?: boolean } = {}): Promise<Schedule> {
     checkOptions('schedules.add', options, { replace: true });
-    requireTrusted(this.#origin, 'Adding a schedule');
     const { schedules } = this.#instance.ports;
     checkJson(spec, 'The schedule');
     const checked = validateSchedule(spec, await schedules.now(), this.#limits);
@@ -86,7 +84,6 @@ export class Schedules {
 
   /** Resumes a paused schedule, skipping the occurrences that it missed. Rejects with SCHEDULE_NOT_FOUND. */
   async resume(name: string): Promise<Schedule> {
-    requireTrusted(this.#origin, 'Resuming a schedule');
     const { schedules } = this.#instance.ports;
     const { spec, anchorAt } = await this.#found(name);
     const nextAt = momentAfter(recurrenceOf(spec, anchorAt), await schedules.now());
@@ -102,7 +99,6 @@ export class Schedules {
    */
   async run(name: string, options: { readonly idempotencyKey?: string } = {}): Promise<TaskHandle> {
     checkOptions('schedules.run', options, { idempotencyKey: true });
-    requireTrusted(this.#origin, 'Running a schedule');
     const { idempotencyKey: key } = options;
     const { ports, emitter, dispatcher } = this.#instance;
     const { schedules, clock, random, names } = ports;

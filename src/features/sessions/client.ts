@@ -13,6 +13,8 @@ import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
 import { type Decider, type Decision, recordable } from '../journal/decisions.js';
 import { decisionAbout } from '../tasks/approvals/decision.js';
+import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
+import { requireTrusted } from '../tasks/untrusted/operator-actions.js';
 import type {
   Action,
   ActionType,
@@ -73,9 +75,17 @@ export class Sessions {
   readonly #author: string;
   readonly #attempt: string;
   readonly #calls: Calls;
+  readonly #marks: CallerMark;
 
   /** Use client.sessions. `attempt`: '<task>/<attempt>/' in a handler. */
-  constructor(instance: Instance, participant: Participant, attempt = '', calls: Calls = directCalls) {
+  constructor(
+    instance: Instance,
+    participant: Participant,
+    marks: CallerMark,
+    attempt = '',
+    calls: Calls = directCalls,
+  ) {
+    this.#marks = marks;
     this.#instance = instance;
     this.#participant = participant;
     this.#author = participant.identity;
@@ -100,7 +110,8 @@ export class Sessions {
     await this.#calls.once(spec, async ({ by }) => {
       const digest = digestOf([by, topic, context, ...ownPolicy]);
       const { tenant } = this.#participant;
-      const answer = await ports.sessions.start(id, by, { topic, context, digest, focus, policy, tenant });
+      const session = { topic, context, digest, focus, policy, tenant, ...marked(this.#marks.mark) };
+      const answer = await ports.sessions.start(id, by, session);
       if (answer === 'exists') throw SessionExists(id);
       if (answer === 'started') {
         emitter.emit('session.started', { session: id, agent: by, topic }, { context });
@@ -117,6 +128,7 @@ export class Sessions {
     const focus = options.focus === undefined ? undefined : validate(contract.question, options.focus, 'The focus');
     await this.#calls.once({ name: 'sessions.join', content: [id, focus], by: this.#author }, async ({ by }) => {
       const caller = { instance: this.#instance, author: by, id };
+      if (focus !== undefined) await markWritten(this.#instance, id, this.#marks);
       taken(caller, await this.#instance.ports.sessions.join(id, by, focus), focus);
     });
     return this.#session(id);
@@ -125,14 +137,17 @@ export class Sessions {
   /** Returns a session with its context, participants and open questions, or undefined if it does not exist. */
   async get(id: string): Promise<SessionRecord | undefined> {
     const stored = await this.#instance.ports.sessions.find(validate(contract.sessionId, id, 'The session'));
-    return stored === undefined ? undefined : toSession(stored);
+    // The parts of a session are read separately, so the mark in `stored` may be older than they are.
+    if (stored !== undefined && this.#marks.isReader)
+      await this.#marks.read(await this.#instance.ports.sessions.markOf(id));
+    return stored && toSession(stored);
   }
 
   /** Lists up to `limit` sessions (default 100, maximum 1000), most recently changed first. */
   async list(options: { readonly limit?: number } = {}): Promise<readonly contract.SessionSummary[]> {
     checkOptions('sessions.list', options, { limit: true });
     const limit = validate(contract.listLimit, options.limit ?? 100, 'The limit');
-    return (await this.#instance.ports.sessions.list(limit)).map(toSummary);
+    return this.#marks.pass((await this.#instance.ports.sessions.list(limit)).map(toSummary));
   }
 
   /** Returns a handle without joining the session. The caller becomes a participant with its first change. */
@@ -143,13 +158,14 @@ export class Sessions {
   #checkedPolicy(given: readonly ActionType[] | undefined): readonly ActionType[] | undefined {
     if (given === undefined) return undefined;
     const types = validate(contract.policy, given, 'The types that need approval');
-    if (this.#participant.isAgent && !contract.DEFAULT_POLICY.every((type) => types.includes(type)))
+    const isPerson = !this.#participant.isAgent && this.#marks.mark === undefined;
+    if (!isPerson && !contract.DEFAULT_POLICY.every((type) => types.includes(type)))
       throw Forbidden("A session in which 'modify' needs no approval", 'an agent cannot start one');
     return contract.ACTION_TYPES.filter((type) => types.includes(type));
   }
 
   #session(id: string): Session {
-    return new Session(this.#instance, this.#participant, id, this.#attempt, this.#calls);
+    return new Session(this.#instance, this.#participant, this.#marks, id, this.#attempt, this.#calls);
   }
 }
 
@@ -162,9 +178,18 @@ export class Session {
   readonly #author: string;
   readonly #attempt: string;
   readonly #calls: Calls;
+  readonly #marks: CallerMark;
 
   /** Use client.sessions. */
-  constructor(instance: Instance, participant: Participant, id: string, attempt = '', calls: Calls = directCalls) {
+  constructor(
+    instance: Instance,
+    participant: Participant,
+    marks: CallerMark,
+    id: string,
+    attempt = '',
+    calls: Calls = directCalls,
+  ) {
+    this.#marks = marks;
     this.#instance = instance;
     this.#participant = participant;
     this.#author = participant.identity;
@@ -237,9 +262,11 @@ export class Session {
     const seconds = validate(contract.claimSeconds, forMs / 1000, 'The time in seconds');
     const asked = { digest: questionDigest(text), text };
     const { sessions, names } = this.#instance.ports;
+    await markWritten(this.#instance, this.id, this.#marks);
     const answer = await sessions.ask(this.id, this.#author, asked, seconds * 1000, this.#attempt + names.name(10));
     if (await this.#isOwnCompletion(answer)) return { granted: false, question: text, by: this.#author };
     const { granted, claim } = this.#taken(answer);
+    if (!granted) await this.#readMark();
     return { granted, ...toClaimed(claim) };
   }
 
@@ -289,6 +316,7 @@ export class Session {
     const { after, limit, category } = validate(contract.findingQuery, options, 'The query');
     const findings = await this.#instance.ports.sessions.findings(this.id, { after: Number(after), limit, category });
     if (findings === undefined) throw SessionNotFound(this.id);
+    await this.#readMark();
     return { findings, next: findings.at(-1)?.id ?? after };
   }
 
@@ -307,6 +335,7 @@ export class Session {
     const user = options.useOnce === true ? `#${names.name(10)}` : this.#participant.task;
     for (;;) {
       const found = await this.#action(await this.#propose(checked, user));
+      await this.#readMark();
       if (found.status !== 'approved' || !found.requires_approval || user === undefined) return found;
       // If another caller used the approval first, the next proposal creates a new action.
       if (await sessions.use(this.id, found.id, user)) return found;
@@ -345,6 +374,7 @@ export class Session {
     const { after, limit } = validate(contract.actionQuery, options, 'The query');
     const actions = await this.#instance.ports.sessions.actions(this.id, { after: Number(after), limit });
     if (actions === undefined) throw SessionNotFound(this.id);
+    await this.#readMark();
     return { actions, next: actions.at(-1)?.id ?? after };
   }
 
@@ -352,12 +382,14 @@ export class Session {
    * Approves a proposed action. Rejects with ACTION_NOT_FOUND or ACTION_DECIDED, and with OWN_ACTION if the calling
    * agent or task proposed it.
    */
-  approve(action: string, entry: JournalOptions & { readonly note?: string | undefined } = {}): Promise<Action> {
+  async approve(action: string, entry: JournalOptions & { readonly note?: string | undefined } = {}): Promise<Action> {
+    requireTrusted(this.#marks.mark, 'session.approve');
     return this.#decide(action, 'approved', entry.note, entry);
   }
 
   /** Rejects a proposed action. It must not be carried out, and every later action on its target needs approval. */
-  reject(action: string, reason: string, entry: JournalOptions = {}): Promise<Action> {
+  async reject(action: string, reason: string, entry: JournalOptions = {}): Promise<Action> {
+    requireTrusted(this.#marks.mark, 'session.reject');
     return this.#decide(action, 'rejected', validate(contract.reason, reason, 'The reason'), entry);
   }
 
@@ -386,7 +418,9 @@ export class Session {
     const { result, error } = validate(contract.actionEnd, end, 'The end of the action');
     const details = storable({ result, error }, 'The result of the action');
     const to = error === undefined ? 'completed' : 'failed';
-    return this.#move(action, { from: 'approved', to, details }, 'ended_by');
+    const finished = await this.#move(action, { from: 'approved', to, details }, 'ended_by');
+    await this.#readMark();
+    return finished;
   }
 
   /**
@@ -416,7 +450,18 @@ export class Session {
    * them.
    */
   #once<T>(name: string, content: unknown, write: (call: Call) => Promise<T>): Promise<T> {
-    return this.#calls.once({ name: `session.${name}`, content: [this.id, content], by: this.#author }, write);
+    return this.#calls.once(
+      { name: `session.${name}`, content: [this.id, content], by: this.#author },
+      async (call) => {
+        if (name !== 'read') await markWritten(this.#instance, this.id, this.#marks);
+        return write(call);
+      },
+    );
+  }
+
+  /** Call it after a read, before the caller gets the data. */
+  async #readMark(): Promise<void> {
+    if (this.#marks.isReader) await this.#marks.read(await this.#instance.ports.sessions.markOf(this.id));
   }
 
   async #replace({ by, key }: Call, version: number, context: Readonly<SessionContext>) {
@@ -496,12 +541,18 @@ export class Session {
   async #stored(): Promise<StoredSession> {
     const stored = await this.#instance.ports.sessions.find(this.id);
     if (stored === undefined) throw SessionNotFound(this.id);
+    await this.#readMark();
     return stored;
   }
 
   #taken<A extends { readonly joined: boolean }>(answer: A | Refusal, author = this.#author): A {
     return taken({ instance: this.#instance, author, id: this.id }, answer);
   }
+}
+
+/** Call it before a write. Rejects with SESSION_NOT_FOUND. */
+async function markWritten({ ports }: Instance, id: string, { mark }: CallerMark): Promise<void> {
+  if (mark !== undefined && !(await ports.sessions.mark(id, mark))) throw SessionNotFound(id);
 }
 
 interface SessionCaller {
@@ -558,6 +609,7 @@ export const toSummary = (stored: StoredSummary): contract.SessionSummary => ({
   changed_at: isoTime(stored.changedAt),
   findings: stored.findings,
   actions: stored.actions,
+  ...marked(stored.untrusted),
 });
 
 export function toSession(stored: StoredSession): SessionRecord {

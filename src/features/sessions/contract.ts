@@ -1,7 +1,9 @@
 // Schemas of sessions: the findings, questions and proposed actions of a shared investigation.
+
 import { z } from 'zod';
 import { json } from '../../base/json/value.js';
 import { RUN_PATTERN, show } from '../../base/names.js';
+import { untrusted } from '../tasks/untrusted/contract.js';
 
 export const MAX_EVIDENCE = 10;
 /** The maximum JSON size of a session's context, and of each finding or action. */
@@ -186,6 +188,7 @@ const summary = {
   changed_at: z.string().meta({ description: 'The time of the last change, from which the retention period runs.' }),
   findings: z.int().meta({ description: 'The number of findings.' }),
   actions: z.int(),
+  untrusted: untrusted.optional(),
 };
 export const sessionSummary = z.strictObject(summary);
 export type SessionSummary = z.infer<typeof sessionSummary>;

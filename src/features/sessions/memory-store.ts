@@ -4,6 +4,8 @@ import { type Clock, isoTime } from '../../base/time/clock.js';
 import type { RecordDecision } from '../journal/decisions.js';
 import type { MemoryRegistryWorld } from '../registry/memory-world.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import { marked } from '../tasks/untrusted/caller.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import {
   type Action,
   type ActionStatus,
@@ -44,6 +46,7 @@ interface Session {
   context: Readonly<Record<string, unknown>>;
   version: number;
   update?: string;
+  untrusted: Untrusted | undefined;
   readonly participants: Map<string, Participant>;
   readonly findings: Finding[];
   readonly actions: Action[];
@@ -71,7 +74,7 @@ export class MemorySessionStore implements SessionStore {
     return this.#options.retentionMs ?? DAY_MS;
   }
 
-  async start(...[id, by, { topic, context, digest, focus, policy }]: Parameters<SessionStore['start']>) {
+  async start(...[id, by, { topic, context, digest, focus, policy, untrusted }]: Parameters<SessionStore['start']>) {
     const known = this.#at(id);
     if (known !== undefined) return known.digest === digest ? 'repeated' : 'exists';
     for (const other of [...this.#sessions.keys()]) this.#at(other);
@@ -86,6 +89,7 @@ export class MemorySessionStore implements SessionStore {
       context: structuredClone(context),
       version: 1,
       policy: policy && [...policy],
+      untrusted,
       users: new Map(),
       rejectedTargets: new Set(),
       participants: new Map(),
@@ -97,6 +101,16 @@ export class MemorySessionStore implements SessionStore {
     this.#sessions.set(id, session);
     this.#addParticipant(session, by, focus);
     return 'started';
+  }
+
+  async mark(id: string, mark: Untrusted): Promise<boolean> {
+    const session = this.#at(id);
+    if (session !== undefined) session.untrusted ??= mark;
+    return session !== undefined;
+  }
+
+  async markOf(id: string): Promise<Untrusted | undefined> {
+    return structuredClone(this.#at(id)?.untrusted);
   }
 
   async join(id: string, by: string, focus?: string) {
@@ -381,7 +395,17 @@ const claimOf = ({ question, by, ends, instance, finding }: Claim): Claim => ({
   finding,
 });
 
-function toSummary({ id, topic, startedBy, startedAt, changedAt, findings, actions, end }: Session): StoredSummary {
+function toSummary({
+  id,
+  topic,
+  startedBy,
+  startedAt,
+  changedAt,
+  findings,
+  actions,
+  end,
+  untrusted,
+}: Session): StoredSummary {
   return {
     id,
     topic,
@@ -391,6 +415,7 @@ function toSummary({ id, topic, startedBy, startedAt, changedAt, findings, actio
     findings: findings.length,
     actions: actions.length,
     ...(end === undefined ? {} : { completedAt: end.at }),
+    ...marked(structuredClone(untrusted)),
   };
 }
 

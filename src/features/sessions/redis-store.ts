@@ -10,6 +10,8 @@ import { isoTime } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
 import { EPOCH } from '../tasks/keys.js';
+import { marked } from '../tasks/untrusted/caller.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import {
   type Action,
   type ActionStatus,
@@ -35,6 +37,7 @@ import type {
 const script = (name: string) => loadScript('features/sessions', name, ['common']);
 const scripts = {
   start: script('start'),
+  mark: script('mark'),
   join: script('join'),
   update: script('update'),
   ask: script('ask'),
@@ -95,7 +98,7 @@ export class RedisSessionStore implements SessionStore {
     return read(reply);
   }
 
-  async start(...[id, by, { topic, context, digest, focus, policy, tenant }]: Parameters<SessionStore['start']>) {
+  async start(...[id, by, { topic, context, digest, focus, policy, tenant, untrusted }]: Parameters<SessionStore['start']>) {
     const reply = await this.#run('start', id, by, [
       topic,
       JSON.stringify(context),
@@ -103,8 +106,18 @@ export class RedisSessionStore implements SessionStore {
       textOf(focus),
       textOf(policy),
       tenant ?? '',
+      textOf(untrusted),
     ]);
     return reply as 'started' | 'repeated' | 'exists';
+  }
+
+  async mark(id: string, mark: Untrusted): Promise<boolean> {
+    return (await this.#run('mark', id, '', [textOf(mark)])) === 1;
+  }
+
+  async markOf(id: string): Promise<Untrusted | undefined> {
+    const json = await this.#read(() => this.#redis.hget(this.#keys.session(id), SESSION.untrusted.stored));
+    return json === null ? undefined : JSON.parse(json);
   }
 
   join(id: string, by: string, focus?: string) {
@@ -335,9 +348,11 @@ function toSummary(id: string, hash: Hash): StoredSummary | undefined {
     findings = 0,
     actions = 0,
     completed_at,
+    untrusted,
   } = readHash(SESSION, hash);
   if (started_at === undefined) return undefined;
   return {
+    ...marked(untrusted as Untrusted | undefined),
     id,
     topic: topic!,
     startedBy: started_by!,

@@ -3,8 +3,9 @@
 --
 -- ARGV[6..]: topic, context: JSON, digest of the start options, focus: JSON | '',
 --   policy: JSON | '', tenant | ''
+--   untrusted: JSON | ''
 -- Reply: "started" | "repeated": the same caller already started it with the same options | "exists"
-local topic, context, digest, focus, policy, tenant = unpack(ARGV, 6, 11)
+local topic, context, digest, focus, policy, tenant, untrusted = unpack(ARGV, 6, 12)
 local session = HMGET(SESSION_KEY, SESSION.digest, SESSION.started_at)
 if session.started_at then return session.digest == digest and 'repeated' or 'exists' end
 redis.call('ZREMRANGEBYSCORE', SESSIONS, '-inf', ms(now - retention_ms))
@@ -12,6 +13,7 @@ redis.call('HSET', SESSION_KEY, SESSION.topic, topic, SESSION.context, context, 
   SESSION.digest, digest, SESSION.started_by, who, SESSION.started_at, ms(now))
 if policy ~= '' then redis.call('HSET', SESSION_KEY, SESSION.policy, policy) end
 if tenant ~= '' then redis.call('HSET', SESSION_KEY, SESSION.tenant, tenant) end
+if untrusted ~= '' then redis.call('HSET', SESSION_KEY, SESSION.untrusted, untrusted) end
 add_participant(focus)
 keep()
 return 'started'

@@ -1,6 +1,9 @@
 // The interface of the store of sessions.
+
 import type { Decision } from '../journal/decisions.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Marked } from '../tasks/untrusted/caller.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { Action, ActionStatus, ActionType, Category, Finding } from './contract.js';
 
 /** The capacity of a session. Must match `common.lua`. */
@@ -8,7 +11,7 @@ export const SESSION_LIMITS = { participants: 500, findings: 100_000, actions: 1
 /** How long an agent's expertise is kept after its last finding was judged. */
 export const EXPERTISE_MS = 90 * 86_400_000;
 
-export interface NewSession {
+export interface NewSession extends Marked {
   readonly topic: string;
   /** The tenant of the task that starts it. Only the export and erasure of a tenant read it. */
   readonly tenant?: string | undefined;
@@ -94,7 +97,7 @@ export interface Weight {
 /** The number of an agent's findings that were graded in completed sessions, and the number that were correct. */
 export type Expertise = Readonly<Partial<Record<Category, { readonly judged: number; readonly right: number }>>>;
 
-export interface StoredSummary {
+export interface StoredSummary extends Marked {
   readonly id: string;
   readonly topic: string;
   readonly startedBy: string;
@@ -133,6 +136,10 @@ export interface SessionRead {
 export interface SessionStore {
   /** 'repeated': the same caller started it with the same topic and context before. */
   start(id: string, by: string, session: NewSession): Promise<'started' | 'repeated' | 'exists'>;
+  /** Marks a session, unless it has a mark. Call it before untrusted work writes. false: there is no such session. */
+  mark(id: string, mark: Untrusted): Promise<boolean>;
+  /** Call it after a read, so that the mark covers everything that was read. */
+  markOf(id: string): Promise<Untrusted | undefined>;
   /** Omitting `focus` keeps the previous one. */
   join(id: string, by: string, focus?: string): Promise<Done | Refusal>;
   /**

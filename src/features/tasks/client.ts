@@ -302,6 +302,8 @@ export async function submitTask(
     readonly id?: string;
     /** See Origin. */
     readonly isAccepted?: boolean;
+    /** The mark of the caller, if `caller` has none. */
+    readonly untrusted?: Origin['untrusted'];
   },
 ): Promise<TaskHandle> {
   const origin = how.parent === undefined ? caller : await originOfParent(ports.tasks, how.parent, caller);
@@ -320,7 +322,8 @@ export async function submitTask(
     joinsParent: how.parent !== undefined,
   };
   return submitSpan(about, ports.random, async (traceparent) => {
-    const from = { ...origin, traceparent, ...(how.isAccepted && { isAccepted: true }) };
+    const untrusted = origin?.untrusted ?? how.untrusted;
+    const from = { ...origin, traceparent, untrusted, ...(how.isAccepted && { isAccepted: true }) };
     if (run === undefined) {
       const { id, deduplicated } = await taskCommands.submit(spec, from, how.idempotencyKey, how.id);
       submittedRun(splitTaskId(id).run);

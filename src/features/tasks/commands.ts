@@ -123,6 +123,8 @@ export interface Origin {
   readonly priority?: PriorityInput | undefined;
   /** Marks the new tasks; see untrustedFrom(). */
   readonly untrusted?: Untrusted | undefined;
+  /** The task that a marked HTTP caller says it runs. Unlike `parent`, it passes nothing on to new tasks. */
+  readonly forTask?: string | undefined;
   /** The submission belongs to accepted work although no task makes it, so a full Redis does not refuse it. */
   readonly isAccepted?: boolean | undefined;
   /** Called before the caller's client returns untrusted data. The client rejects if this does. */

@@ -11,6 +11,7 @@ import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
 import { IdempotencyConflict } from '../tasks/errors.js';
 import { idOfKey } from '../tasks/prepare.js';
+import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import { type MessageRecord, messageSpec, type ThreadRecord, type ThreadState, threadSpec } from './contract.js';
 import { MessageNotFound, NotARecipient, NotInThread, ThreadClosed, ThreadFull, ThreadNotFound } from './errors.js';
 import { Inbox } from './inbox.js';
@@ -101,6 +102,7 @@ interface ThreadsDeps {
   /** Idempotency keys are scoped to the caller. */
   readonly caller: string | undefined;
   readonly calls: Calls;
+  readonly marks: CallerMark;
 }
 
 export class Threads {
@@ -145,6 +147,7 @@ export class Threads {
       ...(ticket === undefined ? {} : { ticket }),
       ...(type === undefined ? {} : { type }),
       ...(metadata === undefined ? {} : { metadata }),
+      ...marked(this.#deps.marks.mark),
     });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
     if (outcome === 'opened') emitter.emit('thread.opened', { thread: id, participants });
@@ -154,7 +157,7 @@ export class Threads {
   /** Resolves to undefined if the thread does not exist, or its retention period has ended. */
   async get(id: string): Promise<Thread | undefined> {
     const stored = await this.#instance.ports.threads.find(id);
-    return stored && this.#thread(stored);
+    return this.#deps.marks.pass(stored && this.#thread(stored));
   }
 
   /** Lists threads, newest first. */
@@ -165,7 +168,8 @@ export class Threads {
     for (let after: ThreadCursor | undefined; ; ) {
       const page = await this.#instance.ports.threads.list({ ...filter, after, limit: limit - found.length });
       found.push(...page.threads);
-      if (page.next === undefined || found.length >= limit) return found.map((one) => this.#thread(one));
+      if (page.next === undefined || found.length >= limit)
+        return this.#deps.marks.pass(found.map((one) => this.#thread(one)));
       after = page.next;
     }
   }
@@ -181,7 +185,7 @@ export class Threads {
       if (page.next === undefined) break;
       after = page.next;
     }
-    return found.map((one) => this.#message(one));
+    return this.#deps.marks.pass(found.map((one) => this.#message(one)));
   }
 
   /**
@@ -190,7 +194,9 @@ export class Threads {
    * called.
    */
   async listen(handler: (message: Message) => void | Promise<void>): Promise<{ cancel(): void }> {
-    const inbox = new Inbox(this.#instance, this.#deps.identity, (message) => handler(this.#message(message)));
+    const { identity, marks } = this.#deps;
+    const deliver = marks.listener((message: MessageRecord) => handler(this.#message(message)));
+    const inbox = new Inbox(this.#instance, identity, deliver);
     await inbox.start();
     return { cancel: () => inbox.stop() };
   }
@@ -202,11 +208,11 @@ export class Threads {
     const given = metadata === undefined ? rest : { ...rest, metadata: asJson(metadata, 'The metadata') };
     const { thread: id, ...content } = validate(messageSpec, { ...given, thread, text }, 'The message');
     const { ports, emitter } = this.#instance;
-    const { calls, identity: by } = this.#deps;
+    const { calls, marks, identity: by } = this.#deps;
     const { to, type } = content;
     const spec = { name: 'threads.send', content: [id, content, idempotencyKey], by };
     const number = await calls.once(spec, async ({ by: from, key }) => {
-      const answer = await ports.threads.send(id, { ...content, from }, idempotencyKey ?? key);
+      const answer = await ports.threads.send(id, { ...content, from, ...marked(marks.mark) }, idempotencyKey ?? key);
       if (!('number' in answer)) throw notSent(answer.outcome, { id, to, idempotencyKey });
       const message = toMessageId(id, answer.number);
       if (answer.outcome === 'sent')
@@ -262,7 +268,7 @@ export class Threads {
         checkOptions('thread.messages', options, { after: true, limit: true });
         const after = options.after === undefined ? 0 : (readMessageId(options.after.id)?.number ?? 0);
         const found = await this.#instance.ports.threads.messages(id, after, listLimit(options.limit));
-        return found.map((one) => this.#message(toMessage(one)));
+        return this.#deps.marks.pass(found.map((one) => this.#message(toMessage(one))));
       },
     };
   }

@@ -1,7 +1,9 @@
 // Schemas of threads and messages. schemas/thread.json and schemas/message.json are generated from this file.
+
 import { z } from 'zod';
 import { type Json, json } from '../../base/json/value.js';
 import { identity, MAX_PARTICIPANTS, messageId, name, runId, taskId } from '../../base/names.js';
+import { untrusted } from '../tasks/untrusted/contract.js';
 
 const MAX_TEXT = 32_768;
 export const MAX_METADATA = 16_384;
@@ -66,6 +68,7 @@ export const thread = z.strictObject({
   last_message_at: z.string().optional(),
   ended_by: identity.optional().meta({ description: 'The caller that closed the thread.' }),
   ended_at: z.string().optional(),
+  untrusted: untrusted.optional(),
 });
 export type ThreadRecord = z.infer<typeof thread>;
 
@@ -82,6 +85,7 @@ export const message = z.strictObject({
   read_by: z
     .array(z.strictObject({ by: identity, at: z.string() }))
     .meta({ description: 'Read receipts, in order of arrival.' }),
+  untrusted: untrusted.optional(),
 });
 export interface MessageRecord extends Omit<z.infer<typeof message>, 'metadata'> {
   readonly metadata?: Readonly<Record<string, Json>>;

@@ -47,6 +47,7 @@ export const THREAD = defineHash('THREAD', {
   ticket: text('k', 'a reference to another system'),
   type: text('y', 'the type of the thread'),
   metadata: json('md', 'JSON of the metadata'),
+  untrusted: json('ut', 'JSON of the mark, if untrusted work opened it'),
   status: text('st', 'open, closed or archived'),
   messages: number('m', 'message count, which is also the number of the last message'),
   bytes: number('b', 'total size of the messages as JSON'),

@@ -73,7 +73,8 @@ export class MemoryThreadStore implements ThreadStore {
     const kept = this.#threads.get(id);
     if (kept === undefined) return { outcome: 'unknown' };
     const { thread, log, sends } = kept;
-    const digest = digestOf(message);
+    const { untrusted, ...content } = message;
+    const digest = digestOf(content);
     const before = idempotencyKey === undefined ? undefined : sends.get(idempotencyKey);
     if (before !== undefined)
       return before.digest === digest ? { outcome: 'repeated', number: before.number } : { outcome: 'conflict' };
@@ -81,7 +82,7 @@ export class MemoryThreadStore implements ThreadStore {
     const { from, to, type, text, metadata } = message;
     const { participants } = thread;
     if (to !== undefined && !participants.includes(to)) return { outcome: 'stranger' };
-    const bytes = kept.bytes + Buffer.byteLength(JSON.stringify({ from, to, type, text, metadata }));
+    const bytes = kept.bytes + Buffer.byteLength(JSON.stringify({ from, to, type, text, metadata, untrusted }));
     if (log.length >= MAX_MESSAGES || bytes > MAX_BYTES) return { outcome: 'full' };
     const joins = !participants.includes(from);
     if (joins && participants.length >= MAX_PARTICIPANTS) return { outcome: 'crowded' };

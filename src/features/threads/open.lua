@@ -10,8 +10,9 @@
 --   type | ''
 --   metadata: JSON | ''
 --   tenant | ''
+--   untrusted: JSON | ''
 -- Reply: "opened" | "repeated": opened before with the same digest | "conflict": with a different digest
-local id, subject, task, ticket, digest, participants, kind, metadata, tenant = unpack(ARGV, 5, 13)
+local id, subject, task, ticket, digest, participants, kind, metadata, tenant, untrusted = unpack(ARGV, 5, 14)
 local key = thread_key(id)
 local thread = HMGET(key, THREAD.opened_at, THREAD.digest)
 if thread.opened_at then return digest ~= '' and thread.digest == digest and 'repeated' or 'conflict' end
@@ -22,6 +23,7 @@ if digest ~= '' then redis.call('HSET', key, THREAD.digest, digest) end
 if kind ~= '' then redis.call('HSET', key, THREAD.type, kind) end
 if metadata ~= '' then redis.call('HSET', key, THREAD.metadata, metadata) end
 if tenant ~= '' then redis.call('HSET', key, THREAD.tenant, tenant) end
+if untrusted ~= '' then redis.call('HSET', key, THREAD.untrusted, untrusted) end
 local place = place_of(id, now)
 redis.call('ZADD', THREADS, 0, place)
 for _, who in ipairs(names) do redis.call('ZADD', by_key('agent', who), 0, place) end

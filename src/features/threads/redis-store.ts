@@ -12,6 +12,8 @@ import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import { marked } from '../tasks/untrusted/caller.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { ThreadState } from './contract.js';
 import { THREAD } from './keys.js';
 import { IDLE_MS, MAX_BYTES, MAX_MESSAGES, matchesQuery } from './rules.js';
@@ -89,15 +91,18 @@ export class RedisThreadStore implements ThreadStore {
       type ?? '',
       JSON.stringify(metadata) ?? '',
       thread.tenant ?? '',
+      JSON.stringify(thread.untrusted) ?? '',
     ];
     return (await this.#run('open', args)) as 'opened' | 'repeated' | 'conflict';
   }
 
   async send(thread: string, message: MessageContent, idempotencyKey?: string): Promise<SendResult> {
-    const { from, to, type, text, metadata } = message;
-    const sent = idempotencyKey === undefined ? ['', ''] : [digestOf(idempotencyKey), digestOf(message)];
+    // A repeated call may have acquired a mark, and is still the same message.
+    const { untrusted, ...content } = message;
+    const { from, to, type, text, metadata } = content;
+    const sent = idempotencyKey === undefined ? ['', ''] : [digestOf(idempotencyKey), digestOf(content)];
     const limits = [MAX_MESSAGES, MAX_BYTES, MAX_PARTICIPANTS];
-    const json = JSON.stringify({ from, to, type, text, metadata });
+    const json = JSON.stringify({ from, to, type, text, metadata, untrusted });
     const [outcome, number] = (await this.#run('send', [thread, from, to ?? '', json, ...sent, ...limits])) as Reply[];
     return (number === undefined ? { outcome } : { outcome, number }) as SendResult;
   }
@@ -209,6 +214,7 @@ function toThread(id: string, hash: Hash): StoredThread {
     lastMessageAt: stored.last_message_at,
     endedBy: stored.ended_by,
     endedAt: stored.ended_at,
+    ...marked(stored.untrusted as Untrusted | undefined),
   };
 }
 

@@ -3,9 +3,10 @@
 import type { Json } from '../../base/json/value.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Marked } from '../tasks/untrusted/caller.js';
 import type { ThreadState } from './contract.js';
 
-export interface NewThread {
+export interface NewThread extends Marked {
   readonly id: string;
   readonly subject: string;
   /** The tenant of the task that opens it. Only the export and erasure of a tenant read it. */
@@ -32,7 +33,7 @@ export interface StoredThread extends Omit<NewThread, 'digest' | 'tenant'> {
   readonly endedAt?: number | undefined;
 }
 
-export interface MessageContent {
+export interface MessageContent extends Marked {
   readonly from: string;
   /** undefined: all participants except the sender. */
   readonly to?: string | undefined;

@@ -5,8 +5,6 @@ import { isLoopback } from '../../base/net/loopback.js';
 import { sleep } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
-import type { Origin } from '../tasks/commands.js';
-import { requireTrusted } from '../tasks/untrusted/caller.js';
 import { checkTrigger } from './check.js';
 import {
   type CheckedTrigger,
@@ -33,13 +31,11 @@ const topicOf = (spec: CheckedTrigger | undefined): string | undefined =>
 export class Triggers {
   readonly #instance: Instance;
   readonly #identity: string;
-  readonly #origin: Origin | undefined;
 
   /** Use client.triggers. */
-  constructor(instance: Instance, identity: string, origin?: Origin) {
+  constructor(instance: Instance, identity: string) {
     this.#instance = instance;
     this.#identity = identity;
-    this.#origin = origin;
   }
 
   /**
@@ -48,7 +44,6 @@ export class Triggers {
    * the events that are published after this resolves, unless its `problem` says that no manager has subscribed.
    */
   async set(spec: TriggerSpec, by = this.#identity): Promise<Trigger> {
-    requireTrusted(this.#origin, 'Setting a trigger');
     const { config, ports, emitter } = this.#instance;
     // As with callbacks, remote users of the API must not be able to reach private networks through a manager.
     const isLocal = isLoopback(config.MUSTER_API_HOST);
@@ -116,7 +111,6 @@ export class Triggers {
 
   /** Resumes a stopped trigger. Rejects with TRIGGER_NOT_FOUND. */
   async resume(name: string, by = this.#identity): Promise<Trigger> {
-    requireTrusted(this.#origin, 'Resuming a trigger');
     const next = await this.#change(name, ({ stoppedAt: _, ...rest }) => ({ ...rest, firings: [], failures: 0 }));
     this.#instance.emitter.emit('trigger.resumed', { trigger: name, by });
     return toTrigger(next!, (await this.#instance.ports.triggers.activity()).get(name));

@@ -1,7 +1,7 @@
 -- Counts a ballot, and ends the vote if the remaining ballots cannot change its result. Mirrors
 -- features/votes/rules.ts.
 --
--- ARGV[4..]: id, voter, choice: "yes" | "no" | "abstain", ballot: JSON
+-- ARGV[4..]: id, voter, choice: "yes" | "no" | "abstain", ballot: JSON, untrusted: JSON | ''
 -- Reply:
 --   {"counted"}
 --   {"ended", all fields of the vote}: counted, and the vote has ended
@@ -10,7 +10,7 @@
 --   {"stranger"}: not one of the voters
 --   {"over"}
 --   {"unknown"}: there is no such vote
-local id, voter, choice, ballot = unpack(ARGV, 4, 7)
+local id, voter, choice, ballot, untrusted = unpack(ARGV, 4, 8)
 local key = vote_key(id)
 local vote = HMGET(key, VOTE.opened_at, VOTE.closes_at, VOTE.decision, VOTE.quorum, VOTE.thousandths)
 if not vote.opened_at then return { 'unknown' } end
@@ -23,6 +23,7 @@ end
 if vote.decision or now >= tonumber(vote.closes_at) then return { 'over' } end
 
 redis.call('HSET', ballots_key(id), voter, string.format('%.0f', now) .. ' ' .. ballot)
+if untrusted ~= '' then redis.call('HSETNX', key, VOTE.untrusted_ballot, untrusted) end
 redis.call('ZREM', due_key(voter), place_of(id, vote.opened_at))
 redis.call('HINCRBY', key, VOTE.silent, -1)
 redis.call('HINCRBY', key, choice == 'yes' and VOTE.yes or choice == 'no' and VOTE.no or VOTE.abstain, 1)

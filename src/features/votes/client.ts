@@ -13,11 +13,12 @@ import type { LimitedAwait, WaitOptions } from '../../base/waiting.js';
 import type { Instance } from '../instance.js';
 import { IdempotencyConflict } from '../tasks/errors.js';
 import { idOfKey } from '../tasks/prepare.js';
+import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import { BallotWatcher } from './ballot-watcher.js';
 import { announceEnded } from './closer.js';
 import { type BallotSpec, ballotSpec, type Quorum, toThousandths, type Vote, voteSpec } from './contract.js';
 import { BallotCast, NotAVoter, VoteNotFound, VoteOver } from './errors.js';
-import type { StoredBallot, StoredVote } from './store.js';
+import type { StoredBallot, StoredVote, VoteStore } from './store.js';
 
 export interface VoteOptions {
   /**
@@ -56,6 +57,7 @@ interface VotesDeps extends Participant {
   /** Idempotency keys are scoped to the caller. */
   readonly caller: string | undefined;
   readonly calls: Calls;
+  readonly marks: CallerMark;
   readonly wait: LimitedAwait;
 }
 
@@ -80,7 +82,7 @@ export class Votes {
     const call = { name: 'votes.open', content: spec, by, isAwaited: true };
     const id =
       key === undefined ? await calls.once(call, (own) => this.#open(spec, own)) : await this.#open(spec, { by, key });
-    return toVote(await this.#found(id));
+    return this.#deps.marks.pass(toVote(await this.#found(id)));
   }
 
   async #open(spec: z.output<typeof voteSpec>, { by, key }: Call): Promise<string> {
@@ -98,6 +100,7 @@ export class Votes {
       openedBy: by,
       timeoutMs: spec.timeout_ms,
       ...(key === undefined ? {} : { digest: digestOf(spec) }),
+      ...marked(this.#deps.marks.mark),
     });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
     if (outcome !== 'opened') return id;
@@ -121,7 +124,7 @@ export class Votes {
   }
 
   async #cast(id: string, identity: string, ballot: BallotSpec): Promise<void> {
-    const answer = await this.#instance.ports.votes.cast(id, identity, ballot);
+    const answer = await this.#instance.ports.votes.cast(id, identity, ballot, this.#deps.marks.mark);
     switch (answer.outcome) {
       case 'unknown':
         throw VoteNotFound(id);
@@ -142,9 +145,7 @@ export class Votes {
    * ended.
    */
   async get(vote: VoteRef): Promise<Vote | undefined> {
-    const { votes } = this.#instance.ports;
-    const stored = await votes.find(idOf(vote));
-    return stored && toVote(stored, await votes.ballots(stored));
+    return this.#deps.marks.pass(await findVote(this.#instance.ports.votes, idOf(vote)));
   }
 
   /**
@@ -154,7 +155,7 @@ export class Votes {
   async answer(
     handler: (vote: Vote) => BallotSpec | undefined | Promise<BallotSpec | undefined>,
   ): Promise<{ cancel(): void }> {
-    const watcher = new BallotWatcher(this.#instance, this.#deps.identity, async (vote) => {
+    const ask = this.#deps.marks.listener(async (vote: StoredVote) => {
       const ballot = await handler(toVote(vote));
       if (ballot === undefined) return;
       await this.cast(vote, ballot).catch((error) => {
@@ -162,6 +163,7 @@ export class Votes {
         if ((error as { code?: unknown }).code !== 'VOTE_OVER') throw error;
       });
     });
+    const watcher = new BallotWatcher(this.#instance, this.#deps.identity, async (vote) => ask(vote));
     await watcher.start();
     return { cancel: () => watcher.stop() };
   }
@@ -174,7 +176,7 @@ export class Votes {
     const id = idOf(vote);
     const stateOf = async (): Promise<string> => `The vote closes at ${toVote(await this.#found(id)).closes_at}.`;
     const ended = await this.#deps.wait(id, options, (signal) => this.#ended(id, signal), stateOf);
-    return toVote(ended, await this.#instance.ports.votes.ballots(ended));
+    return this.#deps.marks.pass(toVote(ended, await this.#instance.ports.votes.ballots(ended)));
   }
 
   /**
@@ -183,14 +185,14 @@ export class Votes {
   async list(options: { readonly open?: boolean; readonly limit?: number } = {}): Promise<readonly Vote[]> {
     checkOptions('votes.list', options, { open: true, limit: true });
     const query = { isOpen: options.open === true, limit: listLimit(options.limit) };
-    return (await this.#instance.ports.votes.list(query)).map((one) => toVote(one));
+    return this.#deps.marks.pass((await this.#instance.ports.votes.list(query)).map((one) => toVote(one)));
   }
 
   /** Lists the open votes that await the caller's ballot, newest first. Returns at most `limit` (default 100). */
   async waiting(options: { readonly limit?: number } = {}): Promise<readonly Vote[]> {
     checkOptions('votes.waiting', options, { limit: true });
     const query = { waitingFor: this.#deps.identity, limit: listLimit(options.limit) };
-    return (await this.#instance.ports.votes.list(query)).map((one) => toVote(one));
+    return this.#deps.marks.pass((await this.#instance.ports.votes.list(query)).map((one) => toVote(one)));
   }
 
   async #ended(id: string, signal: AbortSignal | undefined): Promise<StoredVote> {
@@ -239,6 +241,12 @@ export class Votes {
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
+/** The public form of a vote, with its ballots once it has ended. */
+export async function findVote(store: VoteStore, id: string): Promise<Vote | undefined> {
+  const stored = await store.find(id);
+  return stored && toVote(stored, await store.ballots(stored));
+}
+
 /** Converts a stored vote to its public form. Lists omit `ballots`. */
 export function toVote(stored: StoredVote, ballots?: readonly StoredBallot[]): Vote {
   const { id, question, voters, quorum, thousandths, openedBy, openedAt, closesAt, result } = stored;
@@ -251,6 +259,7 @@ export function toVote(stored: StoredVote, ballots?: readonly StoredBallot[]): V
     opened_by: openedBy,
     opened_at: iso(openedAt),
     closes_at: iso(closesAt),
+    ...marked(stored.untrusted),
   };
   if (result === undefined) return vote;
   const { endedAt, ...counts } = result;

@@ -1,6 +1,8 @@
 // Schemas of votes: the question, the voters and the decision. schemas/vote.json is generated from this file.
+
 import { z } from 'zod';
 import { identity, MAX_PARTICIPANTS, runId } from '../../base/names.js';
+import { untrusted } from '../tasks/untrusted/contract.js';
 
 export const QUORUMS = ['majority', 'unanimous', 'threshold'] as const;
 export const CHOICES = ['yes', 'no', 'abstain'] as const;
@@ -81,6 +83,7 @@ export const vote = z.strictObject({
     .array(ballot)
     .optional()
     .meta({ description: 'In voter order. Absent in lists, and while the vote is open.' }),
+  untrusted: untrusted.optional(),
 });
 export type Vote = z.infer<typeof vote>;
 

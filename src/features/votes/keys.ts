@@ -35,6 +35,8 @@ export const VOTE = defineHash('VOTE', {
   opened_at: time('o', 'ms when it was opened'),
   closes_at: time('c', 'ms when it ends, if it is not decided earlier'),
   digest: text('g', 'digest of the request, if it was opened with an idempotency key'),
+  untrusted: json('ut', 'JSON of the mark, if untrusted work opened it'),
+  untrusted_ballot: json('ub', 'JSON of the mark of the first ballot that untrusted work cast'),
   yes: number('y', 'number of yes ballots'),
   no: number('n', 'number of no ballots'),
   abstain: number('a', 'number of abstentions'),

@@ -4,6 +4,8 @@ import { notifyLater } from '../../base/async/notify-later.js';
 import { chronologicalKey } from '../../base/paging.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import { marked } from '../tasks/untrusted/caller.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { BallotSpec, Decision } from './contract.js';
 import { type Counts, decide } from './rules.js';
 import {
@@ -21,6 +23,7 @@ interface Kept {
   readonly digest: string | undefined;
   readonly readers: Set<string>;
   readonly ballots: Map<string, StoredBallot>;
+  ballotMark?: Untrusted | undefined;
 }
 
 export class MemoryVoteStore implements VoteStore {
@@ -50,7 +53,7 @@ export class MemoryVoteStore implements VoteStore {
     return 'opened';
   }
 
-  async cast(id: string, voter: string, ballot: BallotSpec): Promise<CastResult> {
+  async cast(id: string, voter: string, ballot: BallotSpec, mark?: Untrusted): Promise<CastResult> {
     const kept = this.#votes.get(id);
     if (kept === undefined) return { outcome: 'unknown' };
     const { vote, ballots } = kept;
@@ -60,6 +63,7 @@ export class MemoryVoteStore implements VoteStore {
     const at = this.#clock.now();
     if (vote.result !== undefined || at >= vote.closesAt) return { outcome: 'over' };
     ballots.set(voter, { ...ballot, voter, at });
+    kept.ballotMark ??= structuredClone(mark);
     const decision = decide(vote, countsOf(kept));
     return decision === undefined
       ? { outcome: 'counted' }
@@ -142,7 +146,8 @@ export class MemoryVoteStore implements VoteStore {
 
   #finish(kept: Kept, decision: Decision): StoredVote {
     const { id } = kept.vote;
-    const vote = { ...kept.vote, result: { decision, endedAt: this.#clock.now(), ...countsOf(kept) } };
+    const result = { decision, endedAt: this.#clock.now(), ...countsOf(kept) };
+    const vote = { ...marked(kept.ballotMark), ...kept.vote, result };
     this.#votes.set(id, { ...kept, vote });
     for (const listener of this.#listeners) this.#notify(() => listener(id));
     return structuredClone(vote);

@@ -10,8 +10,9 @@
 --   digest of the request | '' without an idempotency key
 --   voters: JSON list
 --   tenant | ''
+--   untrusted: JSON | ''
 -- Reply: "opened" | "repeated": opened before with the same digest | "conflict": with a different digest
-local id, question, quorum, thousandths, opened_by, timeout_ms, digest, voters, tenant = unpack(ARGV, 4, 12)
+local id, question, quorum, thousandths, opened_by, timeout_ms, digest, voters, tenant, untrusted = unpack(ARGV, 4, 13)
 local key = vote_key(id)
 local vote = HMGET(key, VOTE.opened_at, VOTE.digest)
 if vote.opened_at then return digest ~= '' and vote.digest == digest and 'repeated' or 'conflict' end
@@ -22,6 +23,7 @@ redis.call('HSET', key, VOTE.question, question, VOTE.quorum, quorum, VOTE.opene
 if thousandths ~= '' then redis.call('HSET', key, VOTE.thousandths, thousandths) end
 if digest ~= '' then redis.call('HSET', key, VOTE.digest, digest) end
 if tenant ~= '' then redis.call('HSET', key, VOTE.tenant, tenant) end
+if untrusted ~= '' then redis.call('HSET', key, VOTE.untrusted, untrusted) end
 local place = place_of(id, now)
 for _, voter in ipairs(names) do
   redis.call('HSET', ballots_key(id), voter, '')

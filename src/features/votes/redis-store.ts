@@ -10,6 +10,8 @@ import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import { marked } from '../tasks/untrusted/caller.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { BallotSpec, Decision, Quorum } from './contract.js';
 import { VOTE } from './keys.js';
 import type { CastResult, NewVote, StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
@@ -46,12 +48,13 @@ export class RedisVoteStore implements VoteStore {
   async open(vote: NewVote): ReturnType<VoteStore['open']> {
     const { id, question, quorum, thousandths, openedBy, timeoutMs, digest, voters } = vote;
     const terms = [quorum, thousandths ?? '', openedBy, timeoutMs, digest ?? ''];
-    const answer = await this.#run('open', [id, question, ...terms, jsonForLua(voters), vote.tenant ?? '']);
+    const about = [vote.tenant ?? '', JSON.stringify(vote.untrusted) ?? ''];
+    const answer = await this.#run('open', [id, question, ...terms, jsonForLua(voters), ...about]);
     return answer as 'opened' | 'repeated' | 'conflict';
   }
 
-  async cast(id: string, voter: string, ballot: BallotSpec): Promise<CastResult> {
-    const args = [id, voter, ballot.choice, ballotText(ballot)];
+  async cast(id: string, voter: string, ballot: BallotSpec, mark?: Untrusted): Promise<CastResult> {
+    const args = [id, voter, ballot.choice, ballotText(ballot), JSON.stringify(mark) ?? ''];
     const [outcome, fields] = (await this.#run('cast', args)) as [string, string[]];
     if (outcome === 'ended') return { outcome: 'counted', ended: toVote(id, recordOf(fields)) };
     return { outcome } as CastResult;
@@ -134,6 +137,7 @@ const ballotText = ({ choice, confidence, reason }: BallotSpec): string =>
 function toVote(id: string, hash: Hash): StoredVote {
   const stored = readHash(VOTE, hash);
   const { yes = 0, no = 0, abstain = 0, silent = 0, decision, ended_at: endedAt } = stored;
+  const untrusted = stored.untrusted ?? (decision === undefined ? undefined : stored.untrusted_ballot);
   return {
     id,
     question: stored.question!,
@@ -143,6 +147,7 @@ function toVote(id: string, hash: Hash): StoredVote {
     openedBy: stored.opened_by!,
     openedAt: stored.opened_at!,
     closesAt: stored.closes_at!,
+    ...marked(untrusted as Untrusted | undefined),
     ...(decision === undefined
       ? {}
       : { result: { decision: decision as Decision, endedAt: endedAt!, yes, no, abstain, silent } }),

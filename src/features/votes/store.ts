@@ -2,10 +2,12 @@
 
 import type { Cancel } from '../../base/time/clock.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Marked } from '../tasks/untrusted/caller.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { BallotSpec, Decision } from './contract.js';
 import type { Counts, Terms } from './rules.js';
 
-export interface NewVote extends Terms {
+export interface NewVote extends Terms, Marked {
   readonly id: string;
   readonly question: string;
   /** The tenant of the task that opens it. Only the export and erasure of a tenant read it. */
@@ -24,7 +26,10 @@ export interface StoredBallot extends BallotSpec {
   readonly at: number;
 }
 
-/** Times are Unix times in ms, by the clock of the store. */
+/**
+ * Times are Unix times in ms, by the clock of the store. `untrusted` is the mark of the opener or, once the vote has
+ * ended and shows its ballots, of the first marked ballot.
+ */
 export interface StoredVote extends Omit<NewVote, 'timeoutMs' | 'digest' | 'tenant'> {
   readonly openedAt: number;
   readonly closesAt: number;
@@ -68,7 +73,7 @@ export interface VoteStore {
    * Only the first ballot of each voter counts. Ends the vote as soon as the remaining ballots cannot change its
    * result.
    */
-  cast(id: string, voter: string, ballot: BallotSpec): Promise<CastResult>;
+  cast(id: string, voter: string, ballot: BallotSpec, mark?: Untrusted): Promise<CastResult>;
   find(id: string): Promise<StoredVote | undefined>;
   /**
    * Records whether a task still has to read the result. A vote with such readers outlives its retention, until KEPT_MS

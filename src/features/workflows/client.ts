@@ -11,7 +11,9 @@ import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
 import type { SubmitOptions, TaskHandle } from '../tasks/client.js';
+import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
+import { requireTrusted } from '../tasks/untrusted/operator-actions.js';
 import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.js';
 import { conversationKey, entryNumber, messageKey, STATUSES, stepName } from './contract.js';
 import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
@@ -63,8 +65,7 @@ export interface Conversation extends Omit<SubmitOptions, 'idempotencyKey' | 'un
 
 export interface WorkflowsDeps extends Participant {
   readonly submit: (capability: string, input: unknown, options: SubmitOptions) => Promise<TaskHandle>;
-  /** The mark of the caller, which its events and messages carry. */
-  readonly untrusted: () => Untrusted | undefined;
+  readonly marks: CallerMark;
 }
 
 /** A workflow, or its task. */
@@ -80,15 +81,15 @@ export class Workflows {
   readonly #identity: string;
   readonly #isAgent: boolean;
   readonly #submit: WorkflowsDeps['submit'];
-  readonly #untrusted: WorkflowsDeps['untrusted'];
+  readonly #marks: CallerMark;
 
   /** Use client.workflows. */
-  constructor(instance: Instance, { identity, isAgent, submit, untrusted }: WorkflowsDeps) {
+  constructor(instance: Instance, { identity, isAgent, submit, marks }: WorkflowsDeps) {
     this.#instance = instance;
     this.#identity = identity;
     this.#isAgent = isAgent;
     this.#submit = submit;
-    this.#untrusted = untrusted;
+    this.#marks = marks;
   }
 
   /**
@@ -102,7 +103,7 @@ export class Workflows {
     const creates = { type: validate(nameSchema, type, 'The type'), hasTask: false, ifExists: 'refuse' } as const;
     const initialState = checkedState(state);
     const set = { state: initialState, agents, ...(Object.keys(initialState).length > 0 && { initialState }) };
-    return this.#view(await this.#write(idOf(id), { creates, set }));
+    return this.#view(await this.#write(idOf(id), { creates, set: { ...set, ...marked(this.#marks.mark) } }));
   }
 
   /** Returns the state of a workflow, or undefined if the workflow does not exist or its task has not started yet. */
@@ -143,7 +144,10 @@ export class Workflows {
     const { ports } = this.#instance;
     const limit = listLimit(options.limit);
     const found = await findWorkflow(ports.workflows, idOf(workflow));
-    return found === undefined ? [] : (await readTimeline(ports, found, options.after ?? 0, limit, which)).items;
+    if (found === undefined) return [];
+    const { items } = await readTimeline(ports, found, options.after ?? 0, limit, which);
+    await this.#readMark(found.id);
+    return items;
   }
 
   /** One entry of the timeline by its `number`, with a result that steps() gives only as `output_blob`. */
@@ -151,7 +155,10 @@ export class Workflows {
     const position = validate(entryNumber, number, 'The number of the entry');
     const { ports, values } = this.#instance;
     const found = await findWorkflow(ports.workflows, idOf(workflow));
-    return found && readStep({ workflows: ports.workflows, tasks: ports.tasks, values }, found, position);
+    if (found === undefined) return undefined;
+    const step = await readStep({ workflows: ports.workflows, tasks: ports.tasks, values }, found, position);
+    await this.#readMark(found.id);
+    return step;
   }
 
   /**
@@ -177,6 +184,7 @@ export class Workflows {
           `it is derived from the task of workflow '${id}'; use pause, resume or cancel`,
         );
       const pause = status === undefined ? {} : this.#pauseChange(before, status === 'paused');
+      if (typeof change === 'function' && this.#marks.isReader) await this.#view(before);
       const state = checkedState(
         typeof change === 'function' ? await change(structuredClone(before.state)) : { ...before.state, ...change },
       );
@@ -196,6 +204,7 @@ export class Workflows {
         // The pause is stored separately, so that the workflow is running again after resume().
         ...(status && { status: status === 'paused' ? 'running' : status, ...pause }),
         ...(agents && { agents }),
+        ...marked(before.untrusted ?? this.#marks.mark),
       };
       const written = await this.#tryWrite(id, { version: before.version, entries: [JSON.stringify(entry)], set });
       if (written !== undefined) return this.#view(written);
@@ -211,9 +220,9 @@ export class Workflows {
     const id = idOf(workflow);
     validate(stepName, name, 'The name of the checkpoint');
     for (let tries = 1; tries <= TRIES; tries++) {
-      const { state, version } = await this.#find(id);
+      const { state, version, untrusted = this.#marks.mark } = await this.#find(id);
       const entry: Entry = { kind: 'checkpoint', name, agent: this.#identity, state };
-      const written = await this.#tryWrite(id, { version, entries: [JSON.stringify(entry)] });
+      const written = await this.#tryWrite(id, { version, entries: [JSON.stringify(entry)], set: marked(untrusted) });
       if (written !== undefined) return this.#view(written);
     }
     throw WorkflowStateChanged(id);
@@ -226,6 +235,7 @@ export class Workflows {
    * the workflow has completed or was cancelled.
    */
   async restoreCheckpoint(workflow: WorkflowRef, step: string | number): Promise<WorkflowState> {
+    requireTrusted(this.#marks.mark, 'workflows.restoreCheckpoint');
     const id = idOf(workflow);
     const write = (change: Change): Promise<StoredWorkflow> => this.#write(id, change);
     const before = await this.#find(id);
@@ -238,11 +248,13 @@ export class Workflows {
 
   /** Pauses a workflow before its next step, until it is resumed. Steps in progress continue. */
   async pause(workflow: WorkflowRef): Promise<WorkflowState> {
+    requireTrusted(this.#marks.mark, 'workflows.pause');
     return this.#view(await this.#setPaused(idOf(workflow), true));
   }
 
   /** Resumes a paused workflow. */
   async resume(workflow: WorkflowRef): Promise<WorkflowState> {
+    requireTrusted(this.#marks.mark, 'workflows.resume');
     const id = idOf(workflow);
     const resumed = await this.#setPaused(id, false);
     // Wake the task even if the workflow was not paused: an earlier caller may have crashed between these two calls.
@@ -307,7 +319,7 @@ export class Workflows {
   }
 
   get #sender(): { agent: string; untrusted: Untrusted | undefined } {
-    return { agent: this.#identity, untrusted: this.#untrusted() };
+    return { agent: this.#identity, untrusted: this.#marks.mark };
   }
 
   async #setPaused(id: string, isPaused: boolean): Promise<StoredWorkflow> {
@@ -325,7 +337,7 @@ export class Workflows {
    * The fields to write to begin or end a pause. Throws FORBIDDEN if an agent tries to end a pause that a person began.
    */
   #pauseChange(before: StoredWorkflow, isPaused: boolean): NonNullable<Change['set']> {
-    if (!this.#isAgent) return { isPaused, isHeld: isPaused || null };
+    if (!this.#isAgent && this.#marks.mark === undefined) return { isPaused, isHeld: isPaused || null };
     if (!isPaused && before.isPaused && before.isHeld === true)
       throw Forbidden(
         `Changing the status of workflow '${before.id}'`,
@@ -339,8 +351,15 @@ export class Workflows {
     if (hasTask && !this.#isAgent) this.#instance.emitter.emit('person.decided', { deed, task: id });
   }
 
+  /** Marks the caller if the workflow is marked. */
   async #view(stored: StoredWorkflow): Promise<WorkflowState> {
-    return viewWorkflow(stored, stored.hasTask ? await this.#instance.ports.tasks.find(stored.id) : undefined);
+    const task = stored.hasTask ? await this.#instance.ports.tasks.find(stored.id) : undefined;
+    return this.#marks.pass(viewWorkflow(stored, task));
+  }
+
+  /** Call it after reading the timeline, which may have grown since the workflow was read. */
+  async #readMark(id: string): Promise<void> {
+    if (this.#marks.isReader) await this.getState(id);
   }
 
   async #find(id: string): Promise<StoredWorkflow> {

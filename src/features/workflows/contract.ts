@@ -1,8 +1,10 @@
 // Schemas of workflow states and timelines. schemas/workflow.json is generated from this file.
+
 import { z } from 'zod';
 import { errorRecord } from '../../base/errors/schema.js';
 import { json } from '../../base/json/value.js';
 import { identity, name, taskId } from '../../base/names.js';
+import { untrusted } from '../tasks/untrusted/contract.js';
 import { valueRef } from '../values/contract.js';
 
 export const STATUSES = ['running', 'paused', 'completed', 'failed'] as const;
@@ -73,6 +75,7 @@ export const workflow = z.strictObject({
   completed_at: z.string().optional(),
   error: errorRecord.optional().meta({ description: 'The error with which it failed.' }),
   output: json.optional().meta({ description: 'The result of the workflow. Absent in lists.' }),
+  untrusted: untrusted.optional(),
 });
 export type WorkflowState = z.infer<typeof workflow>;
 

@@ -49,6 +49,7 @@ export const WORKFLOW = defineHash('WORKFLOW', {
   held: json('hl', 'true: a person paused it, so an agent cannot change its status'),
   approved: json('ap', 'true: the approval that its task needs before it runs was given'),
   initial_state: json('d0', 'JSON of the state that it was created with, unless that was empty'),
+  untrusted: json('ut', 'JSON of the mark, if untrusted work has written to its state or timeline'),
   started_at: time('t0', 'ms when it started'),
   updated_at: time('t1', 'ms of its last change'),
 });

@@ -197,6 +197,7 @@ const DETAIL_FIELDS = {
   isApproved: 'approved',
   isHeld: 'held',
   initialState: 'initial_state',
+  untrusted: 'untrusted',
 } as const satisfies Record<keyof Details, keyof typeof WORKFLOW>;
 
 /** The fields that write.lua stores without interpreting them, as name-value pairs. The value '' deletes a field. */

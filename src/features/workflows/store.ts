@@ -1,5 +1,7 @@
 // The interface of the workflow store. The tasks that run workflows are stored in Redis with all other tasks.
+
 import type { TaskReason } from '../tasks/contract.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { StateData, Status, StepKind } from './contract.js';
 
 export interface ShownWait {
@@ -42,6 +44,8 @@ export interface Details {
   readonly isHeld?: true;
   /** The state that createWorkflow() was given, unless it was empty. A restore to the beginning returns to it. */
   readonly initialState?: StateData;
+  /** Untrusted work has written to its state or timeline. */
+  readonly untrusted?: Untrusted;
 }
 export const DETAILS = [
   'owner',
@@ -56,6 +60,7 @@ export const DETAILS = [
   'isApproved',
   'isHeld',
   'initialState',
+  'untrusted',
 ] as const;
 
 /** Times are Unix times in ms, by the clock of the store. */

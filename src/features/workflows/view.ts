@@ -6,6 +6,8 @@ import type { Task } from '../tasks/contract.js';
 import { runIdOfKey } from '../tasks/prepare.js';
 import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import { APPROVAL, EVENT } from '../tasks/rules/reserved-keys.js';
+import { marked } from '../tasks/untrusted/caller.js';
+import { markOfResult } from '../tasks/untrusted/contract.js';
 import type { Values } from '../values/values.js';
 import type { Phase, Status, WorkflowState, WorkflowStep } from './contract.js';
 import { type Entry, isInternal, questionOf } from './history.js';
@@ -54,6 +56,7 @@ export function viewWorkflow(stored: StoredWorkflow, task: Task | undefined): Wo
     updated_at: isoTime(updatedAt),
     ...(isOver(status) && endedAt !== undefined && { completed_at: endedAt }),
     ...(status === 'failed' && error !== undefined && { error }),
+    ...marked(stored.untrusted ?? (task && markOfResult(task))),
   };
 }
 

@@ -1,29 +1,117 @@
-// What the mark means for the calls of a handler's client.
-import { Forbidden } from '../../../base/errors/http-errors.js';
+// What the mark means for the calls of a client. There is one rule for all data that passes between tasks: a record
+// stores the mark of its writer in the field `untrusted`, and a reader is marked before it gets the record.
 import type { Origin } from '../commands.js';
 import type { TaskStore } from '../store.js';
-import { markOfResult } from './contract.js';
-import { chainText } from './rules.js';
+import { markOfResult, type Untrusted } from './contract.js';
+import { currentWork, runAs, type Work } from './work.js';
+
+/** A record that may have been written by untrusted work. */
+export interface Marked {
+  readonly untrusted?: Untrusted | undefined;
+}
+
+/** The field to spread into a record. */
+export const marked = (untrusted: Untrusted | undefined): Marked => (untrusted === undefined ? {} : { untrusted });
 
 /** Call it after reading output of these tasks and before returning it, since a running task may acquire a mark. */
 export type OnRead = (tasks: readonly string[]) => Promise<void>;
 
-/** Marks the caller if one of the tasks is marked. Undefined if the caller is not a handler. */
-export function markOnRead(store: TaskStore, origin: Origin | undefined): OnRead | undefined {
-  const onUntrusted = origin?.onUntrusted;
-  if (onUntrusted === undefined) return undefined;
-  return async (ids) => {
-    // A concurrent read may have marked the caller, and still be waiting for its guard.
-    if (origin?.untrusted !== undefined) return onUntrusted(origin.untrusted);
-    const tasks = await Promise.all([...new Set(ids)].map((id) => store.find(id)));
-    const mark = tasks.map((task) => task && markOfResult(task)).find(Boolean);
-    if (mark !== undefined) await onUntrusted(mark);
-  };
+/** Bounds the memory of a loop that a handler has left running. */
+const MAX_STARTED = 100_000;
+
+/** The first mark among these tasks, as their reader gets it. */
+export async function markOfTasks(store: TaskStore, ids: Iterable<string>): Promise<Untrusted | undefined> {
+  const tasks = await Promise.all([...new Set(ids)].map((id) => store.find(id)));
+  return tasks.map((task) => task && markOfResult(task)).find(Boolean);
 }
 
-/** Throws FORBIDDEN if the caller is marked. For schedules and triggers, whose tasks would not carry its mark. */
-export function requireTrusted(origin: Origin | undefined, what: string): void {
-  const mark = origin?.untrusted;
-  if (mark !== undefined)
-    throw Forbidden(what, `its tasks would be trusted, and the caller is untrusted work from ${chainText(mark)}`);
+/** The caller of a client: the origin that the client was made for, and the work that is running. */
+export class CallerMark {
+  readonly #store: TaskStore;
+  readonly #origin: Partial<Origin> | undefined;
+
+  constructor(store: TaskStore, origin?: Partial<Origin>) {
+    this.#store = store;
+    this.#origin = origin;
+  }
+
+  /** The mark of what the caller writes now. Do not keep it: one client serves many handlers. */
+  get mark(): Untrusted | undefined {
+    return this.#origin?.untrusted ?? currentWork()?.untrusted;
+  }
+
+  /** false: reading cannot mark the caller, so there is no need to look up a mark. */
+  get isReader(): boolean {
+    return this.#origin?.onUntrusted !== undefined || currentWork() !== undefined;
+  }
+
+  /** Marks the caller if `mark` is set. Rejects if a guard keeps the data from the caller. */
+  async read(mark: Untrusted | undefined): Promise<void> {
+    if (mark === undefined) return;
+    await Promise.all([this.#origin?.onUntrusted?.(mark), currentWork()?.onUntrusted(mark)]);
+  }
+
+  /** Resolves to the record or records, once the caller has their mark. */
+  async pass<T extends Marked | readonly Marked[] | undefined>(found: T): Promise<T> {
+    const records: readonly (Marked | undefined)[] = Array.isArray(found) ? found : [found];
+    await this.read(records.find((record) => record?.untrusted !== undefined)?.untrusted);
+    return found;
+  }
+
+  readonly readTasks: OnRead = async (ids) => {
+    if (!this.isReader) return;
+    // A concurrent read may have marked the caller, and still be waiting for its guard.
+    await this.read(this.mark ?? (await markOfTasks(this.#store, ids)));
+  };
+
+  /**
+   * Wraps a listener, so that each delivery is work of its own with the mark of its record. While the work that
+   * registers the listener is running, a delivery is also part of that work.
+   */
+  listener<R extends Marked, T>(handler: (record: R) => T | Promise<T>): (record: R) => T | Promise<T> {
+    const owner = currentWork();
+    return (record) =>
+      runAs(new Delivery(owner), () =>
+        record.untrusted === undefined ? handler(record) : this.read(record.untrusted).then(() => handler(record)),
+      );
+  }
+
+  /** Records tasks that the caller has submitted. Those with a parent are known by their lineage. */
+  recordStarted(ids: readonly string[]): void {
+    const work = currentWork();
+    if (work === undefined || this.#origin?.parent !== undefined) return;
+    work.started ??= new Set();
+    for (const id of ids) if (work.started.size < MAX_STARTED) work.started.add(id);
+  }
+
+  /** Whether the caller runs this task, or has submitted it without a parent. */
+  owns(id: string): boolean {
+    const work = currentWork();
+    if (id === this.#origin?.parent || id === this.#origin?.forTask) return true;
+    return work !== undefined && (work.tasks.includes(id) || work.started?.has(id) === true);
+  }
+}
+
+/** One call of a listener. Its mark is not stored anywhere, and ends with it. */
+class Delivery implements Work {
+  readonly isOver = true;
+  readonly #owner: Work | undefined;
+  #own: Untrusted | undefined;
+
+  constructor(owner: Work | undefined) {
+    this.#owner = owner?.isOver === false ? owner : undefined;
+  }
+
+  get untrusted(): Untrusted | undefined {
+    return this.#owner?.untrusted ?? this.#own;
+  }
+
+  get tasks(): readonly string[] {
+    return this.#owner?.tasks ?? [];
+  }
+
+  async onUntrusted(mark: Untrusted): Promise<void> {
+    this.#own ??= mark;
+    await this.#owner?.onUntrusted(mark);
+  }
 }

@@ -1,0 +1,30 @@
+// The work that the current asynchronous context belongs to: an attempt, a request, a delivery to a listener, or the
+// tool call of a model. Every client consults it, so the mark does not depend on which client the code uses.
+//
+// Only clients read it. A timer or socket of Muster that a handler starts by chance inherits the context, and stays
+// unaffected because Muster sets the context again wherever it calls a program's code.
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Untrusted } from './contract.js';
+
+export interface Work {
+  /** The mark that its calls carry now. */
+  readonly untrusted: Untrusted | undefined;
+  /** The tasks that it runs. */
+  readonly tasks: readonly string[];
+  /** Its handler has returned. Code that the handler has left behind still carries its mark. */
+  readonly isOver: boolean;
+  /** The tasks that it has submitted without a parent. */
+  started?: Set<string>;
+  /** Called before it gets untrusted data. The read rejects if this does. */
+  onUntrusted(mark: Untrusted): Promise<void>;
+}
+
+const current = new AsyncLocalStorage<Work | undefined>();
+
+export const currentWork = (): Work | undefined => current.getStore();
+
+export const runAs = <T>(work: Work, code: () => T): T => current.run(work, code);
+
+/** For starting a service, which outlives the handler that starts it and acts for other callers. */
+export const outsideWork = <T>(code: () => T): T =>
+  currentWork() === undefined ? code() : current.run(undefined, code);
