@@ -76,7 +76,10 @@ export class Answers {
     try {
       const { tenant = null, ttlMs } = this.#scope;
       // The key is a digest, so the erasure of a tenant finds its answers by this property.
-      const json = JSON.stringify({ tenant, ...encodeValue(toExact({ ...paid, ...marked(this.#marks.mark) }), 'The answer') });
+      const json = JSON.stringify({
+        tenant,
+        ...encodeValue(toExact({ ...paid, ...marked(this.#marks.mark) }), 'The answer'),
+      });
       await this.#instance.ports.answers.put(this.#keyOf(question), json, ttlMs);
     } catch (error) {
       reportFailure(this.#instance.emitter, 'write to the cache of model answers', error);

@@ -37,9 +37,11 @@ export function originOf(call: { principal: Principal; traceparent: string; head
   const { principal, traceparent, headers = {} } = call;
   const agent = namedAgent(headers);
   const { 'muster-chain': chain, 'muster-priority': priority } = headers;
+  const link = chain === undefined ? undefined : readChain(String(chain));
   const place = {
     traceparent,
-    ...(chain !== undefined && readChain(String(chain))),
+    ...link,
+    ...(link?.untrusted !== undefined && { forTask: link.untrusted.via?.at(-1) }),
     ...(priority !== undefined && { priority: validate(priorityInput, priority, 'The muster-priority header') }),
   };
   if (principal.kind === 'local') return agent === undefined ? place : { ...place, author: agent, isAgent: true };

@@ -34,6 +34,7 @@ import { handleInScope } from './scope.js';
 import { checkBodyType, refuseSocket, sendProblem, sendResponse } from './send-response.js';
 import type { Services } from './services.js';
 import { streamTokenOf } from './stream-token.js';
+import { admitMarked, ResponseMark } from './untrusted.js';
 import { UpgradeFilter } from './upgrade-requests.js';
 
 export interface ServerDeps {
@@ -240,13 +241,16 @@ class Server {
       // A handler keeps its body after the client has disconnected.
       const release = state.account?.hold();
       try {
+        const marks = ResponseMark.of(state.principal ?? ANONYMOUS, request.headers);
         const call = await this.#check(
           route,
           request,
           { ...state, traceparent: own ?? state.traceparent },
           controller.signal,
+          marks,
         );
-        const response = await handleInScope(route, call, (allowed) => handleForSurvivor(route, allowed));
+        const handled = await handleInScope(route, call, (allowed) => handleForSurvivor(route, allowed));
+        const response = marks === undefined ? handled : await marks.addTo(handled, route, call);
         watchDelivery(request, reply, response);
         return sendResponse(reply, route, await redactFor(call.principal, route, translateResponse(route, response)));
       } catch (error) {
@@ -265,10 +269,12 @@ class Server {
     request: FastifyRequest,
     state: RequestState,
     signal: AbortSignal,
+    marks: ResponseMark | undefined,
   ): Promise<Call<never, never, never>> {
     const { client, services } = this.#deps;
     const principal = state.principal ?? ANONYMOUS;
-    const { body: sent, headers } = await translateRequest(route, request, client.instance);
+    const { body: sent, headers: given } = await translateRequest(route, request, client.instance);
+    const headers = await admitMarked(route, { principal, headers: given, body: sent }, client.instance.ports);
     // An alias in the body may have named the agent.
     requireNamedAgent(route, principal, headers);
     const read = (schema: Route['body'], value: unknown, what: string): unknown =>
@@ -285,7 +291,7 @@ class Server {
       services,
       traceparent,
       signal,
-      client: client.onBehalfOf(originOf({ principal, traceparent, headers })),
+      client: client.onBehalfOf({ ...originOf({ principal, traceparent, headers }), onUntrusted: marks?.onUntrusted }),
     } as unknown as Call<never, never, never>;
     authorizeInput(route, call);
     return call;

@@ -13,6 +13,7 @@ import type { Handoff } from '../features/handoffs/contract.js';
 import type { Origin } from '../features/tasks/commands.js';
 import { LeaseLost } from '../features/tasks/errors.js';
 import { markOfResult, type Untrusted } from '../features/tasks/untrusted/contract.js';
+import type { Work } from '../features/tasks/untrusted/work.js';
 
 /**
  * A model may forget a task while this process keeps renewing the lease, so a task fails if no call refers to it for
@@ -38,9 +39,10 @@ export interface Claimed {
   readonly until: string;
 }
 
-export class McpAgent {
+export class McpAgent implements Work {
   /** The agent's id, from AGENT_ID. */
   readonly id: string;
+  readonly isOver = false;
   readonly #client: Client;
   readonly #agents: HttpAgents;
   readonly #beats: Loop;
@@ -74,18 +76,25 @@ export class McpAgent {
    * The model has all of its tasks in one context, and cannot be relied on to name the right `parent`. Its calls are
    * therefore untrusted while it holds any untrusted task.
    */
+  get untrusted(): Untrusted | undefined {
+    return [...this.#held].map(([id, { untrusted }]) => markOfResult({ id, untrusted })).find(Boolean);
+  }
+
+  get tasks(): readonly string[] {
+    return [...this.#held.keys()];
+  }
+
   origin(): Origin {
-    const marks = [...this.#held].map(([id, { untrusted }]) => markOfResult({ id, untrusted }));
     return {
       traceparent: newTraceparent(this.#client.instance.ports.random, true),
       author: this.id,
       isAgent: true,
-      untrusted: marks.find(Boolean),
+      untrusted: this.untrusted,
     };
   }
 
   /** Marks all tasks of the model before it gets untrusted data. Rejects with SUSPENDED if one of them is guarded. */
-  async readUntrusted(mark: Untrusted): Promise<void> {
+  async onUntrusted(mark: Untrusted): Promise<void> {
     for (const [id, held] of this.#held) {
       if (held.untrusted !== undefined) continue;
       try {

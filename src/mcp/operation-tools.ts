@@ -13,9 +13,9 @@ import type { Client } from '../client/client.js';
 import { LOCAL } from '../features/access/authenticator.js';
 import { chainOf } from '../features/requests/chain.js';
 import { storeReader } from '../features/stores.js';
-import { passedOn, type Untrusted, untrusted } from '../features/tasks/untrusted/contract.js';
 import { FEATURES, operationsOf } from '../operations/catalog.js';
 import { checked, type Operation, perform, type StoreQuery } from '../operations/operation.js';
+import { authorizeMarked, markOfRead, markShownIn } from '../operations/untrusted.js';
 import { requirePermission } from './access.js';
 import { MAX_WAIT_S, type Tool } from './tools.js';
 
@@ -37,9 +37,10 @@ export function operationTools(client: Client, ids: readonly string[]): readonly
   const all = new Map(FEATURES.flatMap(operationsOf).map((operation) => [operation.id, operation]));
   return ids.map((id) => {
     const operation = all.get(id);
-    if (operation !== undefined) return marking(toolOf(client, operation));
+    if (operation !== undefined) return marking(client, operation, toolOf(client, operation));
     const route = ROUTES.find((each) => each.id === id);
-    if (route !== undefined && id in WAITING_ROUTES) return marking(toolOfRoute(route, WAITING_ROUTES[id]!));
+    if (route !== undefined && id in WAITING_ROUTES)
+      return marking(client, route, toolOfRoute(route, WAITING_ROUTES[id]!));
     const why =
       route === undefined
         ? unknownName(id, [...all.keys(), ...Object.keys(WAITING_ROUTES)])
@@ -48,31 +49,18 @@ export function operationTools(client: Client, ids: readonly string[]): readonly
   });
 }
 
-const mayBeMarked = z.object({ id: z.string().optional(), untrusted: untrusted.optional() });
-
-/** The mark of a task, outcome or response, or of any task in a page. */
-function markIn(answer: object): Untrusted | undefined {
-  const { id, untrusted: mark } = mayBeMarked.safeParse(answer).data ?? {};
-  if (mark !== undefined) return id === undefined ? mark : passedOn(id, mark);
-  return 'items' in answer && Array.isArray(answer.items)
-    ? answer.items.map((item) => markIn(Object(item))).find(Boolean)
-    : undefined;
-}
-
-/** The tool marks the tasks of the model before it returns an untrusted answer or error. */
-function marking(tool: Tool): Tool {
+/** The tool refuses an operator action to a marked model, and marks its tasks before it returns untrusted data. */
+function marking(client: Client, declared: Pick<Route, 'id' | 'role'>, tool: Tool): Tool {
   return {
     ...tool,
-    async run(agent, ...call) {
-      const read = async (answer: object): Promise<void> => {
-        const mark = markIn(answer);
-        if (mark !== undefined) await agent.readUntrusted(mark);
-      };
-      const answer = await tool.run(agent, ...call).catch(async (error) => {
-        if (error instanceof MusterError) await read(error.details);
+    async run(agent, given, ...call) {
+      authorizeMarked(declared, agent.untrusted);
+      const answer = await tool.run(agent, given, ...call).catch(async (error) => {
+        if (error instanceof MusterError) await agent.client().marks.read(markShownIn(error.details));
         throw error;
       });
-      await read(answer);
+      const mark = tool.readOnly ? await markOfRead(client.instance.ports, given, answer) : markShownIn(answer, given);
+      await agent.client().marks.read(mark);
       return answer;
     },
   };
@@ -123,7 +111,7 @@ function toolOfRoute({ id, method, summary, params, query, body, handle }: Route
     needsBroker: true,
     async run(agent, given: Readonly<Record<string, unknown>>, signal, principal = LOCAL) {
       const client = agent.client();
-      const { untrusted: mark } = agent.origin();
+      const { untrusted: mark } = agent;
       const call: Pick<Call<unknown, unknown, unknown>, UsedByWaitingRoutes> = {
         params: given,
         query: given,

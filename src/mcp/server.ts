@@ -19,6 +19,7 @@ import type { Cancel } from '../base/time/clock.js';
 import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
 import type { Principal } from '../features/access/contract.js';
+import { runAs } from '../features/tasks/untrusted/work.js';
 import type { McpAgent } from './agent.js';
 import { operationTools } from './operation-tools.js';
 import { SWARM_TOOLS, type Tool } from './tools.js';
@@ -93,7 +94,7 @@ export function mcpServers(options: McpOptions): (request?: McpRequestContext) =
         const given = converters.get(tool)!.convert(sent);
         const input = tool.checksInput === true ? given : validate(tool.input, given, `The input of ${name}`);
         const answer = await withTimeout(options, name, context.mcpReq.signal, (signal) =>
-          tool.run(options.agent, input as never, signal, principal),
+          runAs(options.agent, () => tool.run(options.agent, input as never, signal, principal)),
         );
         return structured(answer);
       } catch (error) {

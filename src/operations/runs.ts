@@ -10,6 +10,7 @@ import { TaskNotFound } from '../features/tasks/errors.js';
 import { readLabels } from '../features/tasks/labels.js';
 import { ownersOfParent } from '../features/tasks/parent.js';
 import type { TaskStore } from '../features/tasks/store.js';
+import { requireOwnWork } from '../features/tasks/untrusted/operator-actions.js';
 import { listedRun, runSummary, waterfall } from '../features/tasks/views/contract.js';
 import { listRuns, summarize } from '../features/tasks/views/runs.js';
 import { MAX_ROWS, readWaterfall } from '../features/tasks/views/waterfall.js';
@@ -202,6 +203,7 @@ export const cancelRun = operation({
     },
   }),
   async run({ client }, { run_id: run }) {
+    await requireOwnWork(client.instance.ports.tasks, client.marks, { run });
     const { cancelled, descendants } = await client.instance.taskCommands.trees.cancelRun(run, client.identity);
     return { run, cancelled, ...(descendants > 0 && { descendants }) };
   },

@@ -98,7 +98,9 @@ export class RedisSessionStore implements SessionStore {
     return read(reply);
   }
 
-  async start(...[id, by, { topic, context, digest, focus, policy, tenant, untrusted }]: Parameters<SessionStore['start']>) {
+  async start(
+    ...[id, by, { topic, context, digest, focus, policy, tenant, untrusted }]: Parameters<SessionStore['start']>
+  ) {
     const reply = await this.#run('start', id, by, [
       topic,
       JSON.stringify(context),

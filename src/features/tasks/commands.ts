@@ -128,7 +128,7 @@ export interface Origin {
   /** The submission belongs to accepted work although no task makes it, so a full Redis does not refuse it. */
   readonly isAccepted?: boolean | undefined;
   /** Called before the caller's client returns untrusted data. The client rejects if this does. */
-  readonly onUntrusted?: (mark: Untrusted) => Promise<void>;
+  readonly onUntrusted?: ((mark: Untrusted) => Promise<void>) | undefined;
 }
 
 /** Stored with a task, so that an agent can later prove that it started a workflow. */

@@ -9,7 +9,7 @@ from typing import Any
 from ._loan import Loan
 from ._output import Output
 from ._session import Session
-from ._transport import segment
+from ._transport import Transport, segment
 from ._untrusted import Mark, passed_on
 from .errors import LeaseLost, Suspended, TaskTimeout
 
@@ -42,6 +42,8 @@ class Attempt:
         """Like `aborted`, for threads. It is set even while the event loop is blocked."""
         self.is_replaying = False
         """Whether the code of a workflow is repeating what an earlier attempt has logged."""
+        self.has_returned = False
+        """Whether the handler has ended. Code that it has left running can no longer affect the task."""
         self._timer: asyncio.TimerHandle | None = None
 
     def abort(self, reason: BaseException) -> None:
@@ -97,7 +99,21 @@ class Attempt:
     async def read_untrusted(self, mark: Mark) -> None:
         """Marks the task. Await it before the handler gets untrusted data."""
         self.untrusted = self.untrusted or mark
-        await self.call("untrusted", mark)
+        if self.has_returned:
+            return
+        if asyncio.get_running_loop() is self.loop:
+            await self.call("untrusted", mark)
+            return
+        # A blocking Client has its own loop, and the handler that waits for it may be blocking the agent's.
+        transport = Transport(self.session.transport.endpoint, self.session.transport.retry_for)
+        fenced = {**mark, "token": self.token, "instance": self.instance}
+        try:
+            await transport.call("POST", f"{self.path}/untrusted", fenced)
+        except (LeaseLost, Suspended) as reason:
+            self.loop.call_soon_threadsafe(self.abort, reason)
+            raise
+        finally:
+            await transport.close()
 
     @property
     def outgoing_mark(self) -> Mark | None:

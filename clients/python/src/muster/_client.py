@@ -19,6 +19,7 @@ from ._stream import Chunk, Reset, read_stream
 from ._threads import SyncThreads
 from ._time import Duration, seconds
 from ._transport import Transport, idempotent, segment
+from ._untrusted import MarkedTransport
 from ._votes import SyncVotes
 from .errors import TaskCancelled, TaskFailed, TaskNotFound, WaitTimeout
 
@@ -38,7 +39,7 @@ class AsyncClient(Messaging):
     """
 
     def __init__(self, url: str | None = None, *, api_key: str | None = None, retry_for: Duration = 30) -> None:
-        self._transport = Transport(find_endpoint(url, api_key), seconds(retry_for))
+        self._transport = MarkedTransport(Transport(find_endpoint(url, api_key), seconds(retry_for)))
         self._attempt: Attempt | None = None
         self._owns_transport = True
 
@@ -46,7 +47,8 @@ class AsyncClient(Messaging):
     def _within(cls, transport: Transport, attempt: Attempt | None) -> Self:
         """A client on an agent's connections, whose submissions join the tree of the attempt's task."""
         client = cls.__new__(cls)
-        client._transport, client._attempt, client._owns_transport = transport, attempt, False
+        client._transport = MarkedTransport(transport, attempt)
+        client._attempt, client._owns_transport = attempt, False
         return client
 
     async def __aenter__(self) -> Self:
@@ -182,7 +184,7 @@ class AsyncClient(Messaging):
 
     async def _mark_reader(self, tasks: set[str]) -> None:
         """Marks the handler if one of the tasks is marked. Call it after reading, since a task may acquire a mark."""
-        if self._attempt is None:
+        if not self._transport.callers:
             return
         for task in tasks:
             # A descendant may have been deleted before its chunks.

@@ -22,6 +22,7 @@ from ._session import Session, survive
 from ._threads import Message, message_of
 from ._time import parse_instant
 from ._transport import log, segment
+from ._untrusted import Delivery, current_work
 from ._votes import Vote, vote_of
 from .errors import MusterError
 
@@ -117,6 +118,7 @@ class Subscription:
         await acknowledge(handling.result())
 
     async def _handle(self, session: Session, event: Mapping[str, Any]) -> str:
+        current_work.set(Delivery(event))
         # Some of Muster's own events have a second name.
         topic = self._pattern if event.get("event_type") == self._pattern else event["event"]
         # The broker keeps the patterns of earlier versions of the handler. A group's other members may still need them.
@@ -174,7 +176,9 @@ async def receive_messages(handler: Handler, session: Session, jobs: Jobs) -> No
             elif error.code != "IDEMPOTENCY_CONFLICT":
                 raise
 
-    async def deliver(message: Message) -> None:
+    async def deliver(record: Mapping[str, Any]) -> None:
+        current_work.set(Delivery(record))
+        message = message_of(record)
         try:
             if (text := await handler(message, client)) is not None:
                 await reply(message, text)
@@ -185,14 +189,16 @@ async def receive_messages(handler: Handler, session: Session, jobs: Jobs) -> No
 
     while True:
         for record in await pending.next():
-            await asyncio.wait([jobs.start(deliver(message_of(record)))])
+            await asyncio.wait([jobs.start(deliver(record))])
 
 
 async def answer_votes(handler: Handler, session: Session, jobs: Jobs) -> None:
     """Delivers votes concurrently, since each has a deadline."""
     pending, client = _Pending(session, "votes"), _client(session)
 
-    async def deliver(vote: Vote) -> None:
+    async def deliver(record: Mapping[str, Any]) -> None:
+        current_work.set(Delivery(record))
+        vote = vote_of(record)
         skip_for: float = _RETRY
         try:
             if (ballot := await handler(vote, client)) is None:
@@ -209,7 +215,7 @@ async def answer_votes(handler: Handler, session: Session, jobs: Jobs) -> None:
     while True:
         for record in await pending.next():
             pending.skip(record["id"], math.inf)
-            jobs.start(deliver(vote_of(record)))
+            jobs.start(deliver(record))
 
 
 def _client(session: Session) -> AsyncClient:

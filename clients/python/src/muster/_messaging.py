@@ -11,10 +11,9 @@ from ._json import present
 from ._schema import schema_of
 from ._threads import Threads
 from ._time import Duration, seconds
-from ._transport import Transport, segment
-from ._untrusted import chain_header, passed_on
+from ._transport import segment
+from ._untrusted import MarkedTransport
 from ._votes import Votes
-from .errors import MusterError
 
 Strategy = Literal["round-robin", "least-connections", "weighted", "latency-aware"]
 
@@ -30,7 +29,7 @@ class Gathered:
 
 
 class Messaging:
-    _transport: Transport
+    _transport: MarkedTransport
     _attempt: Attempt | None
 
     @property
@@ -38,24 +37,10 @@ class Messaging:
         return self._attempt.id if self._attempt is not None and self._attempt.requester is None else None
 
     async def _call(self, method: str, path: str, body: object = None, **options: Any) -> Any:
-        """A call that passes on the handler's mark, and marks the handler if the response is untrusted."""
-        attempt = self._attempt
-        if attempt is None:
-            return await self._transport.call(method, path, body, **options)
-        if attempt.requester is not None:
+        if self._attempt is not None and self._attempt.requester is not None:
             # A task passes on its priority as the `parent`.
-            options["headers"] = {**options.get("headers", {}), "muster-priority": attempt.task["priority"]}
-        if mark := attempt.outgoing_mark:
-            options["headers"] = {**options.get("headers", {}), **chain_header(mark)}
-        try:
-            answer = await self._transport.call(method, path, body, **options)
-        except MusterError as error:
-            if isinstance(error.details, Mapping) and (mark := error.details.get("untrusted")):
-                await attempt.read_untrusted(mark)
-            raise
-        if mark := answer and answer.get("untrusted"):
-            await attempt.read_untrusted(passed_on(answer["id"], mark) if "id" in answer else mark)
-        return answer
+            options["headers"] = {**options.get("headers", {}), "muster-priority": self._attempt.task["priority"]}
+        return await self._transport.call(method, path, body, **options)
 
     @property
     def votes(self) -> Votes:

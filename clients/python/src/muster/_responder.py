@@ -11,7 +11,7 @@ from ._json import present
 from ._session import Session, survive
 from ._tracing import span
 from ._transport import log, request_chain
-from ._untrusted import Mark
+from ._untrusted import Mark, current_work
 from ._worker import Offer
 from .errors import MusterError, NonRetryable, TaskTimeout
 
@@ -112,6 +112,7 @@ class Responder:
     async def _handle(self, attempt: Attempt, chain: str) -> _Outcome:
         action = attempt.task["capability"]
         request_chain.set(chain)
+        current_work.set(attempt)
         try:
             with span(f"serve {action}", attempt.task["traceparent"], {"muster.request.id": attempt.id}):
                 return {"status": "success", "result": await self._offers[action].invoke(attempt)}

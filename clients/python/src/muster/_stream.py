@@ -9,7 +9,8 @@ import httpx
 
 from ._json import present
 from ._loop import pause
-from ._transport import Transport, log, segment
+from ._transport import log, segment
+from ._untrusted import MarkedTransport
 from .errors import error_of
 
 
@@ -34,7 +35,7 @@ OnRead = Callable[[set[str]], Awaitable[None]]
 
 
 async def read_stream(
-    transport: Transport, task: str, tree: bool, on_read: OnRead
+    transport: MarkedTransport, task: str, tree: bool, on_read: OnRead
 ) -> AsyncGenerator[Chunk | Reset, None]:
     """`on_read` gets the tasks whose chunks have arrived, before those chunks are yielded."""
     cursor: str | None = None

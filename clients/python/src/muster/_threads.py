@@ -10,7 +10,8 @@ from typing import Any
 from ._blocking import Blocking, blocking
 from ._json import present
 from ._time import parse_instant
-from ._transport import Transport, idempotent, segment
+from ._transport import idempotent, segment
+from ._untrusted import MarkedTransport
 
 _PATH = "/api/v1/collaboration"
 
@@ -44,7 +45,7 @@ def message_of(record: Mapping[str, Any]) -> Message:
 
 
 class Threads:
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, transport: MarkedTransport) -> None:
         self._transport = transport
 
     async def open(

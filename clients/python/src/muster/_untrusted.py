@@ -3,14 +3,44 @@
 import base64
 import json
 from collections.abc import Mapping
-from typing import Any, Literal
+from contextvars import ContextVar
+from typing import Any, Literal, Protocol
 
-from ._transport import request_chain
+import httpx
+
+from ._json import dumps
+from ._transport import Content, Transport, request_chain
+from .errors import MusterError
 
 Guard = Literal["ask", "refuse"]
 Mark = Mapping[str, Any]
 
 _MAX_VIA = 8
+
+
+class Work(Protocol):
+    """An attempt, a request, or a delivery to a listener."""
+
+    @property
+    def outgoing_mark(self) -> Mark | None:
+        """The mark that its calls carry now."""
+
+    async def read_untrusted(self, mark: Mark) -> None:
+        """Await it before the handler gets untrusted data."""
+
+
+current_work: ContextVar[Work | None] = ContextVar("muster.work", default=None)
+"""Every client consults it, so the mark does not depend on which client a handler uses."""
+
+
+class Delivery:
+    """One call of a listener, with the mark of its event, message or vote."""
+
+    def __init__(self, record: Mapping[str, Any]) -> None:
+        self.outgoing_mark: Mark | None = record.get("untrusted")
+
+    async def read_untrusted(self, mark: Mark) -> None:
+        self.outgoing_mark = self.outgoing_mark or mark
 
 
 def passed_on(task: str, mark: Mark) -> Mark:
@@ -21,7 +51,54 @@ def passed_on(task: str, mark: Mark) -> Mark:
     return {**mark, "via": [via[0], *via[2:]], "omitted": mark.get("omitted", 0) + 1}
 
 
-def chain_header(mark: Mark) -> dict[str, str]:
-    """The header that marks a call."""
+class MarkedTransport:
+    """The calls of a client. They carry the mark of the calling work, and mark it with what they return."""
+
+    def __init__(self, transport: Transport, own: Work | None = None) -> None:
+        self._transport = transport
+        self._own = own
+
+    async def close(self) -> None:
+        await self._transport.close()
+
+    @property
+    def callers(self) -> list[Work]:
+        """The work that the client was made for, and the work that is running."""
+        return [work for work in dict.fromkeys((self._own, current_work.get())) if work is not None]
+
+    async def call(self, method: str, path: str, body: object = None, **options: Any) -> Any:
+        """Like Transport.call()."""
+        response = await self.send(method, path, None if body is None else dumps(body), **options)
+        answer = json.loads(response.content) if response.content else None
+        # An API of an earlier version has no header for it.
+        if "muster-untrusted" not in response.headers and (mark := answer and answer.get("untrusted")):
+            await self._read(passed_on(answer["id"], mark) if "id" in answer else mark)
+        return answer
+
+    async def send(self, method: str, path: str, content: Content | None = None, **options: Any) -> httpx.Response:
+        """Like Transport.send()."""
+        if callers := self.callers:
+            mark = next(filter(None, (work.outgoing_mark for work in callers)), None)
+            options["headers"] = {**(options.get("headers") or {}), "muster-chain": _chain_of(mark)}
+        try:
+            response = await self._transport.send(method, path, content, **options)
+        except MusterError as error:
+            if isinstance(error.details, Mapping) and (mark := error.details.get("untrusted")):
+                await self._read(mark)
+            raise
+        try:
+            if header := response.headers.get("muster-untrusted"):
+                await self._read(json.loads(header))
+        except BaseException:
+            await response.aclose()
+            raise
+        return response
+
+    async def _read(self, mark: Mark) -> None:
+        for work in self.callers:
+            await work.read_untrusted(mark)
+
+
+def _chain_of(mark: Mark | None) -> str:
     counts = (request_chain.get() or "0.0").split(".")[:2]
-    return {"muster-chain": ".".join([*counts, base64.urlsafe_b64encode(json.dumps(mark).encode()).decode()])}
+    return ".".join(counts if mark is None else [*counts, base64.urlsafe_b64encode(json.dumps(mark).encode()).decode()])

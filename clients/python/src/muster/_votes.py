@@ -12,7 +12,8 @@ from typing import Any, Literal
 from ._blocking import Blocking, blocking
 from ._json import present
 from ._time import Duration, milliseconds, parse_instant, seconds
-from ._transport import Transport, idempotent, segment
+from ._transport import idempotent, segment
+from ._untrusted import MarkedTransport
 from .errors import WaitTimeout
 
 Choice = Literal["yes", "no", "abstain"]
@@ -60,7 +61,7 @@ def vote_of(record: Mapping[str, Any]) -> Vote:
 
 
 class Votes:
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, transport: MarkedTransport) -> None:
         self._transport = transport
 
     async def open(

@@ -12,6 +12,7 @@ from ._results import Results
 from ._session import Session, survive
 from ._tracing import span
 from ._transport import log
+from ._untrusted import current_work
 from .errors import LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
 
 MAX_HELD = 1000
@@ -122,6 +123,7 @@ class Worker:
         task = attempt.task
         name = task["capability"]
         current_attempt.set(attempt)
+        current_work.set(attempt)
         try:
             offer = self._offers.get(name)
             if offer is None:
@@ -140,6 +142,7 @@ class Worker:
                 log.warning("Attempt %d of task '%s' failed.", task["attempt"], attempt.id, exc_info=error)
             return {"end": "fail", **failure_of(error)}
         finally:
+            attempt.has_returned = not attempt.aborted.done()
             attempt.clear_limit()
 
     async def _run(self, attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
