@@ -4,20 +4,24 @@
 set -eu
 umask 077
 random() { od -An -N24 -tx1 /dev/urandom | tr -d ' \n'; }
+# The lines of a file, without the carriage returns and the byte order mark that editors on Windows add.
+lines() { LC_ALL=C sed "1s/^$(printf '\357\273\277')//; s/$(printf '\r')\$//" "$1"; }
 for file; do
   pools=$(dirname "$file")/agents.yaml
   from=$file
   [ -e "$file" ] || from=$file.example
+  # A failure of lines() within a pipeline would go unnoticed, and the file would lose its values.
+  for input in "$from" "$file.example"; do lines "$input" >/dev/null; done
   # Secrets are filled in where they are, because later lines may refer to them. Other empty values are dropped.
-  while IFS= read -r line || [ -n "$line" ]; do
+  lines "$from" | while IFS= read -r line || [ -n "$line" ]; do
     if ! printf '%s\n' "$line" | grep -q '^[A-Z0-9_]*=$'; then
       printf '%s\n' "$line"
-    elif grep -qx "$line" "$file.example" && ! grep -q "^$line." "$from"; then
+    elif lines "$file.example" | grep -qx "$line" && ! lines "$from" | grep -q "^$line."; then
       echo "$line$(random)"
     fi
-  done <"$from" >"$file.new"
+  done >"$file.new"
   {
-    sed -n 's/^\([A-Z_]*\)=$/\1/p' "$file.example"
+    lines "$file.example" | sed -n 's/^\([A-Z_]*\)=$/\1/p'
     [ ! -e "$pools" ] || sed -n 's/^ *- *{* *id: *\([a-z0-9_-]*\).*/muster_pool_\1_password/p' "$pools" | tr a-z- A-Z_
   } | while read -r name; do
     grep -q "^$name=" "$file.new" || echo "$name=$(random)" >>"$file.new"

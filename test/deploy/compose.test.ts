@@ -304,6 +304,17 @@ it('an empty secret, as in a copy of the example, gets a generated value', () =>
   });
 });
 
+it('files that were saved on Windows get their secrets, and keep their values', () => {
+  const windows = (text: string): string => `\ufeff${text.replaceAll('\n', '\r\n')}`;
+  const example = windows(read('deploy/compose/.env.example'));
+  inFolder({ '.env.example': example, '.env': windows('REDIS_PASSWORD=\nRABBITMQ_PASSWORD=kept\n') }, (folder) => {
+    execFileSync('sh', [`${DEPLOY}/secrets.sh`, `${folder}/.env`]);
+    expect(readFileSync(`${folder}/.env`, 'utf8')).toMatch(
+      /^REDIS_PASSWORD=[0-9a-f]{48}\nRABBITMQ_PASSWORD=kept\n(\w+=[0-9a-f]{48}\n)+$/,
+    );
+  });
+});
+
 it('every Redis in the group is configured with the Sentinels', () => {
   for (const name of ['redis-1', 'redis-2', 'redis-3']) {
     const asked = String(compose.services[name]!.environment!.REDIS_SENTINELS).split(' ');
