@@ -1,5 +1,4 @@
 // Timeouts for receiving a request, so that a slow client cannot hold a socket, and errors for malformed HTTP.
-import { maxHeaderSize } from 'node:http';
 import type { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { HeadersTooLarge, RequestTooSlow, UnreadableRequest } from '../base/errors/http-errors.js';
@@ -10,9 +9,9 @@ import type { Cancel, Clock } from '../base/time/clock.js';
 export const RECEIVE_TIMEOUT_MS = 30_000;
 
 /** Translates an error of Node's HTTP parser, or its header timeout. */
-export function parserError(code = 'unknown'): MusterError {
+export function parserError(maxHeaderBytes: number, code = 'unknown'): MusterError {
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT') return RequestTooSlow('The request', RECEIVE_TIMEOUT_MS);
-  if (code === 'HPE_HEADER_OVERFLOW') return HeadersTooLarge(maxHeaderSize);
+  if (code === 'HPE_HEADER_OVERFLOW') return HeadersTooLarge(maxHeaderBytes);
   return UnreadableRequest('The request', `it is not valid HTTP (${code})`);
 }
 

@@ -13,6 +13,7 @@ import { failSpan, newTraceparent, parseTraceparent, withSpan } from '../base/te
 import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
 import type { Principal } from '../features/access/contract.js';
+import { maxHeaderBytes } from '../features/access/header-size.js';
 import type { Authenticator } from '../features/access/store.js';
 import { holderOf } from '../features/access/stream-tokens.js';
 import { callerOf, originOf } from './actor.js';
@@ -90,8 +91,9 @@ export async function createServer(deps: ServerDeps): Promise<FastifyInstance> {
   const { fastify, rateLimit } = load();
   const { config } = deps.client.instance;
   const https = serverTls(config);
+  const http = { ...NODE_OPTIONS, maxHeaderSize: maxHeaderBytes(config) };
   const app = fastify({
-    ...(https === undefined ? { http: NODE_OPTIONS } : { https: { ...https, ...NODE_OPTIONS } }),
+    ...(https === undefined ? { http } : { https: { ...https, ...http } }),
     logger: false,
     bodyLimit: config.MUSTER_MAX_PAYLOAD,
     keepAliveTimeout: 72_000,
@@ -331,7 +333,8 @@ class Server {
   /** Responds on a connection whose request Node could not parse. There is no Fastify reply, only the socket. */
   sendParserError({ code }: { readonly code?: string }, socket: Socket): void {
     if (code === 'ECONNRESET' || socket.destroyed || !socket.writable) return void socket.destroy();
-    refuseSocket(socket, parserError(code), this.#deps.client.instance.ports);
+    const { config, ports } = this.#deps.client.instance;
+    refuseSocket(socket, parserError(maxHeaderBytes(config), code), ports);
   }
 
   notFound(request: FastifyRequest): never {

@@ -1,6 +1,8 @@
 // serveMcp(): the MCP server of one agent, over stdio or HTTP. Its packages are optional, and loaded only here.
+
 import { missingPackage } from '../base/process/packages.js';
 import type { Client } from '../client/client.js';
+import { maxHeaderBytes } from '../features/access/header-size.js';
 import { McpAgent } from './agent.js';
 import type { McpOptions } from './server.js';
 
@@ -42,7 +44,13 @@ export async function serveMcp({
   const served =
     port === undefined
       ? overStdio(build, onerror)
-      : await overHttp(build, onerror, port, await openMcpAccess(client, agentId, inMemory));
+      : await overHttp(
+          build,
+          onerror,
+          port,
+          await openMcpAccess(client, agentId, inMemory),
+          maxHeaderBytes(client.instance.config),
+        );
   return {
     ...served,
     async stop() {

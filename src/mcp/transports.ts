@@ -34,6 +34,7 @@ export async function overHttp(
   onerror: OnError,
   port: number,
   access: McpAccess,
+  maxHeaderSize: number,
 ): Promise<ServedMcp> {
   const handler = createMcpHandler(build, { onerror });
   const admitted = async (request: Request): Promise<Response> => {
@@ -51,7 +52,7 @@ export async function overHttp(
     originValidationResponse(request, localhostAllowedOrigins()) ??
     admitted(request);
   const answer = toNodeHandler({ fetch: guarded }, { onerror });
-  const http = createServer((request, response) => void answer(request, response));
+  const http = createServer({ maxHeaderSize }, (request, response) => void answer(request, response));
   await new Promise<void>((resolve, reject) => {
     http.once('error', ({ message }) => {
       access.close();

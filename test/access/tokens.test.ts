@@ -207,7 +207,7 @@ describe('rejects', () => {
   it.each([
     ['nothing', ''],
     ['one dot', 'a.b'],
-    ['a long one', `${'a'.repeat(9000)}.b.c`],
+    ['a long one', `${'a'.repeat(50_000)}.b.c`],
     ['no JSON', 'YQ.YQ.YQ'],
   ])('a malformed token: %s', async (_, text) => {
     await expect(show(text)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { RouteNotFound } from '../../base/errors/http-errors.js';
 import type { Config } from '../../base/process/config.js';
-import { SETTINGS_ELEMENT, type SignInSettings } from '../../features/access/sign-in.js';
+import { providerOrigins, SETTINGS_ELEMENT, type SignInSettings } from '../../features/access/sign-in.js';
 import { dashboardFiles } from '../dashboard-files.js';
 import { type Call, type Route, type RouteResponse, route } from '../route.js';
 
@@ -23,14 +23,14 @@ function send(name: string, { headers }: Pick<Call, 'headers'>, more: Readonly<R
 function signInOf(config: Config): SignInSettings | undefined {
   const { MUSTER_OIDC_ISSUER: issuer, MUSTER_OIDC_AUDIENCE: audience, MUSTER_OIDC_CLIENT_ID: clientId } = config;
   if (issuer === undefined || audience === undefined || clientId === undefined) return undefined;
-  return { issuer, clientId, audience, scope: config.MUSTER_OIDC_SCOPE };
+  return { issuer, clientId, audience, scope: config.MUSTER_OIDC_SCOPE, tokenOrigin: config.MUSTER_OIDC_TOKEN_ORIGIN };
 }
 
 /** With a sign-in provider, the page carries its settings, and may also connect to the provider. */
 function sendPage(call: Call): RouteResponse {
   const signIn = signInOf(call.client.instance.config);
   if (signIn === undefined) return send('index.html', call, { 'content-security-policy': DASHBOARD_POLICY });
-  const policy = `${DASHBOARD_POLICY}; connect-src 'self' ${new URL(signIn.issuer).origin}`;
+  const policy = `${DASHBOARD_POLICY}; connect-src 'self' ${providerOrigins(signIn).join(' ')}`;
   const page = send('index.html', { headers: {} }, { 'content-security-policy': policy });
   const content = JSON.stringify(signIn).replace(/[&"<]/g, (character) => `&#${character.charCodeAt(0)};`);
   const element = `<meta name="${SETTINGS_ELEMENT}" content="${content}">\n`;

@@ -328,6 +328,16 @@ export const settings = z.object({
     .optional()
     .meta({ description: 'OpenID Connect issuer, as in the `iss` claim. Unset: API keys only.' }),
   MUSTER_OIDC_AUDIENCE: z.string().min(1).optional().meta({ description: 'Required audience of OIDC tokens.' }),
+  MUSTER_OIDC_AUDIENCE_CLAIM: z.string().min(1).optional().meta({
+    description: 'The claim that must have the audience, such as `client_id` for Amazon Cognito. Unset: `aud`.',
+  }),
+  MUSTER_OIDC_TOKEN_ORIGIN: z
+    .string()
+    .regex(/^https?:\/\/[\w.-]+(:\d+)?\/?$/, 'must be an origin, such as https://login.example.com')
+    .optional()
+    .meta({
+      description: "The origin of the provider's token endpoint, for the dashboard. Unset: that of the issuer.",
+    }),
   MUSTER_OIDC_CLIENT_ID: z.string().min(1).optional().meta({
     description: 'The public client with which the dashboard signs users in at the issuer. Unset: users paste a token.',
   }),
@@ -340,6 +350,26 @@ export const settings = z.object({
     .string()
     .default('roles')
     .meta({ description: 'The claim with the roles, or a path to it, such as `realm_access.roles`.' }),
+  MUSTER_OIDC_ROLE_MAP: z
+    .string()
+    .regex(
+      /^(\s*(guest|viewer|agent|operator|admin)= *[^;\s][^;]*(;|$))+\s*$/,
+      "must be ROLE=VALUE pairs separated by ';', such as 'viewer=staff;operator=Fleet Ops', with the roles guest, viewer, agent, operator and admin",
+    )
+    .optional()
+    .meta({
+      description:
+        'The values of the roles claim that grant each role, such as `viewer=staff;operator=sre`. Unset: the names of the roles.',
+    }),
+  MUSTER_OIDC_TENANTS_CLAIM: z.string().min(1).optional().meta({
+    description: 'The claim with the tenants that a token is scoped to. `*` allows all, and a missing claim none.',
+  }),
+  MUSTER_OIDC_SCOPE_CAPABILITIES_CLAIM: z.string().min(1).optional().meta({
+    description: 'The claim with the capabilities that a token is scoped to. `*` allows all, and a missing claim none.',
+  }),
+  MUSTER_OIDC_UNSCOPED: z.string().min(1).optional().meta({
+    description: 'Values of the roles claim, separated by `;`, whose tokens have no scope, such as `fleet-operators`.',
+  }),
   MUSTER_OIDC_AGENT_CLAIM: z
     .string()
     .default('agent_id')
@@ -551,6 +581,7 @@ function checkSignIn(config: Config): void {
   if (!/^https?:\/\/[\w.-]+(:\d+)?(\/|$)/.test(issuer))
     throw InvalidConfig('MUSTER_OIDC_CLIENT_ID requires MUSTER_OIDC_ISSUER, as an https:// URL with a host name');
   refusePlaintext('MUSTER_OIDC_ISSUER', issuer, config);
+  refusePlaintext('MUSTER_OIDC_TOKEN_ORIGIN', config.MUSTER_OIDC_TOKEN_ORIGIN ?? '', config);
 }
 
 export const s3Endpoint = (config: Config): string | undefined => config.AWS_ENDPOINT_URL_S3 ?? config.AWS_ENDPOINT_URL;

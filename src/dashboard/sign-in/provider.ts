@@ -1,6 +1,6 @@
 // The authorization code flow with PKCE, for a public client. Loaded on demand.
 import * as oauth from 'oauth4webapi';
-import { CALLBACK_PATH, type SignInSettings } from '../../features/access/sign-in.js';
+import { CALLBACK_PATH, providerOrigins, type SignInSettings } from '../../features/access/sign-in.js';
 
 /** The secrets of one sign-in, kept while the user is at the provider. */
 export interface Attempt {
@@ -25,7 +25,8 @@ export function reasonOf(error: unknown): string {
 
 const TIMEOUT_MS = 10_000;
 
-export async function discover({ issuer, clientId, audience, scope }: SignInSettings) {
+export async function discover(settings: SignInSettings) {
+  const { issuer, clientId, audience, scope } = settings;
   const url = new URL(issuer);
   const options = {
     // The API has checked that its settings allow plain HTTP to this issuer.
@@ -35,8 +36,9 @@ export async function discover({ issuer, clientId, audience, scope }: SignInSett
   const server = await oauth.processDiscoveryResponse(url, await oauth.discoveryRequest(url, options));
   const client = { client_id: clientId };
   const redirect = location.origin + CALLBACK_PATH;
-  if (new URL(server.token_endpoint ?? issuer).origin !== url.origin)
-    throw new Error(`the provider's token endpoint is not on ${url.origin}, the only origin that may be contacted`);
+  const { origin } = new URL(server.token_endpoint ?? issuer);
+  if (!providerOrigins(settings).includes(origin))
+    throw new Error(`the provider's token endpoint is on ${origin}; allow it with MUSTER_OIDC_TOKEN_ORIGIN`);
 
   /** A page of the provider. */
   const pageOf = (endpoint: string | undefined, parameters: Readonly<Record<string, string>>): string => {
@@ -104,6 +106,8 @@ export async function discover({ issuer, clientId, audience, scope }: SignInSett
       pageOf(server.end_session_endpoint, {
         id_token_hint: idToken,
         post_logout_redirect_uri: `${location.origin}/ui`,
+        // The name of that parameter at Amazon Cognito.
+        logout_uri: `${location.origin}/ui`,
       }),
   };
 }

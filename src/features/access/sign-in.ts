@@ -10,7 +10,14 @@ export interface SignInSettings {
   readonly clientId: string;
   readonly audience: string;
   readonly scope: string;
+  /** The origin of the token and revocation endpoints, if it is not the issuer's. */
+  readonly tokenOrigin?: string | undefined;
 }
+
+/** The origins of the provider that the dashboard may connect to. */
+export const providerOrigins = ({ issuer, tokenOrigin = issuer }: SignInSettings): string[] => [
+  ...new Set([issuer, tokenOrigin].map((url) => new URL(url).origin)),
+];
 
 /** `wanted` if it is a screen of the dashboard, otherwise the first screen. The result never names another origin. */
 export function returnPath(wanted: string): string {

@@ -1,27 +1,24 @@
 // Verifies the signature, issuer, audience and validity period of OpenID Connect tokens (JWT), and extracts the
 // principal.
+
 import type { TokenError } from 'fast-jwt';
-import { AGENT_PATTERN } from '../../base/names.js';
 import { loadError } from '../../base/process/packages.js';
-import { ANY, type Principal, ROLES, type Role } from './contract.js';
+import { at, type ClaimRules, rightsOf } from './claims.js';
+import type { Principal } from './contract.js';
 import { Unauthenticated } from './errors.js';
+import { MAX_TOKEN_CHARACTERS } from './header-size.js';
 import type { Issuer, SigningAlgorithm, SigningKey } from './issuer.js';
 import { isLabel } from './rules.js';
 
-export interface TokenRules {
+export interface TokenRules extends ClaimRules {
   readonly issuer: string;
   readonly audience: string;
-  /** The claim with the roles, or a path into claims, such as 'realm_access.roles'. */
-  readonly rolesClaim: string;
-  /** The claim with the agent that the bearer may act for. */
-  readonly agentClaim: string;
-  /** The claim with the capabilities that this agent may offer. */
-  readonly capabilitiesClaim: string;
+  /** The claim that must have the audience. Default: 'aud'. */
+  readonly audienceClaim?: string | undefined;
 }
 
 /** Tolerance for clock skew. */
 const TOLERANCE_MS = 30_000;
-const MAX_CHARACTERS = 8192;
 /** A subject is often an opaque id, so the first of these claims names the user. */
 const NAME_CLAIMS = ['preferred_username', 'email', 'name'];
 const MAX_SUBJECT = 128;
@@ -51,7 +48,8 @@ export class Tokens {
 
   /** Rejects with UNAUTHENTICATED, or ISSUER_UNAVAILABLE. */
   async principal(token: string): Promise<Principal> {
-    if (token.length > MAX_CHARACTERS) throw Unauthenticated(`the token is longer than ${MAX_CHARACTERS} characters`);
+    if (token.length > MAX_TOKEN_CHARACTERS)
+      throw Unauthenticated(`the token is longer than ${MAX_TOKEN_CHARACTERS} characters`);
     const { alg, kid } = this.#headerOf(token);
     const key = await this.#keyOf(token, alg, kid);
     return this.#principalOf(this.#verified(token, key));
@@ -107,13 +105,12 @@ export class Tokens {
   #verifierOf(key: SigningKey): Verify {
     let verify = this.#verifiers.get(key);
     if (verify === undefined) {
-      const { issuer, audience } = this.#rules;
+      const { issuer } = this.#rules;
       verify = this.#jwt.createVerifier({
         key: key.key.export({ type: 'spki', format: 'pem' }),
         algorithms: [...key.algorithms],
         allowedIss: issuer,
-        allowedAud: audience,
-        requiredClaims: ['iss', 'aud', 'exp', 'sub'],
+        requiredClaims: ['iss', 'exp', 'sub'],
         clockTolerance: TOLERANCE_MS,
         // Verifying signatures is expensive, so results are cached. The expiry is checked each time.
         cache: 1000,
@@ -125,59 +122,29 @@ export class Tokens {
   }
 
   #principalOf(claims: Readonly<Record<string, unknown>>): Principal {
+    this.#checkAudience(claims);
     const { sub, exp } = claims;
     if (typeof sub !== 'string' || sub === '' || sub.length > MAX_SUBJECT)
       throw Unauthenticated(`the token's subject is not a string of 1 to ${MAX_SUBJECT} characters`);
-    const agent = at(claims, this.#rules.agentClaim);
-    const isAgent = typeof agent === 'string' && AGENT_PATTERN.test(agent);
     const label = NAME_CLAIMS.map((name) => claims[name]).find(isLabel);
     return {
       id: sub,
       kind: 'token',
       ...(label !== undefined && { label }),
-      roles: rolesOf(at(claims, this.#rules.rolesClaim)),
-      ...(isAgent ? { agent } : {}),
+      ...rightsOf(claims, this.#rules),
       // Always a number: tokens without it are refused.
       expiresAt: Number(exp) * 1000 + TOLERANCE_MS,
-      ...allowedCapabilitiesOf(at(claims, this.#rules.capabilitiesClaim)),
     };
   }
-}
 
-/**
- * The value at a path of claim names. A name may itself contain dots, as in 'https://example.com/roles', so the longest name that leads to
- * a value is used. Reads own properties only, so that a path through '__proto__' finds nothing.
- */
-function at(claims: unknown, path: string): unknown {
-  if (typeof claims !== 'object' || claims === null) return undefined;
-  for (let end = path.length; end > 0; end = path.lastIndexOf('.', end - 1)) {
-    const name = path.slice(0, end);
-    if (!Object.hasOwn(claims, name)) continue;
-    const claim = (claims as Record<string, unknown>)[name];
-    const value = end === path.length ? claim : at(claim, path.slice(end + 1));
-    if (value !== undefined) return value;
+  #checkAudience(claims: Readonly<Record<string, unknown>>): void {
+    const { audience, audienceClaim = 'aud' } = this.#rules;
+    const given = at(claims, audienceClaim);
+    if (given === undefined)
+      throw Unauthenticated(`the token lacks the claim '${audienceClaim}' (see MUSTER_OIDC_AUDIENCE_CLAIM)`);
+    if (![given].flat().includes(audience)) throw Unauthenticated('the token is for another audience');
   }
-  return undefined;
 }
-
-/**
- * The claim is a list, or a space-separated string like OAuth scopes, of 'viewer' or 'muster:viewer'. Unknown roles
- * belong to other applications and are ignored.
- */
-function rolesOf(claim: unknown): readonly Role[] {
-  const given = listOf(claim);
-  return ROLES.filter((role) => given.includes(role) || given.includes(`muster:${role}`));
-}
-
-/** Without the claim the agent may offer any capability; with an unreadable one, none. */
-function allowedCapabilitiesOf(claim: unknown): { readonly capabilities?: readonly string[] } {
-  const given = listOf(claim);
-  if (claim === undefined || given.includes(ANY)) return {};
-  return { capabilities: given.filter((one) => typeof one === 'string') };
-}
-
-const listOf = (claim: unknown): readonly unknown[] =>
-  typeof claim === 'string' ? claim.split(' ') : Array.isArray(claim) ? claim : [];
 
 function describeTokenError({ code }: TokenError): string {
   switch (code) {
@@ -186,9 +153,9 @@ function describeTokenError({ code }: TokenError): string {
     case 'FAST_JWT_INACTIVE':
       return 'the token is not valid yet';
     case 'FAST_JWT_INVALID_CLAIM_VALUE':
-      return 'the token is from another issuer or for another audience';
+      return 'the token is from another issuer';
     case 'FAST_JWT_MISSING_REQUIRED_CLAIM':
-      return "the token lacks one of the claims 'iss', 'aud', 'exp' and 'sub'";
+      return "the token lacks one of the claims 'iss', 'exp' and 'sub'";
     case 'FAST_JWT_INVALID_SIGNATURE':
       return "the token's signature is invalid";
     default:
