@@ -203,6 +203,7 @@ const sendTask = operation({
       parent,
       id: chosen,
     });
+    if (!deduplicated) client.marks.recordStarted([id]);
     return { id, deduplicated };
   },
 });

@@ -59,3 +59,18 @@ describe.each([
     expect([await result(id), acted, model.calls.length]).toEqual(['page | done', ['pay'], 3]);
   });
 });
+
+it('marks a task that gets the cached answer of a marked task', async () => {
+  const model = scripted(() => 'answer');
+  const ask = capability('ask').handle(async (input, context) => {
+    const { prompt, isMarked } = input as { prompt: string; isMarked?: boolean };
+    if (isMarked === true) await context.markUntrusted('web');
+    await generateText({ model: durable(context).model(model, { cache: true }), prompt });
+    return context.untrusted?.source ?? null;
+  });
+  await offer(ask);
+  const sources = [];
+  for (const input of [{ prompt: 'a' }, { prompt: 'a' }, { prompt: 'b', isMarked: true }, { prompt: 'b' }])
+    sources.push(await result(await start('ask', input)));
+  expect(sources).toEqual([null, null, 'web', 'web']);
+});

@@ -308,6 +308,42 @@ describe('untrusted work', () => {
       expect(await submit()).toBe('completed');
     },
   );
+
+  it.each(['swarm.get_findings', 'muster.listFindings', 'muster.listLogs', 'muster.listChunks'])(
+    'marks the task of a model that reads what marked work wrote with %s',
+    async (reader) => {
+      const write = capability('write').handle(async (_, context) => {
+        await context.markUntrusted('web');
+        context.log.info('page');
+        await context.emit('page');
+        await (await context.client.sessions.start('s')).post({ category: 'observation', content: 'x', confidence: 1 });
+      });
+      const worker = await agent('worker', write).start(client);
+      closing.push(() => worker.stop());
+      const page = await client.submit('write');
+      await client.result(page);
+      await client.submit('review');
+      const ann = await model('ann', '2026', { operations: ['listFindings', 'listLogs', 'listChunks'] });
+      const { task_id } = await ann.call('swarm.claim_task', { capabilities: ['review'] });
+      await ann.call(reader, /findings/i.test(reader) ? { session_id: 's' } : { task_id: page.id });
+      expect((await client.task(task_id))?.untrusted).toEqual({ source: 'web', via: [page.id] });
+    },
+  );
+
+  it('refuses every operator action to a model that holds a marked task, except cancelling what it started', async () => {
+    const all = FEATURES.flatMap(operationsOf).filter(({ role }) => role === 'operator' || role === 'admin');
+    const outside = client.onBehalfOf({ traceparent: '', untrusted: { source: 'web' } });
+    await outside.submit('review');
+    const { id } = await client.submit('other');
+    const ann = await model('ann', '2026', { operations: ['submitTask', ...all.map(({ id }) => id)] });
+    await ann.call('swarm.claim_task', { capabilities: ['review'] });
+    for (const operation of all) {
+      const given = Object.fromEntries(Object.keys(operation.params?.shape ?? {}).map((name) => [name, id]));
+      expect(`${operation.id} ${await ann.refused(`muster.${operation.id}`, given)}`).toMatch(/ FORBIDDEN.*untrusted/);
+    }
+    const own = await ann.call('muster.submitTask', { capability: 'other' });
+    expect(await ann.call('muster.cancelTask', { task_id: own.id })).toMatchObject({ cancelled: true });
+  });
 });
 
 it("releases a model's claimed question when the model leaves", async () => {

@@ -62,3 +62,29 @@ it.each(['stream', 'tree', 'artifact'])('marks a handler that reads the %s of a 
   expect(sources).toEqual([null, 'web']);
   await ann.stop();
 });
+
+it('marks a handler that reads with a blocking client of its own, and what that client submits', async () => {
+  const page = capability('write-page').handle((_, context) => context.markUntrusted('web').then(() => 'page'));
+  const ann = await agent('ann', page).start(client);
+  const outcome = await client.outcome(await client.submit('outer'));
+  const id = String(outcome.output);
+  await eventually(() => client.approve(id), Boolean);
+  expect([outcome.untrusted?.source, await client.result(id)]).toEqual(['web', 'web']);
+  await ann.stop();
+});
+
+it('passes the mark through a thread, to a listener and to a reader', async () => {
+  const thread = await client.result(await client.submit('talk'));
+  const [held] = await eventually(
+    () => client.approvals(),
+    (found) => found.length > 0,
+  );
+  await client.approve(held!.task);
+  expect(await client.result(held!.task)).toBe('web');
+  expect(await client.result(await client.submit('listen', { thread }))).toBe('web');
+});
+
+it('lets a marked handler cancel only its subtasks', async () => {
+  const other = await client.submit('unoffered');
+  expect(await client.result(await client.submit('cancel', { task: other.id }))).toEqual([true, 'FORBIDDEN']);
+});

@@ -37,7 +37,7 @@ export function membersOf(file: string, symbol: string): Member[] {
     while (!/[;{]$/.test(text) || opened(text.replace(/\{$/, '')) > 0) text += ` ${lines[++at]!.trim()}`;
     // The body of a method, or of an object type, ends at its own indentation.
     if (text.endsWith('{')) while (lines[at] !== '  }') at++;
-    const member = parse(text);
+    const member = comment[0]?.startsWith('@internal') === true ? undefined : parse(text);
     if (member !== undefined && !members.some(({ name }) => name.split('(')[0] === member.name.split('(')[0]))
       members.push({ ...member, says: firstParagraph(comment) });
     comment = [];

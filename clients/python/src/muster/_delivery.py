@@ -23,7 +23,7 @@ from ._threads import Message, message_of
 from ._time import parse_instant
 from ._transport import log, segment
 from ._untrusted import Delivery, current_work
-from ._votes import Vote, vote_of
+from ._votes import vote_of
 from .errors import MusterError
 
 T = TypeVar("T")
