@@ -41,7 +41,12 @@ export const newTenant = z.strictObject({
   concurrency,
   rate,
   burst,
-  role: role.exclude(['agent', 'admin']).default('operator').meta({ description: 'The role of its key.' }),
+  role: role
+    .exclude(['admin'])
+    .default('agent')
+    .meta({
+      description: 'The role of its key. agent: submits and reads. operator: also cancels, replays and approves.',
+    }),
   expires_in_seconds: z
     .union([z.number().positive().max(1e10), z.literal('never')])
     .default(90 * 86_400)

@@ -26,7 +26,7 @@ describe('on one Redis', () => {
     const key = (await muster(create, env)).out.trim();
     const [stored] = await w.client.instance.ports.apiKeys.list();
     expect(key).toContain(stored!.id);
-    expect(stored).toMatchObject({ role: 'operator', scope: { tenants: [tenant] } });
+    expect(stored).toMatchObject({ role: 'agent', scope: { tenants: [tenant] } });
     expect(await muster(create, env)).toMatchObject({ code: 0, out: '', err: expect.stringContaining('exists') });
     expect((await muster([...create, '--rate', '5/s'], env)).err).toContain('muster tenant set acme');
 

@@ -17,7 +17,10 @@ export function registerTenants(program: Command): void {
       .option('--burst <count>', 'how many attempts may start at once after an idle period');
   withAction(
     withSettings(named('create'))
-      .option('--role <role>', 'the role of its key: operator (default), viewer or guest')
+      .option(
+        '--role <role>',
+        'the role of its key: agent (default) submits and reads; operator also approves; viewer; guest',
+      )
       .option('--expires <duration>', "the lifetime of its key, such as 30d, or 'never'; default: 90d"),
     async () => (await module()).tenantCreate,
   );
