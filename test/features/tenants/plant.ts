@@ -54,7 +54,7 @@ const offers = [
       { text: marker, uses: ['a'], values: { a: marker } },
       token,
     );
-    const cache = new Answers(client.instance, { tenant, capability: 'talk', ttlMs: HOUR_MS, key: 'k' });
+    const cache = new Answers(client.instance, { tenant, capability: 'talk', ttlMs: HOUR_MS, key: 'k' }, client.marks);
     await cache.keep({ model: {}, digest: 'question' } as never, { answer: { content: [marker] } } as never);
     return action.id;
   }),
