@@ -52,7 +52,8 @@ export class RedisFormatStore implements FormatStore {
       const name = channel.slice(family.length);
       const [, format, registered] = /^#format:(\d+):(.+)$/.exec(name) ?? [];
       if (registered !== undefined) formats.set(registered, Number(format));
-      else if (!name.startsWith('#') && !formats.has(name)) formats.set(name, undefined);
+      // An API process subscribes for its HTTP agents, which read nothing themselves.
+      else if (!name.startsWith('#') && keepsStoreConnection(name) && !formats.has(name)) formats.set(name, undefined);
     }
     return [...formats.keys()].sort().map((name) => ({ name, format: formats.get(name) }));
   }

@@ -45,6 +45,11 @@ it('names released processes, and those without PostgreSQL, each with its remedy
   ]);
 });
 
+it('does not count an HTTP agent, on whose channel an API process listens', async () => {
+  await releasedClient('http:pager-abc123');
+  expect(await w.client.instance.ports.formats.behind(2)).toEqual([]);
+});
+
 it('reports no problem in an installation without PostgreSQL', async () => {
   await releasedClient('billing-abc123');
   expect(formatProblems(await w.client.instance.ports.formats.readers(), false)).toEqual([]);
