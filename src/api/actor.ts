@@ -46,5 +46,7 @@ export function originOf(call: { principal: Principal; traceparent: string; head
   };
   if (principal.kind === 'local') return agent === undefined ? place : { ...place, author: agent, isAgent: true };
   const author = agent ?? authorOf(principal);
-  return { ...place, caller: callerOf(principal), author, isAgent: isOnly(principal, 'agent'), scope: principal.scope };
+  // One subject may hold a token for each of several tenants.
+  const caller = [callerOf(principal), ...(principal.scope?.tenants?.toSorted() ?? [])].join(' ');
+  return { ...place, caller, author, isAgent: isOnly(principal, 'agent'), scope: principal.scope };
 }

@@ -13,7 +13,15 @@ import type { Route, RouteResponse } from './route.js';
  * These responses contain no payloads, only schemas and names that may resemble secrets, such as the lock
  * `token:refresh`.
  */
-const WITHOUT_PAYLOADS: ReadonlySet<string> = new Set(['agents', 'limits', 'locks', 'breakers', 'patterns', 'costs']);
+const WITHOUT_PAYLOADS: ReadonlySet<string> = new Set([
+  'access',
+  'agents',
+  'limits',
+  'locks',
+  'breakers',
+  'patterns',
+  'costs',
+]);
 
 /** Redaction takes ten times as long as serialization, so a longer response would delay all other requests. */
 const MAX_INLINE_LENGTH = 2_000_000;

@@ -1,15 +1,19 @@
 // Scoped credentials neither see nor change other work, through any route, and can do all that their own work needs.
+
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { WebSocket } from 'ws';
+import { originOf } from '../../src/api/actor.js';
 import { ROUTES } from '../../src/api/routes.js';
 import { ApiKeys, type KeyRequest } from '../../src/features/access/api-keys.js';
+import type { Principal } from '../../src/features/access/contract.js';
 import { openAccess } from '../../src/features/access/open.js';
 import { RedisKeyStore } from '../../src/features/access/redis-store.js';
 import { keysFor } from '../../src/features/catalog.js';
+import { Guest } from '../../src/features/exposure/guest.js';
 import { capability, workflow } from '../../src/index.js';
 import { openMcpAccess } from '../../src/mcp/access.js';
 import { Chance } from '../../src/testing/index.js';
@@ -47,7 +51,7 @@ const reaches = (id: string, status: string) =>
   );
 
 const offers = [
-  capability('echo', { expose: ['mcp'] }).handle((input) => input),
+  capability('echo', { expose: ['mcp', 'a2a'] }).handle((input) => input),
   capability('secret', { expose: ['mcp'] }).handle(async (input, context) => {
     const { text = '' } = input as { text?: string };
     context.log.info(text);
@@ -261,6 +265,7 @@ describe('a submission', () => {
   it.each<[Who, object, string]>([
     ['bits', { tenant: 'acme' }, "for 'bits', and not for 'acme'"],
     ['bits', { id: 'order-1' }, 'send an idempotency key instead'],
+    ['bits', { locks: ['env:bits/a', 'env:acme/b'] }, "share the lock 'env:acme/b'"],
     ['bits', { limits: ['customer:acme=1000'] }, "omit 'limits'"],
     ['bits', { parameters: { $undo: 'other' } }, 'is reserved'],
     ['bits', { capability: 'run-pattern' }, "must list 'run-pattern'"],
@@ -272,15 +277,15 @@ describe('a submission', () => {
     expect((await ask(who, 'POST /api/v1/runs', { id, tasks: [task] })).body.detail).toContain(why);
   });
 
-  it("shares its unique key, order key, locks and conversation only with the tenant's other submissions", async () => {
-    const task = { capability: 'nobody', unique: { key: 'k' }, order_key: 'k', locks: ['env:k'] };
+  it("shares its unique key, order key and conversation only with the tenant's other submissions", async () => {
+    const task = { capability: 'nobody', unique: { key: 'k' }, order_key: 'k' };
     const [first, other, again] = [
       await submit('acme', task),
       await submit('bits', task),
       await submit('backend', task),
     ];
     expect([other.id === first.id, again.id]).toEqual([false, other.id]);
-    expect(await fleet.client.task(other.id)).toMatchObject({ order_key: 'bits/k', locks: ['env:bits/k'] });
+    expect(await fleet.client.task(other.id)).toMatchObject({ order_key: 'bits/k' });
 
     const post = async (who: Who) => {
       const headers = { ...headersOf(who), 'idempotency-key': 'm1' };
@@ -289,6 +294,30 @@ describe('a submission', () => {
     };
     const [ofAcme, ofBits] = [await post('acme'), await post('bits')];
     expect([ofBits === ofAcme, await post('bits')]).toEqual([false, ofBits]);
+  });
+});
+
+describe('one subject with a token for each of two tenants', () => {
+  it('has separate idempotency keys and guest tasks', async () => {
+    const principalOf = (tenant: string): Principal => ({
+      id: 'ann',
+      kind: 'token',
+      roles: ['agent'],
+      scope: { tenants: [tenant] },
+    });
+    const submitAs = (tenant: string) =>
+      fleet.client
+        .onBehalfOf(originOf({ principal: principalOf(tenant), traceparent: '' }))
+        .submit('echo', {}, { idempotencyKey: 'k' });
+    const [first, other, again] = [await submitAs('acme'), await submitAs('bits'), await submitAs('bits')];
+    expect([other.id === first.id, again.id]).toEqual([false, other.id]);
+
+    const [ofAcme, ofBits] = ['acme', 'bits'].map(
+      (tenant) => new Guest(fleet.client.instance, 'a2a', { principal: principalOf(tenant), traceparent: '' }),
+    ) as [Guest, Guest];
+    const id = await ofAcme.submit('echo', {}, { idempotencyKey: 'k' });
+    expect(await ofBits.submit('echo', {}, { idempotencyKey: 'k' })).not.toBe(id);
+    await expect(ofBits.task(id)).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' });
   });
 });
 

@@ -53,6 +53,26 @@ export function changesNumber(written: string): boolean {
   return !Number.isFinite(read) || digitsOf(String(read)) !== digitsOf(written);
 }
 
+/** The JSON with quotes around each integer that parsing would round. It does not check the syntax. */
+export function quoteLongNumbers(text: string): string {
+  let [quoted, done] = ['', 0];
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code === QUOTE) {
+      at = endOfString(text, at);
+      if (at < 0) break;
+    } else if (code === 0x2d || (code >= 0x30 && code <= 0x39)) {
+      const from = at;
+      while (isOfNumber(text.charCodeAt(at + 1))) at++;
+      const written = text.slice(from, at + 1);
+      if (!/^-?\d{16,}$/.test(written) || !changesNumber(written)) continue;
+      quoted += `${text.slice(done, from)}"${written}"`;
+      done = at + 1;
+    }
+  }
+  return done === 0 ? text : quoted + text.slice(done);
+}
+
 /** The significant digits: without sign, point, exponent, and zeros at both ends. */
 function digitsOf(number: string): string {
   return number.replace(/e.*$/i, '').replace(/[-+.]/g, '').replace(/^0+/, '').replace(/0+$/, '');

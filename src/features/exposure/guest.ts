@@ -91,7 +91,8 @@ export class Guest {
     const spec = toSpec(capability, input, { budget, labels, tenant, limits: [limit] });
     const caller = `${this.#protocol}:${this.name}`;
     const key = options.idempotencyKey ?? instance.ports.names.name(20);
-    const id = idOfKey(key, caller);
+    // One subject may hold a token for each of several tenants.
+    const id = idOfKey(key, tenant === limit ? caller : `${caller} ${tenant}`);
     const isRepeat = options.idempotencyKey !== undefined && (await instance.ports.tasks.missing([id])).length === 0;
     if (!isRepeat) {
       // Checked first, so that refused calls do not use up the caller's daily limit.
@@ -116,7 +117,7 @@ export class Guest {
 
   /** The fleet's name for an id that the caller chose. No other caller can choose an id with the same name. */
   scoped(id: string): string {
-    return digestOf([this.#protocol, this.name, id]);
+    return digestOf([this.#protocol, this.name, id, ...(this.#scope?.tenants ?? [])]);
   }
 
   /** What the caller is shown of a capability's tasks. One that is no longer exposed reveals nothing. */
@@ -125,7 +126,8 @@ export class Guest {
   }
 
   owns(task: Task): boolean {
-    return isOwnedBy(task, this.name, this.#protocol);
+    const isOfTenant = this.#scope?.tenants?.some((tenant) => tenant === task.tenant) ?? true;
+    return isOfTenant && isOwnedBy(task, this.name, this.#protocol);
   }
 
   /** The task with its input and result. Rejects with TASK_NOT_FOUND, also if it belongs to someone else. */

@@ -1,10 +1,12 @@
 // What scoped credentials may submit. TaskCommands passes every task through confine().
+import type { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Scope } from '../access/contract.js';
 import { forbiddenCapability, tenantWithin } from '../access/rules.js';
-import { lockNames, orderKey, type SingleTaskSpec, uniqueness } from './contract.js';
+import { readResource } from '../locks/contract.js';
+import { orderKey, type SingleTaskSpec, uniqueness } from './contract.js';
 import { RUN_PATTERN } from './rules/of-pattern.js';
 import { undoneBy } from './rules/of-workflow.js';
 
@@ -13,36 +15,43 @@ const WHAT = 'Submitting this task';
 /** The fleet's name for a key that a tenant chose. A tenant's name has no slash, so two tenants never share one. */
 export const keyOfTenant = (tenant: string, key: string): string => `${tenant}/${key}`;
 
+/** The task with the tenant's own unique key and order key. Throws INVALID_INPUT if one becomes too long. */
+export function withKeysOf<Spec extends Pick<SingleTaskSpec, 'unique' | 'order_key'>>(
+  tenant: string,
+  spec: Spec,
+): Spec {
+  const { unique, order_key } = spec;
+  const what = `The task, with the prefix '${keyOfTenant(tenant, '')}' before its keys,`;
+  const own = (schema: z.ZodType<string>, key: string): string => validate(schema, keyOfTenant(tenant, key), what);
+  return {
+    ...spec,
+    ...(unique && { unique: { ...unique, key: own(uniqueness.shape.key, unique.key) } }),
+    ...(order_key && { order_key: own(orderKey, order_key) }),
+  };
+}
+
 /**
  * The task as it is stored for a caller with this scope: it belongs to one of the caller's tenants, and so do the keys
  * that it names. Throws FORBIDDEN or INVALID_INPUT.
  */
 export function confine<Spec extends SingleTaskSpec>(spec: Spec, scope: Scope | undefined): Spec {
   if (scope === undefined) return spec;
-  const { capability, unique, order_key, locks } = spec;
-  const why = forbiddenCapability(scope.capabilities, [capability]) ?? (scope.tenants && sharedUse(spec, scope));
+  const tenant = scope.tenants && tenantWithin(scope, spec.tenant, WHAT);
+  const why = forbiddenCapability(scope.capabilities, [spec.capability]) ?? (tenant && sharedUse(spec, tenant, scope));
   if (why !== undefined) throw Forbidden(WHAT, why);
-  const tenant = tenantWithin(scope, spec.tenant, WHAT);
-  if (tenant === undefined || scope.tenants === undefined) return spec;
-  const own = (key: string): string => keyOfTenant(tenant, key);
-  const withPrefix = `The task, with the prefix '${own('')}' before its keys,`;
-  return {
-    ...spec,
-    tenant,
-    unique: unique && { ...unique, key: validate(uniqueness.shape.key, own(unique.key), withPrefix) },
-    order_key: order_key && validate(orderKey, own(order_key), withPrefix),
-    locks:
-      locks &&
-      validate(
-        lockNames,
-        locks.map((lock) => lock.replace(':', `:${own('')}`)),
-        withPrefix,
-      ),
-  };
+  return tenant === undefined ? spec : withKeysOf(tenant, { ...spec, tenant });
 }
 
 /** How the task would reach something that all tenants share, or undefined if it does not. */
-function sharedUse({ capability, limits = [], parameters }: SingleTaskSpec, scope: Scope): string | undefined {
+function sharedUse(
+  { capability, limits = [], locks = [], parameters }: SingleTaskSpec,
+  tenant: string,
+  scope: Scope,
+): string | undefined {
+  // A lock is not renamed, because it would then not exclude the holders of the name that the caller gave.
+  const shared = locks.find((lock) => !readResource(lock)?.id.startsWith(keyOfTenant(tenant, '')));
+  if (shared !== undefined)
+    return `all tenants share the lock '${shared}'; name one of your own, such as '${shared.replace(':', `:${keyOfTenant(tenant, '')}`)}'`;
   if (limits.length > 0)
     return "all tenants share the keys of limits; omit 'limits', as those of the tenant apply anyway";
   if (undoneBy(parameters) !== undefined) return "the input field '$undo' is reserved";

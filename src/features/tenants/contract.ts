@@ -41,12 +41,9 @@ export const newTenant = z.strictObject({
   concurrency,
   rate,
   burst,
-  role: role
-    .exclude(['admin'])
-    .default('agent')
-    .meta({
-      description: 'The role of its key. agent: submits and reads. operator: also cancels, replays and approves.',
-    }),
+  role: role.exclude(['admin']).default('agent').meta({
+    description: 'The role of its key. agent: submits and reads. operator: also cancels, replays and approves.',
+  }),
   expires_in_seconds: z
     .union([z.number().positive().max(1e10), z.literal('never')])
     .default(90 * 86_400)
@@ -75,9 +72,9 @@ const time = z.iso.datetime();
 
 export const tenant = z.strictObject({
   name: tenantName,
-  status: z.enum(['available', 'short', 'spent']).meta({
+  status: z.enum(['available', 'short', 'spent', 'erasing']).meta({
     description:
-      'short: the rest of its budget has not covered a reservation. spent: its budget lets no further task start.',
+      'short: the rest of its budget has not covered a reservation. spent: its budget lets no further task start. erasing: its erasure is running, or was interrupted and must be repeated.',
   }),
   budget,
   per,

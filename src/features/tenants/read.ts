@@ -1,5 +1,7 @@
 // Describes tenants: their settings, the usage of the current period, and their keys.
+
 import { viewOf } from '../access/api-keys.js';
+import { isErased } from '../access/erased.js';
 import type { KeyRecord } from '../access/redis-store.js';
 import { exact } from '../budgets/contract.js';
 import { releaseAbandoned } from '../budgets/reservations.js';
@@ -35,9 +37,10 @@ async function describe(stores: Stores, record: TenantRecord, keys: KeyRecord[],
     unit,
     exact(Math.max(0, sum - amountOf(reserved, unit))),
   ]);
+  const status = isSpent(usage) ? 'spent' : usage.tenant!.hasStopped ? 'short' : 'available';
   return {
     name,
-    status: isSpent(usage) ? 'spent' : usage.tenant!.hasStopped ? 'short' : 'available',
+    status: (await isErased(stores, name)) ? 'erasing' : status,
     budget,
     per,
     on_budget_spent,

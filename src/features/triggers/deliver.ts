@@ -5,10 +5,12 @@
 //
 // The work is stored first, under a key derived from the delivery, and the receipt afterwards. After a crash between
 // the two, the redelivery finds the same work. The receipt recognizes a redelivery after that work has been deleted.
+
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
+import { isErased } from '../access/erased.js';
 import type { Instance } from '../instance.js';
 import { TASK_STATES } from '../tasks/contract.js';
 import { isFinalState } from '../tasks/rules/states.js';
@@ -16,7 +18,7 @@ import { type Untrusted, untrustedFrom } from '../tasks/untrusted/contract.js';
 import { findRoot, findTasks } from '../tasks/views/list.js';
 import { sendMessage } from '../workflows/outside.js';
 import type { EventTrigger, Recipient, TriggerDelivery } from './contract.js';
-import { type Arrival, reasonToIgnore, type Work, workOf } from './plan.js';
+import { type Arrival, reasonToIgnore, tenantOf, type Work, workOf } from './plan.js';
 import { labelsOf, loopProblem } from './rules.js';
 import type { Receipts, StoredTrigger } from './store.js';
 import { submitOnce } from './submit.js';
@@ -100,6 +102,9 @@ async function act(instance: Instance, trigger: StoredTrigger<EventTrigger>, inc
   const { spec } = trigger;
   const ignored = reasonToIgnore(spec, incoming) ?? loopProblem(spec.name, incoming.cause?.triggers ?? []);
   if (ignored !== undefined) return { outcome: 'ignored', reason: ignored };
+  const tenant = tenantOf(spec, incoming);
+  if (tenant !== undefined && (await isErased(instance.ports, tenant)))
+    return { outcome: 'ignored', reason: `the tenant ${tenant} was erased; 'muster tenant create' admits it again` };
   const receipts = await unusedReceipts(instance, trigger, incoming.receipts);
   if ('outcome' in receipts) return receipts;
   const work = workOf(spec, incoming);

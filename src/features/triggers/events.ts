@@ -19,7 +19,7 @@ export const triggerEvents = {
     level: 'info',
     message: (e) => `trigger ${e.trigger} submitted task ${e.task}: ${e.reason}`,
   }),
-  'trigger.failed': event<{ readonly trigger: string; readonly reason: string }>({
+  'trigger.failed': event<{ readonly trigger: string; readonly task?: string; readonly reason: string }>({
     level: 'warn',
     message: (e) => `trigger ${e.trigger} could not act on a webhook or event: ${e.reason}`,
   }),

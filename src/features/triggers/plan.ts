@@ -1,8 +1,10 @@
 // What a trigger does with an event: the work that its templates describe. Pure functions.
+
 import { InvalidInput } from '../../base/errors/errors.js';
 import { limitKey, show } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
 import { type Expression, expressionsIn, fill, parseExpression, type Scope, textOf } from '../patterns/template.js';
+import { withKeysOf } from '../tasks/confine.js';
 import { type EventTrigger, type Plan, plannedTask, recipient } from './contract.js';
 import { mismatch, type Path, pathsOfFilter } from './filter.js';
 
@@ -101,5 +103,9 @@ export function workOf({ task: given, pattern, send }: EventTrigger, arrival: Ar
     ...(task.labels && { labels: texts(task.labels) }),
     ...(task.order_key && { order_key: text(task.order_key) }),
   };
-  return { action: 'start', task: validate(plannedTask, filled, 'The task') };
+  const planned = validate(plannedTask, filled, 'The task');
+  if (planned.tenant === undefined) return { action: 'start', task: planned };
+  const own = withKeysOf(planned.tenant, planned);
+  // With a fixed tenant, the order key may be meant to match that of tasks from elsewhere.
+  return { action: 'start', task: planned.tenant === given.tenant ? { ...own, order_key: planned.order_key } : own };
 }

@@ -71,7 +71,7 @@ export async function storeDelivery(
   await needQueues({ ...ports, prefix: config.MUSTER_PREFIX }, [DELIVERY_CAPABILITY]);
   const origin = { traceparent, untrusted, isAgent: true, author: submitterOf(name) };
   const stored = await submitOnce(instance, name, key, task, origin);
-  if (outcome === 'failed') emitter.emit('trigger.failed', { trigger: name, reason: reason! });
+  if (outcome === 'failed') emitter.emit('trigger.failed', { trigger: name, task: stored.id, reason: reason! });
   return log({ outcome, reason, task: stored.id });
 }
 
@@ -128,7 +128,7 @@ async function run(instance: Instance, { grant, message, traceparent }: ClaimedT
   if (!retryable && !isLogged) {
     const entry = entryOf(instance, stored, { outcome: 'failed', reason: tried.reason, task: grant.id });
     await ports.triggers.record(name, entry);
-    emitter.emit('trigger.failed', { trigger: name, reason: entry.reason! });
+    emitter.emit('trigger.failed', { trigger: name, task: grant.id, reason: entry.reason! });
   }
   return failedWith(DeliveryFailed(name, tried.reason.replace(/\.$/, '')), {
     retryable: tried.obstacle !== 'invalid',

@@ -1,7 +1,7 @@
 // Receives a webhook: reads it, verifies it, and passes it to its trigger. Nothing is parsed before it is verified.
 import { UnreadableRequest } from '../../base/errors/http-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
-import { readJson, unsafeKeyIn } from '../../base/json/parse.js';
+import { quoteLongNumbers, readJson, unsafeKeyIn } from '../../base/json/parse.js';
 import { secretFromEnv } from '../../base/process/secrets.js';
 import { isStoreFull } from '../../base/redis/memory.js';
 import type { Instance } from '../instance.js';
@@ -87,7 +87,8 @@ async function readEvent(instance: Instance, name: string, when: WebhookConditio
     const json = jsonIn(body);
     if ('problem' in json) return unreadable(json.problem);
     webhook.beforeParsing(json.text);
-    const read = readJson(json.text);
+    // The sender cannot be asked to quote its 64-bit ids.
+    const read = readJson(quoteLongNumbers(json.text));
     if ('problem' in read) return unreadable(read.problem);
     const danger = unsafeKeyIn(read.value);
     return danger === undefined ? { event: read.value, bodyDigest: digest(body) } : unreadable(danger);

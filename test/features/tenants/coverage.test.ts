@@ -17,7 +17,7 @@ const REDIS = {
     'journal keptDecisions outbox feed streamCopy blobs blobTrees blobChecks answer helped given trials notifications',
     'budget budgetReservations taskCosts spenders spendingSteps dayCosts dayValues daySplits daySplitBucket',
     'graphs graph graphNames workflow workflowLog workflowOnce workflows workflowsUnderway workflowChecks',
-    'outputRecords outputState outputIndex outputDue outputUnmerged archived',
+    'outputRecords outputState outputIndex outputDue outputUnmerged archived chartPeriod triggerLog',
   ),
   emptiedByCancelling: words(
     'orderQueue withheld suspended approvals ready timers deadlines releasing using turns waiting resumed lane lanes',
@@ -27,7 +27,7 @@ const REDIS = {
   onlyIdsDigestsAndCounts: words(
     'orderCounter probes chosen leftovers lent redriven discarded successes expertise appendedDecision charge',
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
-    'chartPeriod autonomy routing triggerActivity triggerLog triggerReceipt triggerRate notified outputPosition',
+    'autonomy routing triggerActivity triggerReceipt triggerRate notified outputPosition',
     'archiveDue erasure streamCopier stoppedTenants',
   ),
   ofTheInstallation: words(

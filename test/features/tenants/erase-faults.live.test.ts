@@ -72,6 +72,61 @@ it('erases in the background over HTTP, for an admin', async () => {
   }
 });
 
+it('lets compensation run, reaches triggers and charts, and starts nothing for the tenant afterwards', async () => {
+  w = await world();
+  const { client } = w;
+  const api = await serving(client);
+  const undone: string[] = [];
+  const books = workflow('books', async (_, flow) => {
+    await flow.step('book', () => markerOf(A), { undo: (booking) => void undone.push(booking) });
+    await flow.event('never');
+  });
+  try {
+    await Promise.all([w.manager(), w.join('ann', [books, later])]);
+    await client.tenants.create({ name: A });
+    const task = { capability: 'later', tenant: '${event.data.org}', locks: ['${event.data.lock}'] };
+    await client.triggers.set({ name: 'orders', when: { topic: 'order.placed' }, task });
+    await client.triggers.set({ name: 'own', when: { topic: 'other' }, task: { capability: 'later', tenant: A } });
+    const log = () => client.instance.ports.triggers.deliveries('orders');
+    await eventually(
+      () => client.instance.ports.triggers.find('orders'),
+      (stored) => stored?.isSubscribed === true,
+    );
+    await client.onBehalfOf({ traceparent: '', tenant: A }).publish('order.placed', { org: A, lock: markerOf(A) });
+    await w.until('trigger.failed', { trigger: 'orders' });
+    await client.result(await client.submit('later', {}, { tenant: B, labels: { plan: 'plan-gold' } }));
+    const booking = await client.submit('books', {}, { tenant: A, labels: { email: markerOf(A), plan: 'plan-gold' } });
+    await waitsFor(w, booking.id, '#event');
+    await eventually(
+      async () => kindsOf((await placesWith(w, markerOf(A)))[0]!),
+      (kinds) => ['redis chart', 'redis trigger-log'].every((kind) => kinds.includes(kind)),
+    );
+
+    const erased = erase(A);
+    await eventually(
+      () => client.tenants.get(A),
+      ({ status }) => status === 'erasing',
+    );
+    expect(await erased).toMatchObject({
+      status: 'completed',
+      counts: { triggers: 1, deliveries: 1 },
+    });
+    expect(undone).toEqual([markerOf(A)]);
+    const [left, shared] = await placesWith(w, markerOf(A), 'plan-gold');
+    expect([left, kindsOf(shared!)]).toEqual([[], expect.arrayContaining(['redis chart'])]);
+
+    const outcomeOfNext = async (count: number) => {
+      await client.publish('order.placed', { org: A, lock: 'env:live' });
+      return (await eventually(log, (entries) => entries.length === count))[0]!.outcome;
+    };
+    expect(await outcomeOfNext(1)).toBe('ignored');
+    await client.tenants.create({ name: A });
+    expect(await outcomeOfNext(2)).toBe('started');
+  } finally {
+    await api.stop();
+  }
+});
+
 it('reaches packs, parked messages, waiting events and what outlives a task, and reports an unreachable blob store', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'muster-blobs-'));
   w = await world({

@@ -218,6 +218,28 @@ it('starts a redelivery once more after the trigger was removed, or corrected be
   expect(third.task).not.toBe(second.task);
 });
 
+it("keeps one tenant's unique key and order key from another's", async () => {
+  const task = {
+    capability: 'deploy',
+    tenant: '${event.org}',
+    unique: { key: 'pr-${event.pr}' },
+    order_key: 'pr-${event.pr}',
+  };
+  const { post, tasks } = await hook({ task });
+  const outcomes = [];
+  for (const [i, org] of ['acme', 'bits', 'bits'].entries())
+    outcomes.push((await post(fromGitHub({ org, pr: 7, i }))).body.outcome);
+  expect(outcomes).toEqual(['started', 'started', 'duplicate']);
+  expect((await tasks()).map(({ order_key }) => order_key).sort()).toEqual(['acme/pr-7', 'bits/pr-7']);
+});
+
+it('passes on an integer that a number cannot hold as a string', async () => {
+  const { post, tasks } = await hook({ task: { capability: 'deploy' } });
+  await post(fromGitHub('{"ids":[8202522731445525542,-8202522731445525542,7],"text":"\\" 8202522731445525542"}'));
+  const parameters = { ids: ['8202522731445525542', '-8202522731445525542', 7], text: '" 8202522731445525542' };
+  expect(await tasks()).toMatchObject([{ parameters }]);
+});
+
 it('evaluates the tenant, locks, limits and unique key', async () => {
   const task = {
     capability: 'deploy',

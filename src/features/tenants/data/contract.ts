@@ -7,9 +7,12 @@ const count = (description: string) => z.int().meta({ description });
 const counts = z.strictObject({
   api_keys: count('API keys that are restricted to this tenant alone. They are revoked.'),
   schedules: count('Schedules that submit its tasks.'),
+  triggers: count('Triggers whose task names this tenant literally.'),
   unfinished: count('Unfinished tasks. They are cancelled first, and also count as tasks.'),
   messages: count('Task messages in RabbitMQ.'),
   events: count('Entries of the event feed.'),
+  deliveries: count('Entries in the logs of triggers.'),
+  chart_series: count('Series of charts, by a label value that no other stored task has.'),
   decisions: count('Decisions in the journal. Their reasons and details are erased.'),
   dead_letters: count('Dead letters.'),
   notifications: count('Notifications about its work.'),

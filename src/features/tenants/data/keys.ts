@@ -4,7 +4,7 @@ import { key } from '../../../base/redis/keys.js';
 export const erasureKeys = {
   erasure: key(
     (tenant: string, kind: string) => `erasure:${kind}:${tenant}`,
-    'string per tenant, for its last erasure and its last dry run; JSON of the status and counts; TTL 7 days',
+    'string per tenant, for its last erasure and its last dry run; JSON of the status and counts; a dry run has a TTL of 7 days',
   ),
   streamCopy: key(
     'erasure:#copy',

@@ -1,9 +1,11 @@
 // TenantData on Redis.
+
 import type { Redis } from 'ioredis';
 import { chronologicalKey } from '../../../base/paging.js';
 import type { Command } from '../../../base/redis/commands.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, loadScript, type Script } from '../../../base/redis/script.js';
+import { systemClock } from '../../../base/time/clock.js';
 import { deleting, layoutsOf } from '../../archive/layout.js';
 import type { Keys } from '../../catalog.js';
 import { type Chain, erasedContent, isErasable, toEntry } from '../../journal/chain.js';
@@ -14,15 +16,17 @@ import { SESSION } from '../../sessions/keys.js';
 import { RUN } from '../../tasks/keys.js';
 import { ERASE } from '../../tasks/redis/scripts.js';
 import { THREAD } from '../../threads/keys.js';
+import { LABEL, partsOf, RANGES } from '../../throughput/charts/measures.js';
 import { VOTE } from '../../votes/keys.js';
 import type { Erasure } from './contract.js';
 import { costsIn, treeCosts } from './redis-costs.js';
 import { inPages, Keyspace, PAGE } from './redis-keyspace.js';
 import { rewriteStream } from './rewrite-stream.js';
 import type { Conversation, Fields, Found, TenantData } from './store.js';
+import { selected } from './visit.js';
 
 const FORGET_OUTPUT = loadScript('features/tenants/data', 'forget-output', ['../../output/common']);
-const ERASURE_MS = 7 * 86_400_000;
+const DRY_RUN_MS = 7 * 86_400_000;
 
 export interface TenantDataOptions {
   readonly retention: RetentionStore;
@@ -220,6 +224,40 @@ export class RedisTenantData implements TenantData {
       }
   }
 
+  async deliveries(trigger: string, owns: (task: unknown) => Promise<boolean>): Promise<Found> {
+    const log = this.#space.keys.triggerLog(trigger, 'deliveries');
+    const entries = await this.#space.read<string[]>('LRANGE', log, 0, -1);
+    const own = await selected(entries, (text) => owns(JSON.parse(text).task));
+    return {
+      count: own.length,
+      lines: () => own.map((text) => ({ kind: 'delivery', trigger, delivery: JSON.parse(text) })),
+      erase: () => this.#space.removeItems(log, own),
+    };
+  }
+
+  async labelSeries(): Promise<Set<string>> {
+    const names = new Set<string>();
+    for await (const { series } of this.#chartFields()) if (partsOf(series)[0]?.startsWith(LABEL)) names.add(series);
+    return names;
+  }
+
+  async deleteSeries(names: ReadonlySet<string>): Promise<void> {
+    for await (const { key, field, series } of this.#chartFields())
+      if (names.has(series)) await this.#space.write([['HDEL', key, field]]);
+  }
+
+  async *#chartFields(): AsyncGenerator<{ key: string; field: string; series: string }> {
+    for (const [range, { periodMs, periods }] of Object.entries(RANGES)) {
+      const last = Math.floor(systemClock.now() / periodMs);
+      // One more period at each end allows for the clocks of other processes.
+      for (let period = last - periods - 1; period <= last + 1; period++) {
+        const key = this.#space.keys.chartPeriod(range, String(period));
+        for await (const page of this.#space.fields(key))
+          for (const [field] of page) yield { key, field, series: field.slice(field.indexOf(' ') + 1) };
+      }
+    }
+  }
+
   deleteBreaker(name: string): Promise<void> {
     const { keys } = this.#space;
     return this.#space.write([
@@ -259,7 +297,8 @@ export class RedisTenantData implements TenantData {
 
   saveErasure(erasure: Erasure): Promise<void> {
     const key = this.#erasureKey(erasure.tenant, erasure.dry_run);
-    return this.#space.write([['SET', key, JSON.stringify(erasure), 'PX', ERASURE_MS]]);
+    // The record of a real erasure stays, so that triggers keep ignoring the tenant.
+    return this.#space.write([['SET', key, JSON.stringify(erasure), ...(erasure.dry_run ? ['PX', DRY_RUN_MS] : [])]]);
   }
 
   #erasureKey(tenant: string, dryRun: boolean): string {

@@ -1,9 +1,12 @@
 // The first stages of a walk: everything that would create further data of the tenant.
+
 import { errorRecord } from '../../../base/errors/record.js';
 import { ApiKeys } from '../../access/api-keys.js';
 import { NOTIFY_CAPABILITY, type Notification, sealedNotification } from '../../notifications/contract.js';
 import { submitNotification } from '../../notifications/submit.js';
 import { isFinal, type Task } from '../../tasks/contract.js';
+import { hasUndoKey } from '../../tasks/rules/of-workflow.js';
+import { Triggers } from '../../triggers/client.js';
 import { selected, taskPages, type Visit } from './visit.js';
 
 /** What the tenant's tasks show about the messages that they may have left in RabbitMQ. */
@@ -42,6 +45,19 @@ export async function visitSchedules({ instance: { ports }, tenant, found }: Vis
       });
 }
 
+export async function visitTriggers({ instance, tenant, actor, found }: Visit): Promise<void> {
+  for (const { spec } of await instance.ports.triggers.list())
+    if (spec.task.tenant === tenant)
+      await found('triggers', {
+        count: 1,
+        lines: () => [{ kind: 'trigger', trigger: spec }],
+        erase: () => new Triggers(instance, actor).remove(spec.name),
+      });
+}
+
+/** Compensation undoes effects outside Muster, such as a payment, so it runs before its workflow is erased. */
+export const isOfCompensation = ({ id, parent }: Task): boolean => hasUndoKey(id) || hasUndoKey(parent ?? '');
+
 /** Whether a message of the task may still be in a queue. An agent that finds no record for a message runs the task. */
 export function mayBeQueued({ status, reason, attempt, ready_at, submitted_priority }: Task): boolean {
   if (submitted_priority !== undefined) return true;
@@ -57,7 +73,10 @@ export async function visitUnfinished(visit: Visit): Promise<Survey> {
     const unfinished = own.filter(({ status }) => !isFinal(status));
     const erase = async (): Promise<void> => {
       for (const task of unfinished) await beforeCancel?.(task);
-      await cancel(visit, unfinished);
+      await cancel(
+        visit,
+        unfinished.filter((task) => !isOfCompensation(task)),
+      );
     };
     await found('unfinished', { count: beforeCancel === undefined ? unfinished.length : 0, erase });
     if (unfinished.length > 0) survey.lastEnd = await instance.ports.schedules.now();

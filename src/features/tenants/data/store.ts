@@ -49,6 +49,11 @@ export interface TenantData extends PartitionData {
   deleteConversation(kind: Conversation, id: string): Promise<void>;
   /** Also the answers that an earlier version cached without naming their tenant; these have no lines. */
   answers(tenant: string): AsyncIterable<Found>;
+  /** The entries of a trigger's log whose task `owns` accepts. */
+  deliveries(trigger: string, owns: (task: unknown) => Promise<boolean>): Promise<Found>;
+  /** The names of the series of charts that are about a label. */
+  labelSeries(): Promise<Set<string>>;
+  deleteSeries(names: ReadonlySet<string>): Promise<void>;
   deleteBreaker(name: string): Promise<void>;
   /** Removes the data of the events that `owns` accepts. Their names, times and positions in the feed remain. */
   eraseEvents(owns: (event: Fields) => Promise<boolean>): Promise<void>;

@@ -98,6 +98,8 @@ const runOf = (id: string): string => splitTaskId(id).run;
 async function wholeRuns({ instance }: Visit, tasks: readonly string[]) {
   const sizes = new Map<string, number>();
   for (const id of tasks) if (runOf(id) !== id) sizes.set(runOf(id), (sizes.get(runOf(id)) ?? 0) + 1);
+  // A standalone task has the id of its run, which gains tasks such as its compensation.
+  for (const id of tasks) if (sizes.has(id)) sizes.set(id, sizes.get(id)! + 1);
   const runs = { whole: [] as string[], isPartial: false };
   for (const [id, size] of sizes) {
     const run = await instance.ports.tasks.findRun(id);

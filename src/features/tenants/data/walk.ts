@@ -2,6 +2,7 @@
 //
 // Invariant: a record is visited before the one through which it is attributed to the tenant, and an error ends the
 // walk. An erasure can therefore be interrupted at any point, and the next one finds everything that is left.
+
 import { sleep } from '../../../base/time/clock.js';
 import type { Instance } from '../../instance.js';
 import { isFinal, type Task } from '../../tasks/contract.js';
@@ -10,7 +11,16 @@ import { visitHistories, visitLetters } from './letters.js';
 import { Ownership } from './ownership.js';
 import { visitQueues } from './queues.js';
 import { visitBreakers, visitConversations, visitCosts, visitDecisions, visitEvents } from './records.js';
-import { mayBeQueued, type Survey, visitKeys, visitSchedules, visitUnfinished } from './stop.js';
+import {
+  isOfCompensation,
+  mayBeQueued,
+  type Survey,
+  visitKeys,
+  visitSchedules,
+  visitTriggers,
+  visitUnfinished,
+} from './stop.js';
+import { visitCharts, visitDeliveries } from './traces.js';
 import { visitNotifications, visitStaleRows, visitTrees } from './trees.js';
 import { dataOf, type Visit, type Visitor } from './visit.js';
 
@@ -32,10 +42,13 @@ export async function walkTenant(instance: Instance, tenant: string, visitor: Vi
 
   await visitKeys(visit);
   await visitSchedules(visit);
+  await visitTriggers(visit);
   const survey = purpose === 'export' ? undefined : await visitUnfinished(visit);
   const isSettled = survey === undefined ? () => true : await emptyQueues(visit, survey);
 
   await visitEvents(visit);
+  await visitDeliveries(visit);
+  if (purpose !== 'export' && survey?.tasks !== 0) await visitCharts(visit);
   await visitDecisions(visit);
   await visitHistories(visit);
   await visitLetters(visit);
@@ -78,6 +91,15 @@ async function emptyQueues(visit: Visit, survey: Survey): Promise<(task: Task) =
   const reported = new Set<string>();
   return (task) => {
     const { id, capability, status, finished_at, started_at = '', ready_at = '' } = task;
+    if (!isFinal(status) && isOfCompensation(task)) {
+      if (!reported.has(id))
+        visit.problem({
+          what: `The compensation '${id}' of a cancelled workflow has not finished`,
+          next: `Repeat this when it has, or give it up with 'muster task cancel ${id}'`,
+        });
+      reported.add(id);
+      return false;
+    }
     // A task of a run that was never completely submitted cannot be cancelled, and never runs.
     const endedAt = Date.parse(finished_at ?? task.submitted_at);
     if ((!isFinal(status) && status !== 'blocked') || endedAt > now - QUIET_MS) return false;
