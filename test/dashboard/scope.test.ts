@@ -82,7 +82,7 @@ describeInBrowser('a scoped login', () => {
 
   it("opens on the tenant's work and budget, and has no screen about the fleet", async () => {
     const { page, failed } = await signIn({ tenants: ['acme'] }, '/ui/fleet');
-    await page.getByText('of $50.00 spent this month').waitFor();
+    await page.getByText('$12.50 of $50.00 spent this month').waitFor();
     await page.getByText('for tenant acme').waitFor();
     await page.getByRole('link', { name: /^order/ }).waitFor();
     expect(await page.locator('nav a').allTextContents()).toEqual([
@@ -127,7 +127,7 @@ describeInBrowser('a scoped login', () => {
     await check(page, 'unscoped');
     await page.getByLabel('Tenant').fill('bits');
     await page.keyboard.press('Enter');
-    await page.getByText('of $50.00 spent this month').waitFor();
+    await page.getByText('$12.50 of $50.00 spent this month').waitFor();
     await open(page, 'Fleet');
     await open(page, 'Approvals');
     await page.getByRole('heading', { name: '1 request is waiting for approval.' }).waitFor();
