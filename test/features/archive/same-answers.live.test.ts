@@ -35,10 +35,11 @@ describeWithPostgres('the archive', () => {
   /** A change that changes nothing. */
   const restore = (some = roots) =>
     Promise.all(some.map((root) => w.client.instance.ports.tasks.forget(root, ['none'])));
-  /** As if every lease had ended. */
-  async function endLeases(): Promise<void> {
+  /** As if every lease had ended a minute ago. An hour after that, the world's manager would move the trees too. */
+  const endLeases = () => makeDue(Date.now() - 60_000);
+  async function makeDue(since: number): Promise<void> {
     const due = `${w.keyPrefix}:once:#archive-due`;
-    for (const root of await w.redis.zrange(due, 0, '-1')) await w.redis.zadd(due, 'XX', 0, root);
+    for (const root of await w.redis.zrange(due, 0, '-1')) await w.redis.zadd(due, 'XX', since, root);
   }
 
   it('gives the same answers as Redis, leaves nothing there, and restores every key', async () => {
@@ -178,7 +179,8 @@ describeWithPostgres('the archive', () => {
 
   it('tells an operator how many runs are overdue', async () => {
     const problems = () => archiveProblems(w.client.instance.ports);
-    await restore().then(endLeases);
+    await restore();
+    await makeDue(0);
     expect(await problems()).toMatchObject([{ cause: `${roots.length} finished runs are overdue for the archive` }]);
     await archiveAll(w);
     expect(await problems()).toEqual([]);
