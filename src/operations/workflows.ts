@@ -347,7 +347,7 @@ const postOrStartWorkflow = operation({
     const { workflows } = origin === undefined ? client : client.onBehalfOf(origin);
     const tenant = tenantWithin(origin?.scope, named, "'postOrStartWorkflow'");
     // Receipts are stored under the key, apart from the task.
-    const own = tenant === undefined ? key : keyOfTenant(tenant, key);
+    const own = origin?.scope?.tenants === undefined ? key : keyOfTenant(tenant!, key);
     const conversation = { workflow: type, key: own, input, tenant, ...rootOptions(root) };
     return { workflow_id: await workflows.postOrStart(conversation, inbox, data, { idempotencyKey }) };
   },

@@ -297,6 +297,14 @@ describe('a submission', () => {
   });
 });
 
+it("the SDK refuses to post into another tenant's conversation", async () => {
+  const post = (tenant: string, idempotencyKey: string) =>
+    fleet.client.workflows.postOrStart({ workflow: 'chat', key: 'shared', tenant }, 'in', 1, { idempotencyKey });
+  const id = await post('acme', 'm1');
+  for (const message of ['m1', 'm2']) await expect(post('bits', message)).rejects.toThrow("as in 'bits/shared'");
+  expect(await post('acme', 'm2')).toBe(id);
+});
+
 describe('one subject with a token for each of two tenants', () => {
   it('has separate idempotency keys and guest tasks', async () => {
     const principalOf = (tenant: string): Principal => ({

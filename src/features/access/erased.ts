@@ -1,4 +1,4 @@
-// Whether a tenant has been erased, so that nothing starts new work for it by itself.
+// Whether a tenant has been erased, so that triggers start no new work for it.
 
 import type { Stores } from '../stores.js';
 

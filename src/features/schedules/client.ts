@@ -39,13 +39,16 @@ export class Schedules {
   /**
    * Stores a schedule. Managers submit a task at each occurrence. Rejects with INVALID_INPUT, or with SCHEDULE_EXISTS
    * unless `replace` is set. A replaced schedule keeps its counters and its paused state. It also keeps its next
-   * occurrence if the interval or cron expression is unchanged, so a program can add its schedules at every start.
+   * occurrence if the interval or cron expression is unchanged, so a program can add its schedules at every start. Its
+   * tasks belong to the tenant of the handler that adds it, unless they name one.
    */
   async add(spec: ScheduleSpec, options: { readonly replace?: boolean } = {}): Promise<Schedule> {
     checkOptions('schedules.add', options, { replace: true });
     const { schedules } = this.#instance.ports;
     checkJson(spec, 'The schedule');
-    const checked = validateSchedule(spec, await schedules.now(), this.#limits);
+    const tenant = spec?.task?.tenant ?? this.#origin?.tenant;
+    const owned = tenant === undefined ? spec : { ...spec, task: { ...spec.task, tenant } };
+    const checked = validateSchedule(owned, await schedules.now(), this.#limits);
     const { name, task } = checked.spec;
     const replace = options.replace === true;
     const before = replace ? await schedules.find(name) : undefined;

@@ -80,14 +80,16 @@ export class Workflows {
   readonly #instance: Instance;
   readonly #identity: string;
   readonly #isAgent: boolean;
+  readonly #tenant: string | undefined;
   readonly #submit: WorkflowsDeps['submit'];
   readonly #marks: CallerMark;
 
   /** Use client.workflows. */
-  constructor(instance: Instance, { identity, isAgent, submit, marks }: WorkflowsDeps) {
+  constructor(instance: Instance, { identity, isAgent, tenant, submit, marks }: WorkflowsDeps) {
     this.#instance = instance;
     this.#identity = identity;
     this.#isAgent = isAgent;
+    this.#tenant = tenant;
     this.#submit = submit;
     this.#marks = marks;
   }
@@ -286,7 +288,7 @@ export class Workflows {
   /**
    * Posts a message to the workflow of a conversation, and starts that workflow first unless it is running. Concurrent
    * callers start one workflow. If the last workflow of the conversation has ended, the call starts another. Resolves
-   * to the id of the workflow.
+   * to the id of the workflow. Rejects with INVALID_INPUT if that workflow is another tenant's.
    */
   async postOrStart(conversation: Conversation, inbox: string, data?: unknown, options?: PostOptions): Promise<string> {
     const { workflow, key, input, ...submitOptions } = conversation;
@@ -295,12 +297,23 @@ export class Workflows {
     const once = validate(messageKey.optional(), options?.idempotencyKey, 'The idempotency key');
     const type = validate(nameSchema, typeof workflow === 'string' ? workflow : workflow?.name, 'The workflow');
     const store = this.#instance.ports.workflows;
-    const hasMessage = (id: string): Promise<boolean> => hasAccepted(this.#instance, id, inbox, once!);
+    const { tenant = this.#tenant } = conversation;
+    const checkTenant = async (id: string): Promise<void> => {
+      const [found] = tenant === undefined ? [] : await this.#instance.ports.tasks.findTreeTasks([id]);
+      if ((found?.tenant ?? tenant) === tenant) return;
+      const why = `another tenant has a conversation with this key; put the tenant into it, as in '${tenant}/${key}'`;
+      throw InvalidInput('The key of the conversation', why);
+    };
+    const hasMessage = async (id: string): Promise<boolean> => {
+      await checkTenant(id);
+      return hasAccepted(this.#instance, id, inbox, once!);
+    };
     for (let tries = 1; ; tries++) {
       const receipt = once === undefined ? undefined : await readReceipt(store, [type, key, inbox, once]);
       const earlier = receipt?.workflow;
       if (earlier !== undefined && (await hasMessage(earlier))) return earlier;
       const task = await this.#submit(workflow as string, input, { ...submitOptions, unique });
+      if (task.deduplicated) await checkTenant(task.id);
       if (receipt !== undefined && earlier !== task.id) {
         // A concurrent call may have posted it before the earlier workflow ended.
         if (earlier !== undefined && (await hasMessage(earlier))) return earlier;

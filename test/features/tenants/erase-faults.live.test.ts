@@ -10,7 +10,7 @@ import { erasedContent, isErasable } from '../../../src/features/journal/chain.j
 import { journalOf } from '../../../src/features/stores.js';
 import { startErasure } from '../../../src/features/tenants/data/erase.js';
 import { rewriteStream } from '../../../src/features/tenants/data/rewrite-stream.js';
-import { capability, workflow } from '../../../src/index.js';
+import { capability, NonRetryableError, workflow } from '../../../src/index.js';
 import { authenticator, bearer } from '../../api/role-keys.js';
 import { environmentOf, json } from '../../cli/terminal.js';
 import { deleteKeys } from '../../support/delete-keys.js';
@@ -40,10 +40,10 @@ it('erases in the background over HTTP, for an admin', async () => {
   const [admin, operator] = [{ headers: bearer('admin.a') }, { headers: bearer('operator.o') }];
   const path = `/api/v1/tenants/${A}`;
   await w.client.tenants.create({ name: A });
-  await w.client.schedules.add({
+  await w.client.onBehalfOf({ traceparent: '', tenant: A }).schedules.add({
     name: 'nightly',
     cron: '@yearly',
-    task: { capability: 'work', tenant: A, parameters: markerOf(A) },
+    task: { capability: 'work', parameters: markerOf(A) },
   });
   try {
     expect((await api.ask(`GET ${path}/export`, { headers: bearer('viewer.v') })).status).toBe(403);
@@ -125,6 +125,24 @@ it('lets compensation run, reaches triggers and charts, and starts nothing for t
   } finally {
     await api.stop();
   }
+});
+
+it('deletes nothing until the dead letter of a failed compensation is discarded', async () => {
+  w = await world();
+  const books = workflow('books', async (_, flow) => {
+    await flow.step('book', () => markerOf(A), { undo: () => Promise.reject(new NonRetryableError('no refund')) });
+    await flow.event('never');
+  });
+  await Promise.all([w.manager(), w.join('ann', [books])]);
+  const { id } = await w.client.submit('books', {}, { tenant: A });
+  await waitsFor(w, id, '#event');
+  expect((await erase(A)).problems).toMatchObject([
+    { what: `The compensation '${id}.undo-1' of a workflow has failed` },
+  ]);
+  expect((await w.client.workflows.steps(id))[0]).toMatchObject({ output: markerOf(A) });
+  await json(['dlq', 'discard', `${id}.undo-1`, '--because', 'refunded'], environmentOf(w));
+  expect((await erase(A)).status).toBe('completed');
+  expect(await placesWith(w, markerOf(A))).toEqual([[]]);
 });
 
 it('reaches packs, parked messages, waiting events and what outlives a task, and reports an unreachable blob store', async () => {

@@ -17,6 +17,8 @@ export interface Survey {
   /** Of the tasks that mayBeQueued(). */
   readonly capabilities: Set<string>;
   readonly agents: Set<string>;
+  /** The ids of the compensation tasks that have not completed. */
+  readonly compensations: string[];
 }
 
 const CANCEL_BATCH_SIZE = 50;
@@ -56,7 +58,7 @@ export async function visitTriggers({ instance, tenant, actor, found }: Visit): 
 }
 
 /** Compensation undoes effects outside Muster, such as a payment, so it runs before its workflow is erased. */
-export const isOfCompensation = ({ id, parent }: Task): boolean => hasUndoKey(id) || hasUndoKey(parent ?? '');
+const isOfCompensation = ({ id, parent }: Task): boolean => hasUndoKey(id) || hasUndoKey(parent ?? '');
 
 /** Whether a message of the task may still be in a queue. An agent that finds no record for a message runs the task. */
 export function mayBeQueued({ status, reason, attempt, ready_at, submitted_priority }: Task): boolean {
@@ -68,7 +70,7 @@ export function mayBeQueued({ status, reason, attempt, ready_at, submitted_prior
 /** Cancels each task on its own, since a subtask may belong to another tenant. */
 export async function visitUnfinished(visit: Visit): Promise<Survey> {
   const { instance, tenant, found } = visit;
-  const survey: Survey = { tasks: 0, lastEnd: 0, capabilities: new Set(), agents: new Set() };
+  const survey: Survey = { tasks: 0, lastEnd: 0, capabilities: new Set(), agents: new Set(), compensations: [] };
   const stop = async (own: readonly Task[], beforeCancel?: (task: Task) => Promise<void>): Promise<void> => {
     const unfinished = own.filter(({ status }) => !isFinal(status));
     const erase = async (): Promise<void> => {
@@ -82,6 +84,7 @@ export async function visitUnfinished(visit: Visit): Promise<Survey> {
     if (unfinished.length > 0) survey.lastEnd = await instance.ports.schedules.now();
     for (const task of own) {
       survey.tasks += 1;
+      if (hasUndoKey(task.id) && task.status !== 'completed') survey.compensations.push(task.id);
       if (task.finished_at !== undefined) survey.lastEnd = Math.max(survey.lastEnd, Date.parse(task.finished_at));
       // The end of a dependency can make an unfinished task ready before it is cancelled.
       if (isFinal(task.status) && !mayBeQueued(task)) continue;

@@ -7,19 +7,12 @@ import { sleep } from '../../../base/time/clock.js';
 import type { Instance } from '../../instance.js';
 import { isFinal, type Task } from '../../tasks/contract.js';
 import { removeTenant } from '../remove.js';
+import type { Problem } from './contract.js';
 import { visitHistories, visitLetters } from './letters.js';
 import { Ownership } from './ownership.js';
 import { visitQueues } from './queues.js';
 import { visitBreakers, visitConversations, visitCosts, visitDecisions, visitEvents } from './records.js';
-import {
-  isOfCompensation,
-  mayBeQueued,
-  type Survey,
-  visitKeys,
-  visitSchedules,
-  visitTriggers,
-  visitUnfinished,
-} from './stop.js';
+import { mayBeQueued, type Survey, visitKeys, visitSchedules, visitTriggers, visitUnfinished } from './stop.js';
 import { visitCharts, visitDeliveries } from './traces.js';
 import { visitNotifications, visitStaleRows, visitTrees } from './trees.js';
 import { dataOf, type Visit, type Visitor } from './visit.js';
@@ -44,6 +37,7 @@ export async function walkTenant(instance: Instance, tenant: string, visitor: Vi
   await visitSchedules(visit);
   await visitTriggers(visit);
   const survey = purpose === 'export' ? undefined : await visitUnfinished(visit);
+  if (purpose === 'erase' && !(await awaitQuiet(visit, survey!))) return survey!.tasks;
   const isSettled = survey === undefined ? () => true : await emptyQueues(visit, survey);
 
   await visitEvents(visit);
@@ -81,25 +75,38 @@ async function checkStores({ instance: { ports }, data, problem }: Visit): Promi
   for (const archive of ports.archives ?? []) while (!(await archive.checkMarks()));
 }
 
-/** Waits until the tenant's tasks are quiet, and visits their messages. Resolves to whether a task may be erased then. */
-async function emptyQueues(visit: Visit, survey: Survey): Promise<(task: Task) => boolean> {
-  const { schedules, clock } = visit.instance.ports;
+/** Resolves to false if a compensation of the tenant is unfinished or has failed. Erasing it would lose what it must undo. */
+async function awaitQuiet({ instance: { ports }, problem }: Visit, survey: Survey): Promise<boolean> {
+  const { tasks, letters, schedules, clock } = ports;
   const waitMs = survey.lastEnd + QUIET_MS - (await schedules.now());
-  if (visit.purpose === 'erase' && waitMs > 0) await sleep(clock, waitMs);
+  if (waitMs > 0) await sleep(clock, waitMs);
+  const problems: Problem[] = [];
+  for (const id of survey.compensations) {
+    const { status = 'completed', deaths } = (await tasks.find(id)) ?? {};
+    const what = `The compensation '${id}' of a workflow`;
+    if (!isFinal(status))
+      problems.push({
+        what: `${what} has not finished`,
+        next: `Repeat this when it has, or give it up with 'muster task cancel ${id}'`,
+      });
+    else if (
+      status === 'dead' &&
+      ((await tasks.unpublishedDeadLetters([id])).length > 0 || (await letters.find(`${id}:${deaths}`)) !== undefined)
+    )
+      problems.push({ what: `${what} has failed`, next: 'Replay or discard its dead letter, and repeat this' });
+  }
+  for (const one of problems) problem(one);
+  return problems.length === 0;
+}
+
+/** Visits the messages of the tenant's tasks. Resolves to whether a task may be erased then. */
+async function emptyQueues(visit: Visit, survey: Survey): Promise<(task: Task) => boolean> {
+  const { schedules } = visit.instance.ports;
   const now = await schedules.now();
   const { unread, buffered } = await visitQueues(visit, survey);
   const reported = new Set<string>();
   return (task) => {
     const { id, capability, status, finished_at, started_at = '', ready_at = '' } = task;
-    if (!isFinal(status) && isOfCompensation(task)) {
-      if (!reported.has(id))
-        visit.problem({
-          what: `The compensation '${id}' of a cancelled workflow has not finished`,
-          next: `Repeat this when it has, or give it up with 'muster task cancel ${id}'`,
-        });
-      reported.add(id);
-      return false;
-    }
     // A task of a run that was never completely submitted cannot be cancelled, and never runs.
     const endedAt = Date.parse(finished_at ?? task.submitted_at);
     if ((!isFinal(status) && status !== 'blocked') || endedAt > now - QUIET_MS) return false;
