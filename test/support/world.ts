@@ -270,6 +270,7 @@ export class World {
         'endings',
         'letters',
         'letter',
+        'label:#letters',
         'shelves',
         'successes',
         'journal',

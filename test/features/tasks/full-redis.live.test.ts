@@ -180,6 +180,8 @@ it('performs every read and every administrative operation above maxmemory', asy
   await call('testTrigger', { event: {} });
   await call('setNotificationRule', { name: 'one', on: ['task.dead'], url_env: 'MUSTER_SECRET_UNSET' });
   await call('setLimit', { concurrency: 1 });
+  await call('createTenant', { name: 'one', budget: { usd: 5 }, concurrency: 1 });
+  await call('setTenant', { budget: { usd: 6 } });
   await call('pauseLimit', { for_seconds: 60 });
   await call('openBreaker', { reason });
   await call('allowRisk', { risk: 0.5 });
@@ -210,6 +212,7 @@ it('performs every read and every administrative operation above maxmemory', asy
   expect(await w.until('task.completed', { task: dead[0]! })).toMatchObject(task);
   await call('stopReplay', undefined, { replay_id: replay.body.id });
   await call('discardDeadLetters', { select: { ids: [discarded] }, reason });
+  expect((await call('eraseTenant', { background: false })).body).toMatchObject({ status: 'completed', problems: [] });
   await call('rebuildIndex', {});
   await call('repairAudit', {});
   await call('postOrStartWorkflow', chat);
