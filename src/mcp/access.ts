@@ -6,9 +6,9 @@ import { keyPrefix, openRedis } from '../base/redis/client.js';
 import type { Client } from '../client/client.js';
 import type { Principal, Role } from '../features/access/contract.js';
 import { openAccess } from '../features/access/open.js';
-import { type KeyStore, RedisKeyStore } from '../features/access/redis-store.js';
+import { RedisKeyStore } from '../features/access/redis-store.js';
 import { allowedCapabilities, forbiddenCapability, missingPermission } from '../features/access/rules.js';
-import type { Credentials } from '../features/access/store.js';
+import type { Credentials, KeyStore } from '../features/access/store.js';
 import { keysFor } from '../features/catalog.js';
 import { keysWithConfiguration } from '../features/configuration/stores.js';
 

@@ -3,7 +3,7 @@
 import { ManualClock } from '../../src/base/time/manual-clock.js';
 import { Access } from '../../src/features/access/authenticator.js';
 import { Issuer } from '../../src/features/access/issuer.js';
-import type { KeyStore } from '../../src/features/access/redis-store.js';
+import type { KeyStore } from '../../src/features/access/store.js';
 import { Tokens } from '../../src/features/access/tokens.js';
 import { eventually } from '../support/eventually.js';
 import { ec, hmac, IssuerServer, inSeconds, type Recipe, rsa, type Signer, tokenOf } from './issuer-server.js';

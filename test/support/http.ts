@@ -3,7 +3,7 @@
 import { type Api, type ApiOptions, startApi } from '../../src/api/api.js';
 import type { Client } from '../../src/client/client.js';
 import { openAccess } from '../../src/features/access/open.js';
-import type { KeyStore } from '../../src/features/access/redis-store.js';
+import type { KeyStore } from '../../src/features/access/store.js';
 
 export interface Answered {
   readonly status: number;

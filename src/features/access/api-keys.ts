@@ -9,9 +9,9 @@ import type { Journal } from '../journal/store.js';
 import { MAX_CAPABILITIES } from '../registry/contract.js';
 import { ANY, bound, type Role, type Scope, scope as scopeSchema } from './contract.js';
 import { KeyNotFound } from './errors.js';
-import type { KeyRecord, KeyStore } from './redis-store.js';
 import { isLabel } from './rules.js';
 import { KEY_ID, newSecret } from './secret.js';
+import type { KeyRecord, KeyStore } from './store.js';
 
 export interface KeyRequest {
   readonly role: Role;

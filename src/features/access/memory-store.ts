@@ -2,8 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/time/clock.js';
 import type { StreamGrant } from './contract.js';
-import type { KeyRecord, KeyStore } from './redis-store.js';
-import type { StreamTokenStore } from './store.js';
+import type { KeyRecord, KeyStore, StreamTokenStore } from './store.js';
 
 export class MemoryKeyStore implements KeyStore {
   readonly #records = new Map<string, KeyRecord>();

@@ -5,8 +5,7 @@ import type { Clock } from '../../base/time/clock.js';
 import { Access } from './authenticator.js';
 import type { ClaimRules } from './claims.js';
 import { Issuer } from './issuer.js';
-import type { KeyStore } from './redis-store.js';
-import type { Authenticator } from './store.js';
+import type { Authenticator, KeyStore } from './store.js';
 import { Tokens } from './tokens.js';
 
 /** `isLocal`: the port is bound to loopback. Otherwise every caller needs credentials, regardless of the settings. */

@@ -1,44 +1,12 @@
 // API keys in Redis: a hash with one record per key. A record is replaced as a whole, by compare-and-set.
 import type { Redis } from 'ioredis';
 import { z } from 'zod';
-import { agentName } from '../../base/names.js';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
-import { bound, role, scope } from './contract.js';
+import { type KeyRecord, type KeyStore, keyRecord } from './store.js';
 
 const CHANGE = loadScript('features/access', 'change');
-
-/** The stored record of a key. Times are ISO 8601. */
-const keyRecord = z.strictObject({
-  id: z.string(),
-  /** A description of the key's purpose. */
-  label: z.string(),
-  role,
-  /** The one agent that its holder may act for. */
-  agent: agentName.optional(),
-  /** The capabilities that this agent may offer. */
-  capabilities: bound.optional(),
-  /** Versions without scopes reject a key that has one. */
-  scope: scope.optional(),
-  digest: z.string(),
-  /** The secret before the last rotation, and until when it is still valid. */
-  previous: z.strictObject({ digest: z.string(), until: z.string() }).optional(),
-  created_at: z.string(),
-  created_by: z.string(),
-  rotated_at: z.string().optional(),
-  expires_at: z.string().optional(),
-  revoked_at: z.string().optional(),
-});
-export type KeyRecord = z.infer<typeof keyRecord>;
-
-export interface KeyStore {
-  /** undefined: there is no such key, or its record has fields that this version does not know. Rejects with STORE_UNAVAILABLE. */
-  find(id: string): Promise<KeyRecord | undefined>;
-  list(): Promise<readonly KeyRecord[]>;
-  /** Resolves to false unless the stored record equals `before` (undefined: no record). */
-  replace(before: KeyRecord | undefined, after: KeyRecord): Promise<boolean>;
-}
 
 export class RedisKeyStore implements KeyStore {
   readonly #redis: Redis;

@@ -1,5 +1,7 @@
-// The authentication interface, which identifies the sender of a request, and the store of stream tokens.
-import type { Principal, StreamGrant } from './contract.js';
+// The authentication interface, which identifies the sender of a request, and the stores of credentials.
+import { z } from 'zod';
+import { agentName } from '../../base/names.js';
+import { bound, type Principal, role, type StreamGrant, scope } from './contract.js';
 
 /** The parts of a request that identify its sender. */
 export interface Credentials {
@@ -23,4 +25,35 @@ export interface StreamTokenStore {
   /** The grant is deleted after `keepMs`. */
   put(digest: string, grant: StreamGrant, keepMs: number): Promise<void>;
   find(digest: string): Promise<StreamGrant | undefined>;
+}
+
+/** The stored record of a key. Times are ISO 8601. */
+export const keyRecord = z.strictObject({
+  id: z.string(),
+  /** A description of the key's purpose. */
+  label: z.string(),
+  role,
+  /** The one agent that its holder may act for. */
+  agent: agentName.optional(),
+  /** The capabilities that this agent may offer. */
+  capabilities: bound.optional(),
+  /** Versions without scopes reject a key that has one. */
+  scope: scope.optional(),
+  digest: z.string(),
+  /** The secret before the last rotation, and until when it is still valid. */
+  previous: z.strictObject({ digest: z.string(), until: z.string() }).optional(),
+  created_at: z.string(),
+  created_by: z.string(),
+  rotated_at: z.string().optional(),
+  expires_at: z.string().optional(),
+  revoked_at: z.string().optional(),
+});
+export type KeyRecord = z.infer<typeof keyRecord>;
+
+export interface KeyStore {
+  /** undefined: there is no such key, or its record has fields that this version does not know. Rejects with STORE_UNAVAILABLE. */
+  find(id: string): Promise<KeyRecord | undefined>;
+  list(): Promise<readonly KeyRecord[]>;
+  /** Resolves to false unless the stored record equals `before` (undefined: no record). */
+  replace(before: KeyRecord | undefined, after: KeyRecord): Promise<boolean>;
 }

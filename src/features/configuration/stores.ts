@@ -2,7 +2,7 @@
 // are saved before they resolve.
 
 import { overlay } from '../../base/overlay.js';
-import type { KeyStore } from '../access/redis-store.js';
+import type { KeyStore } from '../access/store.js';
 import type { StoredRule } from '../notifications/contract.js';
 import type { Stores } from '../stores.js';
 import type { TaskStore } from '../tasks/store.js';

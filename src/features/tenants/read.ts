@@ -2,7 +2,7 @@
 
 import { viewOf } from '../access/api-keys.js';
 import { isErased } from '../access/erased.js';
-import type { KeyRecord } from '../access/redis-store.js';
+import type { KeyRecord } from '../access/store.js';
 import { exact } from '../budgets/contract.js';
 import { releaseAbandoned } from '../budgets/reservations.js';
 import { restoreTenantUsage } from '../budgets/restore-tenant.js';

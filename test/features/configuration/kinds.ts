@@ -1,7 +1,7 @@
 // How a person sets, removes and reads each kind of configuration. A value is a small number.
 import { breakerRules } from '../../../src/base/process/config.js';
 import type { Client } from '../../../src/client/client.js';
-import type { KeyRecord, KeyStore } from '../../../src/features/access/redis-store.js';
+import type { KeyRecord, KeyStore } from '../../../src/features/access/store.js';
 import type { Kind } from '../../../src/features/configuration/kinds.js';
 import { removeTenant } from '../../../src/features/tenants/remove.js';
 

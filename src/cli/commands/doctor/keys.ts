@@ -1,7 +1,7 @@
 // The findings of `muster doctor` about API keys.
 import { errorRecord } from '../../../base/errors/record.js';
 import { viewOf } from '../../../features/access/api-keys.js';
-import type { KeyStore } from '../../../features/access/redis-store.js';
+import type { KeyStore } from '../../../features/access/store.js';
 import { count, list } from '../../../features/tasks/rules/why-snapshot.js';
 import type { Finding } from './findings.js';
 
