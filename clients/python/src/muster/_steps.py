@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from ._attempt import Attempt
+from ._current import current
 from ._failure import failure_of
 from ._json import present
 from ._loop import has_timer, quiescent
@@ -199,6 +200,7 @@ class Steps:
 
     async def _own(self, code: Awaitable[T]) -> T:
         _owner.set(self)
+        current.set(self)
         return await code
 
     def close(self) -> None:

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
+from ._current import current
 from ._json import present
 from ._step_code import Placeholder
 from ._step_errors import recorded_failure
@@ -19,6 +20,7 @@ class Compensation(Steps):
 
     async def undo(self, workflow: str, code: Callable[[str, Any], Awaitable[Any]]) -> Json:
         """`code` runs a version of the workflow with an input."""
+        current.set(self)
         report: Json = {"workflow": workflow, "versions": self.versions, "outcomes": []}
         while "undone" not in (answer := await self.call("undo", report)):
             if replay := answer.get("replay"):
