@@ -8,7 +8,7 @@ from ._durable import Declined
 from ._flow import Flow
 from ._locks import Lock
 from ._messaging import Gathered
-from ._options import Retry, TaskOptions
+from ._options import Breaker, Retry, TaskOptions, Unique
 from ._stream import Chunk, Reset
 from ._threads import Message
 from ._votes import Ballot, Vote
@@ -30,6 +30,7 @@ __all__ = [
     "Agent",
     "AsyncClient",
     "Ballot",
+    "Breaker",
     "Chunk",
     "Client",
     "Context",
@@ -55,6 +56,7 @@ __all__ = [
     "TaskCancelled",
     "TaskFailed",
     "TaskOptions",
+    "Unique",
     "Vote",
     "WaitTimeout",
 ]

@@ -22,7 +22,7 @@ from ._jobs import Jobs
 from ._json import present
 from ._listeners import Listeners
 from ._logs import TaskLogHandler
-from ._options import Retry
+from ._options import Breaker, Retry
 from ._responder import Responder
 from ._session import Session
 from ._settings import find_endpoint
@@ -49,6 +49,7 @@ def _record(
     expose: Exposure | None,
     untrusted: Guard | None,
     limits: Sequence[str],
+    breaker: Breaker | Literal[False] | None,
 ) -> dict[str, Any]:
     """A capability in the agent's card."""
     return present(
@@ -61,6 +62,7 @@ def _record(
         expose=expose,
         untrusted=untrusted,
         limits=([limits] if isinstance(limits, str) else list(limits)) or None,
+        breaker=breaker and breaker.to_json(),
     )
 
 
@@ -111,6 +113,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        breaker: Breaker | Literal[False] | None = None,
     ) -> Callable[[F], F]: ...
     def capability(
         self,
@@ -124,6 +127,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        breaker: Breaker | Literal[False] | None = None,
     ) -> Any:
         """Offers a function as a capability. Its name, docstring and type hints describe the capability.
 
@@ -133,6 +137,7 @@ class Agent(Listeners):
 
         With `untrusted="ask"`, work from outside the fleet waits for a person's approval. With "refuse", it fails.
         Every task of the capability counts towards `limits`, such as `["openai"]`, in addition to its own.
+        `breaker` adjusts the circuit breakers of the capability, and False turns them off.
         """
         if callable(name):
             return self.capability()(name)
@@ -145,7 +150,7 @@ class Agent(Listeners):
                 given = context if signature.is_async else SyncContext(context)
                 return await context._steps.run(signature.call(attempt.task["parameters"], given))
 
-            record = _record(signature, description, tags, retry, expose, untrusted, limits)
+            record = _record(signature, description, tags, retry, expose, untrusted, limits, breaker)
             self._offer(Offer(record, invoke, None if timeout is None else seconds(timeout)))
             return function
 
@@ -165,6 +170,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
     ) -> Callable[[F], F]: ...
@@ -179,6 +185,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
     ) -> Any:
@@ -193,7 +200,8 @@ class Agent(Listeners):
 
         def register(function: F) -> F:
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})})
-            record = _record(workflow.signature, description, [*tags, "workflow"], retry, expose, untrusted, limits)
+            tagged = [*tags, "workflow"]
+            record = _record(workflow.signature, description, tagged, retry, expose, untrusted, limits, breaker)
             self._offer(Offer(record, workflow.invoke))
             return function
 

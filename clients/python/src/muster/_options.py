@@ -1,8 +1,8 @@
-"""The options of a task, and their form in the API."""
+"""The options of tasks and capabilities, and their form in the API."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from datetime import datetime
+from dataclasses import KW_ONLY, dataclass
+from datetime import datetime, timedelta
 from typing import Any, Literal, TypedDict
 
 from ._json import present
@@ -20,16 +20,71 @@ class Retry:
     cap: Duration | None = None
     retry_on: Sequence[str | type[BaseException]] = ()
     never_retry: Sequence[str | type[BaseException]] = ()
+    max_rate_limited: int | None = None
+    """How many rate-limit responses cost no attempt."""
+    pause_limit: str | None = None
+    """The limit to pause after a rate-limit response."""
 
     def to_json(self) -> dict[str, Any]:
         return present(
             max_attempts=self.max_attempts,
-            base_ms=None if self.base is None else milliseconds(self.base),
+            base_ms=optional_ms(self.base),
             factor=self.factor,
-            cap_ms=None if self.cap is None else milliseconds(self.cap),
+            cap_ms=optional_ms(self.cap),
             retry_on=[code_of(error) for error in self.retry_on] or None,
             never_retry=[code_of(error) for error in self.never_retry] or None,
+            max_rate_limited=self.max_rate_limited,
+            pause_limit=self.pause_limit,
         )
+
+
+@dataclass(frozen=True, kw_only=True)
+class Breaker:
+    """Stops a capability for `open_for` once `percent` of at least `volume` attempts within `window` have failed.
+
+    The pause grows with each failed probe, up to `max_open_for`. The errors in `ignore` do not count as failures.
+    """
+
+    window: Duration | None = None
+    volume: int | None = None
+    percent: float | None = None
+    open_for: Duration | None = None
+    max_open_for: Duration | None = None
+    ignore: Sequence[str | type[BaseException]] = ()
+
+    def to_json(self) -> dict[str, Any]:
+        return present(
+            window_ms=optional_ms(self.window),
+            volume=self.volume,
+            percent=self.percent,
+            open_ms=optional_ms(self.open_for),
+            max_open_ms=optional_ms(self.max_open_for),
+            ignore=[code_of(error) for error in self.ignore] or None,
+        )
+
+
+@dataclass(frozen=True)
+class Unique:
+    """While a task of the capability holds `key`, a submission with the same key returns that task.
+
+    With `debounce`, each submission replaces the input and defers the start, by at most `max_wait` in total.
+    """
+
+    key: str
+    _: KW_ONLY
+    hold: Literal["until_started", "until_finished"] | Duration | None = None
+    """How long the task holds the key. By default, until it has finished."""
+    debounce: Duration | None = None
+    max_wait: Duration | None = None
+
+    def to_json(self) -> dict[str, Any]:
+        hold = seconds(self.hold) if isinstance(self.hold, timedelta) else self.hold
+        delays = {"debounce_ms": optional_ms(self.debounce), "max_wait_ms": optional_ms(self.max_wait)}
+        return present(key=self.key, **{"for": hold}, **delays)
+
+
+def optional_ms(duration: Duration | None) -> int | None:
+    return None if duration is None else milliseconds(duration)
 
 
 def code_of(error: str | type) -> str:
@@ -60,6 +115,15 @@ class TaskOptions(TypedDict, total=False):
     on_budget_spent: Literal["fail", "ask"]
     parent: str
     detached: bool
+    unique: str | Unique
+    """A string is short for `Unique(key)`."""
+    risk: float
+    """From 0 to 1. Rules of autonomy use it to decide `requires_approval`."""
+    route: Literal["queue", "least-connections"]
+    after: Sequence[str]
+    """The ids of tasks that must finish first. They must belong to one run."""
+    on_failure: Literal["fail", "skip", "continue"]
+    """What happens if one of `after` does not complete."""
 
 
 def require_repeatable(options: TaskOptions, idempotency_key: str | None) -> None:
@@ -74,9 +138,12 @@ def task_body(capability: str, input: object, options: TaskOptions) -> dict[str,
     if unknown := options.keys() - TaskOptions.__optional_keys__:
         raise TypeError(f"Unknown option '{min(unknown)}'. The options are: {', '.join(TaskOptions.__annotations__)}.")
     body = present(capability=capability, parameters=input, **options)
-    timeout, approval = body.pop("timeout", None), body.pop("requires_approval", None)
-    if constraints := present(timeout=None if timeout is None else seconds(timeout), requires_approval=approval):
+    if "timeout" in body:
+        body["timeout"] = seconds(body["timeout"])
+    if constraints := {name: body.pop(name) for name in ("timeout", "requires_approval", "risk") if name in body}:
         body["constraints"] = constraints
+    if (unique := body.get("unique")) is not None:
+        body["unique"] = (Unique(unique) if isinstance(unique, str) else unique).to_json()
     if "retry" in body:
         body["retry"] = body["retry"].to_json()
     if "not_before" in body:
