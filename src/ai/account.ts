@@ -12,7 +12,7 @@ import { Answers, DEFAULT_TTL_MS } from './cache.js';
 import type { CallOptions } from './candidates.js';
 import { identityOf } from './endpoint.js';
 import { Calibration } from './estimate.js';
-import type { Model } from './protocol.js';
+import type { Model, NamedModel } from './protocol.js';
 
 /** A call waits for nothing while it holds its reservation, so concurrent calls of one attempt cannot deadlock. */
 const RESERVE_TIMEOUT_MS = 15 * 60_000;
@@ -20,6 +20,18 @@ const MAX_CALIBRATIONS = 1000;
 
 /** The least recently used comes first. */
 const calibrations = new WeakMap<Instance, Map<string, Calibration>>();
+
+/** Shared by the tasks of a tree in this process: their prompts are alike, and they compete for one budget. */
+export function calibrationOf(instance: Instance, root: string, model: NamedModel): Calibration {
+  const known = calibrations.get(instance) ?? new Map<string, Calibration>();
+  calibrations.set(instance, known);
+  const key = JSON.stringify([root, identityOf(model)]);
+  const found = known.get(key) ?? new Calibration();
+  known.delete(key);
+  known.set(key, found);
+  if (known.size > MAX_CALIBRATIONS) known.delete(known.keys().next().value!);
+  return found;
+}
 
 export class Account {
   readonly #attempt: Attempt;
@@ -62,17 +74,8 @@ export class Account {
     return this.#attempt.reserveUpTo(needed, most, { timeoutMs: RESERVE_TIMEOUT_MS });
   }
 
-  /** Shared by the tasks of a tree in this process: their prompts are alike, and they compete for one budget. */
   calibration(model: Model): Calibration {
-    const { instance } = this.#attempt.client;
-    const known = calibrations.get(instance) ?? new Map<string, Calibration>();
-    calibrations.set(instance, known);
-    const key = JSON.stringify([this.root, identityOf(model)]);
-    const found = known.get(key) ?? new Calibration();
-    known.delete(key);
-    known.set(key, found);
-    if (known.size > MAX_CALIBRATIONS) known.delete(known.keys().next().value!);
-    return found;
+    return calibrationOf(this.#attempt.client.instance, this.root, model);
   }
 
   /** Unlike context.spend(), this succeeds under a spent budget. */

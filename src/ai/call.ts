@@ -8,7 +8,6 @@ import type { Context } from '../agent/attempt/context.js';
 import { propertyOf } from '../base/errors/record.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import { NO_BUDGET } from '../features/budgets/store.js';
-import { MAX_MODEL_NAME } from '../features/costs/contract.js';
 import { addAmounts } from '../features/costs/rules.js';
 import type { Instance } from '../features/instance.js';
 import type { CallOutcome, ChoiceReason } from '../features/models/contract.js';
@@ -17,6 +16,7 @@ import { Account } from './account.js';
 import { type Answers, isComplete, type Paid, type Question, questioner } from './cache.js';
 import { type CallOptions, type Candidate, candidatesOf, type Models } from './candidates.js';
 import { type Choice, choose, type Miss } from './choice.js';
+import { nameOf } from './endpoint.js';
 import { inModelSpan, tagUsage } from './model-span.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
 import { guarded, isUnavailable, meaningOf, mostHopeful, receivedBefore } from './provider.js';
@@ -83,8 +83,6 @@ interface Answered extends Paid {
 }
 
 export const callModel = (call: ModelCall): Promise<CallResult> => new Call(call).run();
-
-const nameOf = ({ modelId }: Model): string => modelId.slice(0, MAX_MODEL_NAME) || 'unnamed';
 
 /** The caller asked for no limit, and would not expect an incomplete answer. */
 const isCutOff = ({ cap }: Quote, { finishReason }: Answer): boolean =>

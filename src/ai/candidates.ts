@@ -9,7 +9,7 @@ import { validate } from '../base/validation/validate.js';
 import { COMPLEXITIES, type Complexity } from './choice.js';
 import { endpointOf } from './endpoint.js';
 import type { Price } from './prices.js';
-import type { Model } from './protocol.js';
+import type { Model, NamedModel } from './protocol.js';
 
 const MAX_MODELS = 10;
 const MAX_TIMEOUT_MS = 86_400_000;
@@ -143,10 +143,10 @@ export const candidatesOf = (models: Models, options: CallOptions, tenant: strin
   );
 
 /** Such as 'openai' for 'openai.responses'. */
-export const providerOf = ({ provider }: Model): string => provider.split('.')[0]!;
+export const providerOf = ({ provider }: NamedModel): string => provider.split('.')[0]!;
 
 /** Providers limit each model of an account, and tenants may have their own accounts. */
-function limitKeyOf(model: Model, tenant: string | undefined): string {
+export function limitKeyOf(model: NamedModel, tenant: string | undefined): string {
   const digest = digestOf([providerOf(model), model.modelId, hostOf(model), tenant ?? null]);
   return `model:${model.modelId.replace(/[^\w.-]+/g, '-').slice(0, 40)}:${digest.replace(/\W/g, '').slice(0, 8)}`;
 }
@@ -160,7 +160,7 @@ function breakerNameOf(model: Model): string {
   return whole.length <= 63 ? whole : `${whole.slice(0, 54)}-${hash('sha256', whole).slice(0, 8)}`;
 }
 
-function hostOf(model: Model): string {
+function hostOf(model: NamedModel): string {
   const endpoint = endpointOf(model);
   return endpoint === undefined ? '' : new URL(endpoint).host;
 }

@@ -1,7 +1,8 @@
 // Tells models apart by the server that answers them. The provider's name does not: it is 'openai' for every server
 // that createOpenAI() addresses.
 import { propertyOf } from '../base/errors/record.js';
-import type { Model } from './protocol.js';
+import { MAX_MODEL_NAME } from '../features/costs/contract.js';
+import type { Model, NamedModel } from './protocol.js';
 
 /**
  * The base URL, which the provider interface omits and provider packages keep in `config`. undefined for other models,
@@ -21,9 +22,12 @@ export function endpointOf(model: Pick<Model, 'modelId'>): string | undefined {
 }
 
 /** Equal for models that give the same answers, as far as Muster can tell. */
-export const identityOf = (model: Model): unknown[] => [
+export const identityOf = (model: NamedModel): unknown[] => [
   model.specificationVersion,
   model.provider,
   model.modelId,
   endpointOf(model) ?? null,
 ];
+
+/** The name under which costs and events record the model. */
+export const nameOf = ({ modelId }: NamedModel): string => modelId.slice(0, MAX_MODEL_NAME) || 'unnamed';

@@ -19,6 +19,9 @@ const FILE_PART = /^(file|image|media|reasoning-file)/;
 /** The usage of a shorter prompt says more about the provider's overhead than about its tokenizer. */
 const MIN_CALIBRATED_TOKENS = 500;
 
+/** The type of a part whose `text` is a sample of a text of `bytes` bytes. */
+export const SAMPLE = 'muster-sample';
+
 export interface Estimate extends Size {
   /** The share of the tokens that is audio. */
   readonly audioShare: number;
@@ -31,6 +34,12 @@ function sizeOfText(text: string): Size {
   // A run of more than 20 letters is no word.
   for (const [{ length }] of text.matchAll(PIECES)) tokens += length <= 8 ? 1 : length / (length <= 20 ? 6 : 4);
   return { likely: tokens * MARGIN, most: Math.max(tokens * 1.5, Buffer.byteLength(text) / MIN_BYTES_PER_TOKEN) };
+}
+
+function sizeOfSample(text: string, bytes: number): Size {
+  const { likely, most } = sizeOfText(text);
+  const factor = bytes / (Buffer.byteLength(text) || 1);
+  return { likely: likely * factor, most: Math.max(most * factor, bytes / MIN_BYTES_PER_TOKEN) };
 }
 
 const sum = (sizes: readonly Size[]): Size => ({
@@ -50,7 +59,12 @@ export function estimateInput(request: ModelRequest, modelId: string): Estimate 
   const { prompt, tools = [], responseFormat, providerOptions } = request;
   const texts = [...tools, responseFormat?.schema ?? []].flat().map((each) => JSON.stringify(each));
   const files: (Size & { kind: string })[] = [];
+  const sampled: Size[] = [];
   for (const part of partsIn(request)) {
+    if (part.type === SAMPLE) {
+      sampled.push(sizeOfSample(String(part.text), Number(part.bytes)));
+      continue;
+    }
     const size = FILE_PART.test(part.type) ? sizeOfFile(part, modelId) : (part.text ?? JSON.stringify(part));
     if (typeof size === 'string') texts.push(size);
     else files.push({ ...(size as Size), kind: kindOf(part) });
@@ -59,7 +73,7 @@ export function estimateInput(request: ModelRequest, modelId: string): Estimate 
     tools.some(({ type, id }) => type === 'provider' && HOSTED_TOOL.test(String(id))) ||
     Object.values(Object(providerOptions)).some((options) => STORED_CONTEXT.some((name) => propertyOf(options, name)));
   const overhead = [REQUEST, ...prompt.map(() => MESSAGE), ...(tools.length > 0 ? [TOOL_USE] : [])];
-  const { likely, most } = sum([sizeOfText(texts.join('\n')), ...files, ...overhead]);
+  const { likely, most } = sum([sizeOfText(texts.join('\n')), ...sampled, ...files, ...overhead]);
   return {
     likely,
     most: isOpenEnded ? Number.POSITIVE_INFINITY : most,

@@ -11,6 +11,9 @@ export interface Model {
   doStream(request: never): PromiseLike<unknown>;
 }
 
+/** What identifies a model and sets its price. */
+export type NamedModel = Pick<Model, 'specificationVersion' | 'provider' | 'modelId'>;
+
 /** An embedding model of any provider package, such as `openai.embedding('text-embedding-3-small')`. */
 export interface EmbeddingModel extends Pick<Model, 'specificationVersion' | 'provider' | 'modelId'> {
   readonly maxEmbeddingsPerCall: PromiseLike<number | undefined> | number | undefined;

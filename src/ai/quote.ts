@@ -13,7 +13,7 @@ import { PriceUnknown } from '../features/models/errors.js';
 import type { Contender } from './choice.js';
 import { Calibration, type Estimate, estimateInput } from './estimate.js';
 import { type Price, type Pricing, pricingOf, rounded, type Service, serviceIn } from './prices.js';
-import type { Answer, Model, ModelRequest } from './protocol.js';
+import type { Answer, Model, ModelRequest, NamedModel } from './protocol.js';
 import type { Report } from './report.js';
 import { advisorsOf, count, type Tokens, tokensOf, valueAt } from './tokens.js';
 
@@ -51,25 +51,31 @@ export interface MeterDeps {
   readonly prices: Readonly<Record<string, Price>> | undefined;
   readonly clock: Clock;
   readonly calibration: Calibration | undefined;
+  /** For a call that another meter has quoted. */
+  readonly estimate?: Estimate;
+  /** The result of loweredCap() in an earlier try. */
+  readonly defaultOutput?: number | undefined;
 }
 
 /** Quotes and measures one request to one model. */
 export class Meter {
-  readonly #model: Model;
+  readonly #model: NamedModel;
   readonly #request: ModelRequest;
   readonly #deps: MeterDeps;
   readonly #calibration: Calibration;
   #estimate: Estimate | undefined;
   #needsPrice = false;
-  #defaultOutput = DEFAULT_OUTPUT_TOKENS;
+  #defaultOutput: number;
   /** The calibration on which the last quote rests. */
   #basis: string | undefined;
 
-  constructor(model: Model, request: ModelRequest, deps: MeterDeps) {
+  constructor(model: NamedModel, request: ModelRequest, deps: MeterDeps) {
     this.#model = model;
     this.#request = request;
     this.#deps = deps;
     this.#calibration = deps.calibration ?? new Calibration();
+    this.#estimate = deps.estimate;
+    this.#defaultOutput = deps.defaultOutput ?? DEFAULT_OUTPUT_TOKENS;
   }
 
   /** Throws PRICE_UNKNOWN or PACKAGE_MISSING if the budget needs a price that is unknown. */
@@ -118,12 +124,10 @@ export class Meter {
 
   /** Lowers the default limit if the server has rejected it. The caller did not set it, and could not correct it. */
   lowersCap({ cap }: Quote, error: unknown): boolean {
-    if (cap === undefined || cap <= MIN_DEFAULT_OUTPUT_TOKENS) return false;
     const text = `${errorMessage(error)} ${propertyOf(error, 'responseBody')}`;
-    const isAboutCap = OUTPUT_LIMIT.test(text) || new RegExp(`\\b${cap} in the (completion|output)`).test(text);
-    if (!isAboutCap || ![400, 422].includes(adviceOf(error, 0).status ?? 0)) return false;
-    this.#defaultOutput = 2 ** (Math.ceil(Math.log2(cap)) - 1);
-    return true;
+    const lower = loweredCap(cap, text, adviceOf(error, 0).status);
+    this.#defaultOutput = lower ?? this.#defaultOutput;
+    return lower !== undefined;
   }
 
   /** `received` may be incomplete. Later quotes learn from it. */
@@ -215,9 +219,16 @@ export class Meter {
   }
 }
 
+/** The next limit to try, if a server has rejected `cap` with this text and status. */
+export function loweredCap(cap: number | undefined, text: string, status: number | undefined): number | undefined {
+  if (cap === undefined || cap <= MIN_DEFAULT_OUTPUT_TOKENS || ![400, 422].includes(status ?? 0)) return undefined;
+  const isAboutCap = OUTPUT_LIMIT.test(text) || new RegExp(`\\b${cap} in the (completion|output)`).test(text);
+  return isAboutCap ? 2 ** (Math.ceil(Math.log2(cap)) - 1) : undefined;
+}
+
 function warnUnpriced(modelId: string): void {
   warnOnce(
-    `the price of model '${modelId}' is unknown, so only its tokens are recorded. Pass \`prices\` to ai.model(), or set MUSTER_LLM_PRICE for the model of MUSTER_LLM_URL`,
+    `the price of model '${modelId}' is unknown, so only its tokens are recorded. Pass \`prices\` to ai.model() or to the Python integration, or set MUSTER_LLM_PRICE for the model of MUSTER_LLM_URL`,
   );
 }
 

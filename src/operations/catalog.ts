@@ -47,6 +47,7 @@ export const FEATURES: readonly Feature[] = [
     files: () => [
       require('./registry.js'),
       require('./http-agents.js'),
+      require('./http-model-calls.js'),
       require('./http-steps.js'),
       require('./http-messages.js'),
     ],

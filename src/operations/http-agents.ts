@@ -12,6 +12,7 @@ import { isoTime } from '../base/time/clock.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import { amounts } from '../features/budgets/contract.js';
 import { modelName } from '../features/costs/contract.js';
+import type { Instance } from '../features/instance.js';
 import { MAX_AWAITED } from '../features/limits/store.js';
 import { lockMode, lockName } from '../features/locks/contract.js';
 import { logLevel } from '../features/output/logs/contract.js';
@@ -33,7 +34,7 @@ export const token = z
 const dependencies = gives('DependencyResults', z.record(z.string(), json));
 
 /** The fields of every report. They protect a task from an agent that no longer holds it. */
-const fence = z.strictObject({ token, instance });
+export const fence = z.strictObject({ token, instance });
 const progress = takes(
   'Progress',
   fence.extend({ fraction: z.number().min(0).max(1), note: z.string().max(500).optional() }),
@@ -391,7 +392,7 @@ export const operations = [
 type Fence = z.output<typeof fence>;
 
 /** An operation with which an agent reports on an attempt that it holds. */
-function report<B extends z.ZodType<Fence>>(
+export function report<B extends z.ZodType<Fence>>(
   verb: string,
   id: string,
   summary: string,
@@ -401,6 +402,7 @@ function report<B extends z.ZodType<Fence>>(
     attempt: AttemptRef,
     given: z.output<B>,
     signal: AbortSignal | undefined,
+    instance: Instance,
   ) => Promise<unknown>,
   { errors = [], ...more }: Partial<Pick<Operation, 'output' | 'answer' | 'errors' | 'carriesValues'>> = {},
 ): Operation {
@@ -418,7 +420,7 @@ function report<B extends z.ZodType<Fence>>(
     ofAgent: ({ agent_id: agent }: z.output<typeof params>) => agent,
     needs: 'client',
     run: ({ client, signal }, given: z.output<typeof params> & z.output<B>) =>
-      handle(httpAgentsOf(client.instance), attemptOf(given), given, signal),
+      handle(httpAgentsOf(client.instance), attemptOf(given), given, signal, client.instance),
   };
 }
 

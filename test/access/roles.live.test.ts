@@ -182,6 +182,18 @@ describe('objects of an agent', () => {
     settleReservation: { token: 1, key: 'a', used: {} },
     lendSlots: { token: 1, lend: true },
     releaseReservation: { token: 1, key: 'a' },
+    beginModelCall: {
+      token: 1,
+      key: 'a',
+      model: { provider: 'openai', name: 'gpt-4o' },
+      prompt: { sample: '', bytes: 0 },
+    },
+    endModelCall: {
+      token: 1,
+      key: 'a',
+      model: { provider: 'openai', name: 'gpt-4o' },
+      prompt: { sample: '', bytes: 0 },
+    },
     askAgent: { event_type: 'agent_request', source_agent: 'ann', target_agent: 'any', action: 'a' },
     respondToRequest: { reply_to: 'x' },
     subscribe: { pattern: 'a' },

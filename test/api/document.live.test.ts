@@ -503,6 +503,11 @@ describe('every operation', () => {
     expect((await say('reserveBudget', held, { key: 'a', amounts: { usd: 1 } })).body).toEqual({ granted: true });
     expect((await say('releaseReservation', held, { key: 'a' })).status).toBe(204);
     expect((await say('settleReservation', held, { key: 'a', used: { usd: 1 } })).body).toEqual({ left: { usd: 3 } });
+    const modelCall = { key: 'b', model: { provider: 'openai', name: 'gpt-4o' }, prompt: { sample: 'Hi', bytes: 2 } };
+    expect((await say('beginModelCall', held, modelCall)).body.granted).toBe(true);
+    expect((await say('endModelCall', held, { ...modelCall, usage: { input: 9, output: 1 } })).body.cost.tokens).toBe(
+      10,
+    );
     expect((await say('reportSpending', held, { used: { usd: 5 } })).body.code).toBe('BUDGET_SPENT');
     expect((await say('completeTask', held, { output: 'cloth' })).status).toBe(204);
     expect((await call('taskResult', { path: { task_id: held.path.task_id }, query: { wait: 20 } })).body.output).toBe(
@@ -1050,6 +1055,18 @@ describe('every error', () => {
     settleReservation: { token: 1, key: 'a', used: { usd: 1 } },
     lendSlots: { token: 1, lend: true },
     releaseReservation: { token: 1, key: 'a' },
+    beginModelCall: {
+      token: 1,
+      key: 'a',
+      model: { provider: 'openai', name: 'gpt-4o' },
+      prompt: { sample: '', bytes: 0 },
+    },
+    endModelCall: {
+      token: 1,
+      key: 'a',
+      model: { provider: 'openai', name: 'gpt-4o' },
+      prompt: { sample: '', bytes: 0 },
+    },
     raiseBudget: { limits: { usd: 1 } },
     refuseTask: { reason: 'a test' },
     setTaskPriority: { priority: 'P1' },

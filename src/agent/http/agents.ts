@@ -249,7 +249,7 @@ export class HttpAgents {
    * attempt has ended. The usage is recorded in both cases.
    */
   async spend(attempt: AttemptRef, usage: HttpUsage, key?: string): Promise<Amounts> {
-    const report = await this.#budgets.record(await this.#ran(attempt), attempt.token, usage, key);
+    const report = await this.#budgets.record(await this.ran(attempt), attempt.token, usage, key);
     return this.#budgets.enforce(await this.running(attempt), report);
   }
 
@@ -260,11 +260,11 @@ export class HttpAgents {
 
   /** Also accepted after the attempt has ended. Rejects with LEASE_LOST. */
   async settleReservation(attempt: AttemptRef, key: string, usage: HttpUsage): Promise<Amounts> {
-    return this.#budgets.settle(await this.#ran(attempt), attempt.token, key, usage);
+    return this.#budgets.settle(await this.ran(attempt), attempt.token, key, usage);
   }
 
   /** Returns a task that this agent runs or has run, and may therefore report usage for. Throws LEASE_LOST. */
-  async #ran({ agent, task: id }: AttemptRef): Promise<Task> {
+  async ran({ agent, task: id }: AttemptRef): Promise<Task> {
     const { tasks } = this.#instance.ports;
     const task = await tasks.find(id);
     if (task === undefined) throw TaskNotFound(id);

@@ -23,6 +23,8 @@ export interface HttpReservation {
   /** Names the reservation within its attempt. */
   readonly key: string;
   readonly amounts: Amounts;
+  /** For a call whose cost is uncertain: it reserves this much, or else the rest of the budget. */
+  readonly most?: Amounts;
   readonly waitMs: number;
 }
 
@@ -90,6 +92,7 @@ export class HttpBudgets {
       id: reservationId(task, token, request.key),
       holder,
       needed: request.amounts,
+      upTo: request.most && { most: request.most, held: () => ({}) },
       signal,
       givesUp: () => clock.monotonic() >= until,
     });
@@ -98,9 +101,10 @@ export class HttpBudgets {
   }
 
   /** Resolves to the remaining budget. */
-  async settle(task: Task, token: number, key: string, { used, model }: HttpUsage): Promise<Amounts> {
+  async settle(task: Task, token: number, key: string, { used, model, step }: HttpUsage): Promise<Amounts> {
     const options = { id: `${token}:reserved:${key}`, settles: reservationId(task, token, key) };
-    return leftOf(tightest(await spend(this.#instance, { ...spenderOf(task), model }, used, options)));
+    const spender = { ...spenderOf(task), innerStep: step, model };
+    return leftOf(tightest(await spend(this.#instance, spender, used, options)));
   }
 
   release({ task, token }: LockingAttempt, key: string): Promise<void> {

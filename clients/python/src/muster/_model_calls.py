@@ -1,0 +1,237 @@
+"""Reserves and charges one request to a language model. The API estimates and prices it, as `muster/ai` does.
+
+Invariant: after begin() has returned, exactly one of end() and fail() releases the reservation. Call all three on the
+loop of the attempt.
+"""
+
+import asyncio
+import uuid
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field
+from typing import Any, Literal
+
+from ._attempt import Attempt
+from ._failure import failure_of
+from ._json import present
+from ._step_code import not_supported
+from .errors import BudgetSpent, MusterError, RateLimited
+
+Prices = Mapping[str, Mapping[str, float]]
+"""By model name, in USD per million tokens: `input`, `output`, and optionally `cache_read`, `cache_write`,
+`input_audio`, `output_audio` and `output_image`. `web_search` is per thousand searches."""
+
+_WAIT = 30
+_SAMPLES, _SAMPLE_LENGTH = 16, 500
+_MAX_RECEIVED = 4_000_000
+
+
+@dataclass(frozen=True)
+class Model:
+    provider: str
+    """Such as 'openai'."""
+    name: str
+    url: str | None = None
+    """The base URL. It identifies the host, since many serve the protocol of OpenAI at their own prices."""
+
+
+@dataclass(frozen=True)
+class Prompt:
+    text: str
+    """All text that the model reads: the messages, and the JSON of tools and schemas."""
+    messages: int = 1
+    files: Sequence[str] = ()
+    """The media type of each file that is not text."""
+    has_tools: bool = False
+    provider_tools: Sequence[str] = ()
+    """Such as 'web_search'."""
+    has_stored_context: bool = False
+    writes_cache: bool = False
+    tier: str | None = None
+    max_output_tokens: int | None = None
+
+
+@dataclass(frozen=True)
+class Usage:
+    """`input` includes cached tokens, and `output` includes reasoning. The API estimates either if it is missing."""
+
+    input: int | None = None
+    output: int | None = None
+    cache_read: int | None = None
+    cache_write: int | None = None
+    cache_write_hour: int | None = None
+    reasoning: int | None = None
+    input_audio: int | None = None
+    cache_read_audio: int | None = None
+    output_audio: int | None = None
+    web_searches: int | None = None
+    model: str | None = None
+    """The model that the response names."""
+    tier: str | None = None
+
+
+@dataclass(frozen=True)
+class Charge:
+    """In the form in which the step of a model call records it."""
+
+    tokens: Mapping[str, Any] = field(default_factory=dict)
+    cost: Mapping[str, float] = field(default_factory=dict)
+
+
+class ModelCall:
+    """Costs are recorded under `step`. A request has no budget, so its calls are neither reserved nor charged."""
+
+    def __init__(
+        self,
+        attempt: Attempt,
+        model: Model,
+        prompt: Prompt,
+        *,
+        step: str | None = None,
+        prices: Prices | None = None,
+        reason: Literal["preferred", "fallback"] = "preferred",
+    ) -> None:
+        self.charge = Charge()
+        """Set by end() and fail()."""
+        self._attempt = attempt
+        self._model = model
+        self._call = present(
+            model=present(**asdict(model)),
+            prompt=_described(prompt),
+            prices=prices and {name: dict(price) for name, price in prices.items()},
+        )
+        self._labels = present(step=step and step[:200], reason=reason)
+        self._grant: dict[str, Any] = {}
+        self._lowered: int | None = None
+        self._received = 0
+
+    async def begin(self) -> int | None:
+        """Waits for room in the budget, and returns the limit of output tokens to send if the prompt has none.
+
+        Raises BudgetSpent, RateLimited while the fleet pauses the model, or PRICE_UNKNOWN under a budget in usd.
+        """
+        if self._attempt.requester is not None:
+            return None
+        self._call["key"], self._received = uuid.uuid4().hex, 0
+        body = {**self._call, **present(wait_seconds=_WAIT, default_output_tokens=self._lowered)}
+        try:
+            while not (grant := await self._attempt.call("begin-model-call", body, wait=_WAIT))["granted"]:
+                if "paused_seconds" in grant:
+                    raise RateLimited(f"Calls of model '{self._model.name}' are paused.", after=grant["paused_seconds"])
+        except asyncio.CancelledError:
+            # The API may have granted the request, and the attempt may continue.
+            await self._release()
+            raise
+        except MusterError as error:
+            if error.code == "ROUTE_NOT_FOUND":
+                raise not_supported("This version of the API cannot charge model calls", "upgrade Muster") from error
+            if error.code == "PRICE_UNKNOWN":
+                raise self._price_unknown() from None
+            raise
+        self._grant = grant
+        return self._limit
+
+    def receive(self, text: str) -> None:
+        """Counts a part of the answer, from which the API estimates output that the provider has not reported."""
+        self._received += len(text.encode(errors="replace"))
+
+    async def end(self, usage: Usage, *, is_cut_off: bool = False) -> Charge:
+        """Charges an answer. Pass `is_cut_off` if it has reached the limit from begin(): the call then fails."""
+        if (await self._end(usage, None)).get("lacks_price"):
+            raise self._price_unknown()
+        if is_cut_off and "uncapped" in self._grant:
+            # The API refuses this, and so announces that the budget has stopped the task.
+            wish = {"key": self._call["key"], "amounts": self._grant["uncapped"], "wait_seconds": 0}
+            await self._attempt.call("reserve", wish)
+            await self._release()
+            raise BudgetSpent(f"The budget has cut off an answer of model '{self._model.name}'. Next: raise it.")
+        if is_cut_off and self._limit is not None:
+            raise MusterError(
+                f"The call to model '{self._model.name}' failed: its answer is longer than {self._limit} tokens, the "
+                "default limit under a budget. Next: set `max_tokens` to allow more.",
+                code="MODEL_CALL_FAILED",
+            )
+        return self.charge
+
+    async def fail(self, error: BaseException, usage: Usage | None = None) -> bool:
+        """Ends a call that has raised or was cancelled, and charges it if the provider does.
+
+        True if the provider has rejected the limit from begin(). Another begin() then returns a lower one.
+        """
+        advice = failure_of(error)
+        failure = present(
+            message=advice["error"]["message"],
+            status=_status_of(error),
+            limit=self._limit,
+            **{name: advice.get(name) for name in ("retryable", "rate_limited", "retry_after_seconds")},
+        )
+        if usage is None and (self._received > 0 or _was_accepted(error)):
+            usage = Usage()
+        self._lowered = (await self._end(usage, failure)).get("default_output_tokens")
+        return self._lowered is not None
+
+    @property
+    def _limit(self) -> int | None:
+        return self._grant.get("max_output_tokens")
+
+    async def _end(self, usage: Usage | None, failure: Mapping[str, Any] | None) -> Mapping[str, Any]:
+        # The API releases the reservations of an attempt that has ended.
+        if self._attempt.requester is not None or (usage is None and self._attempt.aborted.done()):
+            return {}
+        used = usage and {**_valid(asdict(usage)), "received_bytes": min(self._received, _MAX_RECEIVED)}
+        body = {**self._call, **self._labels, **present(usage=used, failure=failure)}
+        # The money is spent, so it is recorded even if the caller is cancelled.
+        answer: Mapping[str, Any] = await asyncio.shield(self._attempt.call("end-model-call", body, even_if_ended=True))
+        self.charge = Charge(answer.get("tokens", {}), answer["cost"])
+        return answer
+
+    async def _release(self) -> None:
+        if not self._attempt.aborted.done():
+            await asyncio.shield(self._attempt.call("unreserve", {"key": self._call["key"]}))
+
+    def _price_unknown(self) -> MusterError:
+        name = self._model.name
+        return MusterError(
+            f"The price of the model '{name}' is unknown, so its calls cannot be charged to a budget in usd. Next: "
+            f"state it in USD per million tokens, as prices={{'{name}': {{'input': 1, 'output': 4}}}}.",
+            code="PRICE_UNKNOWN",
+        )
+
+
+def _described(prompt: Prompt) -> dict[str, Any]:
+    """The estimate needs only the size of the text and samples of its kind."""
+    fields = {**vars(prompt), "files": list(prompt.files)[:1000], "provider_tools": list(prompt.provider_tools)[:100]}
+    text = fields.pop("text")
+    stride = max(_SAMPLE_LENGTH, -(-len(text) // _SAMPLES))
+    sample = "".join(text[start : start + _SAMPLE_LENGTH] for start in range(0, len(text), stride))
+    return {
+        **present(**fields),
+        "messages": max(1, min(prompt.messages, 10_000)),
+        "sample": sample.encode(errors="replace").decode(),
+        "bytes": len(text.encode(errors="replace")),
+    }
+
+
+def _valid(usage: Mapping[str, Any]) -> dict[str, Any]:
+    """Compatible servers report all kinds of values, and the API would refuse the whole charge."""
+    labels = {name: usage[name][:200] for name in ("model", "tier") if isinstance(usage[name], str)}
+    counts = {name: n for name, n in usage.items() if name not in ("model", "tier") and type(n) in (int, float)}
+    return {**labels, **{name: round(n) for name, n in counts.items() if 0 <= n < 999_999_999}}
+
+
+def _causes(error: BaseException) -> list[BaseException]:
+    chain = [error]
+    while (cause := chain[-1].__cause__) is not None and cause not in chain:
+        chain.append(cause)
+    return chain
+
+
+def _status_of(error: BaseException) -> int | None:
+    statuses = (getattr(each, "status_code", None) for each in _causes(error))
+    return next((status for status in statuses if isinstance(status, int)), None)
+
+
+def _was_accepted(error: BaseException) -> bool:
+    """A provider charges for the prompt of a request that was aborted or has timed out."""
+    names = {kind.__name__ for each in _causes(error) for kind in type(each).__mro__}
+    is_late = not names.isdisjoint({"CancelledError", "TimeoutError", "ReadTimeout", "APITimeoutError"})
+    return is_late and names.isdisjoint({"ConnectTimeout", "PoolTimeout"})
