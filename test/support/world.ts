@@ -208,6 +208,11 @@ export class World {
     return started;
   }
 
+  async stopManagers(): Promise<void> {
+    await Promise.all([...this.#managers].map((manager) => manager.stop()));
+    this.#managers.clear();
+  }
+
   /**
    * A connection that acts as an external program. Queues that it declares must be exclusive, or deleted by the test.
    */
@@ -306,7 +311,7 @@ export class World {
   async close(): Promise<void> {
     await Promise.all([...this.#children].map(killed));
     await Promise.all([...this.#agents].map((running) => running.stop()));
-    await Promise.all([...this.#managers].map((running) => running.stop()));
+    await this.stopManagers();
     const { bus } = this.client.instance.ports;
     await Promise.all([...this.#clients].map((client) => (client === this.#client ? undefined : client.close())));
     const { prefix, redis } = this;

@@ -2,6 +2,7 @@
 import { Postgres } from '../../../src/base/postgres/client.js';
 import { openRedis } from '../../../src/base/redis/client.js';
 import { keysFor } from '../../../src/features/catalog.js';
+import { mergeSome } from '../../../src/features/output/merger.js';
 import { archiveProblems } from '../../../src/features/overview/archive.js';
 import { redisStores } from '../../../src/features/stores.js';
 import { Chance } from '../../../src/testing/index.js';
@@ -26,6 +27,9 @@ describeWithPostgres('the archive', () => {
     const { id } = await w.client.run({ tasks });
     await w.client.cancelRun(id);
     roots = [...(await finishedWork(w, new Chance(seedOr(52)))), id];
+    // A manager would merge chunks at a time of its own, and thereby change the keys that the tests compare.
+    await w.stopManagers();
+    while (await mergeSome(w.client.instance.ports, 0));
     ids = [...new Set((await w.client.tasks({ limit: 1000 })).map(({ run }) => run))];
     expected = await answers(w.client, roots);
     stored = await keysOf(w, ids);
@@ -35,7 +39,7 @@ describeWithPostgres('the archive', () => {
   /** A change that changes nothing. */
   const restore = (some = roots) =>
     Promise.all(some.map((root) => w.client.instance.ports.tasks.forget(root, ['none'])));
-  /** As if every lease had ended a minute ago. An hour after that, the world's manager would move the trees too. */
+  /** As if every lease had ended a minute ago. */
   const endLeases = () => makeDue(Date.now() - 60_000);
   async function makeDue(since: number): Promise<void> {
     const due = `${w.keyPrefix}:once:#archive-due`;
