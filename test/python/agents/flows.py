@@ -132,14 +132,6 @@ async def conclude(varies: bool, context: Context) -> None:
 
 
 @agent.workflow
-async def hasty(how: str, flow: Flow) -> None:
-    wait = asyncio.create_task(flow.wait_for("never"))
-    if how == "wait_for":
-        await asyncio.wait_for(wait, 30)
-    await asyncio.wait([wait, asyncio.create_task(asyncio.sleep(30))], return_when=asyncio.FIRST_COMPLETED)
-
-
-@agent.workflow
 async def interrupted(flow: Flow) -> list[str]:
     """Cancels a section whose step is running, and takes its lock."""
     order: list[str] = []

@@ -94,13 +94,6 @@ it('waits for a vote', async () => {
   expect(await client.result(await client.submit('poll'), LIMIT)).toBe('expired');
 });
 
-it.each(['wait_for', 'sleep'])('refuses a timer of asyncio that competes with a step: %s', async (how) => {
-  expect(await client.outcome(await client.submit('hasty', { how }), { timeoutMs: 10_000 })).toMatchObject({
-    attempt: 1,
-    error: { code: 'NOT_SUPPORTED', message: expect.stringContaining('flow.sleep') },
-  });
-});
-
 describe('chunks outside steps', () => {
   it('are read once and in order, and a restore discards those of the dropped code', async () => {
     const [flow, restored] = [await client.submit('narrate'), await client.submit('narrate')];

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ._loan import Loan
+from ._loop import unobserved
 from ._output import Output
 from ._session import Session
 from ._transport import Transport, segment
@@ -77,8 +78,9 @@ class Attempt:
         self._timer = self.loop.call_later(seconds, self.abort, reason)
 
     def extend_limit(self, seconds: float) -> None:
-        if self._timer is not None and self.loop.time() + seconds > self._timer.when():
-            self.limit(seconds)
+        with unobserved():
+            if self._timer is not None and self.loop.time() + seconds > self._timer.when():
+                self.limit(seconds)
 
     def clear_limit(self) -> None:
         if self._timer is not None:

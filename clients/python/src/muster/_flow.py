@@ -33,7 +33,7 @@ class Flow:
 
     The function runs again from its start after a crash or a long wait, and finished steps then return their recorded
     results. Code outside steps must therefore be deterministic, and await only steps. It may use asyncio.gather(),
-    asyncio.wait() and tasks, but no timers of asyncio.
+    asyncio.wait(), tasks and the timers of asyncio, which are durable.
     """
 
     def __init__(self, steps: Steps, id: str) -> None:

@@ -1,39 +1,119 @@
-"""Inspects the event loop, which asyncio has no public way to do. Other loops, such as uvloop, reveal nothing."""
+"""Observes what the code of one attempt asks of the event loop.
+
+Five public methods of the loop are wrapped, once per loop. They behave as before for all other code. A separate loop
+would see the same, but its code could not share connections or locks with steps and the rest of the program.
+"""
 
 import asyncio
-from collections.abc import Callable
-from contextvars import Context
-
-Owns = Callable[[Context], bool]
-"""Whether a callback with these context variables belongs to the code in question."""
+import contextvars
+import weakref
+from collections.abc import Callable, Coroutine, Generator, Iterator
+from contextlib import contextmanager
+from typing import Any
 
 _MAX_SPINS = 1000
-_BLIND_SPINS = 50
-_TIMER_MODULES = ("asyncio.futures", "asyncio.tasks", "asyncio.timeouts")
+
+Callback = Callable[..., object]
+SetTimer = Callable[[float, Callback, tuple[Any, ...], contextvars.Context], Any]
 
 
-async def quiescent(owns: Owns) -> None:
-    """Returns once the code cannot continue."""
-    ready = getattr(asyncio.get_running_loop(), "_ready", None)
-    for _ in range(_BLIND_SPINS if ready is None else _MAX_SPINS):
-        if ready is not None and not any(not handle.cancelled() and owns(handle._context) for handle in ready.copy()):
-            return
-        await asyncio.sleep(0)
+class Observer:
+    """Counts the callbacks of some code. With `set_timer`, it also takes the place of the loop for its timers."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, set_timer: SetTimer | None = None) -> None:
+        self.loop = loop
+        self.set_timer = set_timer
+        self.scheduled = 0
+        self.time_ahead = 0.0
+        """How far the code's loop.time() is ahead, because a replay has skipped its waits."""
+        if loop not in _wrapped:
+            _wrapped.add(loop)
+            _wrap(loop)
+
+    async def quiescent(self) -> None:
+        """Returns once the code cannot continue. The caller must not be observed."""
+        for _ in range(_MAX_SPINS):
+            before = self.scheduled
+            # Callbacks run in order, so the earlier ones have run when this returns.
+            await asyncio.sleep(0)
+            if self.scheduled == before:
+                return
 
 
-def has_timer(owns: Owns) -> bool:
-    """Whether the code is in asyncio.sleep(), or under a time limit of asyncio."""
-    return any(
-        not timer.cancelled() and owns(timer._context) and getattr(timer._callback, "__module__", "") in _TIMER_MODULES
-        for timer in getattr(asyncio.get_running_loop(), "_scheduled", ())
-    )
+observer: contextvars.ContextVar[Observer | None] = contextvars.ContextVar("muster.observer", default=None)
+"""Marks the observed code, and the tasks and callbacks that it creates."""
+
+
+@contextmanager
+def unobserved() -> Iterator[None]:
+    """For the work of this package, whose timers are not those of the workflow that calls it."""
+    token = observer.set(None)
+    try:
+        yield
+    finally:
+        observer.reset(token)
 
 
 async def pause(seconds: float) -> None:
-    """Like asyncio.sleep(), but has_timer() ignores it. For code of this package that a workflow calls."""
-    is_over = asyncio.Event()
-    timer = asyncio.get_running_loop().call_later(seconds, is_over.set)
-    try:
-        await is_over.wait()
-    finally:
-        timer.cancel()
+    """Like asyncio.sleep(), but never a step."""
+    with unobserved():
+        await asyncio.sleep(seconds)
+
+
+class ObservedTask(asyncio.Task[Any]):
+    _is_read = False
+
+    @property
+    def has_unread_error(self) -> bool:
+        return self.done() and not self._is_read and not self.cancelled() and super().exception() is not None
+
+    def result(self) -> Any:
+        self._is_read = True
+        return super().result()
+
+    def exception(self) -> BaseException | None:
+        self._is_read = True
+        return super().exception()
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        self._is_read = True
+        return super().__await__()
+
+
+_wrapped: weakref.WeakSet[asyncio.AbstractEventLoop] = weakref.WeakSet()
+
+
+def _wrap(loop: Any) -> None:
+    soon, later, at, now, create = loop.call_soon, loop.call_later, loop.call_at, loop.time, loop.create_task
+
+    def observer_of(context: contextvars.Context | None) -> Observer | None:
+        owner = observer.get() if context is None else context.get(observer)
+        # Context variables follow a call to the loop of another thread.
+        return owner if owner and owner.loop is loop else None
+
+    def call_soon(callback: Callback, *args: Any, context: contextvars.Context | None = None) -> Any:
+        if owner := observer_of(context):
+            owner.scheduled += 1
+        return soon(callback, *args, context=context)
+
+    def call_later(delay: float, callback: Callback, *args: Any, context: contextvars.Context | None = None) -> Any:
+        if (owner := observer_of(context)) and owner.set_timer:
+            return call_at(time() + delay, callback, *args, context=context)
+        return later(delay, callback, *args, context=context)
+
+    def call_at(when: float, callback: Callback, *args: Any, context: contextvars.Context | None = None) -> Any:
+        if (owner := observer_of(context)) and owner.set_timer:
+            return owner.set_timer(when, callback, args, contextvars.copy_context() if context is None else context)
+        return at(when, callback, *args, context=context)
+
+    def time() -> float:
+        owner = observer_of(None)
+        return float(now() + owner.time_ahead if owner else now())
+
+    def create_task(coro: Coroutine[Any, Any, Any], **options: Any) -> Any:
+        if observer_of(options.get("context")) and loop.get_task_factory() is None:
+            return ObservedTask(coro, loop=loop, **options)
+        return create(coro, **options)
+
+    for method in (call_soon, call_later, call_at, time, create_task):
+        setattr(loop, method.__name__, method)

@@ -14,6 +14,7 @@ from contextvars import ContextVar
 from typing import Any
 
 from ._json import dumps
+from ._loop import unobserved
 from ._transport import log
 from .errors import LeaseLost, MusterError
 
@@ -136,7 +137,8 @@ class Output:
             return
         self._buffers[kind].append((item, origin))
         if self._sending is None:
-            self._sending = asyncio.create_task(self._send())
+            with unobserved():
+                self._sending = asyncio.create_task(self._send())
 
     async def _send(self) -> None:
         timer = asyncio.get_running_loop().call_later(_DELAY, self._is_due.set)

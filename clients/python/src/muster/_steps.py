@@ -15,9 +15,10 @@ from ._attempt import Attempt
 from ._current import current
 from ._failure import failure_of
 from ._json import present
-from ._loop import has_timer, quiescent
+from ._loop import ObservedTask, Observer, observer
 from ._step_code import Code, idempotency_key, not_supported
 from ._step_errors import causes_of, rebuilt_error, recorded_failure
+from ._timers import Timers
 from .errors import InvalidInput, MusterError, Suspended
 
 T = TypeVar("T")
@@ -29,8 +30,6 @@ _OUTRUN = 10
 """How long a failing attempt waits for code that may have lost a race."""
 _MAX_WAIT = 20
 
-_owner: contextvars.ContextVar["Steps | None"] = contextvars.ContextVar("muster.steps", default=None)
-"""Marks the callbacks of the code that is replayed."""
 held_locks: contextvars.ContextVar[tuple[str, ...]] = contextvars.ContextVar("muster.locks", default=())
 
 
@@ -57,6 +56,8 @@ class Steps:
         """Numbers the calls that have no key."""
         self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         """Concurrent calls of once() with one key run it once."""
+        self._timers = Timers(self)
+        self.observer = Observer(attempt.loop, None if versions is None else self._timers.add)
         self._open: dict[str, Step] = {}
         self._expected: deque[Json] = deque()
         self._expected_waits: set[str] = set()
@@ -97,6 +98,10 @@ class Steps:
             self._start()
         return asyncio.shield(self.begun[name].completion)
 
+    def abandon(self, name: str) -> None:
+        """The code no longer waits for this sleep step."""
+        self._open.pop(name, None)
+
     def output_of(self, completion: Mapping[str, Any]) -> Any:
         """Raises the error of a step that has failed."""
         if "error" not in completion:
@@ -109,10 +114,9 @@ class Steps:
 
     def _finalize_failures(self) -> None:
         """The code may be reacting to the failures that it has seen, so their steps must never run again."""
-        unseen = []
+        unseen: list[tuple[str, asyncio.Task[Any] | None]] = []
         for name, task in self._raised_in:
-            # The flag is set while nothing has retrieved the exception of a task.
-            if getattr(task, "_log_traceback", False):
+            if isinstance(task, ObservedTask) and task.has_unread_error:
                 unseen.append((name, task))
             else:
                 self._caught.append(name)
@@ -131,6 +135,10 @@ class Steps:
     @property
     def is_running(self) -> bool:
         return not self._is_over and not self.attempt.aborted.done()
+
+    @property
+    def is_waiting(self) -> bool:
+        return bool(self._open)
 
     @property
     def is_held(self) -> bool:
@@ -199,12 +207,16 @@ class Steps:
             self.close()
 
     async def _own(self, code: Awaitable[T]) -> T:
-        _owner.set(self)
         current.set(self)
-        return await code
+        token = observer.set(self.observer)
+        try:
+            return await code
+        finally:
+            observer.reset(token)
 
     def close(self) -> None:
         self._stop()
+        self._timers.close()
         for task in self._tasks:
             task.cancel()
         for step in self._open.values():
@@ -221,7 +233,7 @@ class Steps:
             self._driver = self.spawn(self._drive())
 
     async def _drive(self) -> None:
-        _owner.set(None)
+        observer.set(None)
         try:
             if self._turn == 0:
                 await self.open()
@@ -236,12 +248,6 @@ class Steps:
 
     async def _advance(self, is_idle: bool) -> bool:
         """Takes the next turn. Returns whether the API has found the task idle."""
-        # A suspension would lose the timer, and a replay would not repeat its race.
-        if self.versions is not None and self._open and has_timer(self._owns):
-            raise not_supported(
-                f"The workflow uses a timer of asyncio while step '{next(iter(self._open))}' is in progress",
-                "use flow.sleep() or the step's `timeout`, not asyncio.sleep(), wait_for() or timeout()",
-            )
         if is_idle and not self.is_held:
             self.attempt.output.end_replay()
         # In the stream of a tree, what the code has emitted precedes the chunks of the tasks that it then submits.
@@ -303,7 +309,7 @@ class Steps:
         return [step.running for step in self._open.values() if step.running]
 
     async def _run_code(self, step: Step, key: str) -> None:
-        _owner.set(None)
+        observer.set(None)
         assert step.code is not None
         try:
             outcome = {"output": await step.code.run(self.attempt, key)}
@@ -318,7 +324,7 @@ class Steps:
 
     async def _replay(self) -> None:
         """Delivers the expected completions, as far as the code asks for them. The API offers the others again."""
-        await self._quiescent()
+        await self.quiescent()
         while self._expected and await self._deliver(self._expected.popleft()):
             pass
         self._expected.clear()
@@ -335,11 +341,12 @@ class Steps:
             return False
         if self._open.pop(name, None) is not None:
             self._received += 1
+            self._timers.received(name)
             self._last = (name, self.attempt.loop.time())
             self._is_outrun |= completion["kind"] in ("sleep", "event", "approval") and bool(self._running())
             self.attempt.is_replaying &= bool(self._expected or self._expected_waits)
             step.completion.set_result(completion)
-            await self._quiescent()
+            await self.quiescent()
         return True
 
     async def _reach(self, has_arrived: Callable[[], bool]) -> bool:
@@ -350,14 +357,12 @@ class Steps:
                 self._gap = 0
                 return False
             await asyncio.sleep(0.002)
-            await self._quiescent()
+            await self.quiescent()
         return True
 
-    async def _quiescent(self) -> None:
-        await quiescent(self._owns)
-
-    def _owns(self, variables: contextvars.Context) -> bool:
-        return variables.get(_owner) is self
+    async def quiescent(self) -> None:
+        await self.observer.quiescent()
+        self._timers.settle()
 
     async def _returned(self) -> None:
         self._stop()

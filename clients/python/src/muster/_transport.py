@@ -14,7 +14,7 @@ from urllib.parse import quote
 import httpx
 
 from ._json import dumps, present
-from ._loop import pause
+from ._loop import pause, unobserved
 from ._settings import Endpoint
 from ._tracing import current_traceparent
 from .errors import ApiUnavailable, MusterError, Suspended, error_of
@@ -132,9 +132,10 @@ class Transport:
     async def _exchange(self, request: httpx.Request, stream: bool) -> httpx.Response:
         token = _is_own_request.set(True)
         try:
-            response = await self._http.send(request, stream=stream)
-            if not response.is_success:
-                await response.aread()
+            with unobserved():
+                response = await self._http.send(request, stream=stream)
+                if not response.is_success:
+                    await response.aread()
             return response
         finally:
             _is_own_request.reset(token)

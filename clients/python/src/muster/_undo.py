@@ -53,7 +53,7 @@ class Compensation(Steps):
         placeholder = Placeholder()
         try:
             await asyncio.sleep(0)
-            await self._quiescent()
+            await self.quiescent()
             unreached: dict[str, Json] = {}
             for completion in completions:
                 await self._await_step(replay)
@@ -81,7 +81,7 @@ class Compensation(Steps):
         if not self._open:
             self._news.clear()
             await self._await_news(_AWAIT, replay)
-            await self._quiescent()
+            await self.quiescent()
 
     def _start(self) -> None:
         """No step starts."""

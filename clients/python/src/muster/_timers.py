@@ -1,0 +1,146 @@
+"""Makes the timers of a workflow's code durable: asyncio.sleep(), wait_for(), timeout() and those of libraries.
+
+A timer is not set until the code has come to rest. It then becomes a sleep step if it competes with a step, or is a
+long sleep. Any other timer, such as the time limit of a request, stays an ordinary one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import math
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from ._loop import Callback, unobserved
+
+if TYPE_CHECKING:
+    from ._steps import Json, Steps
+
+_LONG_SLEEP = 0.9
+_SLEEP, _LIMIT = "#sleep:asyncio.sleep ", "#timer "
+"""The timeline shows only the first kind."""
+
+
+@dataclass(eq=False)
+class Timer:
+    """Takes the place of an asyncio.TimerHandle."""
+
+    timers: Timers
+    due: float
+    callback: Callback
+    args: tuple[Any, ...]
+    context: contextvars.Context
+    task: asyncio.Task[Any] | None
+    is_sleep: bool
+    seconds: float
+    handle: asyncio.TimerHandle | None = None
+    step: str | None = None
+    is_cancelled: bool = False
+
+    def when(self) -> float:
+        return self.due
+
+    def cancel(self) -> None:
+        self.is_cancelled = True
+        self.timers.remove(self)
+
+    def cancelled(self) -> bool:
+        return self.is_cancelled
+
+
+class Timers:
+    def __init__(self, steps: Steps) -> None:
+        self._steps = steps
+        self._loop = steps.attempt.loop
+        self._ordinary: dict[Timer, None] = {}
+        """In the order of their creation."""
+        self._durable: set[Timer] = set()
+        self._settling: asyncio.Task[None] | None = None
+        self._after = ""
+        self._count = 0
+
+    def add(self, when: float, callback: Callback, args: tuple[Any, ...], context: contextvars.Context) -> Timer:
+        is_sleep = getattr(callback, "__module__", None) == "asyncio.futures"
+        task = asyncio.current_task(self._loop)
+        timer = Timer(self, when, callback, args, context, task, is_sleep, when - self._loop.time())
+        if when == math.inf:
+            return timer
+        self._ordinary[timer] = None
+        if not self._steps.is_running:
+            self._set(timer)
+        elif self._settling is None or self._settling.done():
+            with unobserved():
+                self._settling = self._steps.spawn(self._steps.quiescent())
+        return timer
+
+    def remove(self, timer: Timer) -> None:
+        self._ordinary.pop(timer, None)
+        self._durable.discard(timer)
+        if timer.handle is not None:
+            timer.handle.cancel()
+        if timer.step is not None:
+            self._steps.abandon(timer.step)
+
+    def received(self, name: str) -> None:
+        """Timers are numbered from the last completion, so that a change to the code renames only those near it."""
+        if not name.startswith((_SLEEP, _LIMIT)):
+            self._after, self._count = f" after {name}", 0
+
+    def settle(self) -> None:
+        """Call this whenever the code has come to rest."""
+        if not self._steps.is_running:
+            return
+        has_long_sleep = any(timer.is_sleep and timer.seconds >= _LONG_SLEEP for timer in self._ordinary)
+        are_durable = self._steps.is_waiting or has_long_sleep
+        for timer in list(self._ordinary):
+            if are_durable:
+                self._begin(timer)
+            else:
+                self._set(timer)
+
+    def close(self) -> None:
+        """Code that waits for a durable timer is cancelled, like code that waits for any other step."""
+        for timer in self._ordinary:
+            self._set(timer)
+        for timer in self._durable:
+            if timer.task is not None and timer.task is not asyncio.current_task():
+                timer.task.cancel()
+
+    def _set(self, timer: Timer) -> None:
+        if timer.handle is None:
+            with unobserved():
+                timer.handle = self._loop.call_later(self._left(timer), self._fire, timer)
+
+    def _begin(self, timer: Timer) -> None:
+        def ended(completion: asyncio.Future[Json]) -> None:
+            if completion.cancelled():
+                return
+            try:
+                self._steps.output_of(completion.result())
+            except Exception as error:
+                self._steps.attempt.fail(error)
+            else:
+                self._fire(timer)
+
+        self.remove(timer)
+        self._durable.add(timer)
+        self._count += 1
+        timer.step = f"{_SLEEP if timer.is_sleep else _LIMIT}{self._count}{self._after}"[:200]
+        command = {"kind": "sleep", "name": timer.step, "until": round(self._left(timer), 3)}
+        timer.context.copy().run(self._steps.begin, command)
+        self._steps.begun[timer.step].completion.add_done_callback(ended, context=timer.context)
+
+    def _fire(self, timer: Timer) -> None:
+        def call() -> None:
+            if not timer.is_cancelled:
+                timer.callback(*timer.args)
+
+        self.remove(timer)
+        # A library may compare the time with its deadline before it acts.
+        self._steps.observer.time_ahead += self._left(timer)
+        self._loop.call_soon(call, context=timer.context)
+
+    def _left(self, timer: Timer) -> float:
+        with unobserved():
+            return max(0, timer.due - self._steps.observer.time_ahead - self._loop.time())
