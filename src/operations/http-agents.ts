@@ -126,6 +126,7 @@ const failure = takes(
   }),
 );
 const release = takes('Release', fence.extend({}));
+const lockTicket = z.string().min(1).max(300);
 const lock = takes(
   'LockWish',
   fence.extend({
@@ -142,6 +143,13 @@ const lock = takes(
     hold_seconds: z.number().min(1).max(3600).default(60).meta({
       description: 'The lock expires after this time. Repeat the request before then to renew it.',
     }),
+    ticket: lockTicket.optional().meta({
+      description:
+        'Names this acquisition within the attempt. Acquisitions with different tickets exclude each other. Default: the attempt has one acquisition per lock and mode.',
+    }),
+    within: z.array(lockTicket).max(100).optional().meta({
+      description: 'With `ticket`: the tickets of the acquisitions and lock steps that enclose this one.',
+    }),
   }),
 );
 const taken = gives(
@@ -154,7 +162,13 @@ const taken = gives(
     ends_at: z.string().optional(),
   }),
 );
-const unlock = takes('LockRelease', fence.extend({ lock: lockName }));
+const unlock = takes(
+  'LockRelease',
+  fence.extend({
+    lock: lockName,
+    ticket: lockTicket.optional().meta({ description: 'The acquisition to end. Default: all of the attempt.' }),
+  }),
+);
 const spending = takes(
   'Spending',
   fence.extend({
@@ -341,8 +355,9 @@ export const operations = [
     'takeLock',
     'Acquire a lock for an attempt, waiting if necessary',
     lock,
-    async (agents, attempt, { lock, mode, wait_seconds: wait, hold_seconds: hold }, signal) => {
-      const held = await agents.lock(attempt, { lock, mode, waitMs: wait * 1000, holdMs: hold * 1000 }, signal);
+    async (agents, attempt, { lock, mode, ticket, within, wait_seconds: wait, hold_seconds: hold }, signal) => {
+      const options = { lock, mode, ticket, within, waitMs: wait * 1000, holdMs: hold * 1000 };
+      const held = await agents.lock(attempt, options, signal);
       return held === undefined ? {} : { fencing_token: held.token, ends_at: isoTime(held.endsAt!) };
     },
     {
@@ -352,7 +367,7 @@ export const operations = [
     },
   ),
   report('unlock', 'releaseLock', 'Release a lock before the attempt ends', unlock, (agents, attempt, given) =>
-    agents.unlock(attempt, given.lock),
+    agents.unlock(attempt, given.lock, given.ticket),
   ),
   report(
     'spend',

@@ -240,8 +240,8 @@ export class HttpAgents {
    * Releases a lock of the attempt, or leaves the lock's wait queue. Has no effect if the attempt neither holds nor
    * awaits the lock. Rejects with LEASE_LOST.
    */
-  async unlock(attempt: AttemptRef, lock: string): Promise<void> {
-    await this.#locks.release(await this.#held(attempt), lock);
+  async unlock(attempt: AttemptRef, lock: string, ticket?: string): Promise<void> {
+    await this.#locks.release(await this.#held(attempt), lock, ticket);
   }
 
   /**

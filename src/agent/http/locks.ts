@@ -1,6 +1,5 @@
-// The locks of HTTP agents. This process keeps no lock state: a ticket's name is derived from the attempt and the lock,
-// so each call may go to a different process. Every lock has a TTL, since an HTTP agent cannot be notified that it has
-// lost a lock.
+// The locks of HTTP agents. This process keeps no lock state: a ticket's name is derived from the request, so each call
+// may go to a different process. Every lock has a TTL, since an HTTP agent cannot be notified that it has lost a lock.
 
 import { onAbort } from '../../base/async/on-abort.js';
 import { agentOf } from '../../base/instances.js';
@@ -23,6 +22,10 @@ export interface HttpLockOptions {
   readonly waitMs: number;
   /** How long the agent may hold the lock. */
   readonly holdMs: number;
+  /** The agent's name for this acquisition. Without it, all requests of the attempt for the lock are one acquisition. */
+  readonly ticket?: string | undefined;
+  /** With `ticket`: the acquisitions and the sections of a workflow that enclose this one. */
+  readonly within?: readonly string[] | undefined;
 }
 
 /** An attempt that its agent holds. */
@@ -44,8 +47,8 @@ export class HttpLocks {
   }
 
   /**
-   * Acquires a lock for an attempt, or extends it if the attempt already holds it. Resolves to undefined if the lock is
-   * held by others; the attempt keeps its position in the wait queue. Rejects with DEADLOCK or LOCK_LOST.
+   * Acquires a lock for an attempt, or extends it if the acquisition already holds it. Resolves to undefined if the lock
+   * is held by others; the acquisition keeps its position in the wait queue. Rejects with DEADLOCK or LOCK_LOST.
    */
   async take(
     attempt: LockingAttempt,
@@ -56,7 +59,7 @@ export class HttpLocks {
     const { lock, mode, holdMs, waitMs } = options;
     const { locks, clock } = this.#instance.ports;
     const from = clock.monotonic();
-    const ticket = ticketOf(attempt, lock, mode);
+    const ticket = ticketOf(attempt, lock, options.ticket === undefined ? mode : [options.ticket]);
     const own = await this.#ticketsOf(holder, task.id);
     // Release the tickets of earlier attempts whose end the agent did not report.
     await this.#free(own.filter((one) => !one.ticket.startsWith(`${token}-`)));
@@ -78,14 +81,14 @@ export class HttpLocks {
         began: Math.floor(token / 1000),
         ttlMs: holdMs,
         waits: waitMs > 0,
-        within: [
-          ...(task.locks ?? []).map((_, i) => `${task.id}#${i + 1}`),
-          ...own.filter((one) => one.held !== undefined && one.ticket.startsWith(`${token}-`)).map((one) => one.ticket),
-        ],
+        within: [...(task.locks ?? []).map((_, i) => `${task.id}#${i + 1}`), ...enclosing(attempt, options, own)],
       });
     const first = await ask();
     const contended = known !== undefined || first.outcome === 'waits';
-    const answer = first.outcome === 'waits' ? await this.#wait(holder, ticket, from + waitMs, ask, signal) : first;
+    // A named acquisition may have been given up in the meantime. Otherwise its agent repeats the request.
+    const askAgain = options.ticket === undefined ? ask : undefined;
+    const answer =
+      first.outcome === 'waits' ? await this.#wait(holder, ticket, from + waitMs, askAgain, signal) : first;
     if (answer.outcome === 'no_lease') throw AgentNotFound(agentOf(holder));
     if (answer.outcome === 'deadlock') {
       const { circle } = answer;
@@ -102,7 +105,7 @@ export class HttpLocks {
     holder: string,
     ticket: string,
     until: number,
-    ask: () => Promise<LockReply>,
+    askAgain: (() => Promise<LockReply>) | undefined,
     signal: AbortSignal | undefined,
   ): Promise<LockReply | TicketState> {
     const { locks, clock } = this.#instance.ports;
@@ -120,7 +123,7 @@ export class HttpLocks {
           wake = resolve;
         });
         const [state] = (await locks.poll(holder, this.#leaseMs, [ticket])).tickets as [TicketState];
-        const answer = state.outcome === 'gone' ? await ask() : state;
+        const answer = state.outcome === 'gone' && askAgain !== undefined ? await askAgain() : state;
         const left = until - clock.monotonic();
         if (answer.outcome !== 'waits' || left <= 0 || signal?.aborted === true) return answer;
         const cancel = clock.after(Math.min(left, POLL_MS), wake);
@@ -133,9 +136,10 @@ export class HttpLocks {
     }
   }
 
-  /** Releases a lock of an attempt, or leaves the lock's wait queue. */
-  async release({ holder, task }: LockingAttempt, lock: string): Promise<void> {
-    await this.#free((await this.#ticketsOf(holder, task.id)).filter((one) => one.lock === lock));
+  /** Releases a lock or leaves its wait queue: for one acquisition, or else for all of the attempt. */
+  async release(attempt: LockingAttempt, lock: string, ticket?: string): Promise<void> {
+    const own = (await this.#ticketsOf(attempt.holder, attempt.task.id)).filter((one) => one.lock === lock);
+    await this.#free(own.filter((one) => ticket === undefined || one.ticket === ticketOf(attempt, lock, [ticket])));
   }
 
   /** Releases all locks of a task that the agent no longer runs. */
@@ -175,5 +179,14 @@ export class HttpLocks {
 }
 
 /** Starts with the attempt's token. The digest includes the task id, since several tasks may have the same token. */
-const ticketOf = ({ task, token }: LockingAttempt, lock: string, mode: LockMode): string =>
-  `${token}-${digestOf([task.id, lock, mode])}`;
+const ticketOf = ({ task, token }: LockingAttempt, lock: string, which: LockMode | readonly [ticket: string]): string =>
+  `${token}-${digestOf([task.id, lock, which])}`;
+
+/** The tickets that cannot be released before this request is granted. A wait for one of them is a deadlock. */
+function enclosing(attempt: LockingAttempt, { ticket, within = [] }: HttpLockOptions, own: readonly OwnTicket[]) {
+  const held = own.filter((one) => one.held !== undefined && one.ticket.startsWith(`${attempt.token}-`));
+  const encloses = (one: OwnTicket): boolean =>
+    ticket === undefined || within.some((outer) => one.ticket === ticketOf(attempt, one.lock, [outer]));
+  const sections = within.filter((outer) => outer.startsWith(`${attempt.task.id}#s`));
+  return [...sections, ...held.filter(encloses).map((one) => one.ticket)];
+}

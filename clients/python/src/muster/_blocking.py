@@ -14,6 +14,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 P = ParamSpec("P")
 R = TypeVar("R")
 Inner = TypeVar("Inner")
+Jobs = queue.SimpleQueue[Callable[[], None]]
 
 
 class Blocking(Generic[Inner]):
@@ -74,10 +75,17 @@ def blocking(
     return call
 
 
-def wait_on(loop: asyncio.AbstractEventLoop, call: Coroutine[Any, Any, R]) -> R:
-    """Runs a coroutine on the loop of another thread. An interrupt, such as Ctrl-C, cancels it."""
+def wait_on(loop: asyncio.AbstractEventLoop, call: Coroutine[Any, Any, R], jobs: Jobs | None = None) -> R:
+    """Runs a coroutine on the loop of another thread. An interrupt, such as Ctrl-C, cancels it.
+
+    Meanwhile, this thread runs the functions that the coroutine passes to in_thread() with `jobs`.
+    """
     future = asyncio.run_coroutine_threadsafe(call, loop)
     try:
+        if jobs is not None:
+            future.add_done_callback(lambda _: jobs.put(lambda: None))
+            while not future.done():
+                jobs.get()()
         return future.result()
     finally:
         future.cancel()
@@ -111,11 +119,11 @@ async def cancel(*tasks: "asyncio.Task[Any]", within: float = 1) -> None:
         await asyncio.wait(tasks, timeout=within)
 
 
-_jobs: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
+_jobs = Jobs()
 _idle_threads = threading.Semaphore(0)
 
 
-async def in_thread(function: Callable[[], R]) -> R:
+async def in_thread(function: Callable[[], R], jobs: Jobs | None = None) -> R:
     """Runs a function in a thread, with the caller's context variables.
 
     A thread cannot be interrupted, so a cancellation takes effect when the function returns. Unlike those of
@@ -132,8 +140,8 @@ async def in_thread(function: Callable[[], R]) -> R:
         except BaseException as error:
             outcome.set_exception(error)
 
-    _jobs.put(job)
-    if not _idle_threads.acquire(blocking=False):
+    (jobs or _jobs).put(job)
+    if jobs is None and not _idle_threads.acquire(blocking=False):
         threading.Thread(target=_work, name="muster-handler", daemon=True).start()
     finished = asyncio.wrap_future(outcome)
     try:

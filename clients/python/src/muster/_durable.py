@@ -11,9 +11,9 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, overload
 
 from . import _waits
-from ._blocking import wait_on
+from ._blocking import Jobs, wait_on
 from ._json import present
-from ._locks import Lock, attempt_lock, workflow_lock
+from ._locks import Lock, attempt_lock, held_tickets, workflow_lock
 from ._options import TaskOptions
 from ._schema import schema_of
 from ._step_code import Code, idempotency_key, not_supported, reader
@@ -58,10 +58,12 @@ class Durable:
     async def once(self, key: str, function: Callable[..., T], /, *args: Any) -> T: ...
     async def once(self, key: str, function: Callable[..., Any], /, *args: Any) -> Any:
         """Calls `function(*args)` and records its result, so that later attempts skip the call."""
-        steps = self._steps
+        return await self._once(Code(key, function, args))
+
+    async def _once(self, code: Code) -> Any:
+        steps, key = self._steps, code.name
         if steps.versions is not None:
             raise not_supported("A workflow cannot call once()", "use flow.step()")
-        code = Code(key, function, args)
         read = reader(code.result_type(), key)
         is_alone = not steps.is_held
         with steps.hold():
@@ -197,24 +199,30 @@ class SyncDurable:
         return self._durable.idempotency_key
 
     def once(self, key: str, function: Callable[..., T], /, *args: Any) -> T:
-        """See Context.once()."""
-        return self._until_ended(self._durable.once(key, function, *args))
+        """See Context.once(). The function runs in the calling thread."""
+        jobs = Jobs()
+        result: T = self._until_ended(self._durable._once(Code(key, function, args, thread=jobs)), jobs)
+        return result
 
     @contextmanager
     def lock(self, name: str, *, shared: bool = False, timeout: Duration | None = None) -> Iterator[Lock]:
         """See Context.lock()."""
 
-        async def enter() -> tuple[AbstractAsyncContextManager[Lock], Lock]:
+        async def enter() -> tuple[AbstractAsyncContextManager[Lock], Lock, tuple[str, ...]]:
             section = self._durable.lock(name, shared=shared, timeout=timeout)
-            return section, await section.__aenter__()
+            return section, await section.__aenter__(), held_tickets.get()
 
-        section, held = self._until_ended(enter())
+        section, held, tickets = self._until_ended(enter())
+        # The section began in a copy of this thread's context variables.
+        outer = held_tickets.get()
+        held_tickets.set(tickets)
         try:
             yield held
         finally:
+            held_tickets.set(outer)
             wait_on(self._durable._steps.attempt.loop, section.__aexit__(None, None, None))
 
-    def _until_ended(self, call: Coroutine[Any, Any, T]) -> T:
+    def _until_ended(self, call: Coroutine[Any, Any, T], jobs: Jobs | None = None) -> T:
         attempt = self._durable._steps.attempt
 
         async def race() -> T:
@@ -226,4 +234,4 @@ class SyncDurable:
                 attempt.check()
             return task.result()
 
-        return wait_on(attempt.loop, race())
+        return wait_on(attempt.loop, race(), jobs)

@@ -3,16 +3,25 @@
 import asyncio
 import hashlib
 import math
-from collections.abc import AsyncIterator, Awaitable
+import uuid
+from collections.abc import AsyncIterator, Awaitable, Sequence
 from contextlib import asynccontextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 
 from ._json import present
+from ._step_code import not_supported
 from ._steps import Json, Steps, held_locks
-from .errors import LockHeld, MusterError
+from ._turns import unknown_fields
+from .errors import InvalidInput, LockHeld, MusterError
 
 _HOLD = 30
 _MAX_WAIT = 30
+_JOIN = 0.001
+"""A request that waits for any time at all keeps its position in the wait queue."""
+
+held_tickets: ContextVar[tuple[str, ...]] = ContextVar("muster.tickets", default=())
+"""The acquisitions around the calling code, apart from the sections of a workflow."""
 
 
 @dataclass(frozen=True)
@@ -72,33 +81,98 @@ async def workflow_lock(steps: Steps, lock: str, number: int, mode: str, timeout
 @asynccontextmanager
 async def attempt_lock(steps: Steps, lock: str, mode: str, timeout: float | None) -> AsyncIterator[Lock]:
     """Renews the lock in the background. If it is lost, the attempt fails."""
-    attempt = steps.attempt
-    give_up_at = attempt.loop.time() + (math.inf if timeout is None else timeout)
+    outer = held_tickets.get()
+    acquisition = _Acquisition(steps, lock, mode, outer)
+    try:
+        token = await acquisition.acquire(math.inf if timeout is None else timeout)
+        held_tickets.set((*outer, acquisition.ticket))
+        yield Lock(lock, token)
+    finally:
+        held_tickets.set(outer)
+        await acquisition.release()
 
-    async def acquire(wait: float) -> int | None:
-        body = {"lock": lock, "mode": mode, "wait_seconds": wait, "hold_seconds": _HOLD}
-        token: int | None = (await attempt.call("lock", body, wait=wait)).get("fencing_token")
+
+class _Acquisition:
+    """One request for a lock under its own ticket, which makes each call safe to repeat."""
+
+    def __init__(self, steps: Steps, lock: str, mode: str, outer: Sequence[str]) -> None:
+        self.ticket = uuid.uuid4().hex
+        self._steps, self._attempt, self._lock = steps, steps.attempt, lock
+        grants = (steps.begun[name].completion.result()["output"] for name in held_locks.get() if name in steps.begun)
+        self._named: Json = {"ticket": self.ticket}
+        self._terms = {"mode": mode, "hold_seconds": _HOLD}
+        self._within = [*(grant["ticket"] for grant in grants if isinstance(grant, dict)), *outer]
+        self._request: asyncio.Task[int | None] | None = None
+        self._renewal: asyncio.Task[None] | None = None
+
+    async def acquire(self, timeout: float) -> int:
+        now = self._attempt.loop.time
+        give_up_at = now() + timeout
+        # Concurrent requests could overtake each other, so they join the wait queue one at a time.
+        async with self._steps.effects[f"#lock {self._lock}"]:
+            token = await self._join(min(timeout, _JOIN))
+        while token is None:
+            if (left := give_up_at - now()) <= 0:
+                raise LockHeld(f"Lock '{self._lock}' is held by another holder. Next: wait longer, or retry later.")
+            token = await self._ask(min(_MAX_WAIT, left))
+        self._renewal = self._steps.spawn(self._renew(token))
         return token
 
-    async def renew(token: int) -> None:
+    async def release(self) -> None:
+        if self._renewal is not None:
+            self._renewal.cancel()
+        if self._request is not None:
+            await asyncio.shield(self._steps.spawn(self._end(self._request)))
+
+    async def _join(self, wait: float) -> int | None:
+        try:
+            return await self._ask(wait)
+        except InvalidInput as error:
+            if "ticket" not in unknown_fields(error):
+                self._request = None
+                raise
+        # An earlier API takes a second acquisition for a renewal of the first.
+        if self._steps.counts["without ticket", self._lock]:
+            self._request = None
+            raise not_supported(f"The API is too old to grant lock '{self._lock}' twice to one task", "upgrade the API")
+        self._steps.counts["without ticket", self._lock] = 1
+        self._named = {}
+        return await self._ask(wait)
+
+    async def _ask(self, wait: float) -> int | None:
+        async def request() -> int | None:
+            named = self._named and {**self._named, "within": self._within}
+            body = {"lock": self._lock, "wait_seconds": wait, **self._terms, **named}
+            token: int | None = (await self._attempt.call("lock", body, wait=wait)).get("fencing_token")
+            return token
+
+        self._request = self._steps.spawn(request())
+        return await asyncio.shield(self._request)
+
+    async def _renew(self, token: int) -> None:
         try:
             while True:
                 await asyncio.sleep(_HOLD / 3)
-                if await acquire(0) != token:
-                    raise MusterError(f"Lock '{lock}' expired or was released.", code="LOCK_LOST", retryable=True)
+                if await self._ask(0) != token:
+                    message = f"Lock '{self._lock}' expired or was released."
+                    raise MusterError(message, code="LOCK_LOST", retryable=True)
         except MusterError as error:
-            attempt.fail(error)
+            self._attempt.fail(error)
 
-    renewal = None
-    try:
-        while (token := await acquire(max(0, min(_MAX_WAIT, give_up_at - attempt.loop.time())))) is None:
-            if attempt.loop.time() >= give_up_at:
-                raise LockHeld(f"Lock '{lock}' is held by another task. Next: wait longer, or retry later.")
-        renewal = steps.spawn(renew(token))
-        yield Lock(lock, token)
-    finally:
-        if renewal is not None:
-            renewal.cancel()
+    async def _end(self, request: "asyncio.Task[int | None]") -> None:
+        # A request that is still in transit may take the lock after this release.
+        if not request.done():
+            self._steps.spawn(self._unlock_after(request))
+        await self._unlock()
+        if not self._named:
+            del self._steps.counts["without ticket", self._lock]
+
+    async def _unlock_after(self, request: "asyncio.Task[int | None]") -> None:
+        await asyncio.gather(request, return_exceptions=True)
+        if self._named:
+            await self._unlock()
+
+    async def _unlock(self) -> None:
         # The API releases the locks of an attempt that has ended.
-        if not attempt.aborted.done():
-            await attempt.call("unlock", {"lock": lock})
+        if not self._attempt.aborted.done():
+            await self._attempt.call("unlock", {"lock": self._lock, **self._named})

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any, get_type_hints
 
 from ._attempt import Attempt
-from ._blocking import in_thread
+from ._blocking import Jobs, in_thread
 from ._schema import schema_of
 from .errors import MusterError, TaskTimeout
 
@@ -29,6 +29,8 @@ class Code:
     args: Sequence[Any] = ()
     timeout: float | None = None
     has_result: bool = True
+    thread: Jobs | None = None
+    """The thread in which a `def` runs. Default: any other than that of the event loop."""
 
     async def run(self, attempt: Attempt, key: str, scope: str = "step") -> Any:
         """Returns the result as JSON. The chunks that the function emits count only if it returns."""
@@ -57,7 +59,7 @@ class Code:
 
     async def _call(self) -> Any:
         bound = functools.partial(self.function, *self.args)
-        result = bound() if inspect.iscoroutinefunction(self.function) else await in_thread(bound)
+        result = bound() if inspect.iscoroutinefunction(self.function) else await in_thread(bound, self.thread)
         return await result if inspect.isawaitable(result) else result
 
     def result_type(self) -> Any:

@@ -55,7 +55,7 @@ class Steps:
         self.counts: Counter[object] = Counter()
         """Numbers the calls that have no key."""
         self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
-        """Concurrent calls of once() with one key run it once."""
+        """Concurrent calls of once() with one key run it once. Keys that begin with '#' order other calls."""
         self._timers = Timers(self)
         self.observer = Observer(attempt.loop, None if versions is None else self._timers.add)
         self._open: dict[str, Step] = {}
@@ -154,7 +154,7 @@ class Steps:
         work = (step for step in self._open.values() if step.command["kind"] in ("step", "task"))
         return [step.completion for step in work if lock in step.command["locks"]]
 
-    def spawn(self, work: Coroutine[Any, Any, None]) -> "asyncio.Task[None]":
+    def spawn(self, work: Coroutine[Any, Any, T]) -> "asyncio.Task[T]":
         """Runs work until it ends, or the attempt does."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
