@@ -22,8 +22,8 @@ const FOLDERS = [
   'dashboard',
   'mcp',
   'local',
-  'cli',
   'testing',
+  'cli',
   'index.ts',
   // Last, because its packages are optional and nothing may load it.
   'langgraph',

@@ -39,6 +39,7 @@ import { registerStatus } from './commands/status/definition.js';
 import { registerSubmit } from './commands/submit/definition.js';
 import { registerTasks } from './commands/task/definition.js';
 import { registerTenants } from './commands/tenant/definition.js';
+import { registerTestServer } from './commands/test-server/definition.js';
 import { registerThreads } from './commands/thread/definition.js';
 import { registerThroughput } from './commands/throughput/definition.js';
 import { registerTopology } from './commands/topology/definition.js';
@@ -87,6 +88,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerHealth,
     registerApi,
     registerMcp,
+    registerTestServer,
     registerTopology,
     registerDoctor,
     registerAudit,

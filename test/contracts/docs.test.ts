@@ -40,8 +40,8 @@ it('docs/reference/settings.md lists every setting with its default', () => {
 });
 
 it('docs mention no unknown setting', () => {
-  // The Python package reads the last two.
-  const known = new Set([...Object.keys(settings.shape), 'MUSTER_API_URL', 'MUSTER_API_KEY']);
+  // The Python package reads the last three.
+  const known = new Set([...Object.keys(settings.shape), 'MUSTER_API_URL', 'MUSTER_API_KEY', 'MUSTER_PROGRAM']);
   const wrong = pages().flatMap((page) =>
     [...read(page).matchAll(/\bMUSTER_[A-Z_]+\b/g)]
       .map((match) => match[0])

@@ -34,6 +34,7 @@ const ALONE: Readonly<Record<string, string>> = {
   'agent remote': 'is a process of its own',
   api: 'is the process that serves HTTP',
   mcp: 'is a process of its own',
+  'test-server': 'is a process of its own',
   ask: 'follows the workflow plan-and-run, which the routes of workflows start, show and approve',
   open: 'starts a browser on the machine it runs on',
   doctor: 'looks at the settings and servers of the machine it runs on',

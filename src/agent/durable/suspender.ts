@@ -120,10 +120,11 @@ export class Suspender {
   }
 
   #suspendIn(ms: number): void {
-    this.#cancelTimer = this.#deps.host.client.instance.ports.clock.after(ms, () => {
+    const suspend = (): void => {
       if (this.#deps.isBusy()) this.#suspendIn(IMMEDIATELY_MS);
       else this.#deps.suspend(this.#suspension());
-    });
+    };
+    this.#cancelTimer = this.#deps.host.client.instance.ports.clock.after(ms, suspend, 'linger');
   }
 
   #suspension(): EarlyEnd {

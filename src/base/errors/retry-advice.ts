@@ -17,7 +17,7 @@ export interface RetryAdvice {
   readonly pauseLimit?: string | undefined;
   /** The status of the response. Retry policies match it as the code `HTTP_<status>`. */
   readonly status?: number | undefined;
-  /** The classes of an HTTP agent's exception. Retry policies match them like its code. */
+  /** The classes of an HTTP agent's exception. Retry policies and breakers match them like its code. */
   readonly classes?: readonly string[] | undefined;
 }
 

@@ -12,9 +12,10 @@ export interface Clock {
 }
 /**
  * `poll` marks a timer that only starts the next round of a periodic check or renewal, so that one late round can
- * replace many. A manual clock may skip ahead of such timers; the system clock treats all timers alike.
+ * replace many. A manual clock may skip ahead of such timers. `linger` marks a timer that only defers a suspension, so
+ * the clock of a test may fire it early. The system clock treats all timers alike.
  */
-export type TimerKind = 'poll';
+export type TimerKind = 'poll' | 'linger';
 export type Cancel = () => void;
 /** Resolves after `ms` by that clock. */
 export function sleep(clock: Pick<Clock, 'after'>, ms: number): Promise<void> {

@@ -33,7 +33,7 @@ export class FastForward {
 
   /** Whether anything other than a poll is scheduled. */
   hasDeadline(): boolean {
-    return Number.isFinite(Math.min(this.#clock.nextExactTimerAt, this.#nextStoredDeadline()));
+    return Number.isFinite(Math.min(this.#clock.nextExactTimerAt, nextStoredDeadline(this.#world)));
   }
 
   /** Moves the clock forward, at most to `end`. The caller lets promises continue between two steps. */
@@ -42,7 +42,7 @@ export class FastForward {
     const now = clock.now();
     const idleMs = now - this.#activeAt;
     const timerAt = clock.nextExactTimerAt;
-    const storedAt = this.#nextStoredDeadline();
+    const storedAt = nextStoredDeadline(this.#world);
     const dueAt = Math.min(timerAt, storedAt);
     const mayAwaitIo = this.#world.tasks.model.held.size > 0 || (awaitsPromise && !Number.isFinite(dueAt));
     const isPaced = mayAwaitIo && idleMs < MAX_PACED_MS;
@@ -68,21 +68,24 @@ export class FastForward {
       for (const at of index.values()) if (at > now) next = Math.min(next, Math.ceil(at));
     return next;
   }
+}
 
-  /** The next time at which a poll finds work that a user scheduled. Infinity if there is none. */
-  #nextStoredDeadline(): number {
-    const { tasks, votes, locks } = this.#world;
-    const { timers, deadlines, scheduleTurns, refills, burying, suspended } = tasks.model;
-    const now = this.#clock.now();
-    let next = Number.POSITIVE_INFINITY;
-    const consider = (at: number | undefined): void => {
-      if (at !== undefined && at > now && at < next) next = at;
-    };
-    for (const index of [timers, deadlines, scheduleTurns, refills, burying, locks.ends]) index.forEach(consider);
-    for (const { probeAt } of tasks.model.closedGates.values()) consider(probeAt);
-    // The index itself holds the time of the next routine check, which is at most a minute away.
-    for (const id of suspended.keys()) consider(tasks.model.tasks.get(id)?.waits?.until);
-    for (const at of votes.deadlines()) consider(at);
-    return next;
-  }
+/**
+ * The next time at which a poll finds work that a user scheduled. Infinity if there is none. The TTLs of the lock tickets
+ * in `renewed` do not count.
+ */
+export function nextStoredDeadline({ tasks, votes, locks, clock }: MemoryWorld, renewed?: ReadonlySet<string>): number {
+  const { timers, deadlines, scheduleTurns, refills, burying, suspended } = tasks.model;
+  const now = clock.now();
+  let next = Number.POSITIVE_INFINITY;
+  const consider = (at: number | undefined): void => {
+    if (at !== undefined && at > now && at < next) next = at;
+  };
+  for (const index of [timers, deadlines, scheduleTurns, refills, burying]) index.forEach(consider);
+  for (const [ticket, at] of locks.ends) if (renewed?.has(ticket) !== true) consider(at);
+  for (const { probeAt } of tasks.model.closedGates.values()) consider(probeAt);
+  // The index itself holds the time of the next routine check, which is at most a minute away.
+  for (const id of suspended.keys()) consider(tasks.model.tasks.get(id)?.waits?.until);
+  for (const at of votes.deadlines()) consider(at);
+  return next;
 }

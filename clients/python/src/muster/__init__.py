@@ -6,13 +6,17 @@ from ._context import Context, Reservation, SyncContext, SyncReservation
 from ._delivery import Event
 from ._durable import Declined
 from ._flow import Flow
+from ._limits import Limit
 from ._locks import Lock
 from ._messaging import Gathered
+from ._operating import Approval, Explanation
 from ._options import Breaker, Retry, TaskOptions, Unique
+from ._schedules import Schedule
 from ._stream import Chunk, Reset
 from ._threads import Message
 from ._votes import Ballot, Vote
 from ._waits import Decision
+from ._workflows import StepRecord, WorkflowStatus
 from .errors import (
     LockHeld,
     MusterError,
@@ -28,6 +32,7 @@ from .errors import (
 
 __all__ = [
     "Agent",
+    "Approval",
     "AsyncClient",
     "Ballot",
     "Breaker",
@@ -37,8 +42,10 @@ __all__ = [
     "Decision",
     "Declined",
     "Event",
+    "Explanation",
     "Flow",
     "Gathered",
+    "Limit",
     "Lock",
     "LockHeld",
     "Message",
@@ -49,7 +56,9 @@ __all__ = [
     "Reset",
     "Retry",
     "RetryLater",
+    "Schedule",
     "StepFailed",
+    "StepRecord",
     "Suspended",
     "SyncContext",
     "SyncReservation",
@@ -59,4 +68,5 @@ __all__ = [
     "Unique",
     "Vote",
     "WaitTimeout",
+    "WorkflowStatus",
 ]

@@ -13,7 +13,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 
 P = ParamSpec("P")
 R = TypeVar("R")
-Inner = TypeVar("Inner")
+Inner = TypeVar("Inner", covariant=True)
 Jobs = queue.SimpleQueue[Callable[[], None]]
 
 

@@ -11,16 +11,20 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 from ._attempt import Attempt
 from ._blocking import Blocking, LoopThread, blocking
 from ._json import present
+from ._limits import Limits, SyncLimits
 from ._messaging import Messaging
+from ._operating import Operating
 from ._options import TaskOptions, require_repeatable, task_body
+from ._redirect import ClientTransport
+from ._schedules import Schedules, SyncSchedules
 from ._schema import schema_of
-from ._settings import find_endpoint
 from ._stream import Chunk, Reset, read_stream
 from ._threads import SyncThreads
 from ._time import Duration, seconds
 from ._transport import Transport, idempotent, segment
 from ._untrusted import MarkedTransport
 from ._votes import SyncVotes
+from ._workflows import SyncWorkflows, Workflows
 from .errors import TaskCancelled, TaskFailed, TaskNotFound, WaitTimeout
 
 if TYPE_CHECKING:
@@ -31,7 +35,7 @@ T = TypeVar("T")
 _MAX_WAIT = 30
 
 
-class AsyncClient(Messaging):
+class AsyncClient(Messaging, Operating):
     """A client for asyncio programs.
 
     `url` and `api_key` default to MUSTER_API_URL and MUSTER_API_KEY, and then to a `muster up` in this or a parent
@@ -39,7 +43,7 @@ class AsyncClient(Messaging):
     """
 
     def __init__(self, url: str | None = None, *, api_key: str | None = None, retry_for: Duration = 30) -> None:
-        self._transport = MarkedTransport(Transport(find_endpoint(url, api_key), seconds(retry_for)))
+        self._transport = MarkedTransport(ClientTransport(url, api_key, seconds(retry_for)))
         self._attempt: Attempt | None = None
         self._owns_transport = True
 
@@ -60,6 +64,18 @@ class AsyncClient(Messaging):
     async def close(self) -> None:
         if self._owns_transport:
             await self._transport.close()
+
+    @property
+    def workflows(self) -> Workflows:
+        return Workflows(self._transport)
+
+    @property
+    def schedules(self) -> Schedules:
+        return Schedules(self._transport)
+
+    @property
+    def limits(self) -> Limits:
+        return Limits(self._transport)
 
     async def submit(
         self,
@@ -242,6 +258,10 @@ class Client(Blocking[AsyncClient]):
     start_workflow = blocking(AsyncClient.start_workflow)
     call = blocking(AsyncClient.call)
     task = blocking(AsyncClient.task)
+    tasks = blocking(AsyncClient.tasks)
+    why = blocking(AsyncClient.why)
+    retry = blocking(AsyncClient.retry)
+    approvals = blocking(AsyncClient.approvals)
     cancel = blocking(AsyncClient.cancel)
     set_priority = blocking(AsyncClient.set_priority)
     approve = blocking(AsyncClient.approve)
@@ -252,6 +272,18 @@ class Client(Blocking[AsyncClient]):
     gather = blocking(AsyncClient.gather)
     broadcast = blocking(AsyncClient.broadcast)
     publish = blocking(AsyncClient.publish)
+
+    @property
+    def workflows(self) -> SyncWorkflows:
+        return SyncWorkflows(self._inner.workflows, self._loop)
+
+    @property
+    def schedules(self) -> SyncSchedules:
+        return SyncSchedules(self._inner.schedules, self._loop)
+
+    @property
+    def limits(self) -> SyncLimits:
+        return SyncLimits(self._inner.limits, self._loop)
 
     @property
     def votes(self) -> SyncVotes:

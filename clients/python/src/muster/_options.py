@@ -95,17 +95,18 @@ def code_of(error: str | type) -> str:
     return code if isinstance(code, str) and code else error.__name__
 
 
-class TaskOptions(TypedDict, total=False):
-    """The keyword arguments of a submission."""
+class RecurringOptions(TypedDict, total=False):
+    """The options that the tasks of a schedule can have."""
 
     priority: Literal["P0", "P1", "P2", "P3", "critical", "high", "medium", "low"]
     timeout: Duration
     """The time limit of each attempt."""
     retry: Retry
-    not_before: datetime | Duration
-    deadline: datetime | Duration
     requires_approval: bool
+    risk: float
+    """From 0 to 1. Rules of autonomy use it to decide the approval."""
     assigned_to: str
+    route: Literal["queue", "least-connections"]
     limits: Sequence[str]
     locks: Sequence[str]
     tenant: str
@@ -113,17 +114,17 @@ class TaskOptions(TypedDict, total=False):
     labels: Mapping[str, str]
     budget: Mapping[str, float]
     on_budget_spent: Literal["fail", "ask"]
+
+
+class TaskOptions(RecurringOptions, total=False):
+    """The keyword arguments of a submission."""
+
+    not_before: datetime | Duration
+    deadline: datetime | Duration
     parent: str
     detached: bool
     unique: str | Unique
     """A string is short for `Unique(key)`."""
-    risk: float
-    """From 0 to 1. Rules of autonomy use it to decide `requires_approval`."""
-    route: Literal["queue", "least-connections"]
-    after: Sequence[str]
-    """The ids of tasks that must finish first. They must belong to one run."""
-    on_failure: Literal["fail", "skip", "continue"]
-    """What happens if one of `after` does not complete."""
 
 
 def require_repeatable(options: TaskOptions, idempotency_key: str | None) -> None:
@@ -133,10 +134,10 @@ def require_repeatable(options: TaskOptions, idempotency_key: str | None) -> Non
             raise InvalidInput(f"With an idempotency key, '{name}' must be the same each time. Next: pass a datetime.")
 
 
-def task_body(capability: str, input: object, options: TaskOptions) -> dict[str, Any]:
+def task_body(capability: str, input: object, options: RecurringOptions, known: type = TaskOptions) -> dict[str, Any]:
     """Raises TypeError for an unknown option."""
-    if unknown := options.keys() - TaskOptions.__optional_keys__:
-        raise TypeError(f"Unknown option '{min(unknown)}'. The options are: {', '.join(TaskOptions.__annotations__)}.")
+    if unknown := options.keys() - known.__annotations__.keys():
+        raise TypeError(f"Unknown option '{min(unknown)}'. The options are: {', '.join(known.__annotations__)}.")
     body = present(capability=capability, parameters=input, **options)
     if "timeout" in body:
         body["timeout"] = seconds(body["timeout"])

@@ -14,7 +14,13 @@ class Endpoint:
     api_key: str | None = field(repr=False)
 
 
+test_endpoint: Endpoint | None = None
+"""Set while a World of muster.testing is open. It overrides everything, so that no test reaches a real fleet."""
+
+
 def find_endpoint(url: str | None, api_key: str | None) -> Endpoint:
+    if test_endpoint is not None:
+        return test_endpoint
     url = url or os.environ.get("MUSTER_API_URL") or _local_url()
     if url is None:
         raise InvalidConfig(

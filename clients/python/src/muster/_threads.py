@@ -9,6 +9,7 @@ from typing import Any
 
 from ._blocking import Blocking, blocking
 from ._json import present
+from ._paging import list_all
 from ._time import parse_instant
 from ._transport import idempotent, segment
 from ._untrusted import MarkedTransport
@@ -97,13 +98,7 @@ class Threads:
         return await self._transport.call("POST", f"{_PATH}/{path}", body, headers=headers)
 
     async def _list(self, path: str) -> list[Message]:
-        messages: list[Message] = []
-        cursor = None
-        while True:
-            page = await self._transport.call("GET", f"{_PATH}/{path}", query=present(cursor=cursor))
-            messages += map(message_of, page["items"])
-            if (cursor := page.get("next")) is None:
-                return messages
+        return [message_of(record) for record in await list_all(self._transport, f"{_PATH}/{path}")]
 
 
 class SyncThreads(Blocking[Threads]):

@@ -9,6 +9,7 @@ from typing import Any, Literal, Protocol
 import httpx
 
 from ._json import dumps
+from ._redirect import ClientTransport
 from ._transport import Content, Transport, request_chain
 from .errors import MusterError
 
@@ -54,7 +55,7 @@ def passed_on(task: str, mark: Mark) -> Mark:
 class MarkedTransport:
     """The calls of a client. They carry the mark of the calling work, and mark it with what they return."""
 
-    def __init__(self, transport: Transport, own: Work | None = None) -> None:
+    def __init__(self, transport: Transport | ClientTransport, own: Work | None = None) -> None:
         self._transport = transport
         self._own = own
 

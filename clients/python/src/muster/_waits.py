@@ -46,8 +46,8 @@ def snapshot(value: object, name: str) -> Any:
 def task_command(name: str, label: str, capability: str, input: object, options: TaskOptions) -> Json:
     if refused := options.keys() & {"budget", "on_budget_spent", "parent"}:
         raise InvalidInput(f"Step '{label}' cannot have the option '{min(refused)}': its task belongs to this tree.")
-    if refused := options.keys() & {"unique", "after", "on_failure"}:
-        raise InvalidInput(f"Step '{label}' cannot have the option '{min(refused)}'. Next: use client.submit().")
+    if "unique" in options:
+        raise InvalidInput(f"Step '{label}' cannot have the option 'unique'. Next: use client.submit().")
     return {
         "kind": "task",
         "name": name,

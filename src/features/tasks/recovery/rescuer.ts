@@ -18,7 +18,7 @@ const TIMERS_MS = 100;
 const MIN_INTERVAL_MS = 10;
 const BATCH = 250;
 /** Agents enforce timeouts themselves. An attempt that is overdue by this much is ended here. */
-const TIMEOUT_GRACE_MS = 2000;
+export const TIMEOUT_GRACE_MS = 2000;
 /** A task that has lost more agents than this probably crashes them, and is not redispatched. */
 const MAX_LOST = 5;
 

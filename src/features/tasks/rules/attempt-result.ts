@@ -19,6 +19,7 @@ export function breakerResult(
   if (end.kind === 'returned') return ['succeeded'];
   if (end.kind === 'failed' && end.rateLimited === true) return ['released'];
   if (!isCounted(end.error, ignore)) return ['released'];
+  if (end.kind === 'failed' && end.classes?.some((name) => ignore.includes(name))) return ['released'];
   // A deliberate failure shows that the capability works. Left uncounted, it would let rare faults form the majority.
   const isDeliberate = end.kind === 'failed' && isDeclaredFinal(end, policy) && !showsOutage(end.error, end);
   return isDeliberate ? ['succeeded'] : ['failed', end.error];

@@ -1,0 +1,133 @@
+"""The part of the client that finds tasks, explains them and retries them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Literal
+
+from ._paging import list_all
+from ._time import instant, parse_instant
+from ._transport import segment
+from ._untrusted import MarkedTransport
+from .errors import InvalidInput, MusterError
+
+Status = Literal[
+    "blocked",
+    "scheduled",
+    "limited",
+    "ready",
+    "dispatched",
+    "running",
+    "suspended",
+    "retrying",
+    "completed",
+    "dead",
+    "cancelled",
+]
+
+
+@dataclass(frozen=True)
+class Approval:
+    """A decision that a task waits for. Pass `task` and `key` to approve() or refuse()."""
+
+    task: str
+    key: str
+    kind: Literal["start", "question", "tool", "budget", "untrusted"]
+    question: str | None
+    risk: float | None
+    schema: Any
+    """The JSON Schema of the data that the approver provides, or None."""
+    since: datetime
+    expires_at: datetime | None
+    tenant: str | None
+    labels: dict[str, str]
+
+
+@dataclass(frozen=True)
+class Explanation:
+    reason: str
+    """A stable code, such as "no_agent_offers" or "blocked_on_approval"."""
+    sentence: str
+    hint: str | None
+    facts: dict[str, Any]
+
+    def __str__(self) -> str:
+        return self.sentence
+
+
+def _approval_of(item: Mapping[str, Any], question: Mapping[str, Any]) -> Approval:
+    return Approval(
+        task=item["id"],
+        key=question["key"],
+        kind=question["kind"],
+        question=question.get("question"),
+        risk=question.get("risk"),
+        schema=question.get("schema"),
+        since=parse_instant(item["since"]),
+        expires_at=parse_instant(question["expires_at"]) if "expires_at" in question else None,
+        tenant=item.get("tenant"),
+        labels=item["labels"],
+    )
+
+
+class Operating:
+    _transport: MarkedTransport
+
+    async def tasks(
+        self,
+        *,
+        status: Status | Sequence[Status] | None = None,
+        capability: str | None = None,
+        labels: Mapping[str, str] | None = None,
+        tenant: str | None = None,
+        run: str | None = None,
+        root: str | None = None,
+        parent: str | None = None,
+        since: datetime | None = None,
+        until: datetime | None = None,
+        limit: int | None = 100,
+    ) -> list[dict[str, Any]]:
+        """The records of the tasks that match all filters, newest runs first. With `limit=None`, all of them."""
+        # An empty list would vanish from the query, and match every task.
+        if status is not None and not status:
+            return []
+        return await list_all(
+            self._transport,
+            "/api/v1/tasks",
+            limit,
+            state=status if status is None or isinstance(status, str) else list(status),
+            capability=capability,
+            label=[f"{name}={value}" for name, value in (labels or {}).items()],
+            tenant=tenant,
+            run=run,
+            root=root,
+            parent=parent,
+            since=since and instant(since),
+            until=until and instant(until),
+        )
+
+    async def approvals(self, *, tenant: str | None = None) -> list[Approval]:
+        """The decisions that tasks wait for, longest waiting first."""
+        items = await list_all(self._transport, "/api/v1/approvals/inbox", tenant=tenant)
+        return [_approval_of(item, each) for item in items if item["type"] == "task" for each in item["questions"]]
+
+    async def why(self, task: str) -> Explanation:
+        """Explains why a task is waiting, has failed or is still running."""
+        found = await self._transport.call("GET", f"/api/v1/tasks/{segment(task)}/why")
+        return Explanation(found["reason"], found["sentence"], found.get("hint"), found["facts"])
+
+    async def retry(self, task: str) -> None:
+        """Runs a dead task again under the same id, by replaying its dead letter. A workflow keeps its steps."""
+        status = (await self._transport.call("GET", f"/api/v1/tasks/{segment(task)}"))["status"]
+        if status != "dead":
+            raise InvalidInput(f"Task '{task}' is {status}, and only a dead task can be retried.")
+        replay = await self._transport.call("POST", "/api/v1/dead-letters/replay", {"select": {"task": task}})
+        if replay["redriven"] > 0:
+            return
+        for refusal in replay["refused"]:
+            raise MusterError(f"Task '{task}' cannot be retried: {refusal['why']}", code=refusal["code"])
+        why = replay.get("why", "it has no dead letter")
+        message = f"Task '{task}' was not retried: {why}. Next: muster task why {task}"
+        raise MusterError(message, code="LETTER_NOT_FOUND", retryable=replay["coming"] > 0)

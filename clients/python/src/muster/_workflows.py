@@ -1,0 +1,135 @@
+"""client.workflows: reads running workflows, and posts to their inboxes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Literal
+
+from ._blocking import Blocking, blocking
+from ._json import present
+from ._paging import list_all
+from ._time import parse_instant
+from ._transport import idempotent, segment
+from ._untrusted import MarkedTransport
+
+
+@dataclass(frozen=True)
+class WorkflowStatus:
+    id: str
+    name: str
+    phase: Literal["running", "waiting", "paused", "completed", "failed", "cancelled"]
+    state: dict[str, Any]
+    """The fields that flow.update() has set."""
+    version: int
+    """Increases with each change of `state`."""
+    doing: list[str]
+    """The names of the steps in progress. Between two steps, that of the most recent one."""
+    started_at: datetime
+
+
+@dataclass(frozen=True)
+class StepRecord:
+    """An entry in the timeline of a workflow."""
+
+    number: int
+    kind: str
+    """Such as "step", "task", "approval", "sleep", "event", "update" or "undo"."""
+    name: str | None
+    at: datetime
+    """When it ended."""
+    output: Any
+    error: dict[str, Any] | None
+    """The `code` and `message`, if it failed."""
+    task: str | None
+    """The task that the step submitted."""
+    attempts: int | None
+
+
+def _status_of(record: Mapping[str, Any]) -> WorkflowStatus:
+    return WorkflowStatus(
+        id=record["workflow_id"],
+        name=record["type"],
+        phase=record.get("phase", record["status"]),
+        state=record["state"],
+        version=record["version"],
+        doing=[step["name"] for step in record["doing"]],
+        started_at=parse_instant(record["started_at"]),
+    )
+
+
+def _step_of(record: Mapping[str, Any]) -> StepRecord:
+    return StepRecord(
+        number=record["number"],
+        kind=record["kind"],
+        name=record.get("name"),
+        at=parse_instant(record["at"]),
+        output=record.get("output"),
+        error=record.get("error"),
+        task=record.get("task"),
+        attempts=record.get("attempts"),
+    )
+
+
+def _path(workflow: str, rest: str = "") -> str:
+    return f"/api/v1/workflows/{segment(workflow)}{rest}"
+
+
+class Workflows:
+    def __init__(self, transport: MarkedTransport) -> None:
+        self._transport = transport
+
+    async def get(self, workflow: str) -> WorkflowStatus:
+        """The phase of a workflow, and the state that it has set with flow.update()."""
+        return _status_of(await self._transport.call("GET", _path(workflow)))
+
+    async def steps(self, workflow: str) -> list[StepRecord]:
+        """The steps that have ended, oldest first."""
+        steps = []
+        for record in await list_all(self._transport, _path(workflow, "/steps")):
+            if "output_blob" in record:
+                record = await self._transport.call("GET", _path(workflow, f"/steps/{record['number']}"))
+            steps.append(_step_of(record))
+        return steps
+
+    async def post(self, workflow: str, inbox: str, data: object = None, *, idempotency_key: str | None = None) -> None:
+        """Posts a message for flow.receive(). Calls with the same `idempotency_key` post one message."""
+        body, headers = present(inbox=inbox, data=data), idempotent(idempotency_key)
+        await self._transport.call("POST", _path(workflow, "/messages"), body, headers=headers)
+
+    async def post_or_start(
+        self,
+        name: str,
+        key: str,
+        inbox: str,
+        data: object = None,
+        *,
+        input: object = None,
+        tenant: str | None = None,
+        labels: Mapping[str, str] | None = None,
+        budget: Mapping[str, float] | None = None,
+        on_budget_spent: Literal["fail", "ask"] | None = None,
+        idempotency_key: str | None = None,
+    ) -> str:
+        """Posts to the running workflow with this name and `key`, or starts one with `input`. Returns its id."""
+        start = present(input=input, tenant=tenant, labels=labels, budget=budget, on_budget_spent=on_budget_spent)
+        body = present(type=name, key=key, inbox=inbox, data=data, **start)
+        posted = await self._transport.call("POST", "/api/v1/conversations", body, headers=idempotent(idempotency_key))
+        return str(posted["workflow_id"])
+
+    async def pause(self, workflow: str) -> WorkflowStatus:
+        """Pauses a workflow before its next step."""
+        return _status_of(await self._transport.call("POST", _path(workflow, "/pause")))
+
+    async def resume(self, workflow: str) -> WorkflowStatus:
+        return _status_of(await self._transport.call("POST", _path(workflow, "/resume")))
+
+
+class SyncWorkflows(Blocking[Workflows]):
+    get = blocking(Workflows.get)
+    steps = blocking(Workflows.steps)
+    post = blocking(Workflows.post)
+    post_or_start = blocking(Workflows.post_or_start)
+    pause = blocking(Workflows.pause)
+    resume = blocking(Workflows.resume)

@@ -1,0 +1,6 @@
+"""Tests agents and workflows against the real API in memory. Under pytest, use the fixture `muster_world`."""
+
+from ._server import Server
+from ._world import AsyncWorld, World
+
+__all__ = ["AsyncWorld", "Server", "World"]

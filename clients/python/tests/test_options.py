@@ -1,0 +1,110 @@
+"""Every option that the HTTP API has for a task or a capability is offered in Python, or omitted for a reason."""
+
+import inspect
+from collections.abc import Mapping
+from typing import Any
+
+import httpx
+import pytest
+
+from muster import Agent, Breaker, Retry, TaskOptions, Unique
+from muster._options import task_body
+from muster.testing import World
+
+RETRY = Retry(
+    max_attempts=2, base=1, factor=2, cap=9, retry_on=["A"], never_retry=["B"], max_rate_limited=3, pause_limit="model"
+)
+
+OMITTED_FOR_TASKS = {
+    "id": "idempotency_key makes a submission repeatable, and the API refuses both together",
+    "key": "submit_run() names the tasks of a run",
+    "after": "submit_run() has dependencies; the API refuses them with the idempotency key that makes retries safe",
+    "on_failure": "it belongs to `after`",
+    "step": "the steps of a workflow or handler set it",
+    "type": "an alias of `capability`",
+}
+OMITTED_FOR_CAPABILITIES = {"cost_estimate": "free text that only the registry shows; the description can hold it"}
+
+
+def declared(schema: Any, document: Any, prefix: str = "") -> set[str]:
+    """The paths of the fields of a JSON Schema. Objects in lists are not included."""
+    if "$ref" in schema:
+        return declared(document["components"]["schemas"][schema["$ref"].split("/")[-1]], document, prefix)
+    paths = {path for each in schema.get("anyOf", ()) for path in declared(each, document, prefix)}
+    for name, field in schema.get("properties", {}).items():
+        paths |= {prefix + name, *declared(field, document, f"{prefix}{name}.")}
+    return paths
+
+
+def sent(body: Mapping[str, Any], prefix: str = "") -> set[str]:
+    nested = (sent(value, f"{prefix}{name}.") for name, value in body.items() if isinstance(value, dict))
+    return {prefix + name for name in body}.union(*nested)
+
+
+@pytest.fixture
+def document(muster_world: World) -> Any:
+    return httpx.get(f"{muster_world.url}/openapi.json", trust_env=False).json()
+
+
+def body_of(document: Any, path: str, method: str = "post") -> Any:
+    schema = document["paths"][path][method]["requestBody"]["content"]["application/json"]["schema"]
+    return document["components"]["schemas"][schema["$ref"].split("/")[-1]] if "$ref" in schema else schema
+
+
+def test_the_options_of_a_task(document: Any) -> None:
+    options = TaskOptions(
+        priority="high",
+        timeout=1,
+        retry=RETRY,
+        requires_approval=True,
+        risk=0.5,
+        assigned_to="ann",
+        route="queue",
+        limits=["model"],
+        locks=["file:a"],
+        tenant="acme",
+        order_key="a",
+        labels={},
+        budget={},
+        on_budget_spent="ask",
+        not_before=1,
+        deadline=2,
+        parent="a",
+        detached=True,
+        unique=Unique("a", hold=1, debounce=1, max_wait=2),
+    )
+    assert options.keys() == TaskOptions.__annotations__.keys()
+    known, offered = declared(body_of(document, "/api/v1/tasks"), document), sent(task_body("echo", 1, options))
+    assert offered - known == set()
+    assert known - offered == OMITTED_FOR_TASKS.keys()
+
+
+@pytest.mark.parametrize("decorator", ["capability", "workflow"])
+def test_the_options_of_a_capability(muster_world: World, document: Any, decorator: str) -> None:
+    async def echo(value: int) -> int:
+        return value
+
+    agent = Agent("ann")
+    getattr(agent, decorator)(
+        description="Echoes.",
+        tags=["a"],
+        retry=RETRY,
+        breaker=Breaker(window=10, volume=2, percent=50, open_for=1, max_open_for=2, ignore=[KeyError]),
+        limits=["model"],
+        expose={"protocols": ["mcp"], "budget": {"usd": 1}, "reveal": ["tools"]},
+        untrusted="ask",
+    )(echo)
+    muster_world.start(agent)
+    [found] = httpx.get(f"{muster_world.url}/agents", trust_env=False).json()["items"]
+    known = declared(body_of(document, "/register")["properties"]["capabilities"]["items"], document)
+    assert known - sent(found["capabilities"][0]) == OMITTED_FOR_CAPABILITIES.keys()
+
+
+def test_the_options_of_a_schedule_and_a_conversation(muster_world: World, document: Any) -> None:
+    client = muster_world.client
+    for method, path, verb, renamed in [
+        (client.schedules.set, "/api/v1/schedules/{name}", "put", {"task": "options"}),
+        (client.workflows.post_or_start, "/api/v1/conversations", "post", {"type": "name"}),
+    ]:
+        fields = {renamed.get(name, name).removesuffix("_ms") for name in body_of(document, path, verb)["properties"]}
+        assert fields - inspect.signature(method).parameters.keys() == set()  # type: ignore[arg-type]
