@@ -4,12 +4,12 @@ import asyncio
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field, make_dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, timezone
 from enum import Enum
 from typing import Annotated, Any, Literal
 
 import pytest
-from pydantic import BaseModel, Field, SecretStr, TypeAdapter, ValidationError, computed_field
+from pydantic import BaseModel, Field, TypeAdapter, ValidationError
 
 from muster import Agent, Context, SyncContext
 from muster._json import dumps
@@ -141,27 +141,3 @@ def test_standard_types_accept_what_strict_pydantic_accepts() -> None:
                 assert schema_of(kind).parse(given, "It") == expected
                 accepted += 1
     assert accepted > 300
-
-
-class Account(BaseModel, extra="forbid"):
-    credit: int
-
-    @computed_field  # type: ignore[prop-decorator]
-    @property
-    def is_empty(self) -> bool:
-        return self.credit == 0
-
-
-class User(BaseModel):
-    user_id: int = Field(default=0, serialization_alias="userId")
-
-
-@pytest.mark.parametrize("value", [Account(credit=1), User(user_id=7), Review(prNumber=1), timedelta(hours=1), b"ab"])
-def test_a_recorded_result_is_restored(value: Any) -> None:
-    schema = schema_of(value.__class__)
-    assert schema.parse(schema.record(value, "It"), "It") == value
-
-
-def test_a_secret_is_not_recorded_as_asterisks() -> None:
-    with pytest.raises(InvalidInput, match="contains a secret"):
-        schema_of(dict[str, SecretStr]).record({"key": SecretStr("abc")}, "It")

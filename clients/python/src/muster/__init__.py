@@ -27,6 +27,7 @@ from .errors import (
     Suspended,
     TaskCancelled,
     TaskFailed,
+    UnrecordableResult,
     WaitTimeout,
 )
 
@@ -66,6 +67,7 @@ __all__ = [
     "TaskFailed",
     "TaskOptions",
     "Unique",
+    "UnrecordableResult",
     "Vote",
     "WaitTimeout",
     "WorkflowStatus",

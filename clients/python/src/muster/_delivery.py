@@ -12,13 +12,15 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Generic, TypeVar, get_args, get_origin, get_type_hints
+from typing import Any, Generic, TypeVar, get_args, get_origin
 
-from ._blocking import Blocking, in_thread
+from ._blocking import Blocking
 from ._client import AsyncClient, Client
+from ._hints import hints_of
 from ._jobs import Jobs
 from ._schema import schema_of
 from ._session import Session, survive
+from ._signature import call_function, is_async
 from ._threads import Message, message_of
 from ._time import parse_instant
 from ._transport import log, segment
@@ -51,8 +53,8 @@ class Handler:
     def __init__(self, function: Callable[..., Any]) -> None:
         self.function = function
         self.name = function.__name__
-        self._is_async = inspect.iscoroutinefunction(function)
-        hints = get_type_hints(function, include_extras=True)
+        hints = hints_of(function, (AsyncClient, Client, Event))
+        self._is_async = is_async(function, Client in hints.values())
         names = list(inspect.signature(function).parameters)
         client = AsyncClient if self._is_async else Client
         if len(names) not in (1, 2) or any(hints.get(name, client) is not client for name in names[1:]):
@@ -63,7 +65,7 @@ class Handler:
     async def __call__(self, value: object, client: AsyncClient) -> Any:
         given = client if self._is_async else Client._within(Blocking(client, asyncio.get_running_loop()), client)
         bound = functools.partial(self.function, value, *([given] if self._takes_client else []))
-        return await (bound() if self._is_async else in_thread(bound))
+        return await call_function(bound, inspect.iscoroutinefunction(self.function))
 
 
 class Subscription:

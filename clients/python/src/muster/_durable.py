@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, overload
 
 from . import _waits
 from ._blocking import Jobs, wait_on
+from ._codec import encode_refusal
 from ._json import present
 from ._locks import Lock, attempt_lock, held_tickets, workflow_lock
 from ._options import TaskOptions
@@ -20,7 +21,7 @@ from ._step_code import Code, idempotency_key, not_supported, reader
 from ._steps import Steps
 from ._time import Duration, seconds
 from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, task_command
-from .errors import InvalidInput, WaitTimeout
+from .errors import InvalidInput, UnrecordableResult, WaitTimeout
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -64,16 +65,20 @@ class Durable:
         steps, key = self._steps, code.name
         if steps.versions is not None:
             raise not_supported("A workflow cannot call once()", "use flow.step()")
-        read = reader(code.result_type(), key)
         is_alone = not steps.is_held
         with steps.hold():
             async with steps.effects[key]:
                 found = await steps.call("once", {"key": key, "is_alone": is_alone})
                 if "output" not in found:
-                    output = await code.run(steps.attempt, found["idempotency_key"], "once")
+                    try:
+                        output = await code.run(steps.attempt, found["idempotency_key"], "once")
+                    except UnrecordableResult as error:
+                        if error.partial is None:
+                            raise
+                        output = encode_refusal(error)
                     # The effect has happened, so it is recorded even if the caller is cancelled.
                     found = await asyncio.shield(steps.call("once", {"key": key, "output": output}))
-        return read(found["output"])
+        return code.read(found["output"])
 
     async def subtask(
         self, key: str, capability: str, input: object = None, *, returns: Any = Any, **options: Unpack[TaskOptions]

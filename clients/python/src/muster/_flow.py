@@ -79,7 +79,7 @@ class Flow:
         timeout: Duration | None = None,
         undo: Callable[[Any], object] | None = None,
     ) -> Any:
-        """Calls `function(*args)` and records its result, which is converted back by the return annotation.
+        """Calls `function(*args)` and records its result with its types. Raises UnrecordableResult.
 
         A `def` runs in a thread. `retry` retries the function in place, and `timeout` limits each call. `undo` is
         called with the result if the workflow later fails or is cancelled.
@@ -87,9 +87,8 @@ class Flow:
         if not callable(function):
             raise TypeError(f"Step '{name}' needs a function. Next: write flow.step(name, function, *args).")
         code = Code(name, function, args, optional_seconds(timeout))
-        read = reader(code.result_type(), name)
         command = present(kind="step", name=self._unique(name), retry=retry and retry.to_json())
-        return read(self._steps.output_of(await self._steps.begin(command, code, undo_of(name, undo, read))))
+        return code.read(self._steps.output_of(await self._steps.begin(command, code, undo_of(name, undo, code.read))))
 
     async def task(
         self,

@@ -2,6 +2,7 @@
 
 import dataclasses
 import json
+from collections.abc import Iterable
 from datetime import date, time
 from decimal import Decimal
 from enum import Enum
@@ -10,6 +11,21 @@ from typing import Any
 from uuid import UUID
 
 from .errors import InvalidInput
+
+MAX_SAFE_INTEGER = 2**53 - 1
+
+
+def is_reordered(names: Iterable[str]) -> bool:
+    """Whether JavaScript, and so the API, changes the order of these keys. It sorts array indexes to the front."""
+    last = -1
+    for name in names:
+        if name.isdecimal() and len(name) <= 10 and str(index := int(name)) == name and index < 2**32:
+            if index < last:
+                return True
+            last = index
+        else:
+            last = 2**32
+    return False
 
 
 def dumps(value: object, what: str = "The value") -> str:

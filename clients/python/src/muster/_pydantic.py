@@ -43,7 +43,7 @@ def adapt(hint: Any) -> Schema:
                     return named
         return aliased
 
-    return Schema(described, parse, dump, record)
+    return Schema(described, parse, dump, record, adapter.validate_python)
 
 
 def _has_secret(value: Any) -> bool:

@@ -1,5 +1,6 @@
 """Type hints as schemas. Pydantic 2 handles the types that need it; the standard types work without it."""
 
+import contextlib
 import dataclasses
 import functools
 import json
@@ -37,6 +38,11 @@ class Schema:
     _parse: _Parse
     _dump: Callable[[Any], Any] | None = None
     _record: Callable[[Any], Any] | None = None
+    _validate: Callable[[Any], Any] | None = None
+
+    @property
+    def is_standard(self) -> bool:
+        return self._validate is None
 
     def parse(self, value: Any, what: str) -> Any:
         """Raises InvalidInput, with a message that starts with `what`."""
@@ -55,16 +61,16 @@ class Schema:
         except Mismatch as mismatch:
             raise InvalidInput(f"{what} is invalid: {mismatch}") from None
 
-    def record(self, value: Any, what: str) -> Any:
-        """Returns the JSON value from which parse() restores a Python value. Raises InvalidInput.
+    def convert(self, value: Any, what: str) -> Any:
+        """Converts a Python value, whose parts may have their types already. Raises InvalidInput."""
+        if self._validate is not None:
+            with contextlib.suppress(Exception):  # The type may accept only the JSON form.
+                return self._validate(value)
+        return self.parse(json.loads(dumps(value, what)), what)
 
-        It does not validate: the effect of a step must be recorded even if its annotation is wrong.
-        """
-        try:
-            plain = value if self._record is None else self._record(value)
-        except ValueError as error:
-            raise InvalidInput(f"{what} cannot be stored as JSON: {error}") from error
-        return json.loads(dumps(plain, what))
+    def record(self, value: Any, what: str) -> Any:
+        """The JSON form that the type defines for its values. It does not validate."""
+        return json.loads(dumps(value if self._record is None else self._record(value), what))
 
 
 @functools.lru_cache(maxsize=1024)

@@ -4,10 +4,12 @@ import dataclasses
 import functools
 import inspect
 from collections.abc import Callable
-from typing import Any, get_type_hints
+from typing import Any
 
 from ._blocking import in_thread
+from ._hints import hints_of, innermost
 from ._schema import Schema, is_record, schema_of
+from ._transport import log
 
 
 class Signature:
@@ -23,8 +25,10 @@ class Signature:
             raise TypeError(f"The handler of '{name}' is a generator. Next: stream with context.emit().")
         self.function = function
         self.name = name
-        self.is_async = inspect.iscoroutinefunction(function)
-        hints = get_type_hints(function, include_extras=True)
+        hints = hints_of(function, (context, sync_context))
+        self.is_async = is_async(function, context is not sync_context and sync_context in hints.values())
+        # The code of a workflow must stay on the event loop.
+        self._is_inline = inspect.iscoroutinefunction(function) or context is sync_context
         self._parameters = list(inspect.signature(function).parameters.values())
         self._context: str | None = None
         wanted, other = (context, sync_context) if self.is_async else (sync_context, context)
@@ -39,6 +43,10 @@ class Signature:
                 kind = "an async" if self.is_async else "a synchronous"
                 raise TypeError(f"'{name}' has {kind} handler, so '{parameter.name}' must be a {wanted.__name__}.")
             else:
+                if parameter.annotation is not parameter.empty and parameter.name not in hints:
+                    log.warning(
+                        "The type of '%s' in '%s' is not defined, so it is not converted.", parameter.name, name
+                    )
                 inputs.append(parameter)
         self._whole: str | None = None
         self._default: Any = inspect.Parameter.empty
@@ -63,8 +71,21 @@ class Signature:
             else:
                 args.append(given)
         bound = functools.partial(self.function, *args, **kwargs)
-        returned = await (bound() if self.is_async else in_thread(bound))
+        returned = await call_function(bound, self._is_inline)
         return self.output.dump(returned, f"The result of '{self.name}'")
+
+
+def is_async(function: Callable[..., Any], takes_blocking: bool) -> bool:
+    """A plain decorator passes on the coroutine of an `async def`. If that takes blocking arguments, it runs it."""
+    return inspect.iscoroutinefunction(function) or (
+        inspect.iscoroutinefunction(innermost(function)) and not takes_blocking
+    )
+
+
+async def call_function(bound: Callable[[], Any], is_inline: bool) -> Any:
+    """Calls it on the event loop or in a thread, and awaits an awaitable that it returns."""
+    returned = bound() if is_inline else await in_thread(bound)
+    return await returned if inspect.isawaitable(returned) else returned
 
 
 def _fields(parameters: list[inspect.Parameter], hints: dict[str, Any]) -> Schema:

@@ -4,13 +4,15 @@ import asyncio
 import functools
 import inspect
 import json
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any, get_type_hints
+from typing import Any, get_args, get_origin
 
 from ._attempt import Attempt
 from ._blocking import Jobs, in_thread
+from ._codec import decode, encode
+from ._hints import hints_of
 from ._schema import schema_of
 from .errors import MusterError, TaskTimeout
 
@@ -41,7 +43,7 @@ class Code:
                 result = await self._call_in_time()
                 if not self.has_result:
                     return None
-                return schema_of(self.result_type()).record(result, f"The result of step '{self.name}'")
+                return encode(result, f"The result of step '{self.name}'", self.result_type, self.near)
         finally:
             running_step.reset(step_token)
             idempotency_key.reset(token)
@@ -62,17 +64,22 @@ class Code:
         result = bound() if inspect.iscoroutinefunction(self.function) else await in_thread(bound, self.thread)
         return await result if inspect.isawaitable(result) else result
 
+    @functools.cached_property
     def result_type(self) -> Any:
         """The return annotation, or Any if it has none that can be resolved."""
-        function = self.function
-        while isinstance(function, functools.partial):
-            function = function.func
-        if not inspect.isroutine(function):
-            return Any
-        try:
-            return get_type_hints(function, include_extras=True).get("return", Any)
-        except NameError:
-            return Any
+        hint = hints_of(self.function).get("return", Any)
+        return get_args(hint)[-1] if get_origin(hint) in (Awaitable, Coroutine) and get_args(hint) else hint
+
+    @property
+    def near(self) -> Sequence[object]:
+        """What leads to the classes of its result or exception."""
+        return (self.function, *self.args)
+
+    def read(self, output: Any) -> Any:
+        """A new copy of the result that run() has recorded."""
+        if isinstance(output, Placeholder):
+            return output
+        return decode(output, f"The result of step '{self.name}'", self.result_type, self.near)
 
 
 class Placeholder:
@@ -98,7 +105,7 @@ class Placeholder:
 
 
 def reader(hint: Any, name: str) -> Callable[[Any], Any]:
-    """Converts a recorded result to a new value of the type. Raises TypeError if JSON cannot represent the type."""
+    """Converts the JSON of a task, event or approval to a new value. Raises TypeError for a type that JSON lacks."""
     schema = schema_of(hint)
 
     def read(output: Any) -> Any:

@@ -107,10 +107,11 @@ class Steps:
         if "error" not in completion:
             return completion.get("output")
         name = completion["name"]
-        error = rebuilt_error(completion["error"])
+        step = self.begun[name]
+        error = rebuilt_error(completion["error"], step.code.near if step.code else ())
         self._errors.append((name, error))
         self._raised_in.append((name, asyncio.current_task()))
-        raise error from self.begun[name].raised
+        raise error.with_traceback(None if step.raised is None else step.raised.__traceback__)
 
     def _finalize_failures(self) -> None:
         """The code may be reacting to the failures that it has seen, so their steps must never run again."""
@@ -317,7 +318,7 @@ class Steps:
             # The error is most likely caused by the end of the attempt.
             if self.attempt.stopped.is_set() or step.completion.cancelled():
                 return
-            step.raised, outcome = error, recorded_failure(error)
+            step.raised, outcome = error, recorded_failure(error, step.code.near)
         step.command = {**step.command, "outcome": outcome}
         step.running = None
         self._news.set()

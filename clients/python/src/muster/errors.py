@@ -106,6 +106,14 @@ class InvalidInput(MusterError, ValueError):
     code = "INVALID_INPUT"
 
 
+class UnrecordableResult(InvalidInput):
+    """The function of a step or of once() has returned a value that cannot be stored. It is not called again."""
+
+    code = "RESULT_NOT_JSON"
+    partial: Any = None
+    """In the run that called the function: the stored form of the result for `undo`, without the refused parts."""
+
+
 class InvalidConfig(MusterError):
     """A setting is missing or invalid."""
 
@@ -176,6 +184,7 @@ class ApiUnavailable(MusterError):
 
 
 _BY_CODE = {kind.code: kind for kind in MusterError.__subclasses__() if kind is not RetryLater}
+_BY_CODE[UnrecordableResult.code] = UnrecordableResult
 
 
 def error_of(code: str, message: str, retryable: bool, details: Mapping[str, Any] | None = None) -> MusterError:
