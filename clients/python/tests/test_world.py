@@ -63,7 +63,7 @@ async def refund(flow: Flow) -> str:
 @pytest.mark.parametrize("round", range(3))
 def test_module_level_objects_find_an_empty_world_each_time(muster_world: World, round: int) -> None:
     assert client.tasks() == []
-    with agent:
+    with agent, client:
         assert client.call("charge", {"cents": round}) == f"charged {round}"
     # An AsyncClient also survives the event loops of earlier tests.
     assert len(asyncio.run(async_client.tasks())) == 1

@@ -8,6 +8,7 @@ from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, aclosing, nullcontext, suppress
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
+from . import _settings
 from ._attempt import Attempt
 from ._blocking import Blocking, LoopThread, blocking
 from ._json import present
@@ -230,6 +231,7 @@ class Client(Blocking[AsyncClient]):
     def __init__(self, url: str | None = None, *, api_key: str | None = None, retry_for: Duration = 30) -> None:
         inner = AsyncClient(url, api_key=api_key, retry_for=retry_for)
         self._thread: LoopThread | None = LoopThread("muster-client")
+        self._test = _settings.test_endpoint
         super().__init__(inner, self._thread.loop)
 
     @classmethod
@@ -247,7 +249,8 @@ class Client(Blocking[AsyncClient]):
         self.close()
 
     def close(self) -> None:
-        if self._thread is not None:
+        # A client that is older than the running test is needed by the next one.
+        if self._thread is not None and (_settings.test_endpoint is None or _settings.test_endpoint is self._test):
             self._wait(self._inner.close())
             self._thread.close()
             self._thread = None
