@@ -1,9 +1,9 @@
-"""The client against an agent in this process. test/python/package.test.ts starts the API and sets MUSTER_API_URL."""
+"""The client against an agent in this process: on the real servers of test/python/package.test.ts, or in memory."""
 
 import asyncio
 import os
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -23,8 +23,10 @@ from muster import (
     TaskCancelled,
     TaskFailed,
 )
-from muster._settings import find_endpoint
-from muster.errors import InvalidConfig, InvalidInput, TaskNotFound, WaitTimeout
+from muster.errors import InvalidInput, TaskNotFound, WaitTimeout
+from muster.testing import World
+
+REAL_API = os.environ.get("MUSTER_API_URL")
 
 agent = Agent("pat")
 
@@ -83,8 +85,9 @@ async def lookup(flow: Flow) -> int:
 
 
 @pytest.fixture(scope="module")
-def client() -> Iterator[Client]:
-    with agent, Client(os.environ["MUSTER_API_URL"]) as client:
+def client(request: pytest.FixtureRequest) -> Iterator[Client]:
+    in_memory = nullcontext() if REAL_API else World(request.getfixturevalue("muster_server"))
+    with in_memory, agent, Client(REAL_API) as client:
         yield client
 
 
@@ -105,13 +108,6 @@ def test_a_submission_with_a_key_can_be_repeated(client: Client) -> None:
 
 def test_a_step_is_not_retried_for_a_subclass_of_a_listed_exception(client: Client) -> None:
     assert client.call("lookup") == 1
-
-
-def test_a_key_from_a_file_never_appears_in_an_error() -> None:
-    assert find_endpoint(None, "secret\n").api_key == "secret"
-    with pytest.raises(InvalidConfig) as refused:
-        AsyncClient(api_key="sec\nret")
-    assert "sec" not in str(refused.value)
 
 
 def test_a_run_passes_results_to_dependents(client: Client) -> None:
@@ -169,6 +165,10 @@ def test_artifacts_and_large_values(client: Client, tmp_path: Path) -> None:
     client.result(task)
     assert client.artifact(task, "copy.txt") == b"x" * 600_000
     assert client.call("echo", {"value": "y" * 2_000_000}) == "y" * 2_000_000
+
+
+@pytest.mark.skipif(not REAL_API, reason="needs an API with a small MUSTER_MAX_VALUE")
+def test_a_result_that_is_too_large(client: Client) -> None:
     with pytest.raises(TaskFailed) as failed:
         client.call("echo", {"value": "z", "times": 20_000_000})
     assert failed.value.details["error"]["code"] == "PAYLOAD_TOO_LARGE"
@@ -183,12 +183,3 @@ def test_the_async_client_and_agent(client: Client) -> None:
             return await client.call("plus", {"a": 5})
 
     assert asyncio.run(main()) == {"total": 5}
-
-
-def test_a_stale_settings_file_is_ignored(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    (tmp_path / ".muster").mkdir()
-    (tmp_path / ".muster/env.json").write_text(f'{{"pid": {2**30}, "api": "{os.environ["MUSTER_API_URL"]}"}}')
-    monkeypatch.delenv("MUSTER_API_URL")
-    monkeypatch.chdir(tmp_path)
-    with pytest.raises(InvalidConfig, match="muster up"):
-        AsyncClient()

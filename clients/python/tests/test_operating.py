@@ -24,7 +24,7 @@ async def chat(flow: Flow, greeting: str = "") -> list[str]:
     while (text := await flow.receive("said", returns=str)) != "bye":
         said.append(text)
         await flow.update(f"heard {len(said)}", last=text)
-    await flow.step("archive", lambda: "x" * 2_000_000)
+    await flow.step("archive", lambda: ("x" * 2_000_000, HOUR))
     return said
 
 
@@ -53,7 +53,7 @@ def test_a_conversation_and_its_state(muster_world: World, client: Client) -> No
     assert client.result(id) == ["hi", "one", "two", "three"]
     steps = client.workflows.steps(id)
     assert [step.output for step in steps if step.kind == "event"] == ["one", "two", "three", "bye"]
-    assert [step.output for step in steps if step.name == "archive"] == ["x" * 2_000_000]
+    assert [step.output for step in steps if step.name == "archive"] == [("x" * 2_000_000, HOUR)]
 
 
 def test_lists_span_pages(client: Client) -> None:

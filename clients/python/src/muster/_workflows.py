@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any, Literal
 
 from ._blocking import Blocking, blocking
+from ._codec import decode
 from ._json import present
 from ._paging import list_all
 from ._time import parse_instant
@@ -39,12 +40,18 @@ class StepRecord:
     name: str | None
     at: datetime
     """When it ended."""
-    output: Any
+    stored_output: Any
+    """The result as JSON, in which the values of a Python step may have type tags."""
     error: dict[str, Any] | None
     """The `code` and `message`, if it failed."""
     task: str | None
     """The task that the step submitted."""
     attempts: int | None
+
+    @property
+    def output(self) -> Any:
+        """The result with its types. Raises InvalidInput if this process has not imported one of its classes."""
+        return decode(self.stored_output, f"Step '{self.name}'") if self.kind == "step" else self.stored_output
 
 
 def _status_of(record: Mapping[str, Any]) -> WorkflowStatus:
@@ -65,7 +72,7 @@ def _step_of(record: Mapping[str, Any]) -> StepRecord:
         kind=record["kind"],
         name=record.get("name"),
         at=parse_instant(record["at"]),
-        output=record.get("output"),
+        stored_output=record.get("output"),
         error=record.get("error"),
         task=record.get("task"),
         attempts=record.get("attempts"),
