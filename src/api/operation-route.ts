@@ -29,6 +29,7 @@ export function routeOf(operation: Operation | StoreQuery, tag: string): Route {
     params,
     ...(method === 'GET' ? { query: input as z.ZodObject | undefined } : { body: input }),
     carriesValues: operation.carriesValues,
+    extraBytes: operation.extraBytes,
     responses: responsesOf(operation),
     errors,
     ofAgent: ofAgent && ((call) => ofAgent(inputOf(call) as never)),

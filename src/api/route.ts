@@ -72,6 +72,7 @@ interface Common {
   readonly isJsonRpc?: true;
   /** See Operation. */
   readonly carriesValues?: true | undefined;
+  readonly extraBytes?: number | undefined;
   /** By status code. */
   readonly responses: Readonly<Record<number, ResponseSpec>>;
   /** Error codes in addition to those from commonErrors() in problem.ts. */

@@ -123,7 +123,7 @@ export async function createServer(deps: ServerDeps): Promise<FastifyInstance> {
   const maxValue = await deps.client.instance.values.maxBytes();
   for (const route of deps.routes) {
     const options: RouteOptions = {
-      ...(route.carriesValues && { bodyLimit: maxValue }),
+      ...(route.carriesValues && { bodyLimit: maxValue + (route.extraBytes ?? 0) }),
       method: route.method,
       url: route.path.replace(/\{(\w+)\}/g, ':$1'),
       config: { muster: route, ...(route.role === 'anyone' ? { rateLimit: false as const } : {}) },

@@ -32,6 +32,9 @@ const ofAttempt = {
   ofAgent: ({ agent_id: agent }: Given): string => agent,
 } as const;
 
+/** A body lists many steps, and the engine applies the limits of their values to each. */
+const STEP_LIST_BYTES = 16 * 1024 * 1024;
+
 const requestOf = ({ client, origin, signal }: Caller, given: Given): HostRequest => ({
   client,
   origin,
@@ -47,6 +50,7 @@ const effects = () => require('../agent/http/steps/effects.js') as typeof import
 const takeTurn = operation({
   ...ofAttempt,
   id: 'takeTurn',
+  extraBytes: STEP_LIST_BYTES,
   path: 'POST /agents/{agent_id}/tasks/{task_id}/steps',
   summary: 'Begin, report and wait for the durable steps of an attempt',
   description: 'The first request of an attempt has no steps. A workflow sends `versions` in every request.',
@@ -59,6 +63,7 @@ const takeTurn = operation({
 const continueUndo = operation({
   ...ofAttempt,
   id: 'continueUndo',
+  extraBytes: STEP_LIST_BYTES,
   path: 'POST /agents/{agent_id}/tasks/{task_id}/undo',
   summary: 'Get the next action of a task that compensates for a workflow',
   input: takes('UndoReport', fence.extend(undoFields)),

@@ -33,6 +33,8 @@ interface OperationInfo<In> {
   readonly input?: z.ZodType<object>;
   /** The body may hold an input, result or event. With a blob store, its limit is MUSTER_MAX_VALUE. */
   readonly carriesValues?: true;
+  /** With `carriesValues`: by how many bytes the body may exceed the limit of one value. */
+  readonly extraBytes?: number;
   /** The body of the response. Without it, the response has none (204). */
   readonly output?: z.ZodType;
   /** Describes the response in the OpenAPI document. */

@@ -89,6 +89,37 @@ it('a turn that arrives after a later one changes nothing', async () => {
   expect(await client.workflows.steps(held.id)).toEqual([]);
 });
 
+it('applies changes to the steps of an earlier turn, and asks for the steps and values that it lacks', async () => {
+  const build = { kind: 'task', name: 'build', task: { capability: 'build' }, deferred: true };
+  const nap = { kind: 'sleep', name: 'nap', until: 3600 };
+  expect(await turn(2, { since: 1 })).toEqual({ forgotten: true });
+  const first = await turn(3, { since: 0, steps: [book, nap, build] });
+  expect(first).toMatchObject({ run: [{ name: 'book' }], needs: ['build'] });
+  const booked = { ...book, ticket: first.run[0].ticket };
+  const ending = { since: 0, end: { as: 'returned' }, steps: [{ ...booked, deferred: true }] };
+  expect(await turn(4, ending)).toEqual({ needs: ['book'] });
+  expect(await client.workflows.getState(held.id)).toMatchObject({ status: 'running' });
+  const whole = { kind: 'task', name: 'build', task: { capability: 'build', parameters: 1 } };
+  const second = await turn(5, { since: 0, steps: [{ ...booked, outcome: { output: 7 } }, nap, whole] });
+  expect(second).toMatchObject({ needs: [], completions: [{ name: 'book', output: 7 }] });
+  const last = { since: 5, closed: ['book'], received: { name: 'book', seconds_ago: 0 } };
+  expect(await turn(6, last)).toEqual({ idle: false });
+  expect(await turn(7, { ...last, mode: 'suspend' })).toEqual({ ended: 'suspended' });
+  const [child] = await client.tasks({ parent: held.id });
+  expect(await client.task(held.id)).toMatchObject({ waiting_for: [child!.id] });
+});
+
+it('stores an outcome although another step of its turn fails the attempt', async () => {
+  const paid = { kind: 'event', name: 'paid' };
+  const [{ ticket }] = (await turn(1, { steps: [paid, book] })).run;
+  const steps = [
+    { ...book, ticket, outcome: { output: 7 } },
+    { kind: 'sleep', name: 'paid', until: 1 },
+  ];
+  expect(await turn(2, { steps })).toEqual({ ended: 'failed' });
+  expect(await client.workflows.steps(held.id)).toContainEqual(expect.objectContaining({ name: 'book', output: 7 }));
+});
+
 it('counts a failure once, however often it is reported', async () => {
   const retried = { ...book, retry: { max_attempts: 2, base_ms: 1 } };
   const [{ ticket, idempotency_key }] = (await turn(1, { steps: [retried] })).run;

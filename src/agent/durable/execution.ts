@@ -690,8 +690,9 @@ export class Execution implements Engine {
     return failedWith(error, this.#classes);
   }
 
-  #finish({ kind, name }: Step, end: StepEnd, beganAt: number): Promise<void> {
-    const at = Math.max(beganAt, this.now());
+  #finish(step: Step, end: StepEnd, beganAt: number): Promise<void> {
+    const { kind, name } = step;
+    const at = Math.max(beganAt, (kind === 'step' ? step.endedAt : undefined) ?? this.now());
     return this.#sequencer.finish({ kind, name, ...end, at, ms: at - beganAt });
   }
 

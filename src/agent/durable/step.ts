@@ -31,6 +31,8 @@ export interface CodeStep<T> extends BaseStep<T> {
   readonly recordsStart?: boolean | undefined;
   /** Set if an earlier turn of this attempt has started the code: when the step began. */
   readonly beganAt?: number | undefined;
+  /** Set if the turn reports how the code ended. The outcomes of one turn have one time, and are stored together. */
+  readonly endedAt?: number | undefined;
   /** The code is the engine's own, such as the end of a lock. A stopping agent still runs it. */
   readonly isBookkeeping?: true;
   /** The step begins while an error propagates, and does not make that failure final. */

@@ -135,9 +135,22 @@ const gettersOf = (value: object): string[] =>
     Object.entries(Object.getOwnPropertyDescriptors(at)).flatMap(([name, { get }]) => (get ? [name] : [])),
   );
 
+/** Stands for a result that the code of an HTTP agent has returned, and that the agent could not send. */
+export class Unstorable {
+  readonly error: unknown;
+  /** What it could send of it. */
+  readonly part: unknown;
+
+  constructor(error: unknown, part: unknown) {
+    this.error = error;
+    this.part = part;
+  }
+}
+
 /** Throws RESULT_NOT_JSON for a value that contains itself, or whose `toJSON` throws. `what`: begins that message. */
 export function encodeValue(value: unknown, what: string): EncodedValue {
   if (value === undefined) return {};
+  if (value instanceof Unstorable) throw value.error;
   try {
     return isPlainJson(value, 0) ? { output: asJson(value) } : new Encoder({ isStrict: true }).encode(value);
   } catch (error) {
@@ -147,6 +160,7 @@ export function encodeValue(value: unknown, what: string): EncodedValue {
 
 /** What can be stored of a result that encodeValue() refuses, for the `undo` of its step. Never throws. */
 export function encodePartially(value: unknown): EncodedValue {
+  if (value instanceof Unstorable) return { output: value.part };
   return new Encoder({ isStrict: false }).encode(value);
 }
 

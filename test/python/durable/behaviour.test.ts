@@ -9,6 +9,8 @@ import { eventually } from '../../support/eventually.js';
 import {
   all,
   attempt,
+  codeOf,
+  counters,
   event,
   generatePrograms,
   lock,
@@ -186,6 +188,38 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
     expect(await client().locks.get('env:door')).toBeUndefined();
   });
 
+  it('the branches of one task exclude each other in order, share a shared lock, and cannot enter twice', async () => {
+    const program = (name: string) =>
+      seq(
+        all(...['a', 'b', 'c'].map((each) => lock(name, step(each, { ms: 30 })))),
+        all(lock(name, step('d', { ms: 300 }), { shared: true }), lock(name, step('e'), { shared: true, ms: 0 })),
+        all(lock(name, step('f', { ms: 1500 })), codeOf(lock(name, step('never'), { ms: 20 }))),
+        codeOf(lock(name, lock(name, step('twice')))),
+        counters,
+      );
+    const tasks = { 'env:flow': await start(program('env:flow')), 'env:handler': await handle(program('env:handler')) };
+    for (const [name, each] of Object.entries(tasks)) {
+      expect(await result(each)).toEqual([['a', 'b', 'c'], ['d', 'e'], ['f', 'LOCK_HELD'], 'DEADLOCK', { [name]: 4 }]);
+      expect(stage.reported(each, 'run').slice(0, 3)).toEqual(['a', 'b', 'c']);
+    }
+  });
+
+  it('a step that is refused raises its error, and the steps beside it finish', async () => {
+    const refused = [task('a', { priority: 'urgent' }), task('b', { capability: 'no name' }), sleep('c', 1e12)];
+    const flow = await start(seq(all(step('d'), ...refused.map(codeOf), task('e')), sleep('f', 1100)));
+    expect(await result(flow)).toEqual([['d', 'INVALID_INPUT', 'INVALID_INPUT', 'INVALID_INPUT', 'e'], 'f']);
+    expect(stage.reported(flow, 'run')).toEqual(['d']);
+  });
+
+  it('a step whose result cannot be stored is not retried, and is undone with the rest of that result', async () => {
+    const flow = await start(
+      seq(step('a', { undo: true, more: 1_500_000 }), step('b', { undo: true, attempts: 3, more: 'unstorable' })),
+    );
+    expect(await outcome(flow)).toMatchObject({ status: 'dead', attempt: 1, error: { code: 'RESULT_NOT_JSON' } });
+    await stage.hasReported(flow, 'undo', ['b', 'a']);
+    expect(stage.reported(flow, 'run')).toEqual(['a', 'b']);
+  });
+
   it('a pause stops the next step, and a restore repeats the later ones', async () => {
     const { workflows } = client();
     const flow = await start(seq(step('a'), event('go'), step('b'), event('end')));
@@ -261,16 +295,8 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
   it('generated workflows give the result of one run, and every replay sees the same order', async () => {
     const programs = generatePrograms(16);
     const flows = await Promise.all(programs.map((program) => start(program)));
-    const progress = (): number => flows.reduce((sum, flow) => sum + stage.reported(flow, 'order').length, 0);
-    let isOver = false;
-    const results = Promise.all(flows.map(result)).finally(() => {
-      isOver = true;
-    });
-    for (let kills = 0; kills < 3; kills++) {
-      const before = progress();
-      await eventually(progress, (now) => now > before + 5 || isOver);
-      await stage.restart();
-    }
+    const results = Promise.all(flows.map(result));
+    await stage.disturb(flows, results, 3);
     expect(await results).toEqual(programs.map(resultOf));
     for (const flow of flows) {
       const orders = stage.reported<string[]>(flow, 'order');

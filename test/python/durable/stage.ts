@@ -16,6 +16,10 @@ const LOSE_EVERY = 7;
 
 export class Stage {
   readonly world: World;
+  /** The proxy refuses larger bodies. */
+  maxBytes = Number.POSITIVE_INFINITY;
+  /** The sizes of the durable calls, by path. */
+  readonly #traffic: { readonly path: string; readonly sent: number; received: number }[] = [];
   readonly #language: Language;
   readonly #apis: readonly Caller[];
   readonly #agents: PythonProcess[] = [];
@@ -24,7 +28,11 @@ export class Stage {
     const isDurable = /\/(steps|once|undo|hand-off)$/.test(incoming.url!);
     const number = isDurable ? ++this.#calls : 1;
     const { method, headers } = incoming;
+    const call = { path: incoming.url!, sent: Number(headers['content-length'] ?? 0), received: 0 };
+    if (isDurable) this.#traffic.push(call);
+    if (call.sent > this.maxBytes) return void incoming.resume().on('end', () => outgoing.writeHead(413).end());
     const sent = request(this.#apis[number % 2]!.api.url + incoming.url, { method, headers }, (response) => {
+      call.received = Number(response.headers['content-length'] ?? 0);
       if (number % LOSE_EVERY === 0) outgoing.destroy();
       else response.pipe(outgoing.writeHead(response.statusCode!, response.headers));
     });
@@ -52,7 +60,7 @@ export class Stage {
       ],
       { concurrency: 50 },
     );
-    w.note('interpreter', ['program', 'handler']);
+    w.note('interpreter', ['program', 'handler', 'plain', 'threads']);
     const stage = new Stage(language, w, [
       await serving(await w.connect('one')),
       await serving(await w.connect('two')),
@@ -84,6 +92,30 @@ export class Stage {
     const lines = this.#agents.flatMap(({ stdout }) => stdout.split('\n').slice(0, -1));
     const reports = lines.filter((line) => line.includes(task.id)).map((line) => JSON.parse(line));
     return reports.filter((each) => each.id === task.id && each.what === what).map(({ value }) => value);
+  }
+
+  /** The bytes that the durable calls of a task and of its compensation have sent, and their largest response. */
+  traffic({ id }: { readonly id: string }): { readonly sent: number; readonly maxReceived: number } {
+    const calls = this.#traffic.filter(({ path }) => path.includes(id));
+    return {
+      sent: calls.reduce((sum, { sent }) => sum + sent, 0),
+      maxReceived: Math.max(...calls.map(({ received }) => received)),
+    };
+  }
+
+  /** Restarts the agent `kills` times while these tasks make progress. */
+  async disturb(tasks: readonly { readonly id: string }[], ended: Promise<unknown>, kills: number, env = {}) {
+    const progress = (): number => tasks.reduce((sum, each) => sum + this.reported(each, 'order').length, 0);
+    let isOver = false;
+    const end = (): void => {
+      isOver = true;
+    };
+    ended.then(end, end);
+    for (let killed = 0; killed < kills; killed++) {
+      const before = progress();
+      await eventually(progress, (now) => now > before + 5 || isOver);
+      await this.restart(env);
+    }
   }
 
   async hasReported(task: { readonly id: string }, what: 'run' | 'undo', values: readonly string[]): Promise<void> {

@@ -16,12 +16,14 @@ from ._codec import encode_refusal
 from ._json import present
 from ._locks import Lock, attempt_lock, held_tickets, workflow_lock
 from ._options import TaskOptions
+from ._outcomes import refused_result
 from ._schema import schema_of
 from ._step_code import Code, idempotency_key, not_supported, reader
-from ._steps import Steps
+from ._steps import Json, Steps
 from ._time import Duration, seconds
+from ._turns import is_refusal
 from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, task_command
-from .errors import InvalidInput, UnrecordableResult, WaitTimeout
+from .errors import InvalidInput, MusterError, UnrecordableResult, WaitTimeout
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -77,8 +79,18 @@ class Durable:
                             raise
                         output = encode_refusal(error)
                     # The effect has happened, so it is recorded even if the caller is cancelled.
-                    found = await asyncio.shield(steps.call("once", {"key": key, "output": output}))
+                    found = await asyncio.shield(self._record(code, output))
         return code.read(found["output"])
+
+    async def _record(self, code: Code, output: Any) -> Json:
+        """If the API refuses the result, that is recorded instead, so that the effect is not repeated."""
+        try:
+            return await self._steps.call("once", {"key": code.name, "output": output})
+        except MusterError as error:
+            if not (is_refusal(error) or error.code == "NOT_SUPPORTED"):
+                raise
+            refusal = encode_refusal(refused_result(code, error))
+        return await self._steps.call("once", {"key": code.name, "output": refusal})
 
     async def subtask(
         self, key: str, capability: str, input: object = None, *, returns: Any = Any, **options: Unpack[TaskOptions]

@@ -14,7 +14,8 @@ from ._blocking import Jobs, in_thread
 from ._codec import decode, encode
 from ._hints import hints_of
 from ._schema import schema_of
-from .errors import MusterError, TaskTimeout
+from ._tagged import tagged
+from .errors import MusterError, TaskTimeout, UnrecordableResult
 
 idempotency_key: ContextVar[str | None] = ContextVar("muster.idempotency_key", default=None)
 """Set while the code of a step or of once() runs."""
@@ -38,12 +39,21 @@ class Code:
         """Returns the result as JSON. The chunks that the function emits count only if it returns."""
         token = idempotency_key.set(key)
         step_token = running_step.set(self.name if scope == "step" else None)
+        returned: list[Any] = []
         try:
             async with attempt.output.step(self.name, scope):
                 result = await self._call_in_time()
                 if not self.has_result:
                     return None
-                return encode(result, f"The result of step '{self.name}'", self.result_type, self.near)
+                returned.append(encode(result, f"The result of step '{self.name}'", self.result_type, self.near))
+            return returned[0]
+        except MusterError as refusal:
+            if not returned or scope != "step":
+                raise
+            what = f"The chunks of step '{self.name}' were refused. The function has run, and is not called again."
+            error = UnrecordableResult(f"{what} {refusal}", code=refusal.code)
+            error.partial = tagged("exact", None) if returned[0] is None else returned[0]
+            raise error from refusal
         finally:
             running_step.reset(step_token)
             idempotency_key.reset(token)

@@ -1,13 +1,13 @@
 """The replay loop: passes the completions of steps to the code, one at a time and in the order of the history.
 
-The API decides everything else. Each request is a turn that lists the open steps, and returns what happens next.
+The API decides everything else. Each turn reports the open steps, and returns what happens next.
 """
 
 import asyncio
 import contextvars
 from collections import Counter, defaultdict, deque
-from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
@@ -15,11 +15,14 @@ from ._attempt import Attempt
 from ._current import current
 from ._failure import failure_of
 from ._json import present
+from ._listing import MAX_OPEN
 from ._loop import ObservedTask, Observer, observer
+from ._outcomes import instead_of, outcome_of
 from ._step_code import Code, idempotency_key, not_supported
-from ._step_errors import causes_of, rebuilt_error, recorded_failure
+from ._step_errors import causes_of, rebuilt_error
 from ._timers import Timers
-from .errors import InvalidInput, MusterError, Suspended
+from ._turns import Turns
+from .errors import MusterError, Suspended
 
 T = TypeVar("T")
 Json = dict[str, Any]
@@ -28,7 +31,6 @@ _GAP = 0.5
 """How long the code may take to reach the next step of the history. After that, it is assumed to have changed."""
 _OUTRUN = 10
 """How long a failing attempt waits for code that may have lost a race."""
-_MAX_WAIT = 20
 
 held_locks: contextvars.ContextVar[tuple[str, ...]] = contextvars.ContextVar("muster.locks", default=())
 
@@ -61,7 +63,8 @@ class Steps:
         self._open: dict[str, Step] = {}
         self._expected: deque[Json] = deque()
         self._expected_waits: set[str] = set()
-        self._turn = 0
+        self._turns = Turns(attempt, versions, self._instead_of)
+        self.call = self._turns.call
         self._received = 0
         self._last: tuple[str, float] | None = None
         self._errors: list[tuple[str, Exception]] = []
@@ -87,6 +90,9 @@ class Steps:
         if self._is_over:
             raise not_supported(f"Step '{name}' began after its task had ended", "await the code that begins it")
         if name not in self.begun:
+            if len(self._open) >= MAX_OPEN:
+                what = f"Step '{name}' cannot begin while {MAX_OPEN} steps are open"
+                raise not_supported(what, "use flow.map(), or limit the concurrency with an asyncio.Semaphore")
             # A section that an error ends is not a reaction to that error.
             if not command.get("failed"):
                 self._finalize_failures()
@@ -162,28 +168,6 @@ class Steps:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
-        """Calls an operation that may end the attempt."""
-        answer: Json = await self._post(verb, body)
-        self.attempt.untrusted = self.attempt.untrusted or answer.get("untrusted")
-        if "ended" in answer:
-            self.attempt.abort(Suspended(f"The attempt at task '{self.attempt.id}' has ended: {answer['ended']}."))
-            self.attempt.check()
-        return answer
-
-    async def _post(self, verb: str, body: Mapping[str, Any]) -> Any:
-        """A stopping agent says so, and the API then hands the task back between two steps."""
-        grace = self.attempt.session.grace
-        if grace is not None and verb in ("steps", "undo"):
-            stopping = {"seconds_ago": self.attempt.loop.time() - grace[0], "grace_seconds": grace[1]}
-            try:
-                return await self.attempt.call(verb, {**body, "stopping": stopping}, wait=_MAX_WAIT)
-            except InvalidInput as error:
-                # An older API does not know the field.
-                if "stopping" not in str(error):
-                    raise
-        return await self.attempt.call(verb, body, wait=_MAX_WAIT)
-
     async def open(self) -> str | None:
         """Reads the history, and returns the version of the workflow's code that continues it."""
         answer = await self._take_turn({})
@@ -236,7 +220,7 @@ class Steps:
     async def _drive(self) -> None:
         observer.set(None)
         try:
-            if self._turn == 0:
+            if self._turns.number == 0:
                 await self.open()
             is_idle = False
             while True:
@@ -252,11 +236,15 @@ class Steps:
         if is_idle and not self.is_held:
             self.attempt.output.end_replay()
         # In the stream of a tree, what the code has emitted precedes the chunks of the tasks that it then submits.
-        if is_idle or (self._news.is_set() and any("task" in step.command for step in self._open.values())):
+        if self._news.is_set() and any("task" in step.command for step in self._open.values()):
+            # The turn may carry outcomes. The refusal of chunks fails the attempt later.
+            with suppress(MusterError):
+                await self.attempt.output.flush()
+        elif is_idle and not self._news.is_set():
             await self.attempt.output.flush()
         if self._news.is_set():
             self._news.clear()
-            return self._accept(await self._take_turn(self._report("poll")))
+            return self._accept(await self._take_turn({"mode": "poll"}))
         if all(step.running for step in self._open.values()):
             await self._news.wait()
             return False
@@ -264,9 +252,9 @@ class Steps:
             await self._await_news(1)
             return False
         if is_idle:
-            return self._accept(await self._take_turn(self._report("suspend")))
+            return self._accept(await self._take_turn({"mode": "suspend"}))
         # The next turn fences this one, so it can be abandoned as soon as there is something to report.
-        turn = asyncio.create_task(self._take_turn(self._report("wait")))
+        turn = asyncio.create_task(self._take_turn({"mode": "wait"}))
         try:
             await self._await_news(None, turn)
             return turn.done() and self._accept(turn.result())
@@ -280,21 +268,24 @@ class Steps:
         finally:
             news.cancel()
 
-    def _report(self, mode: str, steps: Sequence[Step] | None = None) -> Json:
-        listed = self._open.values() if steps is None else steps
-        commands = [{**step.command, "is_new": step.received_before == self._received} for step in listed]
-        received = self._last and {"name": self._last[0], "seconds_ago": self.attempt.loop.time() - self._last[1]}
-        return present(mode=mode, steps=commands, received=received, caught=list(self._caught))
-
-    async def _take_turn(self, report: Json) -> Json:
+    async def _take_turn(self, report: Json, steps: Iterable[Step] | None = None) -> Json:
+        """Reports the open steps, or else these."""
         self.attempt.output.keep()
-        while True:
-            self._turn += 1
-            answer = await self.call("steps", {**report, **present(turn=self._turn, versions=self.versions)})
-            if not answer.get("stale"):
-                del self._caught[: len(report.get("caught", ()))]
-                return answer
-            await asyncio.sleep(0.01)
+        listed = self._open.values() if steps is None else steps
+        received = self._last and {"name": self._last[0], "seconds_ago": self.attempt.loop.time() - self._last[1]}
+        caught = list(self._caught)
+        answer = await self._turns.take(
+            [(step.command, step.received_before == self._received) for step in listed],
+            {**report, **present(received=received, caught=caught)},
+        )
+        del self._caught[: len(caught)]
+        if self._turns.is_incomplete:
+            self._news.set()
+        return answer
+
+    def _instead_of(self, name: str, outcome: Json, refusal: MusterError) -> Json | None:
+        code = self.begun[name].code
+        return None if code is None else instead_of(outcome, code, refusal)
 
     def _accept(self, answer: Json) -> bool:
         for run in answer.get("run", ()):
@@ -318,7 +309,7 @@ class Steps:
             # The error is most likely caused by the end of the attempt.
             if self.attempt.stopped.is_set() or step.completion.cancelled():
                 return
-            step.raised, outcome = error, recorded_failure(error, step.code.near)
+            step.raised, outcome = error, outcome_of(error, step.code)
         step.command = {**step.command, "outcome": outcome}
         step.running = None
         self._news.set()
@@ -375,7 +366,7 @@ class Steps:
             receiving.add(name)
         steps = [step for name, step in self.begun.items() if name in self._open or name in receiving]
         await self.attempt.output.flush()
-        await self._take_turn({**self._report("poll", steps), "end": {"as": "returned"}})
+        await self._take_turn({"end": {"as": "returned"}}, steps)
 
     async def _threw(self, error: Exception) -> None:
         """Raises another error if the API decides that the failure has another code, or must not be retried."""
@@ -392,7 +383,7 @@ class Steps:
             "causes": causes,
             "retried": [name for name in causes if "retry" in self.begun[name].command],
         }
-        final = (await self._take_turn({**self._report("poll"), "end": end}))["error"]
+        final = (await self._take_turn({"end": end}))["error"]
         if (final["code"], final["retryable"]) != (failure["error"]["code"], failure["retryable"]):
             raise MusterError(final["message"], code=final["code"], retryable=final["retryable"]) from error
 

@@ -6,13 +6,17 @@ from typing import Any
 
 from ._current import current
 from ._json import present
+from ._outcomes import outcome_of
 from ._step_code import Placeholder
 from ._step_errors import recorded_failure
 from ._steps import Json, Steps
+from ._turns import is_refusal
+from .errors import MusterError
 
 _AWAIT = 10
 """How long the code may await something that is not a step."""
 _MAX_SKIPS = 100
+_RETRY = ["steps", "retry"]
 
 
 class Compensation(Steps):
@@ -22,30 +26,56 @@ class Compensation(Steps):
         """`code` runs a version of the workflow with an input."""
         current.set(self)
         report: Json = {"workflow": workflow, "versions": self.versions, "outcomes": []}
-        while "undone" not in (answer := await self.call("undo", report)):
+        while "undone" not in (answer := await self._report(report)):
+            # The history now has the result of a step that has run again.
+            report["outcomes"] = [each for each in report["outcomes"] if not _has_returned_again(each)]
             if replay := answer.get("replay"):
-                await self._find_steps(
-                    code(replay["version"], replay["input"]), replay["completions"], replay["wanted"]
-                )
+                completions = await self._all_completions(report, replay)
+                await self._find_steps(code(replay["version"], replay["input"]), completions, replay["wanted"])
                 found = [step.command for step in self.begun.values() if step.undo]
                 report["steps"] = [present(name=each["name"], retry=each.get("retry")) for each in found]
             else:
                 call = answer["call"]
                 await asyncio.sleep(call["after_seconds"])
-                report["outcomes"].append(
-                    {"action": call["action"], "name": call["name"], "outcome": await self._call(call)}
-                )
+                outcome = self._turns.readable(await self._call(call))
+                report["outcomes"].append({"action": call["action"], "name": call["name"], "outcome": outcome})
         return {"undone": answer["undone"]}
+
+    async def _report(self, report: Json) -> Json:
+        """Leaves out what the API refuses: an invalid retry policy, or a part of the last outcome."""
+        while True:
+            try:
+                return await self.call("undo", {**report, "from": 0})
+            except MusterError as error:
+                if not is_refusal(error):
+                    raise
+                paths = [issue["path"] for issue in error.details.get("issues", ())]
+                if [report["steps"][int(path[1])].pop("retry", None) for path in paths if path[::2][:2] == _RETRY]:
+                    continue
+                last = report["outcomes"][-1] if report["outcomes"] else None
+                smaller = last and self._instead_of(last["name"], last["outcome"], error)
+                if not (last and smaller):
+                    raise
+                last["outcome"] = self._turns.readable(smaller)
+
+    async def _all_completions(self, report: Json, replay: Json) -> list[Json]:
+        completions = list(replay["completions"])
+        while replay.get("more"):
+            replay = (await self.call("undo", {**report, "from": len(completions)})).get("replay", {})
+            completions += replay.get("completions", ())
+        return completions
 
     async def _call(self, call: Json) -> Json:
         step = self.begun[call["name"]]
+        code = step.code
         try:
-            code = step.undo(call.get("output")) if step.undo and call["action"] == "undo" else step.code
+            if step.undo and call["action"] == "undo":
+                code = step.undo(call.get("output"))
             assert code is not None
             return {"output": await code.run(self.attempt, call["idempotency_key"])}
         except Exception as error:
             self.attempt.check()
-            return recorded_failure(error)
+            return outcome_of(error, code) if code and call["action"] == "run" else recorded_failure(error)
 
     async def _find_steps(self, code: Awaitable[Any], completions: Sequence[Json], wanted: Sequence[str]) -> None:
         self.attempt.is_replaying = True
@@ -85,3 +115,7 @@ class Compensation(Steps):
 
     def _start(self) -> None:
         """No step starts."""
+
+
+def _has_returned_again(call: Json) -> bool:
+    return call["action"] == "run" and not call["outcome"].keys().isdisjoint({"output", "partial"})

@@ -1,6 +1,7 @@
 // Turns the commands of an HTTP agent into the steps that the SDK's `flow` and `context` would begin.
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { MusterError } from '../../../base/errors/muster-error.js';
 import { compileSchema } from '../../../base/json/schema.js';
 import { checkAcquireOptions } from '../../../features/locks/client.js';
 import { submitTask } from '../../../features/tasks/client.js';
@@ -12,7 +13,7 @@ import type { Execution } from '../../durable/execution.js';
 import type { Acquired, LockTickets } from '../../durable/lock-tickets.js';
 import type { LockStep, Step } from '../../durable/step.js';
 import { decisionStep, sleepStep, taskEnd } from '../../durable/waits.js';
-import { isUnlock } from './completions.js';
+import { isUnlock, thrownBy } from './completions.js';
 import type { Command } from './contract.js';
 import type { RemoteHost } from './host.js';
 import type { RemoteCode } from './remote-code.js';
@@ -29,6 +30,8 @@ export interface CommandDeps {
   readonly code: RemoteCode;
   /** Set if the task is a workflow. */
   readonly tickets: LockTickets | undefined;
+  /** The task of this step does not exist, and the request omits its input. */
+  readonly onNeeded: (name: string) => void;
 }
 
 export class Commands {
@@ -39,10 +42,14 @@ export class Commands {
     this.#deps = deps;
   }
 
-  /** Returns the function that begins the step. Its promise settles on delivery. Throws INVALID_INPUT. */
+  /**
+   * Returns the function that begins the step. Its promise settles on delivery. A step with an invalid argument fails.
+   * Throws INVALID_INPUT if the command breaks the protocol.
+   */
   prepare(command: Command): () => Promise<unknown> {
     const { execution, tickets } = this.#deps;
-    const { kind, name } = command;
+    const { name } = command;
+    const kind = command.kind === 'refused' ? command.for : command.kind;
     if (tickets === undefined && (['lock', 'unlock', 'update'].includes(kind) || ('undo' in command && command.undo)))
       throw InvalidInput(`Step '${name}'`, "only a workflow can have locks, state and 'undo' in its steps");
     if (name.startsWith('#lock ') !== (kind === 'lock') || isUnlock(name) !== (kind === 'unlock'))
@@ -50,12 +57,30 @@ export class Commands {
         `Step '${name}'`,
         "name the steps of a section '#lock <id>' and '#unlock <id>', and no others",
       );
+    if (command.kind === 'unlock') return this.#unlock(command);
+    if (command.kind === 'refused') return this.#refuse(command.for, name, thrownBy(command.failure));
     const held = command.locks.map((lock) => this.#ticketOf(lock));
+    try {
+      return this.#start(command, held);
+    } catch (error) {
+      if (!(error instanceof MusterError) || execution.progress.waits.has(name)) throw error;
+      return this.#refuse(command.kind, name, error);
+    }
+  }
+
+  /** The failure is recorded, so that every replay sees it in the same place. */
+  #refuse(kind: Step['kind'], name: string, error: Error): () => Promise<unknown> {
+    return () => this.#deps.execution.begin({ kind, name, read, refusal: () => error } as Step);
+  }
+
+  /** `held`: the tickets of the sections around the step. */
+  #start(command: Exclude<Command, Of<'unlock' | 'refused'>>, held: readonly string[]): () => Promise<unknown> {
+    const { execution, tickets } = this.#deps;
+    const { kind, name } = command;
     const lost = (): unknown =>
       held.map((ticket) => tickets?.holding(ticket)?.signal).find((each) => each?.aborted)?.reason;
     // Code that is running cannot be refused any more.
     const refusal = kind === 'step' && command.ticket !== undefined ? undefined : lost;
-    if (kind === 'unlock') return this.#unlock(command);
     if (kind !== 'lock') {
       const own = this.#stepOf(command);
       const step = { ...own, refusal: () => refusal?.() ?? own.refusal?.() };
@@ -75,7 +100,7 @@ export class Commands {
       if (isUnlock(name) && error !== undefined) tickets.release(this.#ticketOf(lockStepOf(name)));
   }
 
-  #stepOf(command: Exclude<Command, Of<'lock' | 'unlock'>>): Step {
+  #stepOf(command: Exclude<Command, Of<'lock' | 'unlock' | 'refused'>>): Step {
     const { host, code } = this.#deps;
     const { name } = command;
     switch (command.kind) {
@@ -112,8 +137,10 @@ export class Commands {
 
   #task(command: Of<'task'>): Step {
     const { id, client, origin } = this.#deps.host;
-    const { name, task, group, undo } = command;
-    const create = (idempotencyKey: string) => submitTask(client.instance, task, origin, { idempotencyKey });
+    const { name, task, group, undo, deferred } = command;
+    // Without its input, the wait stays as after a crash before the submission.
+    const create = async (idempotencyKey: string) =>
+      deferred ? this.#deps.onNeeded(name) : submitTask(client.instance, task, origin, { idempotencyKey });
     if (group !== undefined && !this.#groups.has(group)) this.#groups.set(group, {});
     const step = { kind: 'task', name, read, group: this.#groups.get(group ?? ''), ...undoOf(command) } as const;
     // As context.subtask(): the step keeps its task when the handler is retried.

@@ -5,8 +5,8 @@ import { adviceOf, ERROR_CLASSES } from '../../../base/errors/retry-advice.js';
 import type { Json } from '../../../base/json/value.js';
 import { byPlace, type Numbered, type Progress, placeOf, type StepEntry } from '../../../features/workflows/history.js';
 import { errorOf } from '../../durable/failures.js';
-import { ErrorClasses } from '../../durable/values.js';
-import type { Completion, Failure, StepError } from './contract.js';
+import { ErrorClasses, Unstorable } from '../../durable/values.js';
+import type { Completion, Failure, Outcome, StepError } from './contract.js';
 
 /** The limits of the completions in one response. The agent gets the others when its code asks for them. */
 const MAX_COMPLETIONS = 1000;
@@ -21,6 +21,13 @@ export function thrownBy(failure: Failure): Error {
     data: failure.data,
     [ERROR_CLASSES]: failure.classes,
   });
+}
+
+/** What an SDK agent's code would have returned. Throws what it would have thrown. */
+export function resultOf(outcome: Outcome): unknown {
+  if (!('error' in outcome)) return outcome.output;
+  if (outcome.partial !== undefined) return new Unstorable(thrownBy(outcome), outcome.partial);
+  throw thrownBy(outcome);
 }
 
 export function stepError(error: unknown): StepError {
@@ -52,18 +59,20 @@ export function replayable(
 ): { completions: Completion[]; isAll: boolean } {
   let barrier = Number.POSITIVE_INFINITY;
   for (const { place } of progress.places.values()) barrier = Math.min(barrier, place);
+  const steps = completionsAfter(progress, last);
+  const end = steps.findIndex((step) => step.kind === 'approval' || placeOf(step) > barrier);
+  const completions = firstPage(end < 0 ? steps : steps.slice(0, end));
+  return { completions, isAll: completions.length === steps.length && progress.places.size === 0 };
+}
+
+/** As many completions as one response may have. */
+export function firstPage(steps: readonly StepEntry[]): Completion[] {
   const completions: Completion[] = [];
   let chars = 0;
-  for (const step of completionsAfter(progress, last)) {
-    if (
-      step.kind === 'approval' ||
-      placeOf(step) > barrier ||
-      completions.length === MAX_COMPLETIONS ||
-      chars > MAX_CHARS
-    )
-      return { completions, isAll: false };
+  for (const step of steps) {
+    if (completions.length === MAX_COMPLETIONS || chars > MAX_CHARS) break;
     completions.push(completionOf(step));
     chars += JSON.stringify(completions.at(-1)).length;
   }
-  return { completions, isAll: progress.places.size === 0 };
+  return completions;
 }

@@ -12,8 +12,8 @@ import { untrusted } from '../../../features/tasks/untrusted/contract.js';
 import { voteSpec } from '../../../features/votes/contract.js';
 import { questionText } from '../../durable/ask-caller.js';
 
-/** The maximum number of steps that are open concurrently. Every turn lists all of them. */
-const MAX_OPEN_STEPS = 2000;
+/** The maximum number of steps that are open concurrently. Every turn begins all of them. */
+export const MAX_OPEN_STEPS = 2000;
 const MAX_WAIT_SECONDS = 366 * 86_400;
 
 const stepName = z.string().min(1).max(200);
@@ -21,6 +21,11 @@ const names = z.array(stepName).default([]);
 const expiry = z.number().min(0).max(MAX_WAIT_SECONDS);
 const expires_seconds = expiry.optional().meta({ description: 'The wait ends after this time. Default: no limit.' });
 const undo = z.boolean().optional().meta({ description: 'True if the workflow can compensate for this step.' });
+const deferred = (what: string) =>
+  z
+    .boolean()
+    .optional()
+    .meta({ description: `True if ${what} is omitted. The API lists the step in \`needs\` if it lacks that value.` });
 const versions = z.array(name).min(1).max(100).meta({
   description: 'The versions of the workflow code that the agent has, the current one first.',
 });
@@ -46,7 +51,11 @@ const failure = z.strictObject({
 });
 export type Failure = z.output<typeof failure>;
 
-const outcome = z.union([failure, z.strictObject({ output: json })]);
+const partial = json.optional().meta({
+  description:
+    'Set if the code returned a result that cannot be stored: what `undo` gets of it. The step is not retried.',
+});
+const outcome = z.union([failure.extend({ partial }), z.strictObject({ output: json })]);
 export type Outcome = z.output<typeof outcome>;
 
 const common = z.strictObject({
@@ -67,6 +76,7 @@ const command = z.discriminatedUnion('kind', [
       .optional()
       .meta({ description: 'From `run`, once the code has started.' }),
     outcome: outcome.optional().meta({ description: 'With `ticket`: how that run of the code ended.' }),
+    deferred: deferred('`outcome`'),
   }),
   kind('task', {
     task: singleTaskSpec.omit({
@@ -79,6 +89,7 @@ const command = z.discriminatedUnion('kind', [
     }),
     group: stepName.optional().meta({ description: 'The code awaits the tasks of one group together.' }),
     undo,
+    deferred: deferred('`task.parameters`'),
   }),
   kind('sleep', {
     until: z.union([expiry, z.iso.datetime({ offset: true })]).meta({ description: 'A number of seconds, or a time.' }),
@@ -116,6 +127,12 @@ const command = z.discriminatedUnion('kind', [
   kind('unlock', {
     failed: z.boolean().default(false).meta({ description: 'True if an error is ending the section.' }),
   }),
+  kind('refused', {
+    for: z.enum(['step', 'task', 'sleep', 'event', 'approval', 'vote', 'update', 'lock']).meta({
+      description: 'The kind of a step that the agent cannot send. The step fails with `failure`.',
+    }),
+    failure,
+  }),
 ]);
 export type Command = z.output<typeof command>;
 
@@ -127,6 +144,17 @@ export const turnFields = {
   steps: z.array(command).max(MAX_OPEN_STEPS).default([]).meta({
     description:
       'All steps that the code has begun and whose completion it has not received, in the order in which they began.',
+  }),
+  since: z.int().min(0).optional().meta({
+    description:
+      'An earlier turn of this attempt: `steps` lists only those that have begun or changed since. 0: it lists all, and later turns may refer to this one.',
+  }),
+  closed: z
+    .array(stepName)
+    .optional()
+    .meta({ description: 'With `since`: the steps that have been received or abandoned since that turn.' }),
+  more: z.boolean().optional().meta({
+    description: 'True if some steps are not listed yet. No wait ends in this turn, and neither does the code.',
   }),
   received: z
     .strictObject({ name: stepName, seconds_ago: z.number().min(0) })
@@ -181,6 +209,12 @@ export const turnResponse = z.strictObject({
   ended,
   untrusted: untrusted.optional(),
   stale: z.boolean().optional().meta({ description: 'Another turn has intervened. Repeat the request as a new turn.' }),
+  forgotten: z.boolean().optional().meta({
+    description: 'This API process does not know the turn `since`. Repeat the request as a new turn with all steps.',
+  }),
+  needs: z.array(z.string()).optional().meta({
+    description: 'With `since`: send the input or outcome of these steps. Until then, `end` has no effect.',
+  }),
   version: z.string().optional().meta({ description: 'The version of the workflow code to run.' }),
   discard: z
     .array(z.string())
@@ -210,6 +244,9 @@ export const undoFields = {
     .array(z.strictObject({ name: stepName, retry: retryPolicy.optional() }))
     .optional()
     .meta({ description: 'The steps with `undo` that the replay has reached. Omit it in the first request.' }),
+  from: z.int().min(0).optional().meta({
+    description: 'How many completions of the replay the agent has. If set, `replay` has a limited number of the rest.',
+  }),
   outcomes: z
     .array(z.strictObject({ action: z.enum(['run', 'undo']), name: stepName, outcome }))
     .default([])
@@ -224,6 +261,7 @@ export const undoResponse = z.strictObject({
       version: z.string(),
       input: json,
       completions: z.array(completion),
+      more: z.boolean().optional().meta({ description: 'Further completions follow. Ask for them with `from`.' }),
       wanted: z.array(z.string()).meta({ description: 'The steps that may need compensation.' }),
     })
     .optional()

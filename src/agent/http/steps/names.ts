@@ -31,7 +31,7 @@ export class StepNames {
       // An event is sent to the name of its step.
       steps: steps.map((step) => ({
         ...step,
-        name: step.kind === 'event' ? step.name : stored(step.name),
+        name: (step.kind === 'refused' ? step.for : step.kind) === 'event' ? step.name : stored(step.name),
         locks: step.locks.map(stored),
       })),
       received: received && { ...received, name: stored(received.name) },
@@ -44,11 +44,12 @@ export class StepNames {
   }
 
   ofResponse(response: TurnResponse): TurnResponse {
-    const { completions, waiting, run } = response;
+    const { completions, waiting, run, needs } = response;
     return {
       ...response,
       ...(completions && { completions: this.givenIn(completions) }),
       ...(waiting && { waiting: this.given(waiting) }),
+      ...(needs && { needs: this.given(needs) }),
       ...(run && { run: this.givenIn(run) }),
     };
   }

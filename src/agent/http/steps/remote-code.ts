@@ -3,7 +3,7 @@
 import type { Execution } from '../../durable/execution.js';
 import type { WorkGuard } from '../../durable/host.js';
 import type { CodeStep } from '../../durable/step.js';
-import { thrownBy } from './completions.js';
+import { resultOf } from './completions.js';
 import type { Command, TurnResponse } from './contract.js';
 
 export class RemoteCode implements WorkGuard {
@@ -15,11 +15,13 @@ export class RemoteCode implements WorkGuard {
   refusal: Error | undefined;
   readonly #execution: Pick<Execution, 'progress' | 'now'>;
   readonly #onChange: () => void;
+  readonly #turnBeganAt: number;
   #calls = 0;
 
   constructor(execution: Pick<Execution, 'progress' | 'now'>, onChange: () => void) {
     this.#execution = execution;
     this.#onChange = onChange;
+    this.#turnBeganAt = execution.now();
   }
 
   /** Whether the engine is still storing an outcome. */
@@ -32,25 +34,26 @@ export class RemoteCode implements WorkGuard {
     return ticket?.endsWith(`:${this.#failuresOf(name)}`) === true;
   }
 
-  of(command: Extract<Command, { kind: 'step' }>): Pick<CodeStep<unknown>, 'act' | 'beganAt'> {
+  /** Whether the current run of a step has ended in the agent. The request may omit how. */
+  hasEnded(command: Extract<Command, { kind: 'step' }>): boolean {
+    return (command.outcome !== undefined || command.deferred === true) && this.hasStarted(command);
+  }
+
+  of(command: Extract<Command, { kind: 'step' }>): Pick<CodeStep<unknown>, 'act' | 'beganAt' | 'endedAt'> {
     const { name, ticket, outcome } = command;
     const act = (key: string): unknown => {
       if (!this.hasStarted(command)) {
         if (this.refusal !== undefined) throw this.refusal;
         // The ticket holds the state of the run that this process cannot keep.
         this.toRun.push({ name, ticket: `${this.#execution.now()}:${this.#failuresOf(name)}`, idempotency_key: key });
-      } else if (outcome !== undefined) {
-        if ('error' in outcome) throw thrownBy(outcome);
-        return outcome.output;
-      }
+      } else if (outcome !== undefined) return resultOf(outcome);
       this.running += 1;
       this.#onChange();
       return new Promise(() => undefined);
     };
-    const beganAt = this.hasStarted(command)
-      ? Math.min(Number.parseInt(ticket!, 10), this.#execution.now())
-      : undefined;
-    return { act, beganAt };
+    if (!this.hasStarted(command)) return { act };
+    const now = this.#turnBeganAt;
+    return { act, beganAt: Math.min(Number.parseInt(ticket!, 10), now), endedAt: outcome && now };
   }
 
   #failuresOf(name: string): number {

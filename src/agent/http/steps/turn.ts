@@ -1,9 +1,10 @@
 // One turn of an HTTP agent's code: the engine of the SDK takes over the steps that the code has open, and runs until
-// the code has to react. Nothing is kept between turns. See docs/internals/adr/0021-steps-over-http-are-turns.md.
+// the code has to react. Only caches outlast a turn. See docs/internals/adr/0021-steps-over-http-are-turns.md.
 import { Memoized } from '../../../base/async/memoized.js';
 import { onAbort } from '../../../base/async/on-abort.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { toClass, toPriority } from '../../../base/priority.js';
+import { placeOf } from '../../../features/workflows/history.js';
 import { AttemptHolder } from '../../attempt/lock-holder.js';
 import { keepsChunks } from '../../durable/code-runner.js';
 import { Execution, type Opened, openHistory } from '../../durable/execution.js';
@@ -18,6 +19,7 @@ import { completionOf, replayable, stepError, thrownBy } from './completions.js'
 import type { Command, TurnRequest, TurnResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { StepNames } from './names.js';
+import { openSteps } from './open-steps.js';
 import { RemoteCode } from './remote-code.js';
 
 /** Well below the idle timeouts of proxies. */
@@ -26,8 +28,10 @@ const MAX_WAIT_MS = 20_000;
 /** Rejects with LEASE_LOST. */
 export async function takeTurn(from: HostRequest, request: TurnRequest): Promise<TurnResponse> {
   const host = await RemoteHost.open(from);
+  const steps = openSteps(from.client.instance, from.attempt, request);
+  if (steps === undefined) return { forgotten: true };
   try {
-    const response = await serveTurn(host, request, from.signal);
+    const response = await serveTurn(host, { ...request, steps }, from.signal);
     return host.untrusted === undefined ? response : { ...response, untrusted: host.untrusted };
   } catch (error) {
     if (propertyOf(error, 'code') !== 'LEASE_LOST') throw error;
@@ -96,9 +100,11 @@ function replayFrom({ history: { progress } }: Opened, request: TurnRequest, del
   const first = delivered === undefined ? undefined : progress.steps.get(delivered)!;
   const { completions, isAll } = replayable(progress, first);
   const open = new Set(request.steps.map(({ name }) => name));
+  // The code has reached the earlier waits before, and has abandoned those that are not open.
+  const later = [...progress.waits.values()].filter(({ number }) => first === undefined || number > placeOf(first));
   return {
     completions: first === undefined ? completions : [completionOf(first), ...completions],
-    waiting: isAll ? [...progress.waits.keys()].filter((name) => !open.has(name)) : [],
+    waiting: isAll ? later.map(({ step }) => step).filter((name) => !open.has(name)) : [],
   };
 }
 
@@ -110,6 +116,8 @@ class Turn {
   readonly #execution: Execution;
   readonly #code: RemoteCode;
   readonly #commands: Commands;
+  /** The steps whose tasks cannot be submitted without their inputs. */
+  readonly #missing = new Set<string>();
   #delivered: string | undefined;
   #suspension: EarlyEnd | undefined;
   #onChange: () => void = () => undefined;
@@ -142,7 +150,12 @@ class Turn {
     this.#tickets = tickets;
     this.#execution = execution;
     this.#code = new RemoteCode(execution, () => this.#onChange());
-    this.#commands = new Commands({ host, execution, tickets, code: this.#code });
+    const onNeeded = (name: string): void => {
+      this.#missing.add(name);
+      execution.end();
+      this.#onChange();
+    };
+    this.#commands = new Commands({ host, execution, tickets, code: this.#code, onNeeded });
     host.workGuard = this.#code;
     host.onSuspend = (end) => {
       this.#suspension = end;
@@ -151,13 +164,18 @@ class Turn {
   }
 
   async run(disconnected: AbortSignal | undefined): Promise<TurnResponse> {
-    const { end, caught } = this.#request;
+    const { steps, end, caught } = this.#request;
+    const { waits } = this.#execution.progress;
     try {
       await this.#execution.finalize(caught);
+      // Changed code may no longer be able to describe a wait that it has begun.
+      await this.#execution.repeat(
+        steps.flatMap(({ kind, name }) => (kind === 'refused' && waits.has(name) ? name : [])),
+      );
       if (end === undefined) return await this.#continue(disconnected);
       return await (end.as === 'returned' ? this.#returned() : this.#threw(end));
     } finally {
-      await this.#execution.endTurn();
+      await this.#stop();
       await this.#tickets?.released();
     }
   }
@@ -175,17 +193,17 @@ class Turn {
     if (!steps.some((step) => step.kind === 'unlock' && step.failed)) this.#commands.releaseFailed();
     this.#begin(steps.filter((step) => !withheld.has(step)));
     await this.#catchUp();
-    const hasNews = (): boolean => this.#delivered !== undefined || code.toRun.length > 0;
+    const hasNews = (): boolean => this.#delivered !== undefined || code.toRun.length > 0 || this.#isIncomplete;
     const needsBudget = withheld.size > 0 && code.running === 0;
     if (mode !== 'poll' && !needsBudget)
       await this.#wait(() => hasNews() || this.#suspension !== undefined, disconnected);
     // Shows the steps as running.
     if (code.toRun.length > 0) await this.#opened.history.append([]);
-    await execution.endTurn();
+    await this.#stop();
     await Promise.race([execution.interrupted, undefined]);
-    if (this.#delivered !== undefined)
-      return { run: code.toRun, ...replayFrom(this.#opened, this.#request, this.#delivered) };
-    if (hasNews()) return { run: code.toRun };
+    const next = { run: code.toRun, ...(this.#request.since !== undefined && { needs: this.#needs }) };
+    if (this.#delivered !== undefined) return { ...next, ...replayFrom(this.#opened, this.#request, this.#delivered) };
+    if (hasNews()) return next;
     if (mode !== 'suspend') return { idle: needsBudget || this.#suspension !== undefined };
     const stop = needsBudget ? await budget?.beforeWork() : this.#suspension;
     // After a refusal in this moment, the next turn fails the steps.
@@ -194,7 +212,8 @@ class Turn {
   }
 
   async #returned(): Promise<TurnResponse> {
-    this.#begin(this.#request.steps.filter((step) => step.kind !== 'step' || this.#hasOutcome(step)));
+    this.#begin(this.#request.steps.filter((step) => step.kind !== 'step' || this.#code.hasEnded(step)));
+    if (!(await this.#storeValues())) return { needs: this.#needs };
     await this.#execution.completed();
     await Promise.race([this.#execution.interrupted, undefined]);
     // The workflow is paused, and has begun work that must still start.
@@ -208,9 +227,12 @@ class Turn {
     // Results are stored and new waits begin. Code that has not finished runs again in the next attempt.
     const counts = (step: Command): boolean =>
       step.kind === 'step'
-        ? this.#hasOutcome(step)
-        : !progress.waits.has(step.name) && !progress.steps.has(step.name) && !progress.isRepeated(step.name);
+        ? this.#code.hasEnded(step)
+        : progress.waits.has(step.name)
+          ? step.kind === 'task'
+          : !progress.steps.has(step.name) && !progress.isRepeated(step.name);
     this.#begin(steps.filter(counts));
+    if (!(await this.#storeValues())) return { needs: this.#needs };
     const begun = [...new Set([...end.failed, ...steps.map(({ name }) => name)])];
     const error = await this.#execution.threw(thrownBy(end.failure), {
       begun,
@@ -220,8 +242,31 @@ class Turn {
     return { error: stepError(this.#tickets?.isUsed ? withoutDeadlockRetry(error) : error) };
   }
 
-  #hasOutcome(step: Extract<Command, { kind: 'step' }>): boolean {
-    return step.outcome !== undefined && this.#code.hasStarted(step);
+  /** The steps whose input or outcome the history lacks. */
+  get #needs(): string[] {
+    const { steps } = this.#execution.progress;
+    const lacks = (step: Command): boolean =>
+      this.#missing.has(step.name) || (step.kind === 'step' && this.#code.hasEnded(step) && !steps.has(step.name));
+    return this.#request.steps.filter(lacks).map(({ name }) => name);
+  }
+
+  /** Whether the agent has more to send before the code can continue or end. */
+  get #isIncomplete(): boolean {
+    return this.#request.more === true || (this.#request.since !== undefined && this.#needs.length > 0);
+  }
+
+  /** For code that has ended. Resolves to false if some of its steps cannot be stored without another turn. */
+  async #storeValues(): Promise<boolean> {
+    this.#execution.end();
+    await this.#stop();
+    await Promise.race([this.#execution.interrupted, undefined]);
+    return !this.#isIncomplete;
+  }
+
+  /** Ends the turn. An outcome that the engine has accepted is stored, even if another step has interrupted it. */
+  async #stop(): Promise<void> {
+    await this.#execution.endTurn();
+    while (this.#code.isBusy) await this.#changed();
   }
 
   /** Begins the steps in one tick, so that no completion is recorded before the engine knows all of them. */
@@ -239,6 +284,8 @@ class Turn {
     const last = received && this.#execution.progress.steps.get(received.name);
     if (last !== undefined) this.#execution.continueAfter(last, received!.seconds_ago * 1000);
     beginAll(true);
+    // A step that is not listed may have ended before any of these.
+    if (this.#request.more) this.#execution.end();
   }
 
   #deliver(name: string): void {
@@ -272,12 +319,13 @@ class Turn {
 
   /** Rejects if the engine is interrupted. */
   async #until(isDone: () => boolean): Promise<void> {
-    while (!isDone()) {
-      const changed = new Promise<void>((resolve) => {
-        this.#onChange = resolve;
-      });
-      await Promise.race([this.#execution.interrupted, changed]);
-    }
+    while (!isDone()) await Promise.race([this.#execution.interrupted, this.#changed()]);
+  }
+
+  #changed(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onChange = resolve;
+    });
   }
 
   #suspend(end: EarlyEnd | undefined): void {

@@ -8,7 +8,7 @@ import { handOverIfDue } from '../../durable/hand-over.js';
 import { planRetry, type Ran, type Tries } from '../../durable/run-code.js';
 import { codeFor } from '../../workflow/run.js';
 import { type FindUndoable, type Undoable, undoSteps } from '../../workflow/undo.js';
-import { completionOf, completionsAfter, thrownBy } from './completions.js';
+import { completionOf, completionsAfter, firstPage, resultOf, thrownBy } from './completions.js';
 import type { UndoRequest, UndoResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { StepNames } from './names.js';
@@ -48,13 +48,16 @@ function remoteCode(host: RemoteHost, request: UndoRequest): FindUndoable {
         request.steps.map(({ name, retry }) => [names.stored(name), undoable(host, request, name, retry)]),
       );
     const versions = request.versions.map((version) => ({ version }));
-    const { parameters = {} } = await host.client.instance.values.loadThroughOutages(task, host.signal);
-    const completions = names.givenIn(completionsAfter(history.progress).map(completionOf));
+    const { from } = request;
+    const { parameters = {} } = from ? {} : await host.client.instance.values.loadThroughOutages(task, host.signal);
+    const rest = names.givenIn(completionsAfter(history.progress)).slice(from);
+    const completions = from === undefined ? rest.map(completionOf) : firstPage(rest);
     throw new NeedsAgent({
       replay: {
         version: codeFor(versions, history, host).version,
         input: parameters as Json,
         completions,
+        ...(completions.length < rest.length && { more: true }),
         wanted: names.given(wanted),
       },
     });
@@ -92,7 +95,7 @@ async function outcomeOf(
   for (const { action, name, outcome } of outcomes) {
     if (action !== call.action || name !== call.name) continue;
     const attempts = next.tries.attempts + 1;
-    if (!('error' in outcome)) return { attempts, value: outcome.output };
+    if (!('error' in outcome) || outcome.partial !== undefined) return { attempts, value: resultOf(outcome) };
     const error = thrownBy(outcome);
     next = await planRetry(host.client.instance, error, policy, next.tries);
     if (next === undefined) return { attempts, error };
