@@ -57,10 +57,12 @@ async function start(client: Client, options: ApiOptions): Promise<Api> {
   });
   const { app, url, connections, metricsServer } = listening;
   services.pusher.start();
+  services.leases.start();
   let stopped: Promise<void> | undefined;
   const stop = async (): Promise<void> => {
     const { clock } = client.instance.ports;
     const endsAt = clock.monotonic() + client.instance.config.MUSTER_DRAIN_MS;
+    services.leases.stop();
     connections.refuseNew();
     // Cut off requests that exceed the drain time, before a supervisor kills the whole process.
     const cancel = clock.after(endsAt - clock.monotonic(), () => connections.destroyAll());

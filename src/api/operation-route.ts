@@ -98,6 +98,7 @@ function callerOf({ idempotency }: Operation, call: AnyCall): Caller {
     origin: originOf(call),
     idempotencyKey: idempotency === undefined ? undefined : idempotencyKeyOf(headers['idempotency-key']),
     signal,
+    http: call.connection && { leases: call.services.leases, connection: call.connection },
   };
 }
 

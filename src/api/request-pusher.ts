@@ -121,7 +121,7 @@ export class RequestPusher {
       return;
     }
     const id = agentOf(holder);
-    const agent = await this.#instance.ports.agents.find(id);
+    const agent = await this.#instance.ports.agents.find(id, holder);
     const decline = (why: string): void => respondOrReport(this.#instance, id, relayed.reply_to, busy(id, why));
     if (agent?.instance !== holder) decline('it has left');
     else if (isPushed(agent)) this.#push(agent, relayed);

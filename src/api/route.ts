@@ -1,6 +1,7 @@
 // The Route type: a path with its schemas, required role and handler. The server (server.ts), the OpenAPI document
 // (openapi.ts) and the contract tests share these definitions.
 
+import type { Socket } from 'node:net';
 import type { z } from 'zod';
 import type { Client } from '../client/client.js';
 import type { Principal, Role } from '../features/access/contract.js';
@@ -42,6 +43,7 @@ export interface Call<Params = unknown, Query = unknown, Body = unknown> {
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   /** The client's IP address. */
   readonly address: string;
+  readonly connection?: Socket;
   readonly principal: Principal;
   /** Submits within the caller's trace. */
   readonly client: Client;

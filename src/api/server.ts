@@ -287,7 +287,7 @@ class Server {
     const body = route.bodyType === undefined ? read(route.body, sent ?? emptyBody(route), 'The body') : sent;
     const { ip: address } = request;
     const { traceparent } = state;
-    const input = { params, query, body, headers, address, principal };
+    const input = { params, query, body, headers, address, principal, connection: request.raw.socket };
     const call = {
       ...input,
       services,

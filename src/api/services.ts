@@ -1,4 +1,5 @@
 // Objects that all requests of one API process share.
+import { ShortLeases } from '../agent/http/short-leases.js';
 import { callbackRules } from '../base/net/addresses.js';
 import type { Client } from '../client/client.js';
 import type { Authenticator } from '../features/access/store.js';
@@ -11,6 +12,7 @@ import { RequestPusher } from './request-pusher.js';
 export interface Services {
   readonly callbacks: Callbacks;
   readonly pusher: RequestPusher;
+  readonly leases: ShortLeases;
   readonly metrics: Exposition;
   readonly live: LiveEvents;
   readonly authenticator: Authenticator;
@@ -23,6 +25,7 @@ export async function openServices(client: Client, authenticator: Authenticator,
   return {
     callbacks: new Callbacks(client, hosts),
     pusher: new RequestPusher(client.instance, hosts),
+    leases: new ShortLeases(client.instance),
     metrics: await metricsOf(client.instance, [], { streams: () => live.streams() }),
     live,
     authenticator,

@@ -218,7 +218,12 @@ export class McpAgent implements Work {
   }
 
   async #beat(): Promise<void> {
-    const beat = this.#agents.beat(this.id, [...this.#held.keys()], this.#instance).catch((error) => {
+    const holding = [...this.#held.keys()];
+    const lostAfterBeat = async () => {
+      const { agent } = await this.#agents.beat(this.id, this.#instance);
+      return { lost: await this.#agents.lost(agent, holding) };
+    };
+    const beat = lostAfterBeat().catch((error) => {
       if (!isUnregistered(error)) throw error;
       // The lease has expired, and the tasks were reassigned. The next claim registers the agent again.
       this.#instance = undefined;

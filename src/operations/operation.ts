@@ -2,6 +2,7 @@
 // entries are generated from these records. Each feature has a file in this folder; catalog.ts lists them all.
 
 import { z } from 'zod';
+import type { Connection, ShortLeases } from '../agent/http/short-leases.js';
 import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
 import type { Owners, Role } from '../features/access/contract.js';
@@ -98,6 +99,8 @@ export interface Caller {
   readonly idempotencyKey?: string;
   /** Aborts when the caller disconnects. */
   readonly signal?: AbortSignal;
+  /** Present for a request over HTTP. */
+  readonly http?: { readonly leases: ShortLeases; readonly connection: Connection } | undefined;
 }
 
 /** Whether the caller is an agent. The journal records only changes made by people. */

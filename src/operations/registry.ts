@@ -16,7 +16,6 @@ import {
   agentStatus,
   healthStatus,
 } from '../features/registry/contract.js';
-import { AgentReplaced } from '../features/registry/errors.js';
 import { findAgent, setDraining } from '../features/registry/manage.js';
 import { matchAgents } from '../features/registry/search.js';
 import { removeFromRegistry } from '../features/tasks/recovery/remove-agent.js';
@@ -35,6 +34,14 @@ const card = takes(
       description:
         'To update the registration of a running http agent, pass the `instance` from the first response. Without it, the caller counts as a new process, and the tasks of the previous process are reassigned.',
     }),
+    replicas: z.boolean().default(false).meta({
+      description:
+        'If true, http processes with this `agent_id` run side by side, each with its own record and a short lease. Each must send its `instance` with every call.',
+    }),
+    lease_seconds: z.number().min(1).max(600).optional().meta({
+      description:
+        'With `replicas`: the length of the lease. Default: MUSTER_LEASE_MS. Three intervals of MUSTER_HEARTBEAT_MS remain the upper limit.',
+    }),
   }),
 );
 const record = gives('Agent', agentRecord);
@@ -42,7 +49,7 @@ const match = gives('AgentMatch', agentMatch);
 const beat = gives(
   'Heartbeat',
   z.strictObject({
-    agent_id: agentName,
+    agent_id: agentName.meta({ description: 'The id of the record of this process. That of a replica has a number.' }),
     next_within_ms: z.int().meta({
       description: 'Send the next heartbeat within this time. After three times as long, the agent counts as offline.',
     }),
@@ -60,6 +67,13 @@ const heartbeat = takes(
         'The `instance` from the registration. If set, the heartbeat is rejected if another process has since registered as this agent.',
     }),
     holding: z.array(taskId).max(1000).default([]).meta({ description: 'The tasks that an http agent is working on.' }),
+    stuck: z.int().min(0).optional().meta({
+      description: 'The number of slots whose handlers still run although their attempts have ended.',
+    }),
+    port: z.int().min(0).max(65_535).optional().meta({
+      description:
+        'With `replicas`: the local port of this connection. If no proxy has changed it, the process counts as dead one second after the connection closes, unless it calls again.',
+    }),
     wait_seconds: z.number().min(0).max(60).default(0).meta({
       description:
         'For an http agent that has lost no task: how long to wait for one of its tasks to be cancelled, including those that it claims meanwhile. Capped at half the heartbeat interval.',
@@ -99,18 +113,22 @@ const registerAgent = operation({
   scope: OF_AGENT,
   summary: 'Register an agent, or update its registration',
   description:
-    'The agent counts as offline after three missed heartbeats. Another process with the same `agent_id` is replaced.',
+    'The agent counts as offline after three missed heartbeats. Another process with the same `agent_id` is replaced, unless both set `replicas`.',
   input: card,
   output: record,
   answer: 'The registered agent.',
   creates: {},
-  errors: ['BROKER_UNAVAILABLE', 'THROTTLED'],
+  errors: ['AGENT_REPLACED', 'BROKER_UNAVAILABLE', 'THROTTLED'],
   ofAgent: ({ agent_id: id }) => id,
   offers: ({ capabilities }) => capabilities.map((capability) => capability.name),
   changes: ({ agent_id: id }) => changed('agent.register', id),
-  run({ client }, { instance, kind, ...given }) {
+  async run({ client, http }, { instance, kind, replicas, lease_seconds: seconds, ...given }) {
     const agents = httpAgentsOf(client.instance);
-    return kind === 'bus' ? agents.registerOnBus(given) : agents.register(given, instance);
+    if (kind === 'bus') return agents.registerOnBus(given);
+    const leaseMs = seconds === undefined ? client.instance.config.MUSTER_LEASE_MS : Math.round(seconds * 1000);
+    const agent = await agents.register(given, instance, replicas ? leaseMs : undefined);
+    http?.leases.heard(agent);
+    return agent;
   },
 });
 
@@ -176,10 +194,8 @@ const removeAgent = operation({
   errors: ['AGENT_NOT_FOUND', 'AGENT_REPLACED'],
   ofAgent: ({ agent_id: id }) => id,
   changes: ({ agent_id: id }) => changed('agent.remove', id),
-  async run({ client: { instance } }, { agent_id: id, instance: own }) {
-    if (own !== undefined && (await findAgent(instance.ports.agents, id)).instance !== own) throw AgentReplaced(id);
-    return removeFromRegistry(instance, id);
-  },
+  run: ({ client: { instance } }, { agent_id: id, instance: own }) =>
+    own === undefined ? removeFromRegistry(instance, id) : httpAgentsOf(instance).leave(id, own),
 });
 
 const beatAgent = operation({
@@ -196,9 +212,14 @@ const beatAgent = operation({
   answer: 'When the next heartbeat is due, and which tasks the agent has lost.',
   errors: ['AGENT_NOT_FOUND', 'AGENT_REPLACED'],
   ofAgent: ({ agent_id: id }) => id,
-  async run({ client: { instance }, signal }, { agent_id: id, holding, instance: own, wait_seconds: wait }) {
-    const { lost } = await httpAgentsOf(instance).beat(id, holding, own, { waitMs: wait * 1000, signal });
-    return { agent_id: id, next_within_ms: instance.config.MUSTER_HEARTBEAT_MS, lost };
+  async run({ client: { instance }, signal, http }, given) {
+    const agents = httpAgentsOf(instance);
+    const { agent, hasMoved } = await agents.beat(given.agent_id, given.instance, given.stuck);
+    const isDirect = given.port !== undefined && given.port === http?.connection.remotePort;
+    http?.leases.heard(agent, isDirect ? http.connection : undefined);
+    const lost = await agents.lost(agent, given.holding, { waitMs: hasMoved ? 0 : given.wait_seconds * 1000, signal });
+    const shortMs = Math.floor((agent.lease_ms ?? Number.POSITIVE_INFINITY) / 3);
+    return { agent_id: agent.agent_id, next_within_ms: Math.min(instance.config.MUSTER_HEARTBEAT_MS, shortMs), lost };
   },
 });
 

@@ -18,7 +18,7 @@ import type { HandoffTerms } from '../../features/handoffs/contract.js';
 import type { Instance } from '../../features/instance.js';
 import type { Held } from '../../features/locks/store.js';
 import { storedCard } from '../../features/registry/card.js';
-import { type AgentRecord, agentCard } from '../../features/registry/contract.js';
+import { type AgentRecord, agentCard, isReplica } from '../../features/registry/contract.js';
 import { AgentNotFound, AgentReplaced } from '../../features/registry/errors.js';
 import { findAgent } from '../../features/registry/manage.js';
 import { reportUnenforced } from '../../features/registry/unenforced.js';
@@ -27,6 +27,7 @@ import { settleFor, settleForDeps } from '../../features/tasks/attempts/settle-o
 import { reportsOf } from '../../features/tasks/bus-only/reports.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { LeaseLost, Suspended, TaskNotFound } from '../../features/tasks/errors.js';
+import { removeFromRegistry } from '../../features/tasks/recovery/remove-agent.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { RunningAttempt } from '../../features/tasks/store-types.js';
 import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
@@ -40,6 +41,7 @@ import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js
 import { type HeartbeatWait, lostTasks } from './lost-tasks.js';
 import { type HttpOutput, writeOutput } from './output.js';
 import { QueuePolls } from './queue-polls.js';
+import { Replicas } from './replicas.js';
 import type { RelayedRequest } from './request-relay.js';
 import { HttpRequests, type RequestClaim } from './requests.js';
 import { HttpSubscriptions } from './subscriptions.js';
@@ -68,6 +70,7 @@ export class HttpAgents {
   readonly #claims: HttpClaims;
   readonly #locks: HttpLocks;
   readonly #budgets: HttpBudgets;
+  readonly #replicas: Replicas;
 
   constructor(instance: Instance) {
     this.#instance = instance;
@@ -76,6 +79,7 @@ export class HttpAgents {
     this.#requests = new HttpRequests(instance, polls);
     this.#budgets = new HttpBudgets(instance);
     this.#claims = new HttpClaims(instance, this.#leaseMs);
+    this.#replicas = new Replicas(instance.ports.agents, this.#leaseMs);
     this.#locks = new HttpLocks(instance, this.#leaseMs);
   }
 
@@ -86,22 +90,39 @@ export class HttpAgents {
   /**
    * Registers an agent. Any process already registered as this agent is replaced, and its tasks are reassigned
    * immediately. If `instance` is the id from an earlier registration, only the card is updated, and the agent keeps
-   * its tasks. Rejects with INVALID_INPUT.
+   * its tasks. With `shortLeaseMs`, the process runs beside others that have one; see Replicas and ShortLeases.
+   * Rejects with INVALID_INPUT or AGENT_REPLACED.
    */
-  async register(card: z.input<typeof agentCard>, instance?: string): Promise<AgentRecord> {
+  async register(card: z.input<typeof agentCard>, instance?: string, shortLeaseMs?: number): Promise<AgentRecord> {
     const { ports, emitter } = this.#instance;
     // Validated before queues are declared.
-    const checked = storedCard(validate(agentCard, card, 'The agent card'));
+    const given = storedCard(validate(agentCard, card, 'The agent card'));
+    const checked = { ...given, lease_ms: shortLeaseMs, stuck_slots: undefined };
     const { agent_id: id } = checked;
     const capabilities = checked.capabilities.map(({ name }) => name);
     await declareAgentQueues(this.#instance, id, capabilities, 'once');
-    const before = await ports.agents.find(id);
-    const same = instance !== undefined && before?.instance === instance && instance.startsWith(OVER_HTTP);
-    const own = same ? instance : `${OVER_HTTP}${id}-${ports.names.name(6)}`;
-    await this.#requests.declare(checked, own);
-    const agent = await ports.agents.join(checked, own, 'http', this.#leaseMs);
-    bindReturns(this.#instance, id, capabilities, 'once');
-    if (!same) emitter.emit('agent.joined', { agent: id, instance: own, capabilities });
+    const found = isHttpInstanceOf(instance, id) ? await ports.agents.find(id, instance) : undefined;
+    const before = found?.instance === instance ? found : undefined;
+    const join = async (): Promise<AgentRecord> => {
+      if (before !== undefined) {
+        await this.#requests.declare(checked, before.instance);
+        const updated = { ...checked, agent_id: before.agent_id, stuck_slots: before.stuck_slots };
+        if (shortLeaseMs === undefined && !isReplica(before))
+          return ports.agents.join(updated, before.instance, 'http', this.#leaseMs);
+        updated.lease_ms ??= before.lease_ms;
+        const kept = await ports.agents.joinIfFree(updated, before.instance, this.#leaseMs, 'running');
+        if (kept !== undefined) return kept;
+      }
+      const own = `${OVER_HTTP}${id}-${ports.names.name(6)}`;
+      await this.#requests.declare(checked, own);
+      if (shortLeaseMs === undefined) return ports.agents.join(checked, own, 'http', this.#leaseMs);
+      return this.#replicas.join(checked, own, instance !== undefined);
+    };
+    const agent = await join();
+    if (isReplica(agent)) await declareAgentQueues(this.#instance, agent.agent_id, [], 'once');
+    bindReturns(this.#instance, agent.agent_id, capabilities, 'once');
+    if (agent.instance !== instance)
+      emitter.emit('agent.joined', { agent: agent.agent_id, instance: agent.instance, capabilities });
     reportUnenforced(emitter, agent);
     return agent;
   }
@@ -114,22 +135,32 @@ export class HttpAgents {
   }
 
   /**
-   * Records a heartbeat, and returns the tasks in `holding` that the agent no longer holds. The agent should register
-   * again after AGENT_NOT_FOUND, and stop after AGENT_REPLACED. With `wait`, see lostTasks().
+   * Records a heartbeat, and returns the process's record. The agent should register again after AGENT_NOT_FOUND, and
+   * stop after AGENT_REPLACED. `stuck`: the slots whose handlers have outlived their attempts.
    */
-  async beat(
-    id: string,
-    holding: readonly string[] = [],
-    own?: string,
-    wait?: HeartbeatWait,
-  ): Promise<{ readonly lost: readonly string[] }> {
-    const { instance, kind } = await this.#renewLease(id, own);
-    if (kind === 'bus') return { lost: [] };
+  async beat(id: string, own?: string, stuck?: number): Promise<{ agent: AgentRecord; hasMoved: boolean }> {
+    const before = await this.#renewLease(id, own);
+    const agent = before.kind === 'http' ? await this.#replicas.update(before, stuck) : before;
+    return { agent, hasMoved: agent.agent_id !== before.agent_id };
+  }
+
+  /** The tasks in `holding` that the process no longer holds. With `wait`, see lostTasks(). */
+  async lost(record: AgentRecord, holding: readonly string[], wait?: HeartbeatWait): Promise<string[]> {
+    const { instance, kind, lease_ms = Number.POSITIVE_INFINITY } = record;
+    if (kind === 'bus') return [];
     // The agent sends its next heartbeat only after this one has returned.
-    const waitMs = Math.min(wait?.waitMs ?? 0, this.#instance.config.MUSTER_HEARTBEAT_MS / 2);
-    const lost = await lostTasks(this.#instance, instance, holding, { ...wait, waitMs });
+    const waitMs = Math.min(wait?.waitMs ?? 0, this.#instance.config.MUSTER_HEARTBEAT_MS / 2, lease_ms / LEASE_BEATS);
+    // The next heartbeat of a replica takes over the agent's id.
+    const first = isReplica(record) ? agentOf(instance) : undefined;
+    const lost = await lostTasks(this.#instance, instance, holding, { ...wait, waitMs }, first);
     for (const task of lost) this.#freeLocks(instance, task);
-    return { lost };
+    return lost;
+  }
+
+  /** Removes one process of an agent. Rejects with AGENT_NOT_FOUND or AGENT_REPLACED. */
+  async leave(id: string, own: string): Promise<void> {
+    const record = await this.#find(id, own);
+    await removeFromRegistry(this.#instance, record.agent_id, own);
   }
 
   #freeLocks(holder: string, task: string): void {
@@ -371,12 +402,16 @@ export class HttpAgents {
    * agent now has a different instance id.
    */
   async #renewLease(id: string, own?: string): Promise<AgentRecord> {
-    const { agents } = this.#instance.ports;
-    const record = await agents.find(validate(agentName, id, 'The agent id'));
-    // An SDK agent renews its own lease. Renewing it here could make a dead agent appear alive.
-    if (record === undefined || record.kind === 'full') throw AgentNotFound(id);
+    const record = await this.#find(validate(agentName, id, 'The agent id'), own, 'full');
+    if ((await this.#instance.ports.agents.beat(record.instance, this.#leaseMs)) === 'lost') throw AgentNotFound(id);
+    return record;
+  }
+
+  /** `ignored`: an SDK agent renews its own lease. Renewing it here could make a dead agent appear alive. */
+  async #find(id: string, own: string | undefined, ignored?: 'full'): Promise<AgentRecord> {
+    const record = await this.#instance.ports.agents.find(id, isHttpInstanceOf(own, id) ? own : undefined);
+    if (record === undefined || record.kind === ignored) throw AgentNotFound(id);
     if (own !== undefined && own !== record.instance) throw AgentReplaced(id);
-    if ((await agents.beat(record.instance, this.#leaseMs)) === 'lost') throw AgentNotFound(id);
     return record;
   }
 }

@@ -6,9 +6,10 @@ import { reportFailure } from '../../base/async/service.js';
 import { InvalidInput, TopologyMissing } from '../../base/errors/errors.js';
 import { Forbidden, Overloaded } from '../../base/errors/http-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
+import { agentOf } from '../../base/instances.js';
 import { forbiddenCapability } from '../../features/access/rules.js';
 import type { Instance } from '../../features/instance.js';
-import type { AgentRecord } from '../../features/registry/contract.js';
+import { type AgentRecord, isReplica } from '../../features/registry/contract.js';
 import { AgentNotFound, AgentReplaced } from '../../features/registry/errors.js';
 import { heldTask } from '../../features/tasks/attempts/claim.js';
 import { handBack } from '../../features/tasks/attempts/settle.js';
@@ -91,7 +92,10 @@ export class HttpClaims {
       throw Forbidden('The claim', `${why}; list only allowed capabilities in 'capabilities', or register only those`);
     const excluded =
       request.capabilities === undefined ? [] : offered.filter((name) => !request.capabilities!.includes(name));
-    const sources = sourcesOf(this.#instance.config.MUSTER_PREFIX, agentId, offered);
+    const prefix = this.#instance.config.MUSTER_PREFIX;
+    // A replica also takes the tasks that are addressed to its agent.
+    const shared = isReplica(record) ? sourcesOf(prefix, agentOf(holder), []) : [];
+    const sources = [...shared, ...sourcesOf(prefix, agentId, offered)];
     const replaced = new AbortController();
     const leave = await this.#enter(agentId, () => replaced.abort());
     try {
@@ -113,7 +117,7 @@ export class HttpClaims {
         replaced: replaced.signal,
         consumers: this.#consumers,
         checkInput,
-        turns: this.#turnsOf(`${holder} ${offered}`, () => new RoundRobin(sources)),
+        turns: this.#turnsOf(`${agentId} ${holder} ${offered}`, () => new RoundRobin(sources)),
         holding: request.holding,
         max: request.max,
         draining: record.draining,
@@ -128,7 +132,7 @@ export class HttpClaims {
       const ended = isLost ? 'lost' : outcome;
       if (ended === 'lost') await this.giveBack(holder, claimed);
       // If a newer claim replaced this one, the agent keeps the tasks: the newer claim returns them as unknown tasks.
-      if (ended !== 'done') throw await this.#errorOf(agentId, request, ended);
+      if (ended !== 'done') throw await this.#errorOf(agentOf(holder), request, ended);
       if (!signal.aborted) return claimed;
       await this.giveBack(holder, claimed);
       return [];
@@ -166,13 +170,14 @@ export class HttpClaims {
         if (!(error instanceof MusterError) || error.code !== 'INVALID_CONFIG') throw error;
         if (isRestored) throw TopologyMissing(`a queue of agent '${deps.agentId}'`, { cause: error });
         // A queue was deleted after the agent registered.
-        await restoreAgentQueues(this.#instance, deps.agentId, deps.offered);
+        for (const id of new Set([deps.agentId, agentOf(deps.holder)]))
+          await restoreAgentQueues(this.#instance, id, deps.offered);
       }
     }
   }
 
   async #errorOf(agentId: string, request: ClaimRequest, outcome: 'lost' | 'replaced'): Promise<MusterError> {
-    const now = await this.#instance.ports.agents.find(agentId);
+    const now = await this.#instance.ports.agents.find(agentId, request.instance);
     // An agent registers again after AGENT_NOT_FOUND, so two processes with the same id would replace each other
     // indefinitely.
     const isOther = request.instance !== undefined && now !== undefined && now.instance !== request.instance;

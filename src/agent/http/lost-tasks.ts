@@ -9,13 +9,15 @@ export interface HeartbeatWait {
 
 /**
  * The tasks in `holding` that `holder` no longer holds. If there are none, waits for a task of `holder` to be
- * cancelled. That task need not be in `holding`: the agent may claim it during the wait.
+ * cancelled. That task need not be in `holding`: the agent may claim it during the wait. The wait also ends when the
+ * agent `untilLeft` leaves.
  */
 export async function lostTasks(
-  { ports: { tasks, clock } }: Instance,
+  { ports: { tasks, agents, clock } }: Instance,
   holder: string,
   holding: readonly string[],
   { waitMs, signal }: HeartbeatWait,
+  untilLeft?: string,
 ): Promise<string[]> {
   const notHeld = async (ids: readonly string[]): Promise<string[]> => {
     const held = new Set(ids.length === 0 ? [] : await tasks.held(holder));
@@ -36,6 +38,8 @@ export async function lostTasks(
   });
   const cleanUps = [unsubscribe, clock.after(waitMs, wake), onAbort(signal, wake)];
   try {
+    if (untilLeft !== undefined)
+      cleanUps.push(await agents.onChange((change) => change.kind === 'left' && change.agent_id === untilLeft && wake()));
     const lost = await notHeld(holding);
     if (lost.length > 0) return lost;
     await woken;

@@ -3,6 +3,7 @@
 
 import { reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
+import { agentOf } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { ownProbeIn } from '../../features/breakers/capability.js';
 import type { Instance } from '../../features/instance.js';
@@ -15,6 +16,7 @@ import type { InputCheck } from './input-check.js';
 import type { QueueWaiter, SharedConsumers } from './shared-consumers.js';
 
 export interface HttpPollDeps {
+  /** The id of its record, which for a replica differs from that of the agent. */
   readonly agentId: string;
   /** The agent's instance, for which tasks are claimed. */
   readonly holder: string;
@@ -59,10 +61,10 @@ export class HttpPoll implements QueueWaiter {
   constructor(instance: Instance, deps: HttpPollDeps) {
     this.#instance = instance;
     this.#deps = deps;
-    const { agentId, holder, holding, checkInput } = deps;
+    const { holder, holding, checkInput } = deps;
     const isOver = (): boolean => this.#state !== 'running';
     this.#claimer = new DeliveryClaimer(instance, {
-      agentId,
+      agentId: agentOf(holder),
       holder,
       holding,
       checkInput,
@@ -167,7 +169,8 @@ export class HttpPoll implements QueueWaiter {
 
   /** By capability whose breaker for this agent is open: the ms until it allows a probe. */
   #probeWaits(): Map<string, number> {
-    const { offered, agentId: agent } = this.#deps;
+    const { offered, holder } = this.#deps;
+    const agent = agentOf(holder);
     const waits = new Map<string, number>();
     for (const capability of offered) {
       const ms = ownProbeIn(this.#instance.breakers, { capability, agent });

@@ -14,7 +14,7 @@ import { newTraceparent, parseTraceparent } from '../../base/telemetry/tracing.j
 import { isoTime } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../../features/instance.js';
-import type { AgentRecord } from '../../features/registry/contract.js';
+import { type AgentRecord, isProcessOf } from '../../features/registry/contract.js';
 import { chainOf } from '../../features/requests/chain.js';
 import { type RequestEvent, type ResponseEvent, requestEvent } from '../../features/requests/contract.js';
 import { checkSource, RELAYED } from '../../features/requests/mailbox.js';
@@ -91,7 +91,7 @@ export function admit(
   check: InputCheck | undefined,
 ): boolean {
   const { target_agent: target, action, exclude } = relayed.request;
-  const isExcluded = Array.isArray(exclude) && exclude.includes(agent.agent_id);
+  const isExcluded = Array.isArray(exclude) && exclude.some((id) => isProcessOf(agent, String(id)));
   if (target === '*' && (isExcluded || !agent.capabilities.some(({ name }) => name === action))) return false;
   const refusal = refusalOf(agent, relayed.request, check);
   if (refusal !== undefined) respondOrReport(instance, agent.agent_id, relayed.reply_to, refusal);

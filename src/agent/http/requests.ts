@@ -63,7 +63,7 @@ export class HttpRequests {
     const requests = batch.deliveries.flatMap(({ message }) => readRequest(this.#instance, message) ?? []);
     if (requests.length === 0) return [];
     // The agent may have been drained during the wait. Requests do not depend on the store, so they survive its outage.
-    const draining = await ports.agents.find(id).then(
+    const draining = await ports.agents.find(id, holder).then(
       (now) => now?.draining === true,
       () => agent.draining,
     );

@@ -156,7 +156,7 @@ class Compensation {
     const { id, ports } = this.#attempt.client.instance;
     const target = wait.target!;
     if (wait.for === 'step') {
-      const agent = await this.#call(() => ports.agents.find(agentOf(target)));
+      const agent = await this.#call(() => ports.agents.find(agentOf(target), target));
       if (agent?.instance === target && agent.status !== 'offline' && sinceMs < MAX_RUNNING_MS)
         return { isRunning: true };
       await this.#runAgain(wait);

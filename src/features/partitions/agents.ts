@@ -2,7 +2,7 @@
 // scripts need to know the live agents. Partition 0 serves queries about agents.
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import { LimitsSpread } from '../../base/partitions.js';
-import type { AgentRecord } from '../registry/contract.js';
+import type { AgentCard, AgentRecord } from '../registry/contract.js';
 import type { AgentStore } from '../registry/store.js';
 import type { TaskStore } from '../tasks/store.js';
 import { PartitionRouter } from './router.js';
@@ -18,13 +18,23 @@ export function joinAgentStores(
   /** Calls every partition, and returns the result of partition 0. */
   const everywhere = async <Answer>(ask: (store: AgentStore) => Promise<Answer>): Promise<Answer> =>
     (await router.all(ask))[0]!;
+  const checkLimits = ({ capabilities }: AgentCard): void => {
+    const limited = capabilities.find(({ name, limits = [] }) => limits.length > 0 && spreads?.(name));
+    if (limited !== undefined) throw LimitsSpread(limited.name, 'its tasks are spread');
+  };
   return {
     async join(...args) {
-      const limited = args[0].capabilities.find(({ name, limits = [] }) => limits.length > 0 && spreads?.(name));
-      if (limited !== undefined) throw LimitsSpread(limited.name, 'its tasks are spread');
+      checkLimits(args[0]);
       // Join partition 0 last, because an agent receives tasks as soon as it is registered there.
       await waitForAll(others.map((store) => store.join(...args)));
       return first.join(...args);
+    },
+    async joinIfFree(card, instance, leaseMs, state) {
+      checkLimits(card);
+      // Partition 0 decides who has the id.
+      const joined = await first.joinIfFree(card, instance, leaseMs, state);
+      if (joined !== undefined) await waitForAll(others.map((store) => store.join(card, instance, 'http', leaseMs)));
+      return joined;
     },
     leave: (...args) => everywhere((store) => store.leave(...args)),
     async beat(instance, leaseMs) {
@@ -38,8 +48,8 @@ export function joinAgentStores(
         running.set(agent_id, (running.get(agent_id) ?? 0) + in_flight);
       return agents!.map((agent) => withMore(agent, running.get(agent.agent_id) ?? 0));
     },
-    async find(agentId) {
-      const [agent, ...more] = await router.all((store) => store.find(agentId));
+    async find(...args) {
+      const [agent, ...more] = await router.all((store) => store.find(...args));
       return (
         agent &&
         withMore(

@@ -21,7 +21,8 @@ local AGENTS, OWNERS = PREFIX .. ':agents', PREFIX .. ':owners'
 -- Capability or 'inbox:<agent>' -> ms when its queues were last needed. A negative score means that a manager is
 -- deleting them, until the time given by its absolute value.
 local QUEUES = PREFIX .. ':queues'
--- Instance -> the number of its tasks that are waiting for other tasks and have lent out their slots.
+-- Instance -> the number of its tasks that are waiting for other tasks and have lent out their slots. If
+-- negative, the number of its slots that are occupied without a task.
 local LENT = PREFIX .. ':lent'
 -- The last heartbeat is kept for a day, longer than the record of a dead agent.
 local BEAT_MS = 86400000
@@ -82,7 +83,7 @@ end
 local function load_of(agent, instance)
   local held = redis.call('SCARD', PREFIX .. ':held:' .. instance)
   -- Clamped, because a task that has just finished may still be counted as lent.
-  if held > 0 then held = math.max(0, held - lent_by(instance)) end
+  if held > 0 or string.sub(instance, 1, 5) == 'http:' then held = math.max(0, held - lent_by(instance)) end
   return held + redis.call('SCARD', PREFIX .. ':reserved:' .. agent)
 end
 

@@ -3,6 +3,7 @@
 
 import { z } from 'zod';
 import { retryPolicy } from '../../base/async/retry.js';
+import { agentOf } from '../../base/instances.js';
 import { json } from '../../base/json/value.js';
 import { agentName, name } from '../../base/names.js';
 import { breakerRecord } from '../breakers/contract.js';
@@ -82,6 +83,10 @@ export const agentRecord = z.looseObject({
     .optional()
     .meta({ description: 'Capabilities for which the agent takes no tasks because its circuit breaker is open.' }),
   in_flight: z.int(),
+  stuck_slots: z.int().optional().meta({
+    description: 'Slots whose handlers still run after a timeout or cancellation. `in_flight` includes them.',
+  }),
+  lease_ms: z.int().optional().meta({ description: 'The lease of an HTTP agent that registered with `replicas`.' }),
   last_heartbeat: z.string(),
   created_at: z.string(),
   updated_at: z.string(),
@@ -90,6 +95,14 @@ export type AgentRecord = z.infer<typeof agentRecord>;
 
 /** The number of occupied slots. An agent may have more tasks, some of which are waiting for a slot. */
 export const busySlots = ({ in_flight, capacity }: AgentRecord): number => Math.min(in_flight, capacity);
+
+/** Whether this is a further process of an HTTP agent, whose id is then `agentOf(instance)`. */
+export const isReplica = ({ agent_id, instance, lease_ms }: AgentRecord): boolean =>
+  lease_ms !== undefined && agent_id !== agentOf(instance);
+
+/** Whether the record is that of agent `id`, or of one of its replicas. */
+export const isProcessOf = (record: AgentRecord, id: string): boolean =>
+  record.agent_id === id || (isReplica(record) && agentOf(record.instance) === id);
 
 /** A search result with a breakdown of its score. Each part is between 0 and 1, and the score is their weighted sum. */
 export const agentMatch = z.strictObject({

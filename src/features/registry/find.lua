@@ -1,9 +1,9 @@
 #!lua flags=no-writes
 -- Reads the current record of an agent.
 --
--- ARGV[3]: agent
+-- ARGV[3..]: agent, an instance whose record to read instead if it is registered | ''
 -- Reply: JSON of its record | nil
-local agent = ARGV[3]
+local agent = ARGV[4] ~= '' and redis.call('HGET', OWNERS, ARGV[4]) or ARGV[3]
 local stored = redis.call('HGET', AGENTS, agent)
 if not stored then return false end
 local record = cjson.decode(stored)

@@ -9,14 +9,36 @@
 --   lease_ms
 --   capacity
 --   card: JSON of the agent's card, without its opening '{'
--- ARGV[9..]: per capability that it offers: the name, then a space and its limits if it declares some
--- Reply: JSON of its record
+--   only if the id is free: "new" | "running": and the instance has its lease | ''
+-- ARGV[10..]: per capability that it offers: the name, then a space and its limits if it declares some
+-- Reply: JSON of its record | nil if it did not join
 --
 -- The JSON is built by concatenation: cjson would turn empty lists into objects and truncate long numbers.
-local agent, instance, kind, lease_ms, capacity, card = unpack(ARGV, 3, 8)
+local agent, instance, kind, lease_ms, capacity, card, if_free = unpack(ARGV, 3, 9)
 lease_ms, capacity = tonumber(lease_ms), tonumber(capacity)
 local old_json = redis.call('HGET', AGENTS, agent)
 local old = old_json and cjson.decode(old_json)
+
+local function is_registered(one) return redis.call('HEXISTS', OWNERS, one) == 1 and lease_of(one) > GONE end
+if if_free ~= '' and old and old.instance ~= instance and is_registered(old.instance) then return false end
+if if_free == 'running' and not is_registered(instance) then return false end
+
+-- An instance that had another id gives it up.
+local former, stays_draining = redis.call('HGET', OWNERS, instance), false
+local former_json = former and former ~= agent and redis.call('HGET', AGENTS, former)
+local former_record = former_json and cjson.decode(former_json)
+if former_record and former_record.instance == instance then
+  for _, capability in ipairs(former_record.capabilities) do
+    redis.call('HDEL', PREFIX .. ':offers:' .. capability.name, former)
+    declare_limits(capability.name, former, '')
+  end
+  redis.call('HDEL', AGENTS, former)
+  redis.call('HDEL', PREFIX .. ':health', former)
+  redis.call('DEL', PREFIX .. ':reserved:' .. former, PREFIX .. ':beat:' .. former)
+  redis.pcall('ZADD', QUEUES, 'GT', now, 'inbox:' .. former)
+  stays_draining = redis.call('SREM', PREFIX .. ':draining', former) == 1
+  announce_left(former, '', 'stopped')
+end
 
 local is_new = not old or old.instance ~= instance or lease_of(instance) <= now
 if old and old.instance ~= instance and redis.call('HEXISTS', OWNERS, old.instance) == 1 then
@@ -25,7 +47,7 @@ if old and old.instance ~= instance and redis.call('HEXISTS', OWNERS, old.instan
 end
 
 local offered = {}
-for i = 9, #ARGV do
+for i = 10, #ARGV do
   local capability, limits = string.match(ARGV[i], '^(%S+) ?(.*)$')
   offered[capability] = true
   -- '.0' marks an agent that charges limits when it starts a task. Earlier versions read the same number.
@@ -50,7 +72,7 @@ redis.call('HSET', OWNERS, instance, agent)
 redis.call('ZADD', INSTANCES, now + lease_ms, instance)
 redis.call('SET', PREFIX .. ':beat:' .. agent, ms(now), 'PX', BEAT_MS)
 if is_new then
-  redis.call('SREM', PREFIX .. ':draining', agent)
+  redis.call(stays_draining and 'SADD' or 'SREM', PREFIX .. ':draining', agent)
   redis.call('HDEL', PREFIX .. ':health', agent)
 end
 

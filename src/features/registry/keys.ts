@@ -9,7 +9,7 @@ export const registryKeys = {
   held: key((instance: string) => `held:${instance}`, 'set per instance; ids of its running tasks'),
   lent: key(
     'lent',
-    'hash; instance -> number of its tasks that occupy no slot because they are waiting for one, or for other tasks',
+    'hash; instance -> number of its tasks that occupy no slot because they are waiting for one, or for other tasks; if negative, its stuck slots',
   ),
   reserved: key((agent: string) => `reserved:${agent}`, 'set per agent; tasks sent to its inbox and not yet claimed'),
   unplaced: key(

@@ -1,7 +1,7 @@
 // Operations on single agents, for the CLI and HTTP.
 
 import type { Instance } from '../instance.js';
-import type { AgentRecord } from './contract.js';
+import { type AgentRecord, isProcessOf, isReplica } from './contract.js';
 import { AgentNotFound } from './errors.js';
 import type { AgentStore } from './store.js';
 
@@ -12,8 +12,15 @@ export async function findAgent(agents: AgentStore, id: string): Promise<AgentRe
   return found;
 }
 
-/** Drains an agent (it finishes its tasks and takes no new ones), or undrains it. Rejects with AGENT_NOT_FOUND. */
+/**
+ * Drains an agent and its replicas (they finish their tasks and take no new ones), or undrains them. Rejects with
+ * AGENT_NOT_FOUND.
+ */
 export async function setDraining(instance: Instance, id: string, draining: boolean): Promise<AgentRecord> {
-  if (!(await instance.ports.agents.setDraining(id, draining))) throw AgentNotFound(id);
-  return findAgent(instance.ports.agents, id);
+  const { agents } = instance.ports;
+  if (!(await agents.setDraining(id, draining))) throw AgentNotFound(id);
+  const agent = await findAgent(agents, id);
+  for (const other of agent.lease_ms === undefined ? [] : await agents.all())
+    if (isReplica(other) && isProcessOf(other, id)) await agents.setDraining(other.agent_id, draining);
+  return agent;
 }

@@ -35,6 +35,7 @@ export class MemoryAgentStore implements AgentStore {
     const stored = structuredClone(storedCard(card));
     const agent = stored.agent_id;
     const old = world.entries.get(agent);
+    const staysDraining = this.#leaveFormerId(instance, agent);
     const fresh = old === undefined || old.instance !== instance || !world.alive(instance);
     if (old !== undefined && old.instance !== instance && world.owners.has(old.instance)) {
       world.leases.set(old.instance, { endsAt: 0, condemned: 'agent_gone' });
@@ -57,10 +58,33 @@ export class MemoryAgentStore implements AgentStore {
     if (fresh) {
       world.draining.delete(agent);
       world.health.delete(agent);
+      if (staysDraining) world.draining.add(agent);
     }
     const record = world.record(agent, entry);
     if (!same) world.announce({ kind: fresh ? 'joined' : 'changed', agent: record });
     return record;
+  }
+
+  /** Returns whether the instance was draining under an id other than `agent`. */
+  #leaveFormerId(instance: string, agent: string): boolean {
+    const world = this.#world;
+    const former = world.owners.get(instance) ?? agent;
+    const entry = world.entries.get(former);
+    if (former === agent || entry?.instance !== instance) return false;
+    for (const byAgent of [world.entries, world.health, world.reserved, world.beats]) byAgent.delete(former);
+    world.updateDeclared(entry.card.capabilities);
+    world.needQueues(`inbox:${former}`, world.clock.now());
+    world.announce({ kind: 'left', agent_id: former, instance: '', reason: 'stopped' });
+    return world.draining.delete(former);
+  }
+
+  async joinIfFree(...[card, instance, leaseMs, state]: Parameters<AgentStore['joinIfFree']>) {
+    const { entries, owners, leases } = this.#world;
+    const isRegistered = (one: string) => owners.has(one) && leases.has(one) && !leases.get(one)!.condemned;
+    const holder = entries.get(card.agent_id)?.instance ?? instance;
+    if ((holder !== instance && isRegistered(holder)) || (state === 'running' && !isRegistered(instance)))
+      return undefined;
+    return this.join(card, instance, 'http', leaseMs);
   }
 
   async leave(agent: string, instance: string, reason: 'stopped' | 'lease_expired'): Promise<boolean> {
@@ -112,7 +136,8 @@ export class MemoryAgentStore implements AgentStore {
     return 'renewed';
   }
 
-  async find(agent: string): Promise<AgentRecord | undefined> {
+  async find(id: string, instance = ''): Promise<AgentRecord | undefined> {
+    const agent = this.#world.owners.get(instance) ?? id;
     const entry = this.#world.entries.get(agent);
     return entry === undefined ? undefined : this.#world.record(agent, entry);
   }
@@ -171,7 +196,7 @@ export class MemoryAgentStore implements AgentStore {
 
   async setLent(instance: string, count: number): Promise<void> {
     const { lent, owners } = this.#world;
-    if (count > 0 && owners.has(instance)) lent.set(instance, count);
+    if (count !== 0 && owners.has(instance)) lent.set(instance, count);
     else lent.delete(instance);
   }
 

@@ -88,10 +88,20 @@ export class RedisAgentStore implements AgentStore {
   }
 
   async join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number): Promise<AgentRecord> {
+    return (await this.#join(card, instance, kind, leaseMs, ''))!;
+  }
+
+  joinIfFree(...[card, instance, leaseMs, state]: Parameters<AgentStore['joinIfFree']>) {
+    return this.#join(card, instance, 'http', leaseMs, state);
+  }
+
+  async #join(card: AgentCard, instance: string, kind: string, leaseMs: number, ifFree: string) {
     const stored = storedCard(card);
     const names = stored.capabilities.map(({ name, limits }) => (limits ? `${name} ${limits.join(',')}` : name));
     const tail = jsonForLua(stored).slice(1);
-    const reply = await this.#run('join', [stored.agent_id, instance, kind, leaseMs, stored.capacity, tail, ...names]);
+    const args = [stored.agent_id, instance, kind, leaseMs, stored.capacity, tail, ifFree, ...names];
+    const reply = await this.#run('join', args);
+    if (reply === null) return undefined;
     await this.#changes.caughtUp();
     return JSON.parse(reply as string) as AgentRecord;
   }
@@ -133,8 +143,8 @@ export class RedisAgentStore implements AgentStore {
     return beat(this.#redis, this.#keys.prefix, instance, leaseMs, this.#now?.());
   }
 
-  async find(agentId: string): Promise<AgentRecord | undefined> {
-    const reply = await this.#run('find', [agentId]);
+  async find(agentId: string, instance = ''): Promise<AgentRecord | undefined> {
+    const reply = await this.#run('find', [agentId, instance]);
     return reply === null ? undefined : (JSON.parse(reply as string) as AgentRecord);
   }
 

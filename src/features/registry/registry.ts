@@ -3,7 +3,7 @@
 
 import type { RetryPolicy } from '../../base/async/retry.js';
 import { type Loop, repeat, type Service } from '../../base/async/service.js';
-import { agentOf } from '../../base/instances.js';
+import { agentOf, OVER_HTTP } from '../../base/instances.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { EventName, MusterEvents } from '../catalog.js';
 import type { AgentMatch, AgentQuery, AgentRecord, CapabilityRecord } from './contract.js';
@@ -120,7 +120,9 @@ export class Registry implements Service {
   /** The agent that runs as this instance; undefined if it is gone or was replaced by another process. */
   holding(instance: string): AgentRecord | undefined {
     const agent = this.#view.get(agentOf(instance));
-    return agent?.instance === instance ? agent : undefined;
+    if (agent?.instance === instance) return agent;
+    // A replica is registered under another id.
+    return instance.startsWith(OVER_HTTP) ? [...this.#view.all()].find((one) => one.instance === instance) : undefined;
   }
 
   all(): AgentRecord[] {

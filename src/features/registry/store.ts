@@ -8,6 +8,7 @@ export type RegistryChange =
   | {
       readonly kind: 'left';
       readonly agent_id: string;
+      /** Empty if the instance has only moved to another id. */
       readonly instance: string;
       readonly reason: 'stopped' | 'lease_expired' | 'replaced';
     }
@@ -48,12 +49,22 @@ export const KEEP_LEFT_MS = 900_000;
 export interface AgentStore {
   /** Adds or updates an agent. A newer instance of the same agent replaces the older. Its lease starts now. */
   join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number): Promise<AgentRecord>;
+  /**
+   * Like join(), for an HTTP agent. Resolves to undefined if another instance has the id and was not declared dead, or
+   * if a 'running' instance has lost its lease. An instance that had another id moves, with its tasks and drain flag.
+   */
+  joinIfFree(
+    card: AgentCard,
+    instance: string,
+    leaseMs: number,
+    state: 'new' | 'running',
+  ): Promise<AgentRecord | undefined>;
   leave(agentId: string, instance: string, reason: 'stopped' | 'lease_expired'): Promise<boolean>;
   /** Renews the lease of an instance. Managers and clients have leases too, so that dead ones are found. */
   beat(instance: string, leaseMs: number): Promise<InstanceBeat['outcome']>;
   all(): Promise<readonly AgentRecord[]>;
-  /** The current record of an agent, or undefined if there is none. */
-  find(agentId: string): Promise<AgentRecord | undefined>;
+  /** The current record of an agent, or undefined if there is none. If `instance` is registered, its record instead. */
+  find(agentId: string, instance?: string): Promise<AgentRecord | undefined>;
   /** The capabilities whose last agent to stop exposed them, and stopped within KEEP_LEFT_MS. Default: all. */
   leftExposed(name?: string): Promise<readonly CapabilityRecord[]>;
   /** The guards of a capability that were declared by agents that stopped within KEEP_LEFT_MS. */
@@ -67,7 +78,8 @@ export interface AgentStore {
   pauses(): Promise<ReadonlyMap<string, Pause>>;
   /**
    * Sets the number of an instance's tasks that are waiting for other tasks. Their slots are lent: `in_flight` and
-   * reserve() do not count them. No effect unless the instance is a registered agent.
+   * reserve() do not count them. A negative number adds slots that are occupied without a task. No effect unless the
+   * instance is a registered agent.
    */
   setLent(instance: string, count: number): Promise<void>;
   /**

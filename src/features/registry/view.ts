@@ -101,7 +101,7 @@ export class View {
 
   #leave({ agent_id, instance, reason }: Extract<RegistryChange, { kind: 'left' }>): void {
     const record = this.#agents.get(agent_id);
-    if (record === undefined || record.instance !== instance) return;
+    if (record === undefined || (record.instance !== instance && instance !== '')) return;
     // For 'replaced' the join of the newer instance follows, and for 'lease_expired' the manager that found it emits the event.
     if (reason === 'stopped') this.#remove(record);
     else if (reason === 'lease_expired') this.#put({ ...record, status: 'offline' }, false);

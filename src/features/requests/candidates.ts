@@ -4,7 +4,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { similarNames } from '../../base/validation/closest.js';
 import { agentBreaker } from '../breakers/rules.js';
 import type { Instance } from '../instance.js';
-import type { AgentRecord } from '../registry/contract.js';
+import { type AgentRecord, isProcessOf, isReplica } from '../registry/contract.js';
 import type { Registry } from '../registry/registry.js';
 import { candidateOf, isPresumed } from './delivery.js';
 import { NoAgentAvailable } from './errors.js';
@@ -26,7 +26,10 @@ export async function candidatesFor(
   await breakersKnown;
   const named = target === 'any' ? undefined : registry.get(target);
   // An agent named by id gets the request whatever its load, and may refuse it.
-  if (named !== undefined && named.status !== 'offline') return [candidateOf(named)];
+  // Its replicas follow, in case it is full or has just stopped.
+  const replicas = registry.byCapability(action).filter((agent) => isReplica(agent) && isProcessOf(agent, target));
+  const processes = [...new Set(named ? [named, ...replicas] : replicas)].filter(({ status }) => status !== 'offline');
+  if (target !== 'any' && processes.length > 0) return processes.map(candidateOf);
   const offering = registry.byCapability(target === 'any' ? action : target).filter((agent) => offers(agent, action));
   // Agents that are due for a probe come first, since only a request can show that they have recovered.
   const isTried = ({ agent_id: id, open_breakers: open }: AgentRecord): boolean =>

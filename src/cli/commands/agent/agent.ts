@@ -5,6 +5,7 @@ import { exposedAs } from '../../../features/exposure/rules.js';
 import { type AgentRecord, busySlots } from '../../../features/registry/contract.js';
 import { AgentNotFound } from '../../../features/registry/errors.js';
 import { matchAgents } from '../../../features/registry/search.js';
+import { stuckText } from '../../../features/registry/stuck-slots.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { msSince } from '../../../features/tasks/rules/why-snapshot.js';
 import { perform } from '../../../operations/operation.js';
@@ -32,13 +33,17 @@ export async function agentList(output: Output, _words: Args, options: Options):
       keyword,
     });
     const nowMs = await now();
+    const stuck = stuckText(found.map(({ agent }) => agent));
     output.result(found, () =>
       found.length === 0
         ? 'No matching agents.'
-        : table(
-            ['agent', 'state', 'in flight', 'health', 'heartbeat', 'capabilities'],
-            found.map(({ agent }) => row(agent, nowMs)),
-          ),
+        : [
+            ...table(
+              ['agent', 'state', 'in flight', 'health', 'heartbeat', 'capabilities'],
+              found.map(({ agent }) => row(agent, nowMs)),
+            ),
+            ...(stuck === undefined ? [] : ['', `${stuck}.`]),
+          ],
     );
     return EXITS.ok.code;
   });
@@ -76,6 +81,7 @@ function agentText(agent: AgentRecord): string[] {
       ['state', painted(stateOf(agent))],
       ['instance', `${agent.instance} (${agent.kind})`],
       ['in flight', `${busySlots(agent)} of ${agent.capacity}`],
+      ['stuck', stuckText([agent])],
       ['health', painted(agent.health_status)],
       ['heartbeat', agent.last_heartbeat],
       ['joined', agent.created_at],

@@ -2,15 +2,17 @@
 
 import type { Instance } from '../../instance.js';
 import { AgentNotFound } from '../../registry/errors.js';
-import { findAgent } from '../../registry/manage.js';
 import { handBack } from '../attempts/settle.js';
 
 /**
  * Removes an agent of any kind. An SDK agent that is still running registers again as soon as it notices. An HTTP
- * agent's tasks become ready immediately, without using up an attempt. Rejects with AGENT_NOT_FOUND.
+ * agent's tasks become ready immediately, without using up an attempt. With `own`, removes only that instance.
+ * Rejects with AGENT_NOT_FOUND.
  */
-export async function removeFromRegistry(instance: Instance, id: string): Promise<void> {
-  const { agent_id: agent, instance: holder, kind } = await findAgent(instance.ports.agents, id);
+export async function removeFromRegistry(instance: Instance, id: string, own?: string): Promise<void> {
+  const found = await instance.ports.agents.find(id, own);
+  if (found === undefined || (own !== undefined && found.instance !== own)) throw AgentNotFound(id);
+  const { agent_id: agent, instance: holder, kind } = found;
   if (kind === 'http') await handBackAll(instance, holder);
   if (!(await instance.ports.agents.leave(agent, holder, 'stopped'))) throw AgentNotFound(id);
   instance.emitter.emit('agent.left', { agent, instance: holder, reason: 'stopped' });

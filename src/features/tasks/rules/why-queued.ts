@@ -4,7 +4,8 @@
 import { describeError } from '../../../base/errors/describe.js';
 import { PRIORITIES } from '../../../base/priority.js';
 import { fleetBreaker, tenantBreaker, triedIn } from '../../breakers/rules.js';
-import { type AgentRecord, busySlots } from '../../registry/contract.js';
+import { type AgentRecord, busySlots, isProcessOf } from '../../registry/contract.js';
+import { stuckText } from '../../registry/stuck-slots.js';
 import type { WhyReason } from '../views/contract.js';
 import { isRunByManagers } from './of-managers.js';
 import { unofferedOf } from './unoffered.js';
@@ -44,7 +45,7 @@ export function explainQueued(snapshot: StoredTaskSnapshot): Explained {
   const [reason, text, more] = findCause(snapshot, fleet);
   return {
     reason,
-    sentence: `${opening(reason)} for ${durationSince(from, nowMs)}: ${text}${lostAttempts(snapshot)}`,
+    sentence: `${opening(reason)} for ${durationSince(from, nowMs)}: ${text}${lostAttempts(snapshot)}${stuckSlots(snapshot, fleet)}`,
     facts: { ...factsOf(snapshot, fleet, msSince(from, nowMs)), ...more },
   };
 }
@@ -76,7 +77,11 @@ function brokerUnreachable({ broker, task }: StoredTaskSnapshot): Cause | undefi
 
 function assignedAgent(snapshot: StoredTaskSnapshot, id: string): Cause | undefined {
   const { task, agents, nowMs } = snapshot;
-  const agent = agents.find((record) => record.agent_id === id);
+  const processes = agents.filter((record) => isProcessOf(record, id));
+  const agent =
+    processes.find((record) => kindOf(record, task.capability) === 'free') ??
+    processes.find(({ status }) => status !== 'offline') ??
+    processes[0];
   if (agent === undefined)
     return ['assigned_agent_unknown', `only agent '${id}' may run it, and no agent with that id is registered`];
   if (agent.status === 'offline') {
@@ -246,6 +251,11 @@ function lostAttempts({ task }: StoredTaskSnapshot): string {
   if (task.lost_attempts === 0) return '';
   const last = task.agent === undefined ? '' : `, most recently on ${task.agent}`;
   return `; ${count(task.lost_attempts, 'earlier attempt')} ${task.lost_attempts === 1 ? 'was' : 'were'} lost with ${task.lost_attempts === 1 ? 'its agent' : 'their agents'}${last}`;
+}
+
+function stuckSlots({ task: { assigned_to: id } }: StoredTaskSnapshot, { unhealthy, full, free }: Fleet): string {
+  const text = stuckText([...unhealthy, ...full, ...free].filter((one) => id === undefined || isProcessOf(one, id)));
+  return text === undefined ? '' : `. ${text}`;
 }
 
 function opening(reason: WhyReason): string {

@@ -293,7 +293,7 @@ function explainRunning(snapshot: StoredTaskSnapshot): Explained {
     progress,
   };
   const silentMs = agent === undefined ? undefined : msSince(agent.last_heartbeat, nowMs);
-  const patienceMs = sendsHeartbeats(agent) ? heartbeatMs * 2 : leaseMs * 0.8;
+  const patienceMs = sendsHeartbeats(agent) ? heartbeatMs * 2 : (agent?.lease_ms ?? leaseMs) * 0.8;
   const gone = agent === undefined || agent.status === 'offline';
   if (!gone && (silentMs ?? 0) <= patienceMs) return { reason: 'running', sentence: `Running: ${on}`, facts };
   const heard = silentMs === undefined ? 'which is not registered' : `silent for ${formatDuration(silentMs)}`;
@@ -305,7 +305,7 @@ function explainRunning(snapshot: StoredTaskSnapshot): Explained {
       facts: silent,
     };
   }
-  const limit = formatDuration(sendsHeartbeats(agent) ? heartbeatMs * 3 : leaseMs);
+  const limit = formatDuration(sendsHeartbeats(agent) ? heartbeatMs * 3 : (agent?.lease_ms ?? leaseMs));
   // An agent that never registered has no lease to expire.
   const then =
     agent === undefined && holder.startsWith(BUS_ONLY)
@@ -318,9 +318,9 @@ function explainRunning(snapshot: StoredTaskSnapshot): Explained {
   };
 }
 
-/** Whether the agent sends heartbeats. Others renew a lease in the store. */
+/** Whether the agent's lease is three heartbeat intervals. */
 function sendsHeartbeats(agent: StoredTaskSnapshot['agents'][number] | undefined): boolean {
-  return agent?.kind === 'bus' || agent?.kind === 'http';
+  return agent?.kind === 'bus' || (agent?.kind === 'http' && agent.lease_ms === undefined);
 }
 
 function keyOf(id: string): string {
