@@ -7,6 +7,7 @@ import { InvalidInput } from '../base/errors/errors.js';
 import { agentName, name, taskId } from '../base/names.js';
 import { flag, fromCursor, many, pageByKey, pageQuery, toCursor } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
+import { isStoreUnavailable } from '../features/journal/record.js';
 import type { Change } from '../features/journaled.js';
 import {
   type AgentRecord,
@@ -214,7 +215,10 @@ const beatAgent = operation({
   ofAgent: ({ agent_id: id }) => id,
   async run({ client: { instance }, signal, http }, given) {
     const agents = httpAgentsOf(instance);
-    const { agent, hasMoved } = await agents.beat(given.agent_id, given.instance, given.stuck);
+    const { agent, hasMoved } = await agents.beat(given.agent_id, given.instance, given.stuck).catch((error) => {
+ if (isStoreUnavailable(error)) http?.leases.refused();
+ throw error;
+});
     const isDirect = given.port !== undefined && given.port === http?.connection.remotePort;
     http?.leases.heard(agent, isDirect ? http.connection : undefined);
     const lost = await agents.lost(agent, given.holding, { waitMs: hasMoved ? 0 : given.wait_seconds * 1000, signal });

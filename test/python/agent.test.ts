@@ -167,13 +167,10 @@ describe('stopping', () => {
     await fleet.client.cancel(id);
   });
 
-  test('a second process with the same id replaces the first, which exits with an error', async () => {
+  test('a process that accepts no replicas replaces the agent, which exits with an error', async () => {
     python = await start();
-    const { id, finish } = await held();
-    await start();
+    await http.ask('POST /register', { body: { agent_id: 'py', agent_name: 'py', capabilities: [] } });
     expect(await python.exited).toBe(1);
     expect(python.output).toContain('AgentReplaced');
-    finish();
-    expect(await fleet.client.result(id)).toBe(2);
   });
 });

@@ -39,7 +39,9 @@ export async function lostTasks(
   const cleanUps = [unsubscribe, clock.after(waitMs, wake), onAbort(signal, wake)];
   try {
     if (untilLeft !== undefined)
-      cleanUps.push(await agents.onChange((change) => change.kind === 'left' && change.agent_id === untilLeft && wake()));
+      cleanUps.push(
+        await agents.onChange((change) => change.kind === 'left' && change.agent_id === untilLeft && wake()),
+      );
     const lost = await notHeld(holding);
     if (lost.length > 0) return lost;
     await woken;

@@ -40,6 +40,7 @@ export class ShortLeases {
   readonly #watches = new Map<string, Set<Cancel>>();
   readonly #connections = new WeakSet<Connection>();
   #isStopped = false;
+  #refusedAt = Number.NEGATIVE_INFINITY;
 
   constructor(instance: Instance) {
     this.#instance = instance;
@@ -75,6 +76,11 @@ export class ShortLeases {
     direct.once('error', suspect);
   }
 
+  /** Call it if the store could not take a heartbeat. It may still be readable. */
+  refused(): void {
+    this.#refusedAt = this.#instance.ports.clock.monotonic();
+  }
+
   #forget(instance: string): void {
     for (const cancel of this.#watches.get(instance) ?? []) cancel();
     this.#watches.delete(instance);
@@ -103,7 +109,8 @@ export class ShortLeases {
       const record = await ports.agents.find(agentOf(instance), instance);
       if (isOver) return;
       if (record?.instance !== instance) return end();
-      if (ports.clock.monotonic() - dueAt >= LATE_MS) return afterOutage();
+      const wasRefusing = this.#refusedAt >= dueAt - Math.max(silenceMs / STEPS, LATE_MS);
+      if (wasRefusing || ports.clock.monotonic() - dueAt >= LATE_MS) return afterOutage();
       const isSilent = record.last_heartbeat === lastHeartbeat;
       if (!isSilent && lastHeartbeat !== undefined && kind !== 'heard') return end();
       lastHeartbeat = record.last_heartbeat;

@@ -28,10 +28,20 @@ describe('the agent store on Redis', () => {
       'bob-aaaaaa',
       'bus:bob',
       'http:bob-aaaaaa',
+      'http:bob-bbbbbb',
       'manager-m1',
       'client-c1',
     );
+    const overHttp = fc.constantFrom('http:bob-aaaaaa', 'http:bob-bbbbbb');
     const command = fc.oneof(
+      fc.record({
+        do: fc.constant('joinIfFree' as const),
+        agent: ids,
+        instance: overHttp,
+        state: fc.constantFrom('new' as const, 'running' as const),
+      }),
+      fc.record({ do: fc.constant('find' as const), agent: ids, instance: overHttp }),
+      fc.record({ do: fc.constant('stuck' as const), instance: overHttp, count: fc.constantFrom(0, -1) }),
       fc.record({
         do: fc.constant('join' as const),
         agent: ids,
@@ -63,6 +73,12 @@ describe('the agent store on Redis', () => {
           const card = aCard(step.agent, { capacity: step.capacity });
           return store.join(card, `${step.agent}-${step.run}`, 'full', 15_000);
         }
+        case 'joinIfFree':
+          return store.joinIfFree(aCard(step.agent), step.instance, 15_000, step.state);
+        case 'find':
+          return store.find(step.agent, step.instance);
+        case 'stuck':
+          return store.setLent(step.instance, step.count);
         case 'leave':
           return store.leave(step.agent, step.instance, step.reason);
         case 'beat':

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import inspect
 import logging
 import math
@@ -12,16 +13,16 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
-from ._attempt import Attempt
+from . import _processes
 from ._blocking import LoopThread, cancel, wait_on
 from ._client import AsyncClient
-from ._context import Context, SyncContext
+from ._context import Context, SyncContext, call_handler
 from ._flow import Workflow
 from ._heartbeat import keep_alive
 from ._jobs import Jobs
 from ._json import present
 from ._listeners import Listeners
-from ._logs import TaskLogHandler
+from ._logs import TaskLogHandler, log_to_stderr
 from ._options import Breaker, Retry
 from ._responder import Responder
 from ._session import Session
@@ -30,7 +31,7 @@ from ._signature import Signature
 from ._time import Duration, seconds
 from ._transport import Transport, log
 from ._untrusted import Guard
-from ._worker import MAX_HELD, Offer, Worker
+from ._worker import MAX_HELD, Invoke, Offer, Worker
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -67,11 +68,12 @@ def _record(
 
 
 class Agent(Listeners):
-    """A process that offers capabilities. Its `id` must be unique in the fleet.
+    """A process that offers capabilities. Processes with the same `id` share its work, each with its own slots.
 
     It runs up to `concurrency` tasks at a time. On shutdown it waits `drain_timeout` for them, and releases the rest to
     other agents. A workflow is released as soon as its running steps have finished. `url` and `api_key` have the same
-    defaults as in AsyncClient.
+    defaults as in AsyncClient. If it sends no heartbeat for `lease` (default: the API's MUSTER_LEASE_MS), other agents
+    take over its tasks.
     """
 
     def __init__(
@@ -80,6 +82,7 @@ class Agent(Listeners):
         *,
         concurrency: int = 10,
         drain_timeout: Duration = 25,
+        lease: Duration | None = None,
         version: str | None = None,
         tags: Sequence[str] = (),
         metadata: Mapping[str, Any] | None = None,
@@ -94,6 +97,9 @@ class Agent(Listeners):
         self._drain_timeout = seconds(drain_timeout)
         self._card = present(agent_id=id, agent_name=id, version=version, tags=list(tags), metadata=metadata)
         self._card["request_delivery"] = "claim"
+        self._card.update(present(lease_seconds=None if lease is None else seconds(lease)))
+        self._processes = _processes.Processes()
+        self._pid = os.getpid()
         self._url = url
         self._api_key = api_key
         self._offers: dict[str, Offer] = {}
@@ -108,6 +114,7 @@ class Agent(Listeners):
         *,
         description: str | None = None,
         timeout: Duration | None = None,
+        executor: Literal["process"] | None = None,
         retry: Retry | None = None,
         tags: Sequence[str] = (),
         expose: Exposure | None = None,
@@ -122,6 +129,7 @@ class Agent(Listeners):
         *,
         description: str | None = None,
         timeout: Duration | None = None,
+        executor: Literal["process"] | None = None,
         retry: Retry | None = None,
         tags: Sequence[str] = (),
         expose: Exposure | None = None,
@@ -135,21 +143,23 @@ class Agent(Listeners):
         none of their own. `expose` offers it to callers outside the fleet: `["a2a", "mcp"]`, or
         `{"protocols": ["mcp"], "budget": {"usd": 1}}`.
 
+        With `executor="process"`, the function runs in a child process, which a timeout or cancellation kills.
+
         With `untrusted="ask"`, work from outside the fleet waits for a person's approval. With "refuse", it fails.
         Every task of the capability counts towards `limits`, such as `["openai"]`, in addition to its own.
         `breaker` adjusts the circuit breakers of the capability, and False turns them off.
         """
         if callable(name):
             return self.capability()(name)
+        if executor not in (None, "process"):
+            raise ValueError(f'executor must be "process" or None, but is {executor!r}.')
 
         def register(function: F) -> F:
             signature = Signature(function, name or function.__name__, Context, SyncContext)
-
-            async def invoke(attempt: Attempt) -> Any:
-                context = Context(attempt)
-                given = context if signature.is_async else SyncContext(context)
-                return await context._steps.run(signature.call(attempt.task["parameters"], given))
-
+            invoke: Invoke = functools.partial(call_handler, signature)
+            if executor == "process":
+                self._processes.add(signature.name, function)
+                invoke = self._processes.invoke
             record = _record(signature, description, tags, retry, expose, untrusted, limits, breaker)
             self._offer(Offer(record, invoke, None if timeout is None else seconds(timeout)))
             return function
@@ -216,15 +226,21 @@ class Agent(Listeners):
         self._offers[name] = offer
 
     @property
+    def _is_running(self) -> bool:
+        """False in a process that was forked from a running agent. That process may start the agent too."""
+        return self._serving is not None and self._pid == os.getpid()
+
+    @property
     def client(self) -> AsyncClient:
         """A client that acts as this agent, for use on its event loop while it runs."""
-        if self._serving is None:
-            raise RuntimeError(f"Agent '{self.id}' is not running. Next: start it before using its client.")
+        if not self._is_running:
+            instead = "use context.client" if _processes.is_child else "start it before using its client"
+            raise RuntimeError(f"Agent '{self.id}' is not running in this process. Next: {instead}.")
         return AsyncClient._within(self._transport, None)
 
     def run(self) -> None:
         """Runs the agent until SIGTERM or SIGINT, then drains it. A second signal releases its tasks immediately."""
-        logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+        log_to_stderr(logging.INFO)
         asyncio.run(self.serve())
 
     async def serve(self) -> None:
@@ -257,25 +273,29 @@ class Agent(Listeners):
 
     async def start(self) -> None:
         """Registers the agent, and runs it in the background until stop(). Installs no signal handlers."""
-        if self._serving is not None:
+        if self._is_running:
             raise RuntimeError(f"Agent '{self.id}' is already running.")
+        if _processes.is_child:
+            raise RuntimeError(f"Agent '{self.id}' was started in the child process of a handler")
         capabilities = [offer.record for offer in self._offers.values()]
         transport = Transport(find_endpoint(self._url, self._api_key), _STARTUP_RETRY, self.id)
         session = Session(transport, {**self._card, "capacity": self._concurrency, "capabilities": capabilities})
         try:
+            await self._processes.start(transport.endpoint, self.id)
             await self._subscribe(session)
             await session.register()
         except BaseException:
+            await self._processes.close()
             await transport.close()
             raise
         transport.retry_for = math.inf
-        self._transport = transport
+        self._transport, self._pid = transport, os.getpid()
         self._stopping, self._hurry = asyncio.Event(), asyncio.Event()
         self._serving = asyncio.create_task(self._serve(session))
 
     async def stop(self) -> None:
         """Drains and deregisters the agent. Raises the error that stopped it earlier, such as AgentReplaced."""
-        if self._serving is not None:
+        if self._serving is not None and self._is_running:
             self._stopping.set()
             try:
                 await self._serving
@@ -288,11 +308,12 @@ class Agent(Listeners):
         logging.root.addHandler(log_handler)
         jobs = Jobs()
         intake = [asyncio.create_task(call) for call in (worker.claim(), *self._listen(session, jobs))]
-        upkeep = [asyncio.create_task(call) for call in (keep_alive(session, worker.held), worker.results.run())]
+        heartbeat = asyncio.create_task(keep_alive(session, worker))
+        upkeep = [asyncio.create_task(call) for call in (worker.results.run(), worker.report_stuck())]
         upkeep.append(asyncio.create_task(Responder(session, self._offers, self._concurrency, jobs).run()))
         stopping = asyncio.create_task(self._stopping.wait())
         try:
-            ended, _ = await asyncio.wait([stopping, *intake, *upkeep], return_when=asyncio.FIRST_COMPLETED)
+            ended, _ = await asyncio.wait([stopping, heartbeat, *intake, *upkeep], return_when=asyncio.FIRST_COMPLETED)
             for error in [task.exception() for task in ended]:
                 if error is not None:
                     log.error("Agent '%s' has stopped: %s", self.id, error)
@@ -300,11 +321,16 @@ class Agent(Listeners):
             log.info("Agent '%s' is draining.", self.id)
             session.is_leaving = True
             session.grace = (asyncio.get_running_loop().time(), self._drain_timeout)
+            self._processes.drain(self._drain_timeout)
             await cancel(*intake)
             await asyncio.gather(*(each.drain(self._drain_timeout, self._hurry) for each in (worker, jobs)))
         finally:
+            session.is_leaving = True
             await cancel(stopping, *intake, *upkeep)
             await asyncio.gather(worker.abandon(), jobs.abandon())
+            await self._processes.close()
+            # Last, because the API soon takes the end of the heartbeats for a crash.
+            await cancel(heartbeat)
             await session.leave()
             logging.root.removeHandler(log_handler)
 

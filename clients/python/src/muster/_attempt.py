@@ -3,7 +3,8 @@
 import asyncio
 import contextvars
 import threading
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any
 
 from ._loan import Loan
@@ -74,8 +75,17 @@ class Attempt:
     def limit(self, seconds: float) -> None:
         """Aborts the attempt after this time."""
         self.clear_limit()
-        reason = TaskTimeout(f"Task '{self.id}' exceeded its time limit of {seconds:g} s.")
-        self._timer = self.loop.call_later(seconds, self.abort, reason)
+        self._late = TaskTimeout(f"Task '{self.id}' exceeded its time limit of {seconds:g} s.")
+        self._timer = self.loop.call_later(seconds, self.abort, self._late)
+
+    @contextmanager
+    def limit_paused(self) -> Iterator[None]:
+        """The block does not count towards the time limit."""
+        left = None if self._timer is None else self._timer.when() - self.loop.time()
+        self.clear_limit()
+        yield
+        if left is not None:
+            self._timer = self.loop.call_later(left, self.abort, self._late)
 
     def extend_limit(self, seconds: float) -> None:
         with unobserved():

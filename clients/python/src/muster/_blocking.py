@@ -156,3 +156,13 @@ def _work() -> None:
     while True:
         _jobs.get()()
         _idle_threads.release()
+
+
+def _forget_threads() -> None:
+    """A forked process has none of its parent's threads."""
+    global _jobs, _idle_threads
+    _jobs, _idle_threads = Jobs(), threading.Semaphore(0)
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_forget_threads)

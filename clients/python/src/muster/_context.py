@@ -1,6 +1,7 @@
 """What a handler can do for its task."""
 
 import asyncio
+import functools
 import logging
 import mimetypes
 import os
@@ -10,10 +11,11 @@ from contextlib import asynccontextmanager, contextmanager
 from typing import Any
 
 from ._attempt import Attempt
-from ._blocking import Blocking, blocking
+from ._blocking import Blocking, blocking, in_thread
 from ._client import AsyncClient, Client
 from ._durable import Durable, SyncDurable
 from ._json import present
+from ._signature import Signature
 from ._step_code import running_step
 from ._steps import Steps
 from ._time import Duration, seconds
@@ -177,7 +179,7 @@ class Context(TaskInfo, Durable):
 
 async def _read(path: os.PathLike[str]) -> AsyncIterator[bytes]:
     with open(path, "rb") as file:
-        while block := await asyncio.to_thread(file.read, 256 * 1024):
+        while block := await in_thread(functools.partial(file.read, 256 * 1024)):
             yield block
 
 
@@ -213,3 +215,10 @@ class SyncContext(TaskInfo, SyncDurable, Blocking[Context]):
             yield SyncReservation(reservation, self._loop)
         finally:
             self._wait(reservation._release())
+
+
+async def call_handler(signature: Signature, attempt: Attempt) -> Any:
+    """Runs the handler of a capability in this process, and returns its result as JSON."""
+    context = Context(attempt)
+    given = context if signature.is_async else SyncContext(context)
+    return await context._steps.run(signature.call(attempt.task["parameters"], given))

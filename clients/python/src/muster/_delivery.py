@@ -140,7 +140,7 @@ class Subscription:
 
 
 class _Pending:
-    """Polls for the agent's unread messages or open votes, and omits those that are not due."""
+    """Polls for the agent's unread messages or open votes, and omits those that are not due. Only one replica does."""
 
     def __init__(self, session: Session, kind: str) -> None:
         self._session = session
@@ -151,6 +151,7 @@ class _Pending:
         self._due[id] = time.monotonic() + seconds
 
     async def next(self) -> list[Mapping[str, Any]]:
+        await self._session.is_first.wait()
         now = time.monotonic()
         self._due = {id: due for id, due in self._due.items() if due > now}
         wait = min(_WAIT, min(self._due.values(), default=math.inf) - now)

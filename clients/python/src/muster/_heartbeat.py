@@ -1,57 +1,90 @@
 """Renews the agent's lease, and aborts the attempts that it has lost.
 
 This runs in its own thread with its own connection, so a handler that blocks the event loop does not cost the lease.
+The connection stays open, because the API takes its end as a sign that the process has died.
 """
 
 import asyncio
-import math
-from collections.abc import Callable
+import time
 
-from ._attempt import Attempt
+import httpx
+
 from ._blocking import LoopThread
-from ._session import Session, survive
-from ._transport import Transport
-from .errors import AgentNotFound, AgentReplaced, MusterError
+from ._json import dumps, present
+from ._session import Session, is_fatal
+from ._transport import Transport, log
+from ._worker import Worker
+from .errors import AgentNotFound, AgentReplaced, InvalidInput, MusterError
 
 _WAIT = 10
 _PAUSE = 0.25
+_MAX_BACKOFF = 1
+_RESPONSE_TIME = 3
+"""Leaves time for another heartbeat within the lease, if a connection has silently died."""
+_REASSURE_FOR = 2
+"""After a failure, heartbeats do not wait for this long. The API process that saw the connection close needs them."""
 
 
-async def keep_alive(session: Session, held: Callable[[], list[Attempt]]) -> None:
-    """Runs until it is cancelled. `held` is called from the thread. Raises AgentReplaced, or an error of access."""
+async def keep_alive(session: Session, worker: Worker) -> None:
+    """Runs until it is cancelled. Raises AgentReplaced, or an error of access."""
     thread = LoopThread("muster-heartbeat")
-    beating = asyncio.run_coroutine_threadsafe(_beat(session, held, asyncio.get_running_loop()), thread.loop)
+    beating = asyncio.run_coroutine_threadsafe(_beat(session, worker, asyncio.get_running_loop()), thread.loop)
     try:
         await asyncio.wrap_future(beating)
     finally:
         thread.close()
 
 
-async def _beat(session: Session, held: Callable[[], list[Attempt]], main: asyncio.AbstractEventLoop) -> None:
-    transport = Transport(session.transport.endpoint, math.inf)
+async def _beat(session: Session, worker: Worker, main: asyncio.AbstractEventLoop) -> None:
+    transport = Transport(session.transport.endpoint, 0, is_dedicated=True)
+    port: int | None = None
+    wait, failures, failed_at = 0.0, 0, -float(_REASSURE_FOR)
+    is_api_old = False
     try:
         while True:
-            instance, listed = session.instance, held()
+            instance, listed = session.instance, worker.held()
             ids = {attempt.id for attempt in listed}
-            body = {"instance": instance, "holding": list(ids), "wait_seconds": _WAIT}
+            wait = 0 if time.monotonic() - failed_at < _REASSURE_FOR else wait
+            more = present(stuck=worker.stuck, port=port) if session.has_replicas and not is_api_old else {}
+            body = dumps({"instance": instance, "holding": list(ids), "wait_seconds": wait, **more})
+            is_api_old = False
+            if session.has_replicas:
+                transport.timeout = _RESPONSE_TIME
             try:
-                lost = set((await transport.call("POST", f"{session.path}/heartbeat", body, wait=_WAIT))["lost"])
+                response = await transport.send("POST", f"{session.path}/heartbeat", body, wait=wait)
             except (AgentNotFound, AgentReplaced) as error:
-                for attempt in held():
+                for attempt in worker.held():
                     if attempt.instance == instance:
                         attempt.lose()
-                # This process may itself be the replacement.
-                check = session.register(instance) if isinstance(error, AgentNotFound) else session.settled()
-                await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(check, main))
-                if session.instance == instance:
-                    raise
+                await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(session.recover(instance, error), main))
+                wait = 0
             except MusterError as error:
-                await survive(error)
+                # During an upgrade, some API processes do not know the additional fields.
+                is_api_old = bool(more) and isinstance(error, InvalidInput)
+                if not is_api_old:
+                    if is_fatal(error):
+                        raise
+                    if failures == 0:
+                        log.warning("Retrying the heartbeat: %s", error)
+                    await asyncio.sleep(min(failures * _PAUSE, _MAX_BACKOFF))
+                    failures, failed_at = failures + 1, time.monotonic()
             else:
+                answer = response.json()
+                main.call_soon_threadsafe(session.confirm, instance, answer["agent_id"])
                 # A listed task may have ended and been claimed again since. Its new attempt is not lost.
-                for attempt in listed + [attempt for attempt in held() if attempt.id not in ids]:
-                    if attempt.id in lost:
+                for attempt in listed + [attempt for attempt in worker.held() if attempt.id not in ids]:
+                    if attempt.id in answer["lost"]:
                         attempt.lose()
-            await asyncio.sleep(_PAUSE)
+                is_first = port is None
+                port, wait, failures = _local_port(response), min(_WAIT, answer["next_within_ms"] / 1000), 0
+                await asyncio.sleep(0 if is_first else _PAUSE)
     finally:
         await transport.close()
+
+
+def _local_port(response: httpx.Response) -> int:
+    """0 if it is unknown."""
+    try:
+        return int(response.extensions["network_stream"].get_extra_info("client_addr")[1])
+    except (KeyError, OSError, TypeError):
+        return 0

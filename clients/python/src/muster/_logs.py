@@ -9,6 +9,11 @@ _STANDARD_FIELDS = {*vars(logging.makeLogRecord({})), "message", "asctime"}
 _MAX_CHARACTERS = 8000
 
 
+def log_to_stderr(level: int) -> None:
+    """Has no effect if the application has configured logging."""
+    logging.basicConfig(level=level, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+
+
 class TaskLogHandler(logging.Handler):
     """A handler for the root logger. Each running agent has one, for the tasks of its own session."""
 

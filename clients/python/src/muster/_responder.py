@@ -41,11 +41,12 @@ class RequestAttempt(Attempt):
         }
         super().__init__(session, task)
         self.requester = request["source_agent"]
-        self._is_guarded = is_guarded
+        self.claimed = claimed
+        self.is_guarded = is_guarded
 
     async def read_untrusted(self, mark: Mark) -> None:
         self.untrusted = self.untrusted or mark
-        if self._is_guarded:
+        if self.is_guarded:
             raise NonRetryable(
                 f"'{self.task['capability']}' refuses untrusted requests, and has read work from {mark['source']!r}. "
                 "Next: submit it as a task.",

@@ -8,9 +8,14 @@ from ._transport import Transport, log, segment
 from .errors import AgentNotFound, AgentReplaced, Forbidden, InvalidInput, MusterError, Unauthenticated
 
 
+def is_fatal(error: MusterError) -> bool:
+    """Whether only an operator can fix it."""
+    return isinstance(error, AgentNotFound | AgentReplaced | Forbidden | InvalidInput | Unauthenticated)
+
+
 async def survive(error: MusterError) -> None:
-    """For the loops of an agent: logs the error and pauses, or raises it if only an operator can fix it."""
-    if isinstance(error, AgentNotFound | AgentReplaced | Forbidden | InvalidInput | Unauthenticated):
+    """For the loops of an agent: logs the error and pauses, or raises it if it is fatal."""
+    if is_fatal(error):
         raise error
     log.warning("Retrying: %s", error)
     await asyncio.sleep(1)
@@ -24,6 +29,12 @@ class Session:
         self.agent_id: str = card["agent_id"]
         self.path = f"/agents/{segment(self.agent_id)}"
         self.instance = ""
+        self.has_replicas = False
+        """Whether the API lets processes share an id, with short leases. An older one does not."""
+        self.is_heard = asyncio.Event()
+        """Set once the API has confirmed a heartbeat."""
+        self.is_first = asyncio.Event()
+        """Set while this is the one process that is registered under the agent's id itself."""
         self.is_leaving = False
         self.grace: tuple[float, float] | None = None
         """When the agent began to drain, by the clock of the event loop, and how many seconds its tasks have."""
@@ -39,7 +50,26 @@ class Session:
                 raise AgentNotFound(f"The lease of agent '{self.agent_id}' expired while it was stopping.")
             if expired:
                 log.warning("The lease of agent '%s' has expired. Registering again.", self.agent_id)
-            self.instance = (await self.transport.call("POST", "/register", self._card))["instance"]
+            card = {**self._card, "replicas": True, **({"instance": expired} if self.has_replicas else {})}
+            record = await self.transport.call("POST", "/register", card)
+            self.instance, self.has_replicas = record["instance"], "lease_ms" in record
+            self._set_first(record["agent_id"])
+
+    async def recover(self, instance: str, error: AgentNotFound | AgentReplaced) -> None:
+        """Registers again after the API has rejected `instance`. Raises AgentReplaced if this process must stop."""
+        if isinstance(error, AgentNotFound) or self.has_replicas:
+            await self.register(instance)
+        elif await self.settled() == instance:
+            raise error
+
+    def confirm(self, instance: str, registered_as: str) -> None:
+        """Takes the response to a heartbeat."""
+        self.is_heard.set()
+        if instance == self.instance:
+            self._set_first(registered_as)
+
+    def _set_first(self, registered_as: str) -> None:
+        (self.is_first.set if registered_as == self.agent_id else self.is_first.clear)()
 
     async def settled(self) -> str:
         """Returns the instance, after any registration that is in progress."""
@@ -54,14 +84,11 @@ class Session:
                 return await self.transport.call(
                     "POST", f"{self.path}/{verb}", {**body, "instance": instance}, wait=wait, retry_for=retry_for
                 )
-            except AgentNotFound:
-                await self.register(instance)
-            except AgentReplaced:
-                if await self.settled() == instance:
-                    raise
+            except (AgentNotFound, AgentReplaced) as error:
+                await self.recover(instance, error)
 
     async def leave(self) -> None:
-        """Deregisters, unless another process has the agent's id by now, and closes the connections."""
+        """Deregisters, unless this process has lost its registration, and closes the connections."""
         try:
             leaving = self.transport.call("DELETE", self.path, {"instance": self.instance}, retry_for=0)
             await asyncio.wait_for(leaving, 3)

@@ -6,18 +6,21 @@ import random
 import string
 import time
 import uuid
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
 from contextvars import ContextVar
-from typing import Any
+from typing import Any, TypeVar
 from urllib.parse import quote
 
 import httpx
 
 from ._json import dumps, present
 from ._loop import pause, unobserved
+from ._network import RelayedStream, needs_name, on_network_loop
 from ._settings import Endpoint
 from ._tracing import current_traceparent
 from .errors import ApiUnavailable, MusterError, Suspended, error_of
+
+T = TypeVar("T")
 
 log = logging.getLogger("muster")
 
@@ -49,24 +52,36 @@ def idempotent(key: str | None) -> dict[str, str]:
 class Transport:
     """Connections to the API, for use on one event loop. Failed calls are retried for `retry_for` seconds.
 
-    With `agent`, calls are made under that agent's identity.
+    With `agent`, calls are made under that agent's identity. `is_dedicated`: the event loop runs nothing else, and an
+    idle connection stays open.
     """
 
-    def __init__(self, endpoint: Endpoint, retry_for: float, agent: str | None = None) -> None:
+    def __init__(
+        self, endpoint: Endpoint, retry_for: float, agent: str | None = None, *, is_dedicated: bool = False
+    ) -> None:
         self.endpoint = endpoint
         self.retry_for = retry_for
+        self.timeout = _TIMEOUT
         self._agent = agent
+        host = httpx.URL(endpoint.url).host
+        # A proxy from the environment cannot reach this machine's loopback interface.
+        trust_env = host not in ("127.0.0.1", "localhost", "::1")
+        self._is_relayed = not is_dedicated and needs_name(host, trust_env)
         self._http = httpx.AsyncClient(
             base_url=endpoint.url,
             headers={"authorization": f"Bearer {endpoint.api_key}"} if endpoint.api_key else {},
             # With a limit, long polls could occupy every connection.
-            limits=httpx.Limits(max_connections=None, max_keepalive_connections=20),
-            # A proxy from the environment cannot reach this machine's loopback interface.
-            trust_env=httpx.URL(endpoint.url).host not in ("127.0.0.1", "localhost", "::1"),
+            limits=httpx.Limits(
+                max_connections=None, max_keepalive_connections=20, keepalive_expiry=None if is_dedicated else 5
+            ),
+            trust_env=trust_env,
         )
 
     async def close(self) -> None:
-        await self._http.aclose()
+        await self._on_its_loop(self._http.aclose())
+
+    async def _on_its_loop(self, call: Coroutine[Any, Any, T]) -> T:
+        return await (on_network_loop(call) if self._is_relayed else call)
 
     async def call(
         self,
@@ -107,10 +122,10 @@ class Transport:
         while True:
             body = content() if callable(content) else content
             request = self._http.build_request(
-                method, path, content=body, params=query, headers=sent, timeout=_TIMEOUT + wait
+                method, path, content=body, params=query, headers=sent, timeout=self.timeout + wait
             )
             try:
-                response = await self._exchange(request, stream)
+                response = await self._on_its_loop(self._exchange(request, stream))
             except httpx.TransportError as cause:
                 error, delay, is_transient = self._unavailable(repr(cause)), 0.0, True
             else:
@@ -136,6 +151,8 @@ class Transport:
                 response = await self._http.send(request, stream=stream)
                 if not response.is_success:
                     await response.aread()
+                elif stream and self._is_relayed and isinstance(response.stream, httpx.AsyncByteStream):
+                    response.stream = RelayedStream(response.stream)
             return response
         finally:
             _is_own_request.reset(token)

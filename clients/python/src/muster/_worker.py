@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -19,8 +20,10 @@ MAX_HELD = 1000
 _MAX_CLAIM = 100
 _WAIT = 30
 _REPORT_GRACE = 5
+_STUCK_AFTER = 1
 
 _End = dict[str, Any]
+Invoke = Callable[[Attempt], Awaitable[Any]]
 
 
 @dataclass(frozen=True)
@@ -29,13 +32,21 @@ class Offer:
 
     record: Mapping[str, Any]
     """The capability in the agent's card."""
-    invoke: Callable[[Attempt], Awaitable[Any]]
+    invoke: Invoke
     """Returns the result as JSON. Raises Suspended if the API has already ended the attempt."""
     timeout: float | None = None
 
 
 class Stopping(MusterError):
     code = "AGENT_STOPPING"
+
+
+class FailedElsewhere(MusterError):
+    """A failure that the process of the handler has already described and logged."""
+
+    def __init__(self, end: _End) -> None:
+        super().__init__(end["error"]["message"], code=end["error"]["code"])
+        self.end = end
 
 
 class Worker:
@@ -48,6 +59,9 @@ class Worker:
         """The attempts whose end the API has not confirmed."""
         self._handlers: set[asyncio.Task[_End | None]] = set()
         """One per occupied slot. A handler that ignores its cancellation keeps its slot."""
+        self._stuck: set[asyncio.Task[_End | None]] = set()
+        """The handlers that have outlived their attempts."""
+        self._stuck_changed = asyncio.Event()
         self._runs: set[asyncio.Task[None]] = set()
         self._changed = asyncio.Event()
 
@@ -55,8 +69,15 @@ class Worker:
         """May be called from any thread."""
         return list(self._held.copy())
 
+    @property
+    def stuck(self) -> int:
+        """May be read from any thread."""
+        return len(self._stuck)
+
     async def claim(self) -> None:
         """Keeps the slots filled until it is cancelled."""
+        # Until the first heartbeat, the API would not notice a kill.
+        await self._session.is_heard.wait()
         while True:
             # A slot is free while its result is being sent, but unsent results must not accumulate without bound.
             unreported = min(2 * self._concurrency, MAX_HELD) - len(self._held)
@@ -108,7 +129,7 @@ class Worker:
 
     def _start(self, attempt: Attempt) -> None:
         self._held.add(attempt)
-        handler = asyncio.create_task(self._handle(attempt))
+        handler = asyncio.create_task(handle(attempt, self._offers))
         self._handlers.add(handler)
         handler.add_done_callback(self._free_slot)
         run = asyncio.create_task(self._run(attempt, handler))
@@ -117,47 +138,16 @@ class Worker:
 
     def _free_slot(self, handler: "asyncio.Task[_End | None]") -> None:
         self._handlers.discard(handler)
+        if handler in self._stuck:
+            self._stuck.remove(handler)
+            self._stuck_changed.set()
         self._changed.set()
-
-    async def _handle(self, attempt: Attempt) -> _End | None:
-        task = attempt.task
-        name = task["capability"]
-        current_attempt.set(attempt)
-        current_work.set(attempt)
-        try:
-            offer = self._offers.get(name)
-            if offer is None:
-                raise NonRetryable(f"Agent '{self._session.agent_id}' does not offer '{name}'.", code="NOT_SUPPORTED")
-            if (timeout := task.get("timeout_seconds", offer.timeout)) is not None:
-                attempt.limit(timeout)
-            attributes = {"muster.task.id": attempt.id, "muster.task.attempt": task["attempt"]}
-            with span(f"process {name}", task["traceparent"], attributes):
-                return {"end": "complete", "output": await offer.invoke(attempt)}
-        except Suspended:
-            return None
-        except BaseException as error:
-            if isinstance(error, KeyboardInterrupt | GeneratorExit):
-                raise
-            if not attempt.stopped.is_set():
-                log.warning("Attempt %d of task '%s' failed.", task["attempt"], attempt.id, exc_info=error)
-            return {"end": "fail", **failure_of(error)}
-        finally:
-            attempt.has_returned = not attempt.aborted.done()
-            attempt.clear_limit()
 
     async def _run(self, attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
         try:
-            waits: list[asyncio.Future[Any]] = [handler, attempt.aborted]
-            try:
-                await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
-            finally:
-                if attempt.loan is not None:
-                    attempt.loan.close()
-            if attempt.aborted.done():
-                handler.cancel()
-                end = _end_after(attempt.aborted.result())
-            else:
-                end = handler.result()
+            end = await conclude(attempt, handler)
+            if not handler.done():
+                attempt.loop.call_later(_STUCK_AFTER, self._check_stuck, handler)
             if end is not None:
                 await self._report(attempt, end)
         finally:
@@ -165,14 +155,28 @@ class Worker:
             self._held.discard(attempt)
             self._changed.set()
 
+    def _check_stuck(self, handler: "asyncio.Task[_End | None]") -> None:
+        if handler.done():
+            return
+        self._stuck.add(handler)
+        self._stuck_changed.set()
+        log.warning(
+            "Handlers that did not stop after their attempts ended occupy %d of %d slots. "
+            'Next: let them check context.cancelled, or use executor="process".',
+            self.stuck,
+            self._concurrency,
+        )
+
+    async def report_stuck(self) -> None:
+        """Reports each change of `stuck` immediately. Heartbeats repeat it, so a failure needs no retry."""
+        while True:
+            await self._stuck_changed.wait()
+            self._stuck_changed.clear()
+            if self._session.has_replicas:
+                with suppress(MusterError):
+                    await self._session.call("heartbeat", {"stuck": self.stuck}, retry_for=0)
+
     async def _report(self, attempt: Attempt, end: _End) -> None:
-        if end["end"] == "complete":
-            attempt.output.end_replay()
-        try:
-            await attempt.output.flush()
-        except MusterError as error:
-            if end["end"] == "complete":
-                end = {"end": "fail", **failure_of(error)}
         fence = {"task_id": attempt.id, "token": attempt.token, "instance": attempt.instance}
         while (refusal := await self.results.send({**fence, **end})) is not None:
             if isinstance(refusal, LeaseLost) or refusal.code == "TASK_NOT_FOUND":
@@ -184,6 +188,61 @@ class Worker:
                 end = {"end": "fail", **failure_of(refusal)}
             else:
                 return
+
+
+async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
+    """Runs the handler of an attempt."""
+    task = attempt.task
+    name = task["capability"]
+    current_attempt.set(attempt)
+    current_work.set(attempt)
+    try:
+        offer = offers.get(name)
+        if offer is None:
+            raise NonRetryable(f"Agent '{attempt.session.agent_id}' does not offer '{name}'.", code="NOT_SUPPORTED")
+        if (timeout := task.get("timeout_seconds", offer.timeout)) is not None:
+            attempt.limit(timeout)
+        attributes = {"muster.task.id": attempt.id, "muster.task.attempt": task["attempt"]}
+        with span(f"process {name}", task["traceparent"], attributes):
+            return {"end": "complete", "output": await offer.invoke(attempt)}
+    except Suspended:
+        return None
+    except FailedElsewhere as failure:
+        return failure.end
+    except BaseException as error:
+        if isinstance(error, KeyboardInterrupt | GeneratorExit):
+            raise
+        if not attempt.stopped.is_set():
+            log.warning("Attempt %d of task '%s' failed.", task["attempt"], attempt.id, exc_info=error)
+        return {"end": "fail", **failure_of(error)}
+    finally:
+        attempt.has_returned = not attempt.aborted.done()
+        attempt.clear_limit()
+
+
+async def conclude(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> _End | None:
+    """Waits until the attempt ends, and stores its output. Returns what to report, if the API has not ended it."""
+    waits: list[asyncio.Future[Any]] = [handler, attempt.aborted]
+    try:
+        await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        if attempt.loan is not None:
+            attempt.loan.close()
+    if attempt.aborted.done():
+        handler.cancel()
+        end = _end_after(attempt.aborted.result())
+    else:
+        end = handler.result()
+    if end is None:
+        return None
+    if end["end"] == "complete":
+        attempt.output.end_replay()
+    try:
+        await attempt.output.flush()
+    except MusterError as error:
+        if end["end"] == "complete":
+            return {"end": "fail", **failure_of(error)}
+    return end
 
 
 def _end_after(reason: BaseException) -> _End | None:
