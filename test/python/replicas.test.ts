@@ -54,7 +54,7 @@ it('runs in each worker of uvicorn, and delivers what is addressed to the agent 
     await eventually(serve, (count) => count === 2);
 
     const { threads } = fleet.client;
-    const thread = await threads.open({ subject: 'Stock', with: ['shop'] });
+    const thread = await threads.open('Stock', { with: ['shop'] });
     await threads.send(thread.id, 'first');
     await uvicorn.printed('message first');
     await threads.send(thread.id, 'second');
@@ -87,7 +87,7 @@ it("gives a killed process's tasks and id to a replica long before the lease exp
 
   await untilAgents('shop active');
   expect(await fleet.client.request('shop', 'pid')).toEqual(expect.any(Number));
-  const thread = await fleet.client.threads.open({ subject: 'Stock', with: ['shop'] });
+  const thread = await fleet.client.threads.open('Stock', { with: ['shop'] });
   await fleet.client.threads.send(thread.id, 'later');
   await second.printed('message later');
 });

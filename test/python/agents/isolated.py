@@ -58,7 +58,7 @@ async def use(context: Context) -> list[object]:
     await context.mark_untrusted("web")
     decision = await context.approve("go")
     await context.spend(usd=1)
-    return [first, context.attempt, decision.approved, await context.client.submit("process")]
+    return [first, context.attempt, bool(decision), await context.client.submit("process")]
 
 
 if "nested" in sys.argv:
