@@ -216,9 +216,9 @@ const beatAgent = operation({
   async run({ client: { instance }, signal, http }, given) {
     const agents = httpAgentsOf(instance);
     const { agent, hasMoved } = await agents.beat(given.agent_id, given.instance, given.stuck).catch((error) => {
- if (isStoreUnavailable(error)) http?.leases.refused();
- throw error;
-});
+      if (isStoreUnavailable(error)) http?.leases.refused();
+      throw error;
+    });
     const isDirect = given.port !== undefined && given.port === http?.connection.remotePort;
     http?.leases.heard(agent, isDirect ? http.connection : undefined);
     const lost = await agents.lost(agent, given.holding, { waitMs: hasMoved ? 0 : given.wait_seconds * 1000, signal });

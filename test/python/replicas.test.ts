@@ -55,9 +55,9 @@ it('runs in each worker of uvicorn, and delivers what is addressed to the agent 
 
     const { threads } = fleet.client;
     const thread = await threads.open('Stock', { with: ['shop'] });
-    await threads.send(thread.id, 'first');
+    await thread.send('first');
     await uvicorn.printed('message first');
-    await threads.send(thread.id, 'second');
+    await thread.send('second');
     await uvicorn.printed('message second');
     expect(uvicorn.output.match(/message first/g)).toHaveLength(1);
   } finally {
@@ -88,7 +88,7 @@ it("gives a killed process's tasks and id to a replica long before the lease exp
   await untilAgents('shop active');
   expect(await fleet.client.request('shop', 'pid')).toEqual(expect.any(Number));
   const thread = await fleet.client.threads.open('Stock', { with: ['shop'] });
-  await fleet.client.threads.send(thread.id, 'later');
+  await thread.send('later');
   await second.printed('message later');
 });
 
