@@ -56,7 +56,10 @@ it('gives the handler its whole context', async () => {
   expect(await fleet.client.task(submitted)).toMatchObject({ parent: id, untrusted: { source: 'web' } });
   expect(fleet.seen('task.progressed', { task: id })[0]).toMatchObject({ note: 'half' });
   expect((await http.ask(`GET /api/v1/tasks/${id}/logs`)).text).toContain('Working');
-  expect((await http.ask(`GET /api/v1/tasks/${id}/chunks`)).body.items).toMatchObject([{ data: 'chunk' }]);
+  expect((await http.ask(`GET /api/v1/tasks/${id}/chunks`)).body.items).toMatchObject([
+    { data: 'chunk' },
+    { type: 'end' },
+  ]);
 });
 
 it('frees the slot after a timeout, which the handler can extend', async () => {
