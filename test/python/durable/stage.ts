@@ -78,6 +78,10 @@ export class Stage {
   async restart(env: Record<string, string> = {}): Promise<void> {
     await this.kill();
     if (this.#language === 'Python') {
+      // Behind a proxy, a kill shows only when the lease expires.
+      const { agents } = this.world.client.instance.ports;
+      const killed = await agents.find('interpreter');
+      if (killed !== undefined) await agents.leave('interpreter', killed.instance, 'lease_expired');
       const api = `http://127.0.0.1:${(this.#proxy.address() as AddressInfo).port}`;
       this.#agents.push(await startAgent('interpreter.py', { api, env }));
       return;
