@@ -170,6 +170,7 @@ def cycle() -> list[Any]:
     ("hint", "value", "reason"),
     [
         (Login, Login(password=SecretStr("abc")), "a secret at password"),
+        (dict[str, Any], Login(password=SecretStr("abc")), "a secret at password"),
         (Any, {"a": [threading.Lock()]}, r"type lock at a\[0\]"),
         (Any, (each for each in "ab"), "type generator"),
         (Any, cycle(), "contains itself"),

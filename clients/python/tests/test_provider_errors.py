@@ -1,11 +1,14 @@
 """The test vectors that the TypeScript SDK uses too. A vector with status 200 is an error in a stream."""
 
 import json
+from email.message import Message
 from pathlib import Path
 from typing import Any
+from urllib.error import HTTPError
 
 import httpx
 import pytest
+from pydantic_ai.exceptions import ModelHTTPError
 
 from muster._failure import failure_of
 from muster._provider_faults import failed_response
@@ -59,6 +62,25 @@ def test_model_client(module: str, vector: dict[str, Any]) -> None:
 def test_a_status_alone_is_final_only_for_a_model_client(status: int) -> None:
     response = httpx.Response(status, request=REQUEST)
     assert advice(httpx.HTTPStatusError("failed", request=REQUEST, response=response)) == (True, False, 0)
+
+
+@each_vector
+def test_a_framework_may_copy_the_response_to_its_own_exception(vector: dict[str, Any]) -> None:
+    if vector["status"] != 200:
+        error = ModelHTTPError(vector["status"], "small", vector["body"], headers=vector.get("headers"))
+        original = error_of_client("openai", vector)
+        without_headers = wrapped(original, ModelHTTPError(vector["status"], "small"))
+        assert advice(error) == advice(without_headers) == advice(original)
+
+
+def test_an_exception_may_be_the_response() -> None:
+    headers = Message()
+    headers["Retry-After"] = "2"
+    limited = HTTPError("http://127.0.0.1/", 429, "slow down", headers, None)
+    group, own = RuntimeError("all models failed"), RuntimeError("a status of the application")
+    vars(group)["exceptions"], vars(own)["status"] = (limited,), 429
+    assert advice(wrapped(limited)) == advice(wrapped(group)) == (True, True, 2000)
+    assert advice(own) == (True, False, 0)
 
 
 def test_causes() -> None:

@@ -1,6 +1,7 @@
 """Type hints as schemas. These tests need no API."""
 
 import asyncio
+import functools
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field, make_dataclass
@@ -141,3 +142,25 @@ def test_standard_types_accept_what_strict_pydantic_accepts() -> None:
                 assert schema_of(kind).parse(given, "It") == expected
                 accepted += 1
     assert accepted > 300
+
+
+def passing_on(function: Callable[..., Any]) -> Callable[..., Any]:
+    return functools.wraps(function)(lambda *args: function(*args))
+
+
+def test_an_async_handler_may_have_a_plain_decorator() -> None:
+    @passing_on
+    async def awaited(a: int, context: Context) -> int:
+        return a + 1
+
+    async def blocking(a: int, context: SyncContext) -> int:
+        return a + 2
+
+    run = functools.wraps(blocking)(lambda *args: asyncio.run(blocking(*args)))
+    assert [call(handler, {"a": 1}) for handler in (awaited, run)] == [2, 3]
+
+
+def test_an_undefined_annotation_does_not_hide_the_others() -> None:
+    scope: dict[str, Any] = {"Size": Size}
+    exec("def f(size: 'Size', other: 'Missing', c: 'SyncContext') -> 'Missing': return [size.name, other, c]", scope)
+    assert call(scope["f"], {"size": "s", "other": 1}) == ["SMALL", 1, "the context"]

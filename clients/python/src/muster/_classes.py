@@ -99,7 +99,7 @@ class Classes:
         if isinstance(found := imported(module, qualified), type):
             return found
         if self._near is None:
-            self._near = dict.fromkeys(_classes_in(self._roots))
+            self._near = dict.fromkeys(classes_in(self._roots))
         matches = [kind for kind in self._near if name_of(kind) == name]
         if not matches:
             candidates = [*self._near, *self._run_as_script(module, qualified)]
@@ -125,7 +125,8 @@ class Classes:
         return [kind for kind in found if isinstance(kind, type)]
 
 
-def _classes_in(roots: list[object]) -> Iterator[type]:
+def classes_in(roots: list[object], *, is_shallow: bool = False) -> Iterator[type]:
+    """The classes that annotations, functions and values refer to, and unless `is_shallow`, those of their fields."""
     pending: list[Any] = list(roots)
     homes = {root.__module__ for root in roots if inspect.isroutine(root)}
     seen: dict[int, object] = {}
@@ -146,6 +147,8 @@ def _classes_in(roots: list[object]) -> Iterator[type]:
             pending += [part for option in options_of(each) for part in (option, get_origin(option), *get_args(option))]
         elif isinstance(each, type):
             yield each
+            if is_shallow:
+                continue
             generic = getattr(each, "__pydantic_generic_metadata__", {})
             pending += [generic.get("origin"), *generic.get("args", ())]
             if fields_of(each) is not None or is_typed_dict(each):

@@ -17,7 +17,7 @@ from ._hints import field_hints, fits, is_typed_dict, options_of
 from ._instances import parts_of
 from ._schema import Schema, schema_of
 from ._standard_types import Unsupported
-from ._tagged import TAG, ClassNotFound, Reader, Secret, Writer, tagged
+from ._tagged import TAG, ClassNotFound, Reader, Writer, tagged
 from .errors import InvalidInput, UnrecordableResult
 
 _MAX_LEVELS = 56
@@ -88,15 +88,15 @@ def _encode(value: Any, what: str, hint: Any, classes: Classes) -> Any:
         # Recording the converted value fixes its generated defaults. If the conversion fails, the effect is recorded
         # nevertheless, and decode() raises.
         with contextlib.suppress(Exception):
-            return _write(_convert(value, what, hint), what, hint, classes)
+            (probe := Writer(classes, omits=True)).write(value)
+            if not probe.has_secret:  # A conversion would mask it.
+                return _write(_convert(value, what, hint), what, hint, classes)
     try:
         return _write(value, what, hint, classes)
-    except Secret:
-        raise
     except Unsupported:
         # The annotation may define how to write a type that only the program knows.
         with contextlib.suppress(Exception):
-            plain = schema_of(hint).record(value, what)
+            plain = schema_of(hint).record(value)
             if hint is not Any and _is_same(_parse(plain, what, hint), value, classes):
                 return tagged("annotated", Writer(classes).write(plain))
         raise
@@ -155,7 +155,7 @@ def _schema(hint: Any) -> Schema | None:
 
 def _parse(plain: Any, what: str, hint: Any) -> Any:
     schema = _schema(hint)
-    return plain if schema is None else schema.parse(plain, what)
+    return plain if schema is None else schema.parse(plain, what, guesses=True)
 
 
 def _convert(value: Any, what: str, hint: Any) -> Any:

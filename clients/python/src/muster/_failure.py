@@ -23,7 +23,9 @@ def failure_of(error: Any) -> dict[str, Any]:
     if advice := vars(error).get("_muster_advice"):
         return {"error": error_record(error), **advice}
     chain = _chain_of(error)
-    response = next(filter(None, map(_response_in, chain)), None)
+    # A framework's copy of a response may lack its headers, so the exception that has the response comes first.
+    by_evidence = sorted(chain, key=lambda each: vars(each).get("response") is None)
+    response = next(filter(None, map(_response_in, by_evidence)), None)
     asked = next((each for each in chain if isinstance(each, RetryLater)), None)
     after = _read(lambda: asked and asked.after)
     if after is None and response is not None:
@@ -52,11 +54,17 @@ def _is_outage(error: BaseException) -> bool:
 
 
 def _chain_of(error: BaseException) -> list[BaseException]:
-    """The exception and its explicit causes, outermost first."""
+    """The exception and its explicit causes, outermost first. A group leads to the member that decides for it."""
     chain = [error]
-    while len(chain) <= _MAX_CAUSES and (cause := chain[-1].__cause__) is not None:
+    while len(chain) <= _MAX_CAUSES and (cause := _cause_of(chain[-1])) is not None:
         chain.append(cause)
     return chain
+
+
+def _cause_of(error: BaseException) -> BaseException | None:
+    if not (members := members_of(error)):
+        return error.__cause__
+    return next((each for each in members if (response := _response_in(each)) and not response.retryable), members[0])
 
 
 def _response_in(error: BaseException) -> FailedResponse | None:

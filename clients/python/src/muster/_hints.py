@@ -75,7 +75,8 @@ def options_of(hint: Any) -> list[Any]:
     if origin is Annotated or getattr(origin, "_name", None) in ("Required", "NotRequired", "ReadOnly"):
         return options_of(get_args(hint)[0])
     if type(origin or hint).__name__ == "TypeAliasType":
-        return options_of(hint.__value__)
+        is_generic = origin is not None and getattr(hint.__value__, "__parameters__", ()) == origin.__type_params__
+        return options_of(hint.__value__[get_args(hint)] if is_generic else hint.__value__)
     if type(hint).__name__ == "NewType":
         return options_of(hint.__supertype__)
     return [type(None) if hint is None else hint]
@@ -88,7 +89,7 @@ def is_typed_dict(kind: Any) -> bool:
 
 def fits(value: Any, hint: Any) -> bool:
     """Whether the value already has the type. Does not examine the fields of instances, and runs no validator."""
-    return hint is Any or any(_fits(value, option) for option in options_of(hint))
+    return hint is Any or type(value) is hint or any(_fits(value, option) for option in options_of(hint))
 
 
 def _fits(value: Any, hint: Any) -> bool:

@@ -58,7 +58,13 @@ def failed_response(error: Any) -> FailedResponse | None:
     """None if the exception holds no response. Raises whatever its own properties raise."""
     is_of_model = any(f"{kind.__module__}.".startswith(_MODEL_CLIENTS) for kind in type(error).__mro__)
     response = getattr(error, "response", None)
-    if not is_of_model and not hasattr(response, "status_code"):
+    if _status_of(response) is None and _status_of(error) is not None:
+        # The errors of Pydantic AI, aiohttp and urllib hold the parts of the response themselves. A status alone is no
+        # evidence, since applications use that attribute too.
+        is_of_model = is_of_model or hasattr(error, "model_name")
+        if is_of_model or hasattr(getattr(error, "headers", None), "items"):
+            response = error
+    if not is_of_model and response is not error and not hasattr(response, "status_code"):
         # Frameworks copy the provider's code to their own exceptions.
         is_out_of_quota = getattr(error, "code", None) == "insufficient_quota"
         return FailedResponse("no_credit", retryable=False) if is_out_of_quota else None
@@ -66,7 +72,7 @@ def failed_response(error: Any) -> FailedResponse | None:
     holders = _holders(error, response)
     fields = [holder.get(name) for holder in holders for name in ("code", "type", "status", "message")]
     text = "\n".join(field[:_MAX_BODY] for field in fields if isinstance(field, str))
-    codes = [getattr(response, "status_code", None), *(holder.get("code") for holder in holders)]
+    codes = [_status_of(response), *(holder.get("code") for holder in holders)]
     status = next((int(str(code)) for code in codes if re.fullmatch("[45][0-9][0-9]", str(code))), None)
 
     if meaning := _find(_OVERRULING, text):
@@ -85,6 +91,11 @@ def failed_response(error: Any) -> FailedResponse | None:
     may_pass = meaning in _RETRIED or not is_of_model or after is not None
     told = headers.get("x-should-retry")
     return FailedResponse(meaning, told == "true" or (told != "false" and may_pass), after)
+
+
+def _status_of(response: Any) -> int | None:
+    status = getattr(response, "status_code", None) or getattr(response, "status", None)
+    return int(status) if isinstance(status, int) else None
 
 
 def _find(signs: Mapping[str, str], text: str) -> str | None:

@@ -13,7 +13,8 @@ from enum import Enum
 from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints, is_typeddict
 from uuid import UUID
 
-from ._json import dumps
+from ._json import dumps, plain
+from ._received import Ambiguous, needs_preparation, prepared
 from .errors import InvalidInput
 
 JsonSchema = dict[str, Any]
@@ -39,25 +40,35 @@ class Schema:
     _dump: Callable[[Any], Any] | None = None
     _record: Callable[[Any], Any] | None = None
     _validate: Callable[[Any], Any] | None = None
+    hint: Any = Any
 
     @property
     def is_standard(self) -> bool:
         return self._validate is None
 
-    def parse(self, value: Any, what: str) -> Any:
-        """Raises InvalidInput, with a message that starts with `what`."""
+    def parse(self, value: Any, what: str, *, guesses: bool = False) -> Any:
+        """Raises InvalidInput, with a message that starts with `what`.
+
+        `guesses`: takes the first of several members of a union that JSON cannot tell apart, instead of raising.
+        """
         try:
+            if needs_preparation(self.hint):
+                value = prepared(value, self.hint, None if guesses else _accepts)
             return self._parse(value, "")
-        except Mismatch as mismatch:
+        except (Mismatch, Ambiguous) as mismatch:
             raise InvalidInput(f"{what} is invalid: {mismatch}") from None
 
     def dump(self, value: Any, what: str) -> Any:
         """Validates a Python value, and returns it as a JSON value. Raises InvalidInput."""
         try:
-            plain = json.loads(dumps(value if self._dump is None else self._dump(value), what))
             if self._dump is None:
-                self._parse(plain, "")
-            return plain
+                self._parse(written := json.loads(dumps(value, what)), "")
+                return written
+            try:
+                written = self._dump(value)
+            except ValueError as error:
+                raise InvalidInput(f"{what} cannot be stored as JSON: {error}") from error
+            return json.loads(dumps(written, what))
         except Mismatch as mismatch:
             raise InvalidInput(f"{what} is invalid: {mismatch}") from None
 
@@ -66,24 +77,50 @@ class Schema:
         if self._validate is not None:
             with contextlib.suppress(Exception):  # The type may accept only the JSON form.
                 return self._validate(value)
-        return self.parse(json.loads(dumps(value, what)), what)
+        try:
+            written = plain(value)
+        except (TypeError, ValueError) as error:
+            raise InvalidInput(f"{what} is invalid: {error}") from error
+        return self.parse(written, what)
 
-    def record(self, value: Any, what: str) -> Any:
-        """The JSON form that the type defines for its values. It does not validate."""
-        return json.loads(dumps(value if self._record is None else self._record(value), what))
+    def record(self, value: Any) -> Any:
+        """The JSON form that the type defines for its values. It does not validate. Raises TypeError or ValueError."""
+        return plain(value if self._record is None else self._record(value))
 
 
 @functools.lru_cache(maxsize=1024)
 def schema_of(hint: Any) -> Schema:
     """Raises TypeError if the type cannot be read from JSON."""
     try:
-        return _standard(hint, ())
+        return dataclasses.replace(_standard(hint, ()), hint=hint)
     except _NeedsPydantic as unsupported:
         try:
             from ._pydantic import adapt
         except ImportError:
             raise TypeError(f"The type {unsupported} needs Pydantic 2. Next: install pydantic.") from None
-    return adapt(hint)
+    return dataclasses.replace(adapt(hint), hint=hint)
+
+
+def _accepts(kind: type, value: Any) -> bool:
+    try:
+        schema_of(kind).parse(value, "", guesses=True)
+    except InvalidInput:
+        return False
+    return True
+
+
+def check_stable(value: Any, hint: Any, write: Callable[[Any], Any]) -> None:
+    """Raises ValueError if validation would change the value again when a receiver reads it as this type."""
+    try:
+        copy = schema_of(hint).parse(write(value), "", guesses=True)
+        is_stable = write(copy) == write(value) or copy == value
+    except Exception:
+        return  # Such a receiver gets an error, and not another value.
+    if not is_stable:
+        raise ValueError(
+            f"the validation of {getattr(hint, '__name__', hint)} would change it again when it is received. "
+            "Next: make the validator leave its own result unchanged, or send a dict."
+        )
 
 
 def is_record(hint: Any) -> bool:

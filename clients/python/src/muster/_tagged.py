@@ -26,10 +26,6 @@ _MAX_ERROR_CHARACTERS = 100_000
 _SURROGATE = re.compile("[\ud800-\udfff]")
 
 
-class Secret(Unsupported):
-    """Anyone who can read the task can read its history."""
-
-
 class Omitted:
     """For `undo`: stands for a part of the result that could not be stored."""
 
@@ -59,6 +55,7 @@ class Writer:
 
     def __init__(self, classes: Classes, *, omits: bool = False) -> None:
         self.has_tags = False
+        self.has_secret = False
         self._classes = classes
         self._omits = omits
         self._ancestors: set[int] = set()
@@ -106,7 +103,9 @@ class Writer:
         if isinstance(value, BaseException):
             return {TAG: "exception", **self._exception(value)}
         if hasattr(kind, "get_secret_value"):
-            raise Secret("a secret")
+            # Anyone who can read the task can read its history.
+            self.has_secret = True
+            raise Unsupported("a secret")
         if self._room is not None and (message := _exceptions.http_message(value, self._is_storable)):
             return tagged("http", self.write(message))
         name, parts = _instances.take_apart(value, self._classes)
