@@ -8,10 +8,11 @@ import sys
 import threading
 import types
 import uuid
-from collections import defaultdict
+from collections import defaultdict, namedtuple
 from collections.abc import Callable
 from datetime import date, datetime, timedelta, timezone
 from functools import cached_property
+from pathlib import Path
 from typing import Annotated, Any, Literal, TypedDict
 
 import httpx
@@ -102,6 +103,7 @@ class Cart:
         (dict[str, Any], Approved("yes"), {"reason": "yes"}),
         (dict[str, int], defaultdict(lambda: 0, a=1), {"a": 1}),
         (str, uuid.UUID(int=1), str(uuid.UUID(int=1))),
+        (list[tuple[int]], [namedtuple("Row", "id")(1)], [(1,)]),
         (Color, "red", Color.RED),
         (int, 2.0, 2),
     ],
@@ -227,6 +229,21 @@ def test_a_class_may_change_in_a_deployment(monkeypatch: pytest.MonkeyPatch, hea
     deploy(monkeypatch, "shop", f"{header} id: int; total: int")
     with pytest.raises(InvalidInput, match="the new field 'total' of Order has no default"):
         decode(recorded, "It")
+
+
+def test_one_process_may_run_the_module_as_a_script_and_the_next_import_it(tmp_path: Path) -> None:
+    (tmp_path / "app.py").write_text(
+        "import dataclasses, json, sys\n"
+        "from muster._codec import decode, encode\n"
+        "Order = dataclasses.dataclass(type('Order', (), {}))\n"
+        "def main(): print(json.dumps(encode(Order(), 'It')), type(decode(json.load(sys.stdin), 'It', near=[main])))\n"
+        "if __name__ == '__main__': main()"
+    )
+    recorded = "null"
+    for how, expected in ((["app.py"], "None"), (["-c", "import app; app.main()"], "app."), (["app.py"], "__main__.")):
+        printed = subprocess.check_output([sys.executable, *how], input=recorded, cwd=tmp_path, text=True)
+        recorded, _, kind = printed.partition(" <class '")
+        assert kind.startswith(expected)
 
 
 def test_stored_data_neither_imports_nor_calls(monkeypatch: pytest.MonkeyPatch) -> None:

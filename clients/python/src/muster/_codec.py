@@ -128,7 +128,7 @@ def _is_same(copy: Any, value: Any, classes: Classes) -> bool:
     """A part that has no stored form may come back as an equal instance of the annotated base class."""
     with contextlib.suppress(Unsupported):
         return _text(copy, classes) == _text(value, classes)
-    if fields_of(type(value)) is not None:
+    if fields_of(type(value)) is not None and type(copy) is not tuple:
         return type(copy) is type(value) and _is_same(_state(copy), _state(value), classes)
     if not isinstance(value, type(copy)):
         return False

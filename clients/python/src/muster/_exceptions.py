@@ -45,7 +45,7 @@ def take_apart(error: BaseException, is_storable: Callable[[Any], bool]) -> Part
 def put_together(parts: Parts, classes: Classes) -> BaseException | None:
     """If the class is not loaded, or needs an omitted attribute, a subclass of the loaded classes stands in for it."""
     names = parts.get("classes", ())
-    found = [_find(module, name, classes) for module, name in names]
+    found = [_find(names[index:], classes) for index in range(len(names))]
     loaded: list[Any] = [kind for kind in found if isinstance(kind, type) and issubclass(kind, BaseException)]
     attempts: list[Callable[[], type]] = [lambda: loaded[0]] if loaded and loaded[0] is found[0] else []
     attempts += [functools.partial(_stand_in, *names[0], tuple(loaded[index:])) for index in range(len(loaded))]
@@ -81,9 +81,15 @@ def _stand_in(module: str, name: str, bases: tuple[type, ...]) -> type:
     return type(name.rpartition(".")[2], (_StandIn, *bases), {"__module__": module, "__qualname__": name})
 
 
-def _find(module: str, name: str, classes: Classes) -> type | None:
-    if (found := classes.find(f"{module}:{name}")) is not None or LOCAL not in name:
-        return found
+def _find(names: list[list[str]], classes: Classes) -> type | None:
+    """`names`: the class, and those that follow it in the order of its bases."""
+    module, name = names[0]
+    if (found := classes.find(f"{module}:{name}")) is not None:
+        # Unrelated exceptions often share a name, so one that has moved must have kept its bases too.
+        has_bases = {base.__name__ for base in found.__mro__[:-1]} <= {each.rpartition(".")[2] for _, each in names}
+        return found if has_bases or found is imported(module, name) else None
+    if LOCAL not in name:
+        return None
     matches = {kind for kind in _subclasses(BaseException) if name_of(kind) == f"{module}:{name}"}
     return matches.pop() if len(matches) == 1 else None
 
