@@ -13,7 +13,7 @@ from collections.abc import Callable
 from datetime import date, datetime, timedelta, timezone
 from functools import cached_property
 from pathlib import Path
-from typing import Annotated, Any, Literal, TypedDict
+from typing import Annotated, Any, Literal, TypedDict, cast
 
 import httpx
 import openai
@@ -103,7 +103,7 @@ class Cart:
         (dict[str, Any], Approved("yes"), {"reason": "yes"}),
         (dict[str, int], defaultdict(lambda: 0, a=1), {"a": 1}),
         (str, uuid.UUID(int=1), str(uuid.UUID(int=1))),
-        (list[tuple[int]], [namedtuple("Row", "id")(1)], [(1,)]),
+        (list[tuple[int]], [cast(Any, namedtuple("Row", "id"))(1)], [(1,)]),
         (Color, "red", Color.RED),
         (int, 2.0, 2),
     ],
