@@ -3,7 +3,7 @@
 
 import { notifyLater } from '../../base/async/notify-later.js';
 import { StoreUnavailable } from '../../base/errors/errors.js';
-import { agentOf } from '../../base/instances.js';
+import { agentOf, OVER_HTTP } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { MemoryRegistryWorld } from '../registry/memory-world.js';
 import { victimOf } from './rules.js';
@@ -213,6 +213,7 @@ export class MemoryLockWorld implements TaskLocks {
     const { leases, owners } = this.registry;
     const lease = leases.get(instance);
     if (owners.has(instance) && (lease === undefined || lease.condemned !== undefined)) return false;
+    if (instance.startsWith(OVER_HTTP) && lease?.condemned !== undefined) return false;
     leases.set(instance, { endsAt: this.now + leaseMs });
     return true;
   }

@@ -181,6 +181,12 @@ export function testLockStore(make: () => Promise<LockStoreWorld>): void {
       expect(await bob.states()).toEqual(['held']);
     });
 
+    it('a waiting request does not revive an HTTP agent that has left the registry', async () => {
+      await world.store.poll('http:ann-aaaaaa', LEASE, []);
+      await world.giveUp('http:ann-aaaaaa', 'lease_expired');
+      expect(await world.store.poll('http:ann-aaaaaa', LEASE, [])).toMatchObject({ alive: false });
+    });
+
     it('gets no lock as an agent that was declared dead, until it rejoins', async () => {
       await world.join('ann-aaaaaa');
       await ann.ask('db:orders');
