@@ -18,6 +18,10 @@ export function agentOf(instance: string): string {
   return own.replace(/-[a-z0-9]{6}$/, '');
 }
 
+export function isHttpInstanceOf(instance: string | undefined, agent: string): instance is string {
+  return instance?.startsWith(OVER_HTTP) === true && agentOf(instance) === agent;
+}
+
 /**
  * Whether the instance holds a Redis connection, whose loss reveals a dead process. Other instances have only their
  * lease.

@@ -157,6 +157,21 @@ it('compensates with retries of `undo`, although that task does not match the sc
   for (let sent = 0; sent < 2; sent++) expect(await report(failure, { output: null })).toEqual({ undone: ['book'] });
 });
 
+it('after a cancellation, records a running step only for the process and the attempt that began it', async () => {
+  const { agent: instance } = (await client.task(held.id))!;
+  const undoable = { ...book, undo: true };
+  const [{ ticket }] = (await turn(1, { reports_interrupted: true, steps: [undoable] })).run;
+  await client.cancel(held.id);
+  const steps = [{ ...undoable, ticket, outcome: { output: 7 } }];
+  const late = { turn: 2, instance, steps, end: { as: 'interrupted' } };
+  expect(await post('steps', late, 'bob')).toMatchObject({ code: 'LEASE_LOST' });
+  for (const other of [{ token: held.token - 1 }, { instance: `${instance!.slice(0, -6)}zzzzzz` }])
+    expect(await post('steps', { ...late, ...other })).toEqual({});
+  expect(await client.workflows.steps(held.id)).toEqual([]);
+  for (const turn of [3, 4]) expect(await post('steps', { ...late, turn })).toEqual({});
+  expect(await client.workflows.steps(held.id)).toMatchObject([{ name: 'book', output: 7 }]);
+});
+
 it('keeps the first result of an effect', async () => {
   expect(await post('once', { key: 'mail' })).toEqual({ idempotency_key: `${held.id}/mail` });
   for (const output of [null, 'second', undefined])

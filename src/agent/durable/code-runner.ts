@@ -81,8 +81,8 @@ export class CodeRunner {
     const undo = step.undo !== undefined || undefined;
     if ((undo || step.recordsStart) && step.beganAt === undefined) {
       if (undo) await this.#deps.beforeUndoable();
-      const target = host.client.instance.id;
-      await history.append([{ kind: 'wait', step: name, for: 'step', at, target, undo }]);
+      const runner = host.runner ?? { target: host.client.instance.id };
+      await history.append([{ kind: 'wait', step: name, for: 'step', at, ...runner, undo }]);
       if (host.signal.aborted) return this.#withdraw(step);
     }
     const run = (): Promise<void> =>

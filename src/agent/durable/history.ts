@@ -74,8 +74,7 @@ export class History {
     const { instance } = client;
     const creates = { type: capability, hasTask: true, ifExists: 'write', isHidden: !isWorkflow } as const;
     let wasDead = false;
-    // A request that is delivered twice has one turn number. The random part keeps its writes from passing as repeats.
-    let batch = host.turn === undefined ? 0 : Math.floor((host.turn + instance.ports.random() / 2) * BATCHES_PER_TURN);
+    let batch = firstBatch(host);
     const fence = () => (host.turn === undefined ? { token } : { token, batch: ++batch });
     const opened = await throughOutages(instance, signal, async () => {
       const taken = await writeOwn(instance, id, task, { creates, ...fence() });
@@ -102,6 +101,17 @@ export class History {
     const found = await throughOutages(instance, host.signal, () => instance.ports.workflows.find(id));
     if (found === undefined) return undefined;
     const history = new History(host, found, undefined);
+    await history.#readNew();
+    return history;
+  }
+
+  /** For a turn after the end of its attempt. undefined: there is no history, or a later attempt has taken it over. */
+  static async ofPastAttempt(host: Host): Promise<History | undefined> {
+    const { instance } = host.client;
+    const found = await throughOutages(instance, host.signal, () => instance.ports.workflows.find(host.id));
+    if (found?.token !== host.token) return undefined;
+    const history = new History(host, found, host.token);
+    history.#batch = firstBatch(host);
     await history.#readNew();
     return history;
   }
@@ -305,6 +315,10 @@ export class History {
     return why;
   }
 }
+
+/** A request that is delivered twice has one turn number. The random part keeps its writes from passing as repeats. */
+const firstBatch = ({ turn, client }: Host): number =>
+  turn === undefined ? 0 : Math.floor((turn + client.instance.ports.random() / 2) * BATCHES_PER_TURN);
 
 /** Abandons an attempt that has been superseded, and returns the LEASE_LOST error. */
 export function lose(host: Host): Error {

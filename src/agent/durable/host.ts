@@ -42,6 +42,8 @@ export interface Host {
    * number fences the earlier turns.
    */
   readonly turn?: number | undefined;
+  /** Set if that agent reports the code that outlasts its attempt. These fields of WaitEntry then name the agent. */
+  readonly runner?: { readonly target: string; readonly attempt: number } | undefined;
   /** Set with `turn`: when the attempt started, in Unix ms by the clock of the task store. */
   readonly grantedAt?: number | undefined;
   readonly agent: string;

@@ -6,7 +6,7 @@ import type { z } from 'zod';
 import { inBackground } from '../../base/async/service.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { RetryAdvice } from '../../base/errors/retry-advice.js';
-import { agentOf, OVER_HTTP } from '../../base/instances.js';
+import { agentOf, isHttpInstanceOf, OVER_HTTP } from '../../base/instances.js';
 import { agentName } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Artifact, ArtifactOptions } from '../../features/artifacts/contract.js';
@@ -414,10 +414,6 @@ export class HttpAgents {
     if (own !== undefined && own !== record.instance) throw AgentReplaced(id);
     return record;
   }
-}
-
-function isHttpInstanceOf(instance: string | undefined, agent: string): instance is string {
-  return instance?.startsWith(OVER_HTTP) === true && agentOf(instance) === agent;
 }
 
 function isOwn(holder: string | undefined, { agent, instance }: AttemptRef): holder is string {

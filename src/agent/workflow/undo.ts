@@ -157,8 +157,9 @@ class Compensation {
     const target = wait.target!;
     if (wait.for === 'step') {
       const agent = await this.#call(() => ports.agents.find(agentOf(target), target));
-      if (agent?.instance === target && agent.status !== 'offline' && sinceMs < MAX_RUNNING_MS)
-        return { isRunning: true };
+      const { token } = this.#history.workflow;
+      const mayReport = agent?.instance === target && agent.status !== 'offline' && (wait.attempt ?? token) === token;
+      if (mayReport && sinceMs < MAX_RUNNING_MS) return { isRunning: true };
       await this.#runAgain(wait);
       return undefined;
     }
@@ -255,7 +256,7 @@ class Compensation {
 }
 
 /** A step whose result cannot be stored has failed, but it has taken effect too. */
-function undoableEnd(name: string, result: unknown): StepEnd {
+export function undoableEnd(name: string, result: unknown): StepEnd {
   try {
     return { ...encodeValue(result, `The result of step '${name}'`), undo: true };
   } catch (error) {

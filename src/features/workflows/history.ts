@@ -88,6 +88,8 @@ export interface WaitEntry {
   readonly until?: number;
   /** The id of the task or vote, the key of the approval, or the instance that runs the code. */
   readonly target?: string;
+  /** For code that an HTTP agent runs: the token of the attempt. Its end is recorded only until another takes over. */
+  readonly attempt?: number;
   /** For an event: it is the next message of this inbox. */
   readonly inbox?: string;
   /** For an event: the caller of the task may send it, as the answer to this question. */

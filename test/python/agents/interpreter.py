@@ -4,6 +4,7 @@ import asyncio
 import json
 import logging
 import os
+import signal
 import sqlite3
 import threading
 from collections import Counter, defaultdict
@@ -19,6 +20,8 @@ from muster import Agent, Context, Flow, MusterError, Retry, SyncContext, WaitTi
 
 agent = Agent("interpreter", concurrency=50)
 failures: Counter[str] = Counter()
+unblocked = threading.Event()
+signal.signal(signal.SIGUSR1, lambda *_: unblocked.set())
 
 
 class Broken(Exception):
@@ -90,7 +93,7 @@ class Interpreter:
         self.counters: dict[str, int] = {}
 
     def report(self, what: str, value: object) -> None:
-        print(json.dumps({"id": self.id, "what": what, "value": value}), flush=True)
+        print(json.dumps({"id": self.id, "what": what, "value": value}) + "\n", end="", flush=True)
 
     async def code(self, node: dict[str, Any]) -> Any:
         name, key = node["name"], self.context.idempotency_key
@@ -105,6 +108,11 @@ class Interpreter:
         if "more" in node:
             return {"id": name, "more": threading.Lock() if node["more"] == "unstorable" else "x" * node["more"]}
         return VALUES[node["typed"] % len(VALUES)] if "typed" in node else name
+
+    def blocking(self, node: dict[str, Any]) -> Any:
+        self.report("run", node["name"])
+        unblocked.wait()
+        return {"id": node["name"], "more": "x" * node.get("more", 0)}
 
     async def run(self, node: dict[str, Any]) -> Any:
         op, parts = node["op"], node.get("of", [])
@@ -172,7 +180,7 @@ class Interpreter:
             return await (context.once(name, self.code, node) if op == "step" else context.subtask(name, capability, input))
         if op == "step":
             retry = Retry(max_attempts=node["attempts"], base=0.02) if "attempts" in node else None
-            return await flow.step(name, self.code, node, retry=retry, undo=undo)
+            return await flow.step(name, self.blocking if node.get("blocks") else self.code, node, retry=retry, undo=undo)
         if op == "spend":
             await flow.step(name, lambda: context.spend(usd=1))
             return name

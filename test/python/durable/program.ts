@@ -12,6 +12,8 @@ export type Program =
       undo?: true;
       hangs?: true;
       emits?: true;
+      /** Python only: its code runs in a thread, which waits for the agent to receive SIGUSR1. */
+      blocks?: true;
       /** Its result is `{ id: name, more }`, where `more` is a string of this length, or cannot be stored. */
       more?: number | 'unstorable';
       /** Python only: its result is the value with this number among those that JSON lacks, and is shown by repr(). */

@@ -70,6 +70,11 @@ export class Stage {
     return stage;
   }
 
+  /** Lets the steps with `blocks` return. */
+  unblock(): void {
+    this.#agents.at(-1)!.signal('SIGUSR1');
+  }
+
   async kill(): Promise<void> {
     await this.#agents.at(-1)?.kill();
   }

@@ -93,6 +93,32 @@ describe('behind a proxy that accepts 1 MB', () => {
     expect(stage.reported(dead, 'run')).toEqual(['huge', 'a', 'b']);
   });
 
+  it('threads that return after a cancellation are undone and not repeated', async () => {
+    const blocked = [0, 600_000, 600_000, 2_000_000].map((more, i) =>
+      step(`b ${i}`, { undo: true, blocks: true, more }),
+    );
+    const flow = await start(seq(step('a', { undo: true }), all(...blocked, step('c', { undo: true, ms: 2000 }))));
+    const count = (what: 'run' | 'undo', least: number) =>
+      eventually(
+        () => stage.reported(flow, what),
+        ({ length }) => length >= least,
+      );
+    await count('run', 6);
+    await client().cancel(flow.id);
+    await stage.reaches({ id: `${flow.id}.undo-1` }, 'suspended');
+    expect(stage.reported(flow, 'undo')).toEqual([]);
+    stage.unblock();
+    const names = ['a', 'b 0', 'b 1', 'b 2', 'b 3', 'c'];
+    expect((await count('undo', 6)).toSorted()).toEqual(names);
+    expect(stage.reported(flow, 'undo').at(-1)).toBe('a');
+    expect(
+      stage
+        .reported(flow, 'run')
+        .filter((name) => name !== 'c')
+        .sort(),
+    ).toEqual(names.slice(0, -1));
+  });
+
   it('the tasks of a workflow that returns without awaiting them are all submitted', async () => {
     const flow = await start(first(counters, ...numbered('page', 30).map((name) => task(name, { bytes: 100_000 }))));
     await result(flow);

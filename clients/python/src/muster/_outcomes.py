@@ -22,6 +22,10 @@ def outcome_of(error: BaseException, code: Code) -> Json:
     return failure
 
 
+def has_returned(outcome: Json) -> bool:
+    return "output" in outcome or "partial" in outcome
+
+
 def instead_of(outcome: Json, code: Code, refusal: MusterError) -> Json | None:
     """A smaller outcome in place of one that the API has refused. None if there is none."""
     if "output" in outcome:

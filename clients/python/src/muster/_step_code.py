@@ -6,7 +6,7 @@ import inspect
 import json
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, get_args, get_origin
 
 from ._attempt import Attempt
@@ -23,6 +23,16 @@ running_step: ContextVar[str | None] = ContextVar("muster.running_step", default
 """The name of the workflow step whose code runs."""
 
 
+@dataclass
+class LastCall:
+    """A thread returns even if its call is cancelled."""
+
+    task: "asyncio.Task[Any] | None" = None
+    """It ends when the function has."""
+    result: list[Any] = field(default_factory=list)
+    """Empty unless the function has returned."""
+
+
 @dataclass(frozen=True)
 class Code:
     """A function with its arguments. `name` is that of its step."""
@@ -34,6 +44,7 @@ class Code:
     has_result: bool = True
     thread: Jobs | None = None
     """The thread in which a `def` runs. Default: any other than that of the event loop."""
+    last: LastCall = field(default_factory=LastCall, compare=False)
 
     async def run(self, attempt: Attempt, key: str, scope: str = "step") -> Any:
         """Returns the result as JSON. The chunks that the function emits count only if it returns."""
@@ -45,7 +56,7 @@ class Code:
                 result = await self._call_in_time()
                 if not self.has_result:
                     return None
-                returned.append(encode(result, f"The result of step '{self.name}'", self.result_type, self.near))
+                returned.append(self.write(result))
             return returned[0]
         except MusterError as refusal:
             if not returned or scope != "step":
@@ -70,9 +81,16 @@ class Code:
         raise TaskTimeout(f"Step '{self.name}' exceeded its time limit of {self.timeout:g} s.")
 
     async def _call(self) -> Any:
-        bound = functools.partial(self.function, *self.args)
-        result = bound() if inspect.iscoroutinefunction(self.function) else await in_thread(bound, self.thread)
-        return await result if inspect.isawaitable(result) else result
+        def keep(result: Any) -> Any:
+            self.last.result = [] if inspect.isawaitable(result) else [result]
+            return result
+
+        def call() -> Any:
+            return keep(self.function(*self.args))
+
+        self.last.task = asyncio.current_task()
+        result = call() if inspect.iscoroutinefunction(self.function) else await in_thread(call, self.thread)
+        return keep(await result) if inspect.isawaitable(result) else result
 
     @functools.cached_property
     def result_type(self) -> Any:
@@ -84,6 +102,10 @@ class Code:
     def near(self) -> Sequence[object]:
         """What leads to the classes of its result or exception."""
         return (self.function, *self.args)
+
+    def write(self, result: Any) -> Any:
+        """The stored form of a result. Raises UnrecordableResult."""
+        return encode(result, f"The result of step '{self.name}'", self.result_type, self.near)
 
     def read(self, output: Any) -> Any:
         """A new copy of the result that run() has recorded."""

@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 from ._attempt import Attempt
 from ._current import current
 from ._failure import failure_of
+from ._interrupted import report_when_ended
 from ._json import present
 from ._listing import MAX_OPEN
 from ._loop import ObservedTask, Observer, observer
@@ -190,6 +191,8 @@ class Steps:
             return result
         finally:
             self.close()
+            if undoable := [step for step in self._open.values() if step.code and step.undo]:
+                report_when_ended(self._turns, undoable)
 
     async def _own(self, code: Awaitable[T]) -> T:
         current.set(self)
@@ -312,6 +315,7 @@ class Steps:
             step.raised, outcome = error, outcome_of(error, step.code)
         step.command = {**step.command, "outcome": outcome}
         step.running = None
+        step.code.last.result.clear()
         self._news.set()
 
     async def _replay(self) -> None:

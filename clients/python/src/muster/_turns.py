@@ -31,6 +31,7 @@ class Turns:
         self._lag = 1
         """A turn states the changes of this many turns, since several API processes may take turns."""
         self._whole_until = 0
+        self._is_past = False
         self._unknown: set[str] = set()
         """The fields that the API has not known."""
 
@@ -47,6 +48,8 @@ class Turns:
             self.number += 1
             is_whole = "since" in self._unknown
             listed = self._list_whole() if is_whole else self._listing.changes(self._since(is_last), self.number)
+            if not is_whole and self._versions is not None:
+                listed["reports_interrupted"] = True
             try:
                 answer = await self.call(
                     "steps", {**report, **listed, **present(turn=self.number, versions=self._versions)}
@@ -73,6 +76,12 @@ class Turns:
                 if not (is_last and "needs" in answer):
                     return answer
 
+    async def report_interrupted(self, returned: Iterable[Json]) -> None:
+        """The last request of an attempt, which may be over. `returned`: the steps with `undo` that have returned."""
+        if "since" not in self._unknown:
+            self._is_past = True
+            await self.take([(command, False) for command in returned], {"end": {"as": "interrupted"}})
+
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         """Calls an operation that may end the attempt."""
         attempt = self._attempt
@@ -98,7 +107,7 @@ class Turns:
         while True:
             known = {key: value for key, value in body.items() if key not in self._unknown}
             try:
-                answer: Json = await attempt.call(verb, known, wait=_MAX_WAIT)
+                answer: Json = await attempt.call(verb, known, wait=_MAX_WAIT, even_if_ended=self._is_past)
             except InvalidInput as error:
                 if not (unknown := unknown_fields(error) & _OPTIONAL & known.keys()):
                     raise

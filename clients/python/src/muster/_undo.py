@@ -6,7 +6,7 @@ from typing import Any
 
 from ._current import current
 from ._json import present
-from ._outcomes import outcome_of
+from ._outcomes import has_returned, outcome_of
 from ._step_code import Placeholder
 from ._step_errors import recorded_failure
 from ._steps import Json, Steps
@@ -118,4 +118,4 @@ class Compensation(Steps):
 
 
 def _has_returned_again(call: Json) -> bool:
-    return call["action"] == "run" and not call["outcome"].keys().isdisjoint({"output", "partial"})
+    return call["action"] == "run" and has_returned(call["outcome"])

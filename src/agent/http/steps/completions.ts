@@ -23,6 +23,8 @@ export function thrownBy(failure: Failure): Error {
   });
 }
 
+export const hasReturned = (outcome: Outcome): boolean => !('error' in outcome) || outcome.partial !== undefined;
+
 /** What an SDK agent's code would have returned. Throws what it would have thrown. */
 export function resultOf(outcome: Outcome): unknown {
   if (!('error' in outcome)) return outcome.output;

@@ -167,9 +167,15 @@ export const turnFields = {
     description: 'wait: respond when there is news, or the task is idle. suspend: the same, but suspend an idle task.',
   }),
   stopping: stopping.optional(),
+  reports_interrupted: z.boolean().optional().meta({
+    description: "True if the agent sends the end 'interrupted'. Compensation then waits for its running steps.",
+  }),
   end: z
     .discriminatedUnion('as', [
       z.strictObject({ as: z.literal('returned') }),
+      z.strictObject({ as: z.literal('interrupted') }).meta({
+        description: 'The attempt is over, and all its code has ended. `steps`: those with `undo` that have returned.',
+      }),
       z.strictObject({
         as: z.literal('threw'),
         failure,

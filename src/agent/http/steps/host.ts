@@ -2,6 +2,7 @@
 
 import { inBackground } from '../../../base/async/service.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
+import { isHttpInstanceOf } from '../../../base/instances.js';
 import type { Await } from '../../../base/waiting.js';
 import type { Client } from '../../../client/client.js';
 import { failureOf } from '../../../features/tasks/attempts/settle.js';
@@ -37,6 +38,8 @@ export class RemoteHost implements Host {
   readonly token: number;
   readonly attempt: number;
   readonly agent: string;
+  /** The instance of the agent. */
+  readonly holder: string;
   readonly capability: string;
   readonly traceparent: string;
   readonly root: string;
@@ -51,6 +54,7 @@ export class RemoteHost implements Host {
   readonly budget: BudgetPolicy | undefined;
   readonly waitsWithClient = false;
   turn: number | undefined;
+  runner: Host['runner'];
   stop: Stop | undefined;
   untrusted: Untrusted | undefined;
   workGuard: WorkGuard | undefined;
@@ -73,6 +77,16 @@ export class RemoteHost implements Host {
     return new RemoteHost(request, running, JSON.parse(body) as TaskMessage);
   }
 
+  /** For an attempt that may have ended. The caller must check that it was this agent's. Rejects with LEASE_LOST. */
+  static async ofPastAttempt(request: HostRequest): Promise<RemoteHost> {
+    const { task: id, agent, instance: holder, token } = request.attempt;
+    const { tasks } = request.client.instance.ports;
+    const [task, body] = await Promise.all([tasks.find(id), tasks.body(id)]);
+    if (task === undefined || body === undefined || !isHttpInstanceOf(holder, agent)) throw LeaseLost(id);
+    const settle = () => Promise.reject(LeaseLost(id));
+    return new RemoteHost(request, { task, holder, token, settle }, JSON.parse(body) as TaskMessage);
+  }
+
   private constructor({ client, attempt, origin }: HostRequest, running: HttpAttempt, message: TaskMessage) {
     const { task, settle } = running;
     const { id, traceparent = '', root = task.run } = task;
@@ -82,6 +96,7 @@ export class RemoteHost implements Host {
     this.token = token;
     this.attempt = task.attempt;
     this.agent = attempt.agent;
+    this.holder = running.holder;
     this.capability = task.capability;
     this.traceparent = traceparent;
     this.root = root;

@@ -18,6 +18,7 @@ import { Commands } from './commands.js';
 import { completionOf, replayable, stepError, thrownBy } from './completions.js';
 import type { Command, TurnRequest, TurnResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
+import { recordInterrupted } from './interrupted.js';
 import { StepNames } from './names.js';
 import { openSteps } from './open-steps.js';
 import { RemoteCode } from './remote-code.js';
@@ -27,6 +28,7 @@ const MAX_WAIT_MS = 20_000;
 
 /** Rejects with LEASE_LOST. */
 export async function takeTurn(from: HostRequest, request: TurnRequest): Promise<TurnResponse> {
+  if (request.end?.as === 'interrupted') return recordInterrupted(from, request);
   const host = await RemoteHost.open(from);
   const steps = openSteps(from.client.instance, from.attempt, request);
   if (steps === undefined) return { forgotten: true };
@@ -48,6 +50,7 @@ function serveTurn(
 ): Promise<TurnResponse> {
   host.turn = request.turn;
   host.setStopping(request.stopping);
+  if (request.reports_interrupted) host.runner = { target: host.holder, attempt: host.token };
   if (request.mode === 'suspend') host.stopLingering();
   const { versions, steps, received, end } = request;
   const isFirst = steps.length === 0 && received === undefined && end === undefined;
@@ -173,7 +176,7 @@ class Turn {
         steps.flatMap(({ kind, name }) => (kind === 'refused' && waits.has(name) ? name : [])),
       );
       if (end === undefined) return await this.#continue(disconnected);
-      return await (end.as === 'returned' ? this.#returned() : this.#threw(end));
+      return await (end.as === 'threw' ? this.#threw(end) : this.#returned());
     } finally {
       await this.#stop();
       await this.#tickets?.released();

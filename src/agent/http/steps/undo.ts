@@ -8,8 +8,8 @@ import { handOverIfDue } from '../../durable/hand-over.js';
 import { planRetry, type Ran, type Tries } from '../../durable/run-code.js';
 import { codeFor } from '../../workflow/run.js';
 import { type FindUndoable, type Undoable, undoSteps } from '../../workflow/undo.js';
-import { completionOf, completionsAfter, firstPage, resultOf, thrownBy } from './completions.js';
-import type { UndoRequest, UndoResponse } from './contract.js';
+import { completionOf, completionsAfter, firstPage, hasReturned, resultOf, thrownBy } from './completions.js';
+import type { Failure, UndoRequest, UndoResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { StepNames } from './names.js';
 
@@ -95,8 +95,8 @@ async function outcomeOf(
   for (const { action, name, outcome } of outcomes) {
     if (action !== call.action || name !== call.name) continue;
     const attempts = next.tries.attempts + 1;
-    if (!('error' in outcome) || outcome.partial !== undefined) return { attempts, value: resultOf(outcome) };
-    const error = thrownBy(outcome);
+    if (hasReturned(outcome)) return { attempts, value: resultOf(outcome) };
+    const error = thrownBy(outcome as Failure);
     next = await planRetry(host.client.instance, error, policy, next.tries);
     if (next === undefined) return { attempts, error };
   }
