@@ -20,6 +20,8 @@ import type { Answer, ModelRequest, NamedModel, Part } from './protocol.js';
 import { loweredCap, Meter } from './quote.js';
 import type { Begin, Begun, Described, End, Ended, ReportedUsage } from './remote-contract.js';
 
+class WouldSuspend extends Error {}
+
 /** Rejects with BUDGET_SPENT, PRICE_UNKNOWN, SUSPENDED or LEASE_LOST. */
 export async function beginCall(
   instance: Instance,
@@ -35,12 +37,16 @@ export async function beginCall(
 
   const meter = meterOf(instance, task, call, call.default_output_tokens);
   const { fit, amounts, most, cap, uncapped } = meter.quote(tightest(await findBudgets(budgets, spenderOf(task))));
-  const wish = { key: call.key, amounts, most, waitMs: call.wait_seconds * 1000 };
-  const isGranted = await agents.reserve(attempt, wish, signal).catch((error) => {
+  const drain = call.may_suspend ? undefined : () => Promise.reject(new WouldSuspend());
+  let isGranted = false;
+  try {
+    const waitMs = call.wait_seconds * 1000;
+    isGranted = await agents.reserve(attempt, { key: call.key, amounts, most, waitMs, drain }, signal);
+  } catch (error) {
+    if (error instanceof WouldSuspend) return { granted: false, would_suspend: true };
     // Other calls have used the budget since the quote. The next quote may fit, with a shorter answer.
     if (fit === 'none' || propertyOf(error, 'code') !== 'BUDGET_SPENT') throw error;
-    return false;
-  });
+  }
   if (isGranted && !meter.isOutdated) return { granted: true, max_output_tokens: cap, uncapped };
   if (isGranted) await agents.releaseReservation(attempt, call.key);
   return { granted: false };

@@ -49,11 +49,16 @@ const described = z.strictObject({
 });
 
 export const begin = described.extend({
+  may_suspend: z.boolean().default(true).meta({ description: 'False while other steps may be running.' }),
   default_output_tokens: limit.meta({ description: 'From the end of a try whose limit the provider rejected.' }),
   wait_seconds: z.number().min(0).max(55).default(30).meta({ description: 'How long to wait for other reservations.' }),
 });
 
 export const begun = z.strictObject({
+  would_suspend: z
+    .boolean()
+    .optional()
+    .meta({ description: 'Let the other steps finish, and then set `may_suspend`.' }),
   granted: z.boolean().meta({ description: 'If false, do not call the model: repeat the request.' }),
   paused_seconds: z
     .number()

@@ -5,6 +5,7 @@ import {
   handOffResponse,
   onceFields,
   onceResponse,
+  outlineResponse,
   turnFields,
   turnResponse,
   undoFields,
@@ -45,6 +46,7 @@ const requestOf = ({ client, origin, signal }: Caller, given: Given): HostReques
 // The engine is loaded on first use, since most API processes never need it.
 const turns = () => require('../agent/http/steps/turn.js') as typeof import('../agent/http/steps/turn.js');
 const compensation = () => require('../agent/http/steps/undo.js') as typeof import('../agent/http/steps/undo.js');
+const outlines = () => require('../agent/http/steps/outline.js') as typeof import('../agent/http/steps/outline.js');
 const effects = () => require('../agent/http/steps/effects.js') as typeof import('../agent/http/steps/effects.js');
 
 const takeTurn = operation({
@@ -70,6 +72,17 @@ const continueUndo = operation({
   output: gives('UndoAction', undoResponse),
   answer: 'What the code must do next.',
   run: (caller, given) => compensation().continueUndo(requestOf(caller, given), given),
+});
+
+const outlineSteps = operation({
+  ...ofAttempt,
+  id: 'outlineSteps',
+  path: 'POST /agents/{agent_id}/tasks/{task_id}/outline',
+  summary: 'List the recorded steps of an attempt, without their results',
+  input: takes('OutlineRequest', fence.extend({})),
+  output: gives('Outline', outlineResponse),
+  answer: 'The steps that have ended or are waiting, in the order of the history.',
+  run: (caller, given) => outlines().outline(requestOf(caller, given)),
 });
 
 const recordEffect = operation({
@@ -113,4 +126,4 @@ const handOffAttempt = operation({
   },
 });
 
-export const operations = [takeTurn, continueUndo, recordEffect, handOffAttempt];
+export const operations = [takeTurn, continueUndo, outlineSteps, recordEffect, handOffAttempt];

@@ -182,6 +182,7 @@ describe('objects of an agent', () => {
     settleReservation: { token: 1, key: 'a', used: {} },
     lendSlots: { token: 1, lend: true },
     releaseReservation: { token: 1, key: 'a' },
+    outlineSteps: { token: 1 },
     beginModelCall: {
       token: 1,
       key: 'a',

@@ -503,7 +503,10 @@ describe('every operation', () => {
     expect((await say('reserveBudget', held, { key: 'a', amounts: { usd: 1 } })).body).toEqual({ granted: true });
     expect((await say('releaseReservation', held, { key: 'a' })).status).toBe(204);
     expect((await say('settleReservation', held, { key: 'a', used: { usd: 1 } })).body).toEqual({ left: { usd: 3 } });
+    expect((await say('outlineSteps', held, {})).body.steps).toEqual([]);
     const modelCall = { key: 'b', model: { provider: 'openai', name: 'gpt-4o' }, prompt: { sample: 'Hi', bytes: 2 } };
+    const unpriced = { ...modelCall, model: { provider: 'openai', name: 'mystery' } };
+    expect((await say('beginModelCall', held, unpriced)).body.code).toBe('PRICE_UNKNOWN');
     expect((await say('beginModelCall', held, modelCall)).body.granted).toBe(true);
     expect((await say('endModelCall', held, { ...modelCall, usage: { input: 9, output: 1 } })).body.cost.tokens).toBe(
       10,
@@ -1055,6 +1058,7 @@ describe('every error', () => {
     settleReservation: { token: 1, key: 'a', used: { usd: 1 } },
     lendSlots: { token: 1, lend: true },
     releaseReservation: { token: 1, key: 'a' },
+    outlineSteps: { token: 1 },
     beginModelCall: {
       token: 1,
       key: 'a',

@@ -26,6 +26,8 @@ export interface HttpReservation {
   /** For a call whose cost is uncertain: it reserves this much, or else the rest of the budget. */
   readonly most?: Amounts;
   readonly waitMs: number;
+  /** Called before the task is suspended for a larger budget. It may reject instead. */
+  readonly drain?: () => Promise<void>;
 }
 
 export interface HttpUsage {
@@ -45,10 +47,15 @@ interface Report {
 const rootOf = (task: Task): string => task.root ?? task.run;
 const reservationId = (task: Task, token: number, key: string): string => `${task.id}:${token}:${key}`;
 
-export function budgetPolicyFor(instance: Instance, { task, token, holder }: LockingAttempt): BudgetPolicy {
+export function budgetPolicyFor(
+  instance: Instance,
+  { task, token, holder }: LockingAttempt,
+  drain?: () => Promise<void>,
+): BudgetPolicy {
   const { tasks } = instance.ports;
   return new BudgetPolicy({
     instance,
+    drain,
     attempt: { id: task.id, token, root: rootOf(task), tenant: task.tenant },
     lineage: async () => JSON.parse((await tasks.body(task.id)) ?? '{}') as TaskMessage,
     checkRunning: async () => {
@@ -88,7 +95,7 @@ export class HttpBudgets {
     const { clock } = this.#instance.ports;
     const { task, token, holder } = attempt;
     const until = clock.monotonic() + request.waitMs;
-    const answer = await budgetPolicyFor(this.#instance, attempt).reserve({
+    const answer = await budgetPolicyFor(this.#instance, attempt, request.drain).reserve({
       id: reservationId(task, token, request.key),
       holder,
       needed: request.amounts,

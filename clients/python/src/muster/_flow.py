@@ -190,7 +190,7 @@ class Flow:
         return self._steps.output_of(completion)
 
     def _unique(self, name: str) -> str:
-        if _checked(name) in self._names:
+        if _checked(name) in self._names or name in self._steps.begun:
             raise InvalidInput(f"Two steps are named '{name}'. Next: in a loop, add a number to the name.")
         self._names.add(name)
         return name

@@ -11,6 +11,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any, Literal
 
 from ._attempt import Attempt
+from ._current import current_steps
 from ._failure import failure_of
 from ._json import present
 from ._step_code import not_supported
@@ -112,11 +113,16 @@ class ModelCall:
         if self._attempt.requester is not None:
             return None
         self._call["key"], self._received = uuid.uuid4().hex, 0
-        body = {**self._call, **present(wait_seconds=_WAIT, default_output_tokens=self._lowered)}
+        steps = current_steps()
+        terms = present(wait_seconds=_WAIT, default_output_tokens=self._lowered, may_suspend=steps is None)
+        body = {**self._call, **terms}
         try:
             while not (grant := await self._attempt.call("begin-model-call", body, wait=_WAIT))["granted"]:
                 if "paused_seconds" in grant:
                     raise RateLimited(f"Calls of model '{self._model.name}' are paused.", after=grant["paused_seconds"])
+                if steps is not None and grant.get("would_suspend"):
+                    await steps.drain()
+                    body["may_suspend"] = True
         except asyncio.CancelledError:
             # The API may have granted the request, and the attempt may continue.
             await self._release()
@@ -134,8 +140,8 @@ class ModelCall:
         """Counts a part of the answer, from which the API estimates output that the provider has not reported."""
         self._received += len(text.encode(errors="replace"))
 
-    async def end(self, usage: Usage, *, is_cut_off: bool = False) -> Charge:
-        """Charges an answer. Pass `is_cut_off` if it has reached the limit from begin(): the call then fails."""
+    async def end(self, usage: Usage | None, *, is_cut_off: bool = False) -> Charge:
+        """Charges an answer, unless `usage` is None. One that is cut off fails if the limit came from begin()."""
         if (await self._end(usage, None)).get("lacks_price"):
             raise self._price_unknown()
         if is_cut_off and "uncapped" in self._grant:

@@ -9,7 +9,7 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from ._attempt import Attempt
 from ._current import current
@@ -17,9 +17,9 @@ from ._failure import failure_of
 from ._interrupted import report_when_ended
 from ._json import present
 from ._listing import MAX_OPEN
-from ._loop import ObservedTask, Observer, observer
+from ._loop import ObservedTask, Observer, observer, pause
 from ._outcomes import instead_of, outcome_of
-from ._step_code import Code, idempotency_key, not_supported
+from ._step_code import Code, idempotency_key, not_supported, running_step
 from ._step_errors import causes_of, rebuilt_error
 from ._timers import Timers
 from ._turns import Turns
@@ -48,6 +48,16 @@ class Step:
     raised: BaseException | None = None
 
 
+class Probation(Protocol):
+    """Checks an assumption that a library has made about changed code."""
+
+    def admit(self, name: str, start: Callable[[], None]) -> None:
+        """Calls `start` when the step may start."""
+
+    def conclude(self) -> None:
+        """The code has ended. Fails the attempt and raises if the assumption was wrong."""
+
+
 class Steps:
     """The durable steps of one attempt. `versions` is set for a workflow."""
 
@@ -59,6 +69,9 @@ class Steps:
         """Numbers the calls that have no key."""
         self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         """Concurrent calls of once() with one key run it once. Keys that begin with '#' order other calls."""
+        self.libraries: dict[type, Any] = {}
+        """What integrations keep for this attempt, by its class."""
+        self.probation: Probation | None = None
         self._timers = Timers(self)
         self.observer = Observer(attempt.loop, None if versions is None else self._timers.add)
         self._open: dict[str, Step] = {}
@@ -76,6 +89,7 @@ class Steps:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._driver: asyncio.Task[None] | None = None
         self._holds = 0
+        self._draining: list[str | None] = []
         self._gap = _GAP
         self._is_outrun = False
         self._is_over = False
@@ -99,11 +113,18 @@ class Steps:
                 self._finalize_failures()
             command = {**command, **present(undo=undo and True), "locks": held_locks.get()}
             step = Step(command, self.attempt.loop.create_future(), code, undo, self._received)
-            self.begun[name] = self._open[name] = step
-            self._expected_waits.discard(name)
-            self._news.set()
-            self._start()
+            self.begun[name] = step
+            if self.probation is None:
+                self._admit(step)
+            else:
+                self.probation.admit(name, lambda: self._admit(step))
         return asyncio.shield(self.begun[name].completion)
+
+    def _admit(self, step: Step) -> None:
+        self._open[step.command["name"]] = step
+        self._expected_waits.discard(step.command["name"])
+        self._news.set()
+        self._start()
 
     def abandon(self, name: str) -> None:
         """The code no longer waits for this sleep step."""
@@ -157,6 +178,20 @@ class Steps:
         """Whether the code has received a failure that is not final yet."""
         return bool(self._raised_in)
 
+    async def drain(self) -> None:
+        """For code that is about to suspend the task. Waits until other steps are recorded, or are waiting here too."""
+
+        def is_unrecorded(step: Step) -> bool:
+            return step.running is not None or "output" in step.command.get("outcome", ())
+
+        own = running_step.get()
+        self._draining.append(own)
+        try:
+            while any(is_unrecorded(step) for name, step in self._open.items() if name not in self._draining):
+                await pause(0.02)
+        finally:
+            self._draining.remove(own)
+
     def work_under(self, lock: str) -> list["asyncio.Future[Json]"]:
         """The completions of the code and the tasks that are in progress in the section of this lock step."""
         work = (step for step in self._open.values() if step.command["kind"] in ("step", "task"))
@@ -180,7 +215,11 @@ class Steps:
     async def run(self, code: Awaitable[T]) -> T:
         """Runs a handler or a workflow, and records its end."""
         try:
-            result = await self._own(code)
+            try:
+                result = await self._own(code)
+            finally:
+                if self.probation is not None and self.is_running:
+                    self.probation.conclude()
         except Exception as error:
             if self._driver is not None and not self.attempt.aborted.done():
                 await self._threw(error)

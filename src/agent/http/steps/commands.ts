@@ -104,8 +104,10 @@ export class Commands {
     const { host, code } = this.#deps;
     const { name } = command;
     switch (command.kind) {
-      case 'step':
-        return { kind: 'step', name, read, retry: command.retry, ...undoOf(command), ...code.of(command) };
+      case 'step': {
+        const { retry, records_start: recordsStart } = command;
+        return { kind: 'step', name, read, retry, recordsStart, ...undoOf(command), ...code.of(command) };
+      }
       case 'task':
         return this.#task(command);
       case 'sleep': {

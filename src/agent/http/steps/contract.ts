@@ -70,6 +70,10 @@ const command = z.discriminatedUnion('kind', [
   kind('step', {
     retry: retryPolicy.optional(),
     undo,
+    records_start: z
+      .boolean()
+      .optional()
+      .meta({ description: 'The timeline then shows a run that a crash has ended.' }),
     ticket: z
       .string()
       .regex(/^\d{1,15}:\d{1,9}$/)
@@ -288,6 +292,20 @@ export const undoResponse = z.strictObject({
     .meta({ description: 'Compensation is finished. Complete the task with this field.' }),
 });
 export type UndoResponse = z.output<typeof undoResponse>;
+
+export const outlineResponse = z.strictObject({
+  workflow: z.string().meta({ description: 'The task that has these steps.' }),
+  steps: z.array(
+    z.strictObject({
+      name: z.string(),
+      has_ended: z.boolean(),
+      prompt: json.optional().meta({ description: 'For a model call: the field `prompt` of its result.' }),
+    }),
+  ),
+  retry: retryPolicy.meta({ description: 'The retry policy of the task.' }),
+  has_failed: z.boolean().meta({ description: 'An earlier attempt has failed or lost its agent.' }),
+});
+export type Outline = z.output<typeof outlineResponse>;
 
 export const onceFields = {
   key: z.string().min(1).max(128).regex(/^[^#]/, "Keys that begin with '#' are reserved"),

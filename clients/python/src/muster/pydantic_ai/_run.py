@@ -1,0 +1,329 @@
+"""The steps of one run of an agent. They have the names and the results of those of `muster/ai`.
+
+A result also has the field `value`, which the run receives: JSON in a string, since the API would reorder the keys of
+an object and round large integers.
+"""
+
+import asyncio
+import json
+import re
+from collections import Counter
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal, TypedDict
+
+from pydantic_ai import RunContext
+from pydantic_ai.durable_exec import JSON_CODEC, ModelRequestParams, record_durable_unit
+from pydantic_ai.exceptions import (
+    ApprovalRequired,
+    FallbackExceptionGroup,
+    ModelHTTPError,
+    UsageLimitExceeded,
+    UserError,
+)
+from pydantic_ai.messages import ModelResponse, ToolCallPart
+from pydantic_ai.tools import ToolDenied
+
+from .. import _waits
+from .._attempt import Attempt
+from .._failure import failure_of
+from .._json import present
+from .._options import Retry, code_of
+from .._step_code import Code, Placeholder, not_supported
+from .._steps import Json
+from .._time import Duration
+from . import _chunks
+from ._conversations import Conversations, Start, identity_step
+from ._history import BOOKKEEPING
+from ._messages import digest_of, instructions_of, new_messages, schemas_of, shown, shown_answer, text_of
+from ._metered import Try, tries
+
+Body = Callable[[], Awaitable[Any]]
+"""Performs an operation, and returns its result as JSON."""
+
+_NAME_IN_STEP = 32
+
+
+class ApprovalTerms(TypedDict, total=False):
+    """The options of the approvals of one tool."""
+
+    timeout: Duration
+    risk: float
+
+
+@dataclass(frozen=True)
+class Options:
+    retry: Retry | None
+    emit: bool | None
+    changed_prompt: Literal["fail", "reuse"]
+    approvals: Mapping[str, ApprovalTerms]
+
+
+@dataclass(frozen=True)
+class _Record(Code):
+    """Its function returns the result as the history stores it."""
+
+    @property
+    def near(self) -> Sequence[object]:
+        """The classes of HTTP errors with a category have the names of other classes, so a name does not find them."""
+        kinds = [ModelHTTPError]
+        for kind in kinds:
+            kinds.extend(kind.__subclasses__())
+        return kinds
+
+    async def run(self, attempt: Attempt, key: str, scope: str = "step") -> Any:
+        made = []
+
+        async def make() -> None:
+            made.append(await self.function())
+
+        await Code(self.name, make, has_result=False).run(attempt, key, scope)
+        return made[0]
+
+
+class Run:
+    def __init__(self, conversations: Conversations, start: Start, options: Options, *, falls_back: bool) -> None:
+        self._conversations = conversations
+        self._steps = conversations.steps
+        self._start = start
+        self._options = options
+        self._falls_back = falls_back
+        self._conversation: str | None = None
+        self._identifying = asyncio.Lock()
+        self._round = 0
+        self._calls: list[str | None] = []
+        """The ids of the tool calls of the last answer."""
+        self._counts: Counter[str] = Counter()
+        self._instructions = ""
+        self._emits = False
+
+    async def call_model(self, request: ModelRequestParams, is_streamed: bool, body: Body) -> Any:
+        settings, parameters = request.model_settings, request.model_request_parameters
+        instructions, model = instructions_of(request.messages), request.run_context.model.model_name
+        await self._identify([instructions, schemas_of(parameters), settings, model])
+        assert self._conversation is not None
+        self._conversations.require_calls(self._conversation, self._round)
+        self._round += 1
+        position, told = self._position, "" if instructions == self._instructions else instructions
+        emits = is_streamed and self._options.emit is not False
+
+        async def ask() -> Json:
+            made: list[Try] = []
+            token = tries.set(made)
+            try:
+                value = await body()
+            except FallbackExceptionGroup as group:
+                # The step is retried if any of the models may answer later.
+                hopeful = [error for error in group.exceptions if failure_of(error)["retryable"]]
+                if 0 < len(hopeful) < len(group.exceptions):
+                    raise hopeful[0] from hopeful[0].__cause__
+                raise
+            finally:
+                tries.reset(token)
+            response = _response_in(value)
+            if emits:
+                for call in response.tool_calls:
+                    await self._emit(_chunks.tool_input(self._stream_id(call.tool_call_id), call))
+                await self._emit({"type": "finish-step"})
+            outputs = {tool.name for tool in parameters.output_tools}
+            calls_tools = any(call.tool_name not in outputs for call in response.tool_calls)
+            return {
+                **_usage_in(made, response),
+                "prompt": {"all": self._start.messages, "calls_tools": calls_tools},
+                "messages": new_messages(request.messages, told),
+                "answer": shown_answer(response),
+                "value": _packed(value),
+                **present(emitted=emits or None),
+            }
+
+        own = self._options.retry.to_json() if self._options.retry else {}
+        # ModelFallback asks the next model only once the step has failed.
+        retry = None if self._falls_back and not own else {**self._conversations.history.retry, **own}
+        if retry is not None:
+            retry["never_retry"] = [*retry.get("never_retry", ()), *map(code_of, (UserError, UsageLimitExceeded))]
+        record = await self._step(f"model {position}", ask, retry=retry, records_start=True)
+        value = json.loads(record["value"])
+        self._calls = [call.tool_call_id for call in _response_in(value).tool_calls]
+        self._instructions, self._emits = instructions, record.get("emitted", False)
+        return value
+
+    async def call_tool(self, name: str, arguments: Mapping[str, Any], ctx: RunContext[Any], body: Body) -> Any:
+        await self._continue_answer(ctx)
+        id, history = ctx.tool_call_id, self._conversations.history
+        step, approval = self._tool_step(name, id), self._approval_step(self._key(name, id))
+        # A deployment does not release a call from the approval that it has asked for.
+        if approval not in self._steps.begun and history.precedes(approval, step):
+            raise ApprovalRequired
+        # A tool that has asked for an approval itself runs a second time.
+        self._counts[step] += 1
+        if self._counts[step] > 1:
+            step = self._tool_step(name, id, f"#{self._counts[step]}")
+        input, stream_id = shown(arguments), self._stream_id(id)
+        emits = self._emits
+
+        async def call() -> Json:
+            value = await body()
+            output, error = _outcome_of(value)
+            if emits and value["kind"] not in ("approval_required", "call_deferred"):
+                await self._emit(
+                    _chunks.tool_error(stream_id, error) if error else _chunks.tool_output(stream_id, output)
+                )
+            return {"tool": name, "input": input, "output": output, "value": _packed(value)}
+
+        return json.loads((await self._step(step, call, records_start=True))["value"])
+
+    async def approve(self, calls: Sequence[ToolCallPart], ctx: RunContext[Any]) -> dict[str, Any]:
+        """The decisions, by the id of each call."""
+        await self._continue_answer(ctx)
+        decisions = await asyncio.gather(*(self._approve(call) for call in calls))
+        return {call.tool_call_id: decision for call, decision in zip(calls, decisions, strict=True)}
+
+    async def keep(self, what: str, body: Body) -> Any:
+        """Records another operation, such as the listing of a toolset. It may precede the first request."""
+        start = self._start
+        self._counts[what] += 1
+        run = f"{digest_of([start.series, start.messages, what])[:8]} {start.repeats + 1}"
+        name = f"{BOOKKEEPING}{what[:60]} {run}/{self._counts[what]}"
+
+        async def perform() -> Json:
+            return {"value": _packed(await body())}
+
+        return json.loads((await self._step(name, perform))["value"])
+
+    async def _approve(self, call: ToolCallPart) -> bool | ToolDenied:
+        name, id = call.tool_name, call.tool_call_id
+        key, tool = self._key(name, id), self._tool_step(name, id)
+        step = self._approval_step(key)
+        # The tool had started before a deployment made it require an approval.
+        if tool not in self._steps.begun and self._conversations.history.precedes(tool, step):
+            return True
+        if step in self._steps.begun:
+            raise not_supported(
+                f"A call of the tool '{name}' asks for a second approval", "check ctx.tool_call_approved"
+            )
+        terms, stream_id = self._options.approvals.get(name, {}), self._stream_id(id)
+        task = self._conversations.history.workflow
+        question = f"Call {name} with {_packed(_chunks.arguments_of(call))}?"
+        if self._emits:
+            await self._emit(_chunks.approval(stream_id, task, key, "waiting"))
+        decision = await _waits.approve(self._steps, step, key, question, terms.get("risk"), terms.get("timeout"), None)
+        if self._emits:
+            await self._emit(_chunks.approval(stream_id, task, key, decision.outcome))
+        if decision:
+            return True
+        if self._emits:
+            await self._emit({"type": "tool-output-denied", "toolCallId": stream_id})
+        why = "nobody approved it in time" if decision.outcome == "expired" else "a person refused it"
+        return ToolDenied(
+            f"The tool was not called, because {why}{f': {decision.comment}' if decision.comment else '.'}"
+        )
+
+    async def _identify(self, request: Any) -> None:
+        """Finds the conversation when it is first needed."""
+        async with self._identifying:
+            if self._conversation is not None:
+                return
+            digest, reuses = digest_of([self._start.messages, request]), self._options.changed_prompt == "reuse"
+            self._conversation, identity = await self._conversations.resolve(self._start, digest, reuses=reuses)
+
+            async def record() -> Json:
+                return {"prompt": identity}
+
+            await self._step(identity_step(self._conversation), record)
+
+    async def _continue_answer(self, ctx: RunContext[Any]) -> None:
+        """A run may begin with the tool calls at the end of its message history. They form its first round."""
+        if self._round == 0:
+            self._round = 1
+            answers = [message for message in ctx.messages if isinstance(message, ModelResponse)]
+            self._calls = [call.tool_call_id for call in answers[-1].tool_calls] if answers else []
+        await self._identify(None)
+
+    async def _step(self, name: str, body: Callable[[], Awaitable[Json]], **fields: Any) -> Json:
+        has_run = False
+
+        async def run() -> Json:
+            nonlocal has_run
+            has_run = True
+            return await body()
+
+        if name in self._steps.begun:
+            raise not_supported(f"Two steps are named '{name}'", "rename the step that your own code begins")
+        completion = await self._steps.begin(present(kind="step", name=name, **fields), _Record(name, run))
+        record_durable_unit(executed=has_run)
+        record: Json = self._steps.output_of(completion)
+        if isinstance(record, Placeholder):
+            raise not_supported(
+                f"Compensation cannot pass step '{name}', which did not run", "undo later steps manually"
+            )
+        return record
+
+    @property
+    def _position(self) -> str:
+        return f"{self._conversation}" if self._round == 1 else f"{self._conversation}.{self._round}"
+
+    def _place(self, name: str, id: str | None, suffix: str = "") -> str:
+        """A call that the model has not made, such as that of one tool by another, follows those of the answer."""
+        if id not in self._calls:
+            self._calls.append(id)
+        label = re.sub(r"\s", "_", name[:_NAME_IN_STEP])
+        return f"{label}{suffix} {self._position}/{self._calls.index(id) + 1}"
+
+    def _tool_step(self, name: str, id: str | None, suffix: str = "") -> str:
+        return f"tool {self._place(name, id, suffix)}"
+
+    def _key(self, name: str, id: str | None) -> str:
+        return f"approve {self._place(name, id)}"
+
+    def _approval_step(self, key: str) -> str:
+        return f"#approval 1:{key}" if self._steps.versions is None else key
+
+    def _stream_id(self, id: str | None) -> str:
+        return _chunks.stream_id(self._conversations.history.workflow, self._position, id or "")
+
+    async def _emit(self, chunk: Json) -> None:
+        await self._steps.attempt.output.emit(chunk)
+
+
+def _packed(value: Any) -> str:
+    """Escapes only lone surrogates, which UTF-8 cannot represent."""
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace").decode()
+
+
+def _response_in(value: Json) -> ModelResponse:
+    """The result of a streamed request may have the response in a field."""
+    response: ModelResponse = JSON_CODEC.load(ModelResponse, value.get("response", value))
+    return response
+
+
+def _usage_in(made: Sequence[Try], response: ModelResponse) -> Json:
+    """A capability may answer without a request, or through a batch."""
+    cost: Counter[str] = Counter()
+    for each in made:
+        cost.update(each.charge.cost)
+    last = made[-1] if made else None
+    reported = {"input": response.usage.input_tokens, "output": response.usage.output_tokens}
+    reasons = ["preferred", *["fallback"] * len(made)]
+    asked = [
+        {"model": each.model.model_name, "reason": reason, "outcome": each.outcome}
+        for each, reason in zip(made, reasons, strict=False)
+    ]
+    return {
+        "provider": last.model.system if last else response.provider_name or "",
+        "model": last.model.model_name if last else response.model_name or "",
+        "reason": "fallback" if len(made) > 1 else "preferred",
+        "tokens": dict(last.charge.tokens if last else {}) or reported,
+        "cost": {unit: round(amount, 9) for unit, amount in cost.items()},
+        **present(tries=asked if len(made) > 1 else None),
+    }
+
+
+def _outcome_of(value: Json) -> tuple[Any, str | None]:
+    """What people see as the result of a tool call, and the error that the model is told."""
+    if "result" in value:
+        result = value["result"]
+        is_wrapped = isinstance(result, dict) and value["kind"] != "tool_content_result" and "return_value" in result
+        return shown(result["return_value"] if is_wrapped else result), None
+    told = value.get("message") or value.get("errors")
+    error = None if told is None else str(shown(text_of(told)))
+    return {value["kind"]: error or True}, error
