@@ -1006,10 +1006,10 @@ describe('every error', () => {
     for (const { id } of parsing('UNREADABLE_REQUEST'))
       await meets(main.api.url, id, 'UNREADABLE_REQUEST', { body: '{"a":' });
     const { url } = await another({ MUSTER_MAX_PAYLOAD: 10_000 });
-    const large = JSON.stringify('x'.repeat(400_000));
+    const lists: readonly string[] = ['takeTurn', 'continueUndo'];
     for (const { id } of parsing('PAYLOAD_TOO_LARGE'))
       await meets(url, id, 'PAYLOAD_TOO_LARGE', {
-        body: large,
+        body: JSON.stringify('x'.repeat(400_000 + (lists.includes(id) ? 16 * 2 ** 20 : 0))),
         ...(id === 'uploadArtifact' && { headers: { 'content-type': 'application/json' } }),
       });
   });
