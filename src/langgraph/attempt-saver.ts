@@ -3,10 +3,8 @@
 import type { RunnableConfig } from '@langchain/core/runnables';
 import { ERROR, INTERRUPT, RESUME } from '@langchain/langgraph-checkpoint';
 import type { Attempt } from '../agent/attempt/attempt.js';
-import { shortKey } from '../agent/durable/context-steps.js';
+import { openGraphThread } from '../agent/durable/graph-thread.js';
 import { untilStored } from '../base/async/retry-call.js';
-import { GraphChanged } from '../features/graphs/errors.js';
-import { LeaseLost } from '../features/tasks/errors.js';
 import type { GraphSpec } from './invoke.js';
 import type { RecordedAsks } from './recorded-asks.js';
 import { MusterSaver } from './saver.js';
@@ -35,28 +33,8 @@ export class AttemptSaver extends MusterSaver {
   }
 
   /** Takes over the thread from earlier attempts. */
-  async open({ name, version }: GraphSpec): Promise<void> {
-    const { id, effects } = this.#context;
-    const graph = `graph ${name}, version ${version}`;
-    let startedBy = await this.#takeOver(graph);
-    if (!startedBy.startsWith(`graph ${name},`) && (await this.#isHandedOver())) {
-      await this.#takeOver(startedBy);
-      this.#prefix = `#${name} `;
-      startedBy = await effects.once(`#graph:${shortKey(name)}`, () => graph);
-    }
-    if (startedBy !== graph) throw GraphChanged(id, startedBy, graph);
-  }
-
-  /** Resolves to the graph that started the thread. If that is another one, nothing has changed. */
-  async #takeOver(graph: string): Promise<string> {
-    const { id, token, client } = this.#context;
-    const opened = await this.#untilStored(() => client.instance.ports.graphs.open(id, graph, token));
-    if (opened === 'stale') throw LeaseLost(id);
-    return opened === 'open' ? graph : opened.graph;
-  }
-
-  async #isHandedOver(): Promise<boolean> {
-    return (await this.#untilStored(this.#context.handoffs)).some(({ status }) => status === 'accepted');
+  async open(spec: GraphSpec): Promise<void> {
+    this.#prefix = await openGraphThread(this.#context, spec, (call) => this.#untilStored(call));
   }
 
   override async getTuple(config: RunnableConfig): ReturnType<MusterSaver['getTuple']> {

@@ -3,9 +3,7 @@ import { Command, INTERRUPT, type Interrupt, isGraphDrained, isInvalidResume, Ru
 import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
 import type { Attempt } from '../agent/attempt/attempt.js';
 import { onAbort } from '../base/async/on-abort.js';
-import { NotSupported } from '../base/errors/errors.js';
 import { errorMessage } from '../base/errors/record.js';
-import { inputDigest } from '../features/tasks/prepare.js';
 import { AttemptSaver } from './attempt-saver.js';
 import { setHost } from './contexts.js';
 import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
@@ -48,7 +46,6 @@ export class GraphRun {
   async run(input: unknown): Promise<unknown> {
     const context = this.#context;
     await this.#saver.open(this.#spec);
-    await this.#checkInput();
     const off = onAbort(context.stopping, () => this.#control.requestDrain('the agent stops'));
     try {
       const stored = await this.#checkpoint();
@@ -69,18 +66,6 @@ export class GraphRun {
       off();
       await this.#log.flush();
     }
-  }
-
-  /** A graph resumes from its checkpoint, so it would ignore the input of an edited dead letter. */
-  async #checkInput(): Promise<void> {
-    const { effects, message } = this.#context;
-    const digest = inputDigest(message);
-    if ((await effects.once('#graph input', () => digest)) === digest || (await this.#checkpoint()) === undefined)
-      return;
-    throw NotSupported(
-      `Graph '${this.#spec.name}' was started with a different input, and would resume with that input`,
-      'Submit a new task with the edited input, or revert the edit and replay again',
-    );
   }
 
   #checkpoint(): Promise<CheckpointTuple | undefined> {

@@ -18,11 +18,14 @@ import {
 } from '@langchain/langgraph-checkpoint';
 import { InvalidInput, PayloadTooLarge } from '../base/errors/errors.js';
 import { systemRandom } from '../base/time/clock.js';
+import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
+import { givenName, tenantPrefix } from '../features/graphs/names.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint, Token } from '../features/graphs/store.js';
 import { LeaseLost } from '../features/tasks/errors.js';
 import { type Marked, marked } from '../features/tasks/untrusted/caller.js';
 import type { Untrusted } from '../features/tasks/untrusted/contract.js';
+import { tenantName } from '../features/tenants/contract.js';
 
 /**
  * The resolution of a version's random fraction, which keeps two branches from one checkpoint from giving the same
@@ -35,6 +38,15 @@ interface StoredText extends Marked {
   readonly checkpoint: Omit<Checkpoint, 'channel_values'>;
   readonly metadata: CheckpointMetadata;
   readonly parent: string | undefined;
+  /** Absent in a thread that began before tenants had their own. Such a thread remains common to all of them. */
+  readonly isSeparate?: true;
+}
+
+export interface SaverOptions {
+  readonly serde?: SerializerProtocol;
+  /** Whose threads to use outside the tasks of a tenant. In such a task, it is always that tenant. */
+  readonly tenant?: string;
+  readonly token?: number;
 }
 
 type StoredWrite = readonly [channel: string, path: string, value: unknown, untrusted?: Untrusted];
@@ -42,19 +54,55 @@ type StoredWrite = readonly [channel: string, path: string, value: unknown, untr
 export class MusterSaver extends BaseCheckpointSaver<number> {
   readonly #client: Client;
   readonly #token: Token;
+  readonly #ownTenant: string | undefined;
+  /** The threads that were found without `isSeparate`. */
+  readonly #common = new Set<string>();
 
   /**
    * `token` is the fencing token of the task attempt, set by graphCapability(). Writes from earlier attempts are then
    * rejected with LEASE_LOST.
    */
-  constructor(client: Client, options: { readonly serde?: SerializerProtocol; readonly token?: number } = {}) {
+  constructor(client: Client, options: SaverOptions = {}) {
     super(options.serde);
     this.#client = client;
     this.#token = options.token;
+    this.#ownTenant = options.tenant === undefined ? undefined : validate(tenantName, options.tenant, 'The tenant');
   }
 
   get #store(): GraphStore {
     return this.#client.instance.ports.graphs;
+  }
+
+  /** undefined also for the thread of an attempt, which has the id of its task. */
+  get #tenant(): string | undefined {
+    if (this.#token !== undefined) return undefined;
+    const [tenant, own] = [this.#client.marks.tenant, this.#ownTenant];
+    if (tenant === undefined || own === undefined || tenant === own) return tenant ?? own;
+    throw InvalidInput(`The saver of the tenant '${own}'`, `a task of the tenant '${tenant}' cannot use it`);
+  }
+
+  /** The name under which the caller's thread of this name is stored. */
+  async #stored(thread: string): Promise<string> {
+    const tenant = this.#tenant;
+    if (tenant === undefined) return thread;
+    const own = tenantPrefix(tenant) + thread;
+    if ((await this.#store.list(own, { limit: 1 })).length > 0) return own;
+    const found = await this.#store.find(thread, '');
+    if (found === undefined) return own;
+    const task = await this.#client.instance.ports.tasks.find(thread);
+    if (task !== undefined) return task.tenant === tenant ? thread : own;
+    return (await this.#textOf(found)).isSeparate ? own : thread;
+  }
+
+  async #placeOf(config: RunnableConfig): Promise<ReturnType<typeof placeOf>> {
+    const place = placeOf(config);
+    return { ...place, thread: await this.#stored(place.thread) };
+  }
+
+  async #textOf({ thread, text }: StoredCheckpoint): Promise<StoredText> {
+    const stored = (await this.#load(text)) as StoredText;
+    if (stored.isSeparate === undefined) this.#common.add(thread);
+    return stored;
   }
 
   override getNextVersion(current: number | undefined): number {
@@ -63,7 +111,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
-    const { thread, namespace, id } = placeOf(config);
+    const { thread, namespace, id } = await this.#placeOf(config);
     const found = await this.#store.find(thread, namespace, id);
     return found === undefined ? undefined : this.#tuple(found);
   }
@@ -92,10 +140,17 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   async *#threads(config: RunnableConfig): AsyncGenerator<string> {
     const thread = config.configurable?.thread_id;
-    if (thread !== undefined) return yield checked('thread_id', thread);
+    if (thread !== undefined) return yield await this.#stored(checked('thread_id', thread));
+    const tenant = this.#tenant;
+    if (tenant !== undefined) {
+      const prefix = tenantPrefix(tenant);
+      for await (const page of this.#store.startingWith(prefix))
+        yield* page.filter((name) => name === prefix + givenName(name));
+      return;
+    }
     for (let offset = 0; ; offset += PAGE) {
       const page = await this.#store.threads(offset, PAGE);
-      yield* page;
+      yield* page.filter((name) => name === givenName(name));
       if (page.length < PAGE) return;
     }
   }
@@ -118,7 +173,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     metadata: CheckpointMetadata,
     newVersions: ChannelVersions,
   ): Promise<RunnableConfig> {
-    const { thread, namespace, id: parent } = placeOf(config);
+    const { thread, namespace, id: parent } = await this.#placeOf(config);
     const { channel_values: state, ...rest } = checkpoint;
     const changed = Object.entries(newVersions).filter(([channel]) => state[channel] !== undefined);
     const values = changed.map(async ([channel, version]) => [
@@ -129,6 +184,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       checkpoint: rest,
       metadata,
       parent,
+      ...(!this.#common.has(thread) && { isSeparate: true }),
       ...marked(await this.#markAfter(thread, namespace, parent)),
     };
     const stored = await this.#store.put(
@@ -141,8 +197,8 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       this.#token,
     );
     if (!stored) throw LeaseLost(thread);
-    this.#client.instance.emitter?.emit('graph.checkpointed', { thread, checkpoint: checkpoint.id });
-    return { configurable: { thread_id: thread, checkpoint_ns: namespace, checkpoint_id: checkpoint.id } };
+    this.#client.instance.emitter?.emit('graph.checkpointed', { thread: givenName(thread), checkpoint: checkpoint.id });
+    return configOf(thread, namespace, checkpoint.id);
   }
 
   /** The mark of a new checkpoint, which continues the state of its parent. */
@@ -160,7 +216,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   }
 
   async putWrites(config: RunnableConfig, writes: PendingWrite[], taskId: string, taskPath = ''): Promise<void> {
-    const { thread, namespace, id } = placeOf(config);
+    const { thread, namespace, id } = await this.#placeOf(config);
     if (id === undefined) throw InvalidInput('A node write', 'its config has no checkpoint_id');
     const task = checked('task id', taskId);
     const { mark } = this.#client.marks;
@@ -177,14 +233,16 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   }
 
   async deleteThread(threadId: string): Promise<void> {
-    await this.#store.delete(checked('thread_id', threadId));
+    const thread = await this.#stored(checked('thread_id', threadId));
+    await this.#store.delete(thread);
+    this.#common.delete(thread);
   }
 
   async #tuple(found: StoredCheckpoint): Promise<CheckpointTuple> {
     const { thread, namespace, id } = found;
     const { marks } = this.#client;
     if (marks.isReader) await marks.read(await this.#markOf(found));
-    const { checkpoint, metadata, parent } = (await this.#load(found.text)) as StoredText;
+    const { checkpoint, metadata, parent } = await this.#textOf(found);
     const values = Object.entries(found.values).map(async ([name, text]) => [
       name.slice(0, name.lastIndexOf(' ')),
       await this.#load(text),
@@ -237,7 +295,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 const valueName = (channel: string, version: number | string): string => `${channel} ${version}`;
 
 const configOf = (thread: string, namespace: string, id: string): RunnableConfig => ({
-  configurable: { thread_id: thread, checkpoint_ns: namespace, checkpoint_id: id },
+  configurable: { thread_id: givenName(thread), checkpoint_ns: namespace, checkpoint_id: id },
 });
 
 function placeOf(config: RunnableConfig): { thread: string; namespace: string; id: string | undefined } {

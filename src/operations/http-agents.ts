@@ -49,8 +49,11 @@ const output = takes(
     chunks: z.array(json).max(1000).default([]).meta({ description: "Appended to the task's stream." }),
     step: z
       .strictObject({
-        kind: z.enum(['step', 'once']),
+        kind: z.enum(['step', 'once', 'node']),
         name: z.string().min(1).max(200),
+        id: z.string().min(1).max(200).optional().meta({
+          description: "Identifies the step if `name` does not. The failure of 'a' also discards 'a/1', and so on.",
+        }),
         run: z.int().min(1).max(1_000_000_000).meta({ description: 'Numbers the runs of steps in this attempt.' }),
         state: z.enum(['running', 'done', 'failed']).default('running'),
       })

@@ -21,10 +21,10 @@ import { type Caller, operation } from './operation.js';
 import { OF_AGENT } from './scoping.js';
 
 const params = z.strictObject({ agent_id: agentName, task_id: taskId });
-const fence = z.strictObject({ token, instance });
+export const fence = z.strictObject({ token, instance });
 type Given = z.output<typeof params> & z.output<typeof fence>;
 
-const ofAttempt = {
+export const ofAttempt = {
   role: 'agent',
   scope: OF_AGENT,
   params,
@@ -36,7 +36,7 @@ const ofAttempt = {
 /** A body lists many steps, and the engine applies the limits of their values to each. */
 const STEP_LIST_BYTES = 16 * 1024 * 1024;
 
-const requestOf = ({ client, origin, signal }: Caller, given: Given): HostRequest => ({
+export const requestOf = ({ client, origin, signal }: Caller, given: Given): HostRequest => ({
   client,
   origin,
   signal,

@@ -111,6 +111,8 @@ describe('objects of an agent', () => {
     'submitTask submitRun startWorkflow runPattern createWorkflow gatherReplies publishEvent createStreamToken',
     'openVote waitingVotes castBallot openThread sendMessage unreadMessages readMessage',
     'startSession joinSession updateSessionContext claimQuestion releaseQuestion postFinding validateHypothesis proposeAction',
+    // Any agent may continue the conversation in a graph's thread.
+    'saveCheckpoint findCheckpoint deleteCheckpoints',
   ].flatMap((line) => line.split(' '));
 
   async function ownSession() {
@@ -207,6 +209,8 @@ describe('objects of an agent', () => {
     releaseLock: { token: 1, lock: 'env:a' },
     takeTurn: { token: 1, turn: 1 },
     continueUndo: { token: 1, workflow: 'never', versions: ['1'] },
+    openGraph: { token: 1, name: 'a', version: '1' },
+    saveGraph: { token: 1, namespace: '', id: '1' },
     recordEffect: { token: 1, key: 'a' },
     handOffAttempt: { token: 1, capability: 'mill', reason: 'busy' },
   };

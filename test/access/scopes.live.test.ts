@@ -384,6 +384,23 @@ describe('agents and guests', () => {
     expect((await submit('eve', { capability: 'secret', parent: id })).code).toBe('FORBIDDEN');
     const child = await submit('eve', { capability: 'echo', parent: id });
     expect((await ask('eve', `GET /api/v1/tasks/${child.id}`)).body.tenant).toBe('acme');
+    const checkpoint = { namespace: '', id: '1', checkpoint: { text: MARKER, uses: [] } };
+    expect((await ask('eve', `POST /agents/eve/tasks/${id}/graph/save`, { token, ...checkpoint })).status).toBe(204);
+    const find = async (who: Who, body: object) => {
+      const found = (await ask(who, 'POST /api/v1/checkpoints/find', { thread: 'chat', ...body })).body;
+      return found.code ?? found.checkpoint?.text;
+    };
+    await ask('eve', 'POST /api/v1/checkpoints/save', { thread: 'chat', task: id, ...checkpoint });
+    await ask('acme', 'POST /api/v1/checkpoints/save', { thread: 'chat', ...checkpoint });
+    expect([await find('eve', { task: id }), await find('fleet', { tenant: 'acme' })]).toEqual([MARKER, MARKER]);
+    expect([
+      await find('eve', {}),
+      await find('team', { tenant: 'acme' }),
+      await find('backend', {}),
+      await find('backend', { thread: id }),
+      await find('backend', { tenant: 'acme' }),
+      await find('backend', { task: id }),
+    ]).toEqual([undefined, undefined, undefined, undefined, 'FORBIDDEN', 'TASK_NOT_FOUND']);
     for (const who of ['bits', 'team'] as const)
       expect((await ask(who, `POST /agents/eve/tasks/${id}/complete`, { token, output: 0 })).status).toBe(403);
     expect((await ask('eve', `POST /agents/eve/tasks/${id}/complete`, { token, output: 1 })).status).toBe(204);

@@ -511,6 +511,19 @@ describe('every operation', () => {
     expect((await say('endModelCall', held, { ...modelCall, usage: { input: 9, output: 1 } })).body.cost.tokens).toBe(
       10,
     );
+    const graph = { name: 'mill', version: '1' };
+    const checkpoint = { namespace: '', id: '1', values: { a: 'wool' }, checkpoint: { text: 'spun', uses: ['a'] } };
+    const stored = { checkpoint: { namespace: '', id: '1', text: 'spun', values: { a: 'wool' }, writes: [] } };
+    expect((await say('openGraph', held, graph)).body).toEqual({ prefix: '', emitted: [] });
+    expect((await say('openGraph', held, { ...graph, version: '2' })).body.code).toBe('GRAPH_CHANGED');
+    expect((await say('saveGraph', held, checkpoint)).status).toBe(204);
+    expect((await say('readGraph', held, {})).body).toEqual(stored);
+    // A named thread is never that of a task.
+    const thread = { thread: held.path.task_id };
+    expect((await call('findCheckpoint', { body: thread })).body).toEqual({});
+    expect((await call('saveCheckpoint', { body: { ...thread, ...checkpoint } })).status).toBe(204);
+    expect((await call('findCheckpoint', { body: thread })).body).toEqual(stored);
+    expect((await call('deleteCheckpoints', { body: thread })).status).toBe(204);
     expect((await say('reportSpending', held, { used: { usd: 5 } })).body.code).toBe('BUDGET_SPENT');
     expect((await say('completeTask', held, { output: 'cloth' })).status).toBe(204);
     expect((await call('taskResult', { path: { task_id: held.path.task_id }, query: { wait: 20 } })).body.output).toBe(
@@ -1071,6 +1084,12 @@ describe('every error', () => {
       model: { provider: 'openai', name: 'gpt-4o' },
       prompt: { sample: '', bytes: 0 },
     },
+    openGraph: { token: 1, name: 'mill', version: '1' },
+    saveGraph: { token: 1, namespace: '', id: '1' },
+    readGraph: { token: 1 },
+    saveCheckpoint: { thread: 'a', task: 'never', namespace: '', id: '1' },
+    findCheckpoint: { thread: 'a', task: 'never' },
+    deleteCheckpoints: { thread: 'a', task: 'never' },
     raiseBudget: { limits: { usd: 1 } },
     refuseTask: { reason: 'a test' },
     setTaskPriority: { priority: 'P1' },

@@ -51,14 +51,18 @@ export function withLiveMark(origin: Origin, host: Pick<Host, 'id' | 'untrusted'
   };
 }
 
+type WorkHost = Pick<Host, 'id' | 'untrusted' | 'readUntrusted'> & {
+  readonly message: { readonly tenant?: string | undefined };
+};
+
 /** An attempt, for the clients that its handler uses besides `context.client`. */
 export class AttemptWork implements Work {
-  readonly #host: Pick<Host, 'id' | 'untrusted' | 'readUntrusted'>;
+  readonly #host: WorkHost;
   readonly #lifetime: Lifetime;
   /** What code has read after the attempt ended. It can no longer reach the result of the task. */
   #late: Untrusted | undefined;
 
-  constructor(host: Pick<Host, 'id' | 'untrusted' | 'readUntrusted'>, lifetime: Lifetime) {
+  constructor(host: WorkHost, lifetime: Lifetime) {
     this.#host = host;
     this.#lifetime = lifetime;
   }
@@ -70,6 +74,10 @@ export class AttemptWork implements Work {
 
   get tasks(): readonly string[] {
     return [this.#host.id];
+  }
+
+  get tenant(): string | undefined {
+    return this.#host.message.tenant;
   }
 
   get isOver(): boolean {

@@ -14,10 +14,11 @@ import { RECORD_BYTES } from '../../features/output/writer.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { LockingAttempt } from './locks.js';
 
-/** The run of a step or of once() that has emitted the chunks. `run` numbers such runs within the attempt. */
+/** The run of a step, of once() or of a graph's node that has emitted the chunks. `run` numbers such runs within the attempt. */
 interface HttpStepRun {
-  readonly kind: 'step' | 'once';
+  readonly kind: 'step' | 'once' | 'node';
   readonly name: string;
+  readonly id?: string | undefined;
   readonly run: number;
   readonly state: 'running' | 'done' | 'failed';
 }
@@ -83,14 +84,19 @@ export async function writeOutput(
 
 /** A run replaces the earlier runs of its step. Later attempts keep its chunks once it is done. */
 function ofStep(records: readonly Items[], run: HttpStepRun, { token }: Author, stored: readonly Segment[]): Change[] {
-  const [scope, segment] = [`${run.kind} ${run.name}`, segmentId(token, 1 + run.run)];
+  const [scope, segment] = [`${run.kind} ${run.id ?? run.name}`, segmentId(token, 1 + run.run)];
   const isVoid = (each: Segment): boolean =>
-    each.note?.scope === scope && (run.state === 'failed' || each.segment !== segment);
+    each.note?.scope === scope
+      ? run.state === 'failed' || each.segment !== segment
+      : run.state === 'failed' && run.id !== undefined && each.note?.scope?.startsWith(`${scope}/`) === true;
   const discard = stored.filter(isVoid).map((each) => each.segment);
   const own = run.state === 'failed' ? [] : records.length > 0 ? records : [{ items: [] }];
   const note = { scope, ...(run.state === 'done' && { done: true as const }) };
   return [{ discard }, ...own.map(({ items }) => ({ items, segment, step: run.name, note }))];
 }
+
+/** The id of the node's run to which the chunks of a scope belong. */
+export const nodeOfScope = (scope = ''): string | undefined => /^node ([^/]+)/.exec(scope)?.[1];
 
 function ofPassage(records: readonly Items[], passage: HttpPassage, { token }: Author, capability: string): Items[] {
   const { run, count, crc, keep } = passage;

@@ -23,6 +23,10 @@ export function joinGraphStores(postgres: GraphStore, redis: GraphStore, remaind
       const all = await Promise.all([postgres.threads(0, end), redis.threads(0, end)]);
       return [...new Set(all.flat())].slice(offset, end);
     },
+    async *startingWith(prefix) {
+      if (await remainder.any()) yield* redis.startingWith(prefix);
+      yield* postgres.startingWith(prefix);
+    },
     async delete(thread) {
       if (await remainder.has(thread)) await redis.delete(thread);
       await postgres.delete(thread);

@@ -72,7 +72,7 @@ export class MemoryGraphStore implements GraphStore {
     if (thread === undefined) return false;
     const checkpoints = thread.checkpoints.get(namespace) ?? new Namespace();
     thread.checkpoints.set(namespace, checkpoints);
-    checkpoints.byId.set(id, { text, uses: [...uses] });
+    if (id !== '') checkpoints.byId.set(id, { text, uses: [...uses] });
     if (id > checkpoints.newest) checkpoints.newest = id;
     for (const [value, stored] of Object.entries(values)) {
       const key = joined(namespace, value);
@@ -130,6 +130,10 @@ export class MemoryGraphStore implements GraphStore {
   async threads(offset: number, limit: number): Promise<string[]> {
     const all = [...this.#threads].sort(([, a], [, b]) => b.until - a.until);
     return all.slice(offset, offset + limit).map(([name]) => name);
+  }
+
+  async *startingWith(prefix: string): AsyncGenerator<readonly string[]> {
+    yield [...this.#threads.keys()].filter((name) => name.startsWith(prefix));
   }
 
   async delete(name: string): Promise<void> {

@@ -117,7 +117,7 @@ export class PostgresGraphStore implements GraphStore {
         SELECT thread, $3, one.name, one.text FROM thread, unnest($7::text[], $8::text[]) AS one (name, text)
         ON CONFLICT DO NOTHING
       ), checkpoint AS (
-        INSERT INTO ${schema}.graph_checkpoints SELECT thread, $3, $4, $5, $6::text[] FROM thread
+        INSERT INTO ${schema}.graph_checkpoints SELECT thread, $3, $4, $5, $6::text[] FROM thread WHERE $4::text <> ''
         ON CONFLICT (thread, namespace, id) DO UPDATE SET text = excluded.text, uses = excluded.uses
       )
       SELECT thread FROM thread`,
@@ -203,6 +203,18 @@ export class PostgresGraphStore implements GraphStore {
       [offset, limit],
     );
     return rows.map(({ thread }) => thread);
+  }
+
+  async *startingWith(prefix: string): AsyncGenerator<readonly string[]> {
+    for (let after: string | undefined = prefix; after !== undefined; ) {
+      const rows: { thread: string }[] = await this.#tables.query(
+        `SELECT thread FROM ${this.#tables.schema}.graph_threads WHERE thread > $1 ORDER BY thread LIMIT $2`,
+        [after, REVIEW_PAGE],
+      );
+      const page = rows.map(({ thread }) => thread).filter((thread) => thread.startsWith(prefix));
+      yield page;
+      after = page[REVIEW_PAGE - 1];
+    }
   }
 
   async delete(thread: string): Promise<void> {

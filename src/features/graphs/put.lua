@@ -4,7 +4,7 @@
 -- ARGV[5..]:
 --   token | ''
 --   namespace
---   id
+--   id | '' to store only the values
 --   text
 --   uses: JSON list of the names of its values
 --   name, value, name, value, ...: the new values
@@ -12,8 +12,10 @@
 local token, namespace, id, text, uses = unpack(ARGV, 5, 9)
 if is_stale(token) then return 0 end
 local name = namespace .. '\0' .. id
-redis.call('HSET', STATE, 'c' .. name, text, 'u' .. name, uses)
-redis.call('ZADD', NAMES, 0, 'c' .. name)
+if id ~= '' then
+  redis.call('HSET', STATE, 'c' .. name, text, 'u' .. name, uses)
+  redis.call('ZADD', NAMES, 0, 'c' .. name)
+end
 for i = 10, #ARGV, 2 do redis.call('HSETNX', STATE, 'v' .. namespace .. '\0' .. ARGV[i], ARGV[i + 1]) end
 keep(thread, retention_ms)
 return 1

@@ -109,6 +109,11 @@ export class RedisGraphStore implements GraphStore {
     return withStoreErrors(() => this.#redis.zrevrange(this.#keys.graphs, offset, offset + limit - 1), 'graphs');
   }
 
+  async *startingWith(prefix: string): AsyncGenerator<readonly string[]> {
+    for await (const names of scanMembers(this.#redis, this.#keys.graphs))
+      yield names.filter((name) => name.startsWith(prefix));
+  }
+
   async delete(thread: string): Promise<void> {
     await this.#run('keep', thread, '');
   }

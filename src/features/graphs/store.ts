@@ -1,4 +1,4 @@
-// The interface of the store for LangGraph.js checkpoints. src/langgraph/ serializes and parses their contents.
+// The interface of the store for LangGraph checkpoints. The savers serialize and parse their contents.
 
 /**
  * The fencing token of the writing attempt. Once a newer attempt has opened the thread, writes with older tokens are
@@ -62,7 +62,7 @@ export interface GraphStore {
    * thread.
    */
   open(thread: string, graph: string, token: number): Promise<'open' | 'stale' | { readonly graph: string }>;
-  /** Returns false if a newer attempt owns the thread. */
+  /** With an empty id, it stores only the values. Returns false if a newer attempt owns the thread. */
   put(name: CheckpointName, checkpoint: NewCheckpoint, token?: Token): Promise<boolean>;
   /** Adds pending writes to a checkpoint. Returns false if a newer attempt owns the thread. */
   write(name: CheckpointName, writes: readonly Write[], token?: Token): Promise<boolean>;
@@ -72,6 +72,8 @@ export interface GraphStore {
   list(thread: string, query: CheckpointQuery): Promise<readonly CheckpointName[]>;
   /** Lists threads, most recently written first. `offset`: how many to skip. */
   threads(offset: number, limit: number): Promise<readonly string[]>;
+  /** Yields the threads whose names begin with `prefix`, in pages. A thread may occur twice. */
+  startingWith(prefix: string): AsyncIterable<readonly string[]>;
   delete(thread: string): Promise<void>;
   /**
    * Deletes expired threads that belong to no task. Returns the expired threads of tasks, which the caller must check.

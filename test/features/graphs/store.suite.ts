@@ -117,6 +117,21 @@ export function testGraphStore(make: () => Promise<GraphStoreWorld>): void {
     expect(await store.threads(0, 10)).toEqual(['task']);
   });
 
+  it('stores values ahead of their checkpoint', async () => {
+    await store.put(at(''), { text: '', uses: [], values: { a: 'early' } });
+    expect([await store.find('talk', ''), await store.list('talk', { limit: 5 })]).toEqual([undefined, []]);
+    await store.put(at('1'), { text: 'one', uses: ['a'], values: {} });
+    expect(await store.find('talk', '')).toMatchObject({ id: '1', values: { a: 'early' } });
+  });
+
+  it('lists the threads whose names have a prefix', async () => {
+    for (const thread of ['a\x1f1', 'a\x1f2', 'a', 'ab\x1f1', '\x1fa'])
+      await store.put({ thread, namespace: '', id: '1' }, { text: '', uses: [], values: {} });
+    const found: string[] = [];
+    for await (const page of store.startingWith('a\x1f')) found.push(...page);
+    expect(found.sort()).toEqual(['a\x1f1', 'a\x1f2']);
+  });
+
   it('leaves the deletion of task threads to the caller', async () => {
     await store.open('talk', 'review 1', 100);
     await put(at('1'), 100);

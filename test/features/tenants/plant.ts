@@ -3,10 +3,12 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { emptyCheckpoint } from '@langchain/langgraph-checkpoint';
 import { Answers } from '../../../src/ai/cache.js';
 import { FeedCollector } from '../../../src/features/events/collector.js';
 import { submitNotification } from '../../../src/features/notifications/submit.js';
 import { capability, workflow } from '../../../src/index.js';
+import { MusterSaver } from '../../../src/langgraph/saver.js';
 import { eventually } from '../../support/eventually.js';
 import { type Settings, type World, world } from '../../support/world.js';
 
@@ -54,6 +56,9 @@ const offers = [
       { text: marker, uses: ['a'], values: { a: marker } },
       token,
     );
+    const state = { ...emptyCheckpoint(), channel_values: { marker }, channel_versions: { marker: 1 } };
+    const metadata = { source: 'input', step: -1, parents: {} } as const;
+    await new MusterSaver(client).put({ configurable: { thread_id: 'chat' } }, state, metadata, { marker: 1 });
     const cache = new Answers(client.instance, { tenant, capability: 'talk', ttlMs: HOUR_MS, key: 'k' }, client.marks);
     await cache.keep({ model: {}, digest: 'question' } as never, { answer: { content: [marker] } } as never);
     return action.id;

@@ -24,15 +24,17 @@ _BATCH_ITEMS = {"chunks": 1000, "logs": 250}
 _MAX_BUFFERED = 2000
 
 
-_Run = dict[str, Any]
+Run = dict[str, Any]
 """One run of the code of a step, as the API expects it."""
 _Origin = tuple[str, Any]
 """The field of a batch that says where its chunks belong, and the value of that field."""
-_current_run: ContextVar[_Run | None] = ContextVar("muster.run", default=None)
+current_run: ContextVar[Run | None] = ContextVar("muster.run", default=None)
 
 
 class Output:
     def __init__(self, write: Callable[[Mapping[str, Any]], Awaitable[None]], stored: Sequence[Any] = ()) -> None:
+        self.find_run: Callable[[], Run | None] = lambda: None
+        """The run to which the calling code belongs outside steps, such as that of a graph's node."""
         self._write = write
         self._buffers: dict[str, deque[tuple[str, _Origin | None]]] = {"chunks": deque(), "logs": deque()}
         self._batch = 0
@@ -52,10 +54,14 @@ class Output:
         """Waits only while the buffer is full. Raises the error of an earlier batch."""
         if self._error is not None or len(self._buffers["chunks"]) >= _MAX_BUFFERED:
             await self.flush()
-        text, run = dumps(chunk, "The chunk"), _current_run.get()
+        text, run = dumps(chunk, "The chunk"), current_run.get() or self.find_run()
         if run is None:
             self._compare(text)
-            return
+        else:
+            self.append(run, text)
+
+    def append(self, run: Run, text: str) -> None:
+        """Adds a chunk in JSON to a run. An empty string only begins the run."""
         if "run" not in run:
             self.end_replay()
             self.keep()
@@ -63,6 +69,12 @@ class Output:
             run["run"] = self._runs
         self._passage = None
         self._add("chunks", text, ("step", run))
+
+    def end(self, run: Run, state: str) -> bool:
+        """`state`: 'done' or 'failed'. Returns whether the run has begun."""
+        if "run" in run:
+            self._add("chunks", "", ("step", {**run, "state": state}))
+        return "run" in run
 
     def _compare(self, text: str) -> None:
         self._held.append(text)
@@ -99,17 +111,16 @@ class Output:
     @asynccontextmanager
     async def step(self, name: str, kind: str) -> AsyncIterator[None]:
         """The chunks of the block are discarded if it raises. Otherwise later attempts keep them."""
-        run: _Run = {"name": name, "kind": kind}
-        token = _current_run.set(run)
+        run: Run = {"name": name, "kind": kind}
+        token = current_run.set(run)
         state = "failed"
         try:
             yield
             state = "done"
         finally:
-            _current_run.reset(token)
-            if "run" in run:
-                self._add("chunks", "", ("step", {**run, "state": state}))
-        if "run" in run:
+            current_run.reset(token)
+            has_begun = self.end(run, state)
+        if has_begun:
             await self.flush()
 
     def log(self, line: str) -> None:

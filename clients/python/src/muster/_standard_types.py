@@ -107,3 +107,8 @@ _FORMS = [
 ]
 BY_TYPE = {form.kind: form for form in _FORMS}
 BY_TAG = {form.kind.__name__: form for form in _FORMS}
+
+
+def add_form(form: Form) -> None:
+    """For a type of a framework."""
+    BY_TYPE[form.kind] = BY_TAG[form.kind.__name__] = form

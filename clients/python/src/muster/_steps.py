@@ -91,6 +91,7 @@ class Steps:
         self._holds = 0
         self._draining: list[str | None] = []
         self._gap = _GAP
+        self._is_working: Callable[[], bool] = lambda: False
         self._is_outrun = False
         self._is_over = False
 
@@ -160,6 +161,18 @@ class Steps:
         finally:
             self._holds -= 1
             self._news.set()
+
+    def skip_replay(self, is_working: Callable[[], bool]) -> None:
+        """For code that resumes from its own state, and does not reach finished steps again, such as a graph.
+
+        The task is not suspended while `is_working`.
+        """
+        self._gap = 0
+        self._is_working = is_working
+
+    @property
+    def open_steps(self) -> list[Step]:
+        return list(self._open.values())
 
     @property
     def is_running(self) -> bool:
@@ -290,7 +303,7 @@ class Steps:
         if all(step.running for step in self._open.values()):
             await self._news.wait()
             return False
-        if is_idle and self.is_held:
+        if is_idle and (self.is_held or self._is_working()):
             await self._await_news(1)
             return False
         if is_idle:

@@ -40,6 +40,11 @@ export class CallerMark {
     return this.#origin?.untrusted ?? currentWork()?.untrusted;
   }
 
+  /** The tenant of the task whose handler calls. */
+  get tenant(): string | undefined {
+    return this.#origin?.tenant ?? currentWork()?.tenant;
+  }
+
   /** false: reading cannot mark the caller, so there is no need to look up a mark. */
   get isReader(): boolean {
     return this.#origin?.onUntrusted !== undefined || currentWork() !== undefined;

@@ -11,6 +11,8 @@ export interface Work {
   readonly untrusted: Untrusted | undefined;
   /** The tasks that it runs. */
   readonly tasks: readonly string[];
+  /** The tenant of its task. */
+  readonly tenant?: string | undefined;
   /** Its handler has returned. Code that the handler has left behind still carries its mark. */
   readonly isOver: boolean;
   /** The tasks that it has submitted without a parent. */

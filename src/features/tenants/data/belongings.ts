@@ -3,7 +3,8 @@ import { isUtf8 } from 'node:buffer';
 import { errorMessage, errorRecord } from '../../../base/errors/record.js';
 import { splitTaskId } from '../../../base/names.js';
 import { BLOB_KEY, type BlobRef, blobRef, rootOfBlob } from '../../blobs/contract.js';
-import type { CheckpointName } from '../../graphs/store.js';
+import { givenName, tenantPrefix } from '../../graphs/names.js';
+import type { CheckpointName, GraphStore, StoredCheckpoint } from '../../graphs/store.js';
 import type { Instance } from '../../instance.js';
 import type { Visit } from './visit.js';
 
@@ -21,14 +22,34 @@ export async function* historyLines({ ports }: Instance, task: string): AsyncGen
       for (const { number, at, text } of page)
         yield { kind: 'history', task, number, at: new Date(at).toISOString(), entry: JSON.parse(text) };
   }
+  for await (const checkpoint of checkpointsOf(graphs, task)) yield { kind: 'checkpoint', task, checkpoint };
+}
+
+async function* checkpointsOf(graphs: GraphStore, thread: string): AsyncGenerator<StoredCheckpoint> {
   for (let after: CheckpointName | undefined, size = PAGE; size === PAGE; ) {
-    const names = await graphs.list(task, { after, limit: PAGE });
+    const names = await graphs.list(thread, { after, limit: PAGE });
     [after, size] = [names.at(-1), names.length];
     for (const { namespace, id } of names) {
-      const checkpoint = await graphs.find(task, namespace, id);
-      if (checkpoint !== undefined) yield { kind: 'checkpoint', task, checkpoint };
+      const checkpoint = await graphs.find(thread, namespace, id);
+      if (checkpoint !== undefined) yield checkpoint;
     }
   }
+}
+
+/** Visits the threads of graphs that the tenant's programs have named. */
+export async function visitGraphThreads({ instance, tenant, found }: Visit): Promise<void> {
+  const { graphs } = instance.ports;
+  const threads = new Set<string>();
+  for await (const page of graphs.startingWith(tenantPrefix(tenant))) for (const thread of page) threads.add(thread);
+  for (const thread of threads)
+    await found('graph_threads', {
+      count: 1,
+      async *lines() {
+        for await (const checkpoint of checkpointsOf(graphs, thread))
+          yield { kind: 'checkpoint', checkpoint: { ...checkpoint, thread: givenName(thread) } };
+      },
+      erase: () => graphs.delete(thread),
+    });
 }
 
 export async function deleteHistory({ ports }: Instance, task: string): Promise<void> {

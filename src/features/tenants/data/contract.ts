@@ -19,6 +19,7 @@ const counts = z.strictObject({
   threads: count('Threads that its tasks opened, or that are about one of them.'),
   votes: count('Votes that its tasks opened.'),
   sessions: count('Sessions that its tasks started.'),
+  graph_threads: count('LangGraph threads that its programs have named.'),
   answers: count('Cached model answers.'),
   costs: count('Charges, and sums of them by day and by task.'),
   breakers: count('Its circuit breakers.'),

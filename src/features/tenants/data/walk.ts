@@ -7,6 +7,7 @@ import { sleep } from '../../../base/time/clock.js';
 import type { Instance } from '../../instance.js';
 import { isFinal, type Task } from '../../tasks/contract.js';
 import { removeTenant } from '../remove.js';
+import { visitGraphThreads } from './belongings.js';
 import type { Problem } from './contract.js';
 import { visitHistories, visitLetters } from './letters.js';
 import { Ownership } from './ownership.js';
@@ -45,6 +46,7 @@ export async function walkTenant(instance: Instance, tenant: string, visitor: Vi
   if (purpose !== 'export' && survey?.tasks !== 0) await visitCharts(visit);
   await visitDecisions(visit);
   await visitHistories(visit);
+  await visitGraphThreads(visit);
   await visitLetters(visit);
   await visitCosts(visit);
   for await (const some of data[0].answers(tenant)) await found('answers', some);

@@ -1,0 +1,100 @@
+"""Converts the questions of interrupt() to approvals, and decisions to the values that interrupt() returns."""
+
+import json
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from langgraph.types import Interrupt
+
+from .._json import plain
+
+_MAX_TEXT = 80
+_NOTE_TYPES = {"boolean": bool, "string": str}
+
+
+class Misfit(Exception):
+    """The decision is no answer to its question."""
+
+
+def text_of(question: Interrupt) -> str:
+    if isinstance(question.value, str):
+        return question.value
+    try:
+        return json.dumps(plain(question.value), ensure_ascii=False, separators=(",", ":"))
+    except (TypeError, ValueError):
+        return repr(question.value)
+
+
+def key_of(question: Interrupt) -> str:
+    """The question's text and a part of its id, since a graph may ask the same question again."""
+    units = re.sub(r"[\s\x00-\x1f\x7f-\x9f]+", " ", text_of(question)).strip().encode("utf-16-le", "replace")
+    short = units if len(units) <= 2 * _MAX_TEXT else units[: 2 * _MAX_TEXT - 2] + "…".encode("utf-16-le")
+    return f"{short.decode('utf-16-le', 'ignore')} ({question.id[:8]})".strip()
+
+
+def data_schema_of(question: Interrupt) -> Mapping[str, Any] | None:
+    """The schema that the API enforces. It requires data, so there is none if an approval without data can answer."""
+    schema = question.response_schema
+    if not isinstance(schema, dict) or _note_type_of(question) or _is_tool_approval(question.value):
+        return None
+    return schema
+
+
+def answer_of(question: Interrupt, decision: Mapping[str, Any]) -> Any:
+    """Raises Misfit."""
+    is_approved, comment, value = decision["outcome"] == "approved", decision.get("comment"), question.value
+    has_data = is_approved and "data" in decision
+    reason = comment or ("Nobody decided in time." if decision["outcome"] == "expired" else None)
+    verdict = {"type": "approve"} if is_approved else {"type": "reject", **({"message": reason} if reason else {})}
+    if _is_tool_approval(value):
+        return decision["data"] if has_data else verdict
+    if isinstance(value, dict) and value.keys() == {"action_requests", "review_configs"}:
+        reviews = value["review_configs"]
+        return _checked(decision["data"] if has_data else {"decisions": [verdict for _ in reviews]}, reviews)
+    if not is_approved:
+        if isinstance(question.response_schema, dict) and not _allows_false(question.response_schema):
+            raise Misfit("its response_schema does not allow False")
+        return False
+    kind = _note_type_of(question)
+    note = {"true": True, "false": False}.get(str(comment).strip(), True) if kind is bool else comment
+    answer = decision["data"] if has_data else True if note is None else note
+    if kind is not None and not isinstance(answer, kind):
+        raise Misfit(f"it needs a {kind.__name__}")
+    return answer
+
+
+def _note_type_of(question: Interrupt) -> type | None:
+    schema = question.response_schema
+    is_plain = isinstance(schema, dict) and schema.keys() <= {"type", "title", "description"}
+    return _NOTE_TYPES.get(str(schema.get("type"))) if isinstance(schema, dict) and is_plain else None
+
+
+def _allows_false(schema: Mapping[str, Any]) -> bool:
+    if options := schema.get("anyOf") or schema.get("oneOf"):
+        return any(map(_allows_false, options))
+    if "const" in schema or "enum" in schema:
+        return any(value is False for value in schema.get("enum") or [schema["const"]])
+    return "$ref" not in schema and "boolean" in schema.get("type", "boolean")
+
+
+def _is_tool_approval(value: object) -> bool:
+    """HumanInTheLoopMiddleware asks this about one tool call, and LangGraph validates the answer."""
+    return isinstance(value, dict) and value.get("type") == "tool_approval" and "tool_call_id" in value
+
+
+def _checked(answer: Any, reviews: list[Mapping[str, Any]]) -> Any:
+    """HumanInTheLoopMiddleware would fail on other answers, and so would every retry."""
+    decisions = answer.get("decisions") if isinstance(answer, dict) else None
+    if not isinstance(decisions, list) or len(decisions) != len(reviews):
+        raise Misfit(f"it needs a list of {len(reviews)} in `decisions`")
+    for decision, review in zip(decisions, reviews, strict=True):
+        if not isinstance(decision, dict) or decision.get("type") not in review["allowed_decisions"]:
+            raise Misfit(f"'{review['action_name']}' allows only {', '.join(review['allowed_decisions'])}")
+        edited = decision.get("edited_action")
+        is_action = isinstance(edited, dict) and "name" in edited and isinstance(edited.get("args"), dict)
+        if decision["type"] == "edit" and not is_action:
+            raise Misfit("an edit needs `edited_action`, with `name` and `args`")
+        if decision["type"] == "respond" and not isinstance(decision.get("message"), str):
+            raise Misfit("a response needs `message`")
+    return answer

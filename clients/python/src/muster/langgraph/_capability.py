@@ -1,0 +1,89 @@
+"""Offers a graph as a capability of an agent."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.channels import UntrackedValue
+from langgraph.channels.transcript import TranscriptChannel
+from langgraph.graph import StateGraph
+from langgraph.pregel import Pregel
+
+from .._agent import Agent
+from .._classes import fields_of
+from .._context import Context
+from .._json import plain
+from .._model_calls import Prices
+from .._schema import schema_of
+from .._step_code import not_supported
+from .._time import Duration
+from .._waits import optional_seconds
+from ..errors import InvalidInput
+from ._run import GraphRun, Spec
+from ._values import Values
+
+
+def graph_capability(
+    agent: Agent,
+    name: str,
+    graph: Pregel[Any, Any, Any, Any] | StateGraph[Any, Any, Any, Any],
+    *,
+    input: Any = Any,
+    output: Any = Any,
+    version: str = "1",
+    config: RunnableConfig | None = None,
+    context: Any = None,
+    stream: bool = False,
+    approval_timeout: Duration | None = None,
+    prices: Prices | None = None,
+    description: str | None = None,
+    tags: Sequence[str] = (),
+    **options: Any,
+) -> None:
+    """Offers a graph, compiled or not, or an entrypoint. Each task has its own thread, and resumes after a crash.
+
+    The task's input, as the type `input`, is the graph's. The result is the final state as JSON, or the part of it that
+    the type `output` names. interrupt() waits for a person without holding a slot, for at most `approval_timeout`.
+    With `stream`, the text of models goes to the task's stream. `config` and `context` apply to every run. Change
+    `version` if the graph cannot resume from older checkpoints. Other options are those of Agent.capability().
+    """
+    compiled = (graph.compile() if isinstance(graph, StateGraph) else graph).with_config(config)
+    if compiled.interrupt_before_nodes or compiled.interrupt_after_nodes:
+        raise not_supported(
+            f"Graph '{name}' has interrupt_before or interrupt_after, but a task would continue without an approval",
+            "call interrupt() in a node instead",
+        )
+    if any(isinstance(channel, TranscriptChannel) for channel in compiled.channels.values()):
+        raise not_supported(f"Graph '{name}' has a TranscriptChannel", "use add_messages")
+    values = Values([input, output, *_roots_of(compiled)])
+    spec = Spec(name, version, compiled, values, context, stream, prices, optional_seconds(approval_timeout))
+
+    async def handle(given: Any, /, context: Context) -> Any:
+        return _result_of(spec, await GraphRun.run(spec, context, given), output)
+
+    handle.__annotations__ = {"given": input, "context": Context, "return": output}
+    agent.capability(name, description=description, tags=[*tags, "langgraph"], **options)(handle)
+
+
+def _result_of(spec: Spec, state: Any, output: Any) -> Any:
+    """Fields that are not part of the result need not be JSON."""
+    schema, what = schema_of(output), f"The result of '{spec.name}'"
+    if isinstance(state, dict):
+        named = {*schema.json.get("properties", ()), *((isinstance(output, type) and fields_of(output)) or ())}
+        tracked = (key for key in state if not isinstance(spec.graph.channels.get(key), UntrackedValue))
+        kept = named or set(tracked)
+        state = {key: value for key, value in state.items() if key in kept}
+    if output is not Any:
+        return schema.convert(state, what)
+    try:
+        return plain(state)
+    except (TypeError, ValueError) as error:
+        raise InvalidInput(f"{what} is not JSON: {error}. Next: select its fields with `output`.") from error
+
+
+def _roots_of(graph: Pregel[Any, Any, Any, Any]) -> list[object]:
+    """The state types and the functions of a graph, which lead to the classes that were defined inside a function."""
+    graphs = [graph, *(inner for _, inner in graph.get_subgraphs(recurse=True) if isinstance(inner, Pregel))]
+    schemas = [schema for each in graphs for schema in getattr(getattr(each, "builder", None), "schemas", ())]
+    nodes = [node.bound for each in graphs for node in each.nodes.values()]
+    return [*schemas, *filter(None, (getattr(node, "func", None) or getattr(node, "afunc", None) for node in nodes))]

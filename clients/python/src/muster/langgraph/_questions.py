@@ -1,0 +1,107 @@
+"""Asks people the questions at which a graph has stopped. Each question is an approval in the history of the task.
+
+LangGraph gives the answer to a node's first question to whichever question of that node is next. Invariant: answers are
+delivered only to the questions in the note 'questions', which is cleared before a node's next question is stored.
+"""
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any
+
+from langgraph.types import Interrupt
+
+from .._json import present
+from .._steps import Steps
+from .._transport import log
+from .._worker import Stopping
+from ..errors import WaitTimeout
+from ._answers import Misfit, answer_of, data_schema_of, key_of, text_of
+from ._task_saver import TaskSaver
+
+_QUESTIONS = "questions"
+_GATHER = 0.1
+"""How long to wait for further answers. Each delivery runs all interrupted nodes again."""
+
+
+class Questions:
+    def __init__(self, steps: Steps, saver: TaskSaver, timeout: float | None) -> None:
+        self.is_waiting = False
+        self._steps = steps
+        self._saver = saver
+        self._timeout = timeout
+        self._given: dict[str, Any] = {}
+        self._validated: Interrupt | None = None
+        self._expired: set[str] = set()
+        saver.before_next_question = self._forget
+
+    async def ask(self, questions: Sequence[Interrupt]) -> None:
+        # An entrypoint repeats the question of a task that it awaits.
+        await asyncio.wrap_future(self._saver.note(_QUESTIONS, list({each.id: each for each in questions}.values())))
+
+    async def _forget(self) -> None:
+        # A RetryPolicy would pass the answers to a subgraph again.
+        self._given.clear()
+        await asyncio.wrap_future(self._saver.note(_QUESTIONS, []))
+
+    async def answers(self) -> dict[str, Any]:
+        """By the ids of their questions. Waits for at least one, unless the graph has no open question."""
+        questions: list[Interrupt] = self._saver.notes.get(_QUESTIONS, [])
+        self._given, self._validated = {}, None
+        while questions and not self._given:
+            for question, decision in await self._decisions(questions):
+                await self._accept(question, decision)
+        return self._given
+
+    async def _decisions(self, questions: list[Interrupt]) -> list[tuple[Interrupt, Any]]:
+        waits = {asyncio.ensure_future(self._begin(question)): question for question in questions}
+        self.is_waiting = True
+        try:
+            _, pending = await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+            self.is_waiting = False
+            while pending and len(left := (await asyncio.wait(pending, timeout=_GATHER))[1]) < len(pending):
+                pending = left
+            return [(each, self._steps.output_of(wait.result())) for wait, each in waits.items() if wait.done()]
+        finally:
+            for wait in waits:
+                wait.cancel()
+
+    def _begin(self, question: Interrupt) -> Any:
+        name, text = f"#graph question:{question.id}/{self._round_of(question)}", text_of(question)
+        before = self._steps.begun.get(name)
+        if before is not None and before.command["question"] != text:
+            # The answer to the earlier text must not count. The next attempt replaces that request.
+            self._steps.attempt.abort(Stopping("A question of the graph has changed."))
+            self._steps.attempt.check()
+        terms = present(question=text, schema=data_schema_of(question), expires_seconds=self._timeout)
+        return self._steps.begin({"kind": "approval", "name": name, "key": key_of(question), **terms})
+
+    async def _accept(self, question: Interrupt, decision: Any) -> None:
+        if decision["outcome"] == "expired":
+            self._expired.add(question.id)
+        try:
+            answer = answer_of(question, decision)
+        except Misfit as problem:
+            await self._ask_again(question, problem)
+            return
+        # LangGraph's error for an invalid answer does not name the question, so it validates one at a time.
+        if question.response_schema is not None:
+            if self._validated is not None:
+                return
+            self._validated = question
+        self._given[question.id] = answer
+
+    async def reject(self, problem: Exception) -> None:
+        """LangGraph has refused an answer."""
+        if self._validated is None:
+            raise problem
+        await self._ask_again(self._validated, problem)
+
+    async def _ask_again(self, question: Interrupt, problem: Exception) -> None:
+        key = key_of(question)
+        await asyncio.wrap_future(self._saver.note(f"round {question.id}", self._round_of(question) + 1))
+        if question.id in self._expired:
+            raise WaitTimeout(f"Nobody has answered '{key}' in time. Next: replay the task.", retryable=False)
+        log.warning("An answer does not fit the question '%s', which is asked again: %s", key, problem)
+
+    def _round_of(self, question: Interrupt) -> int:
+        return int(self._saver.notes.get(f"round {question.id}", 1))

@@ -1,0 +1,165 @@
+"""Runs a graph for one attempt: resumes it from its checkpoint, and delivers answers until it has finished."""
+
+from __future__ import annotations
+
+import asyncio
+import weakref
+from collections.abc import Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any
+
+from langgraph.errors import GraphDrained, GraphRecursionError, is_invalid_resume
+from langgraph.pregel import Pregel
+from langgraph.runtime import RunControl
+from langgraph.types import Command, Interrupt
+
+from .._context import Context
+from .._current import current
+from .._model_calls import Prices
+from .._session import Session
+from .._step_code import not_supported
+from .._worker import Stopping
+from ..errors import NonRetryable
+from ._asks import Asks
+from ._observer import Observer
+from ._output import GraphOutput
+from ._questions import Questions
+from ._runs import Runs
+from ._task_saver import TaskSaver
+from ._values import Values
+
+current_graph: ContextVar[GraphRun | None] = ContextVar("muster.graph", default=None)
+
+_MAX_THREADS = 10_000
+_widened: weakref.WeakSet[asyncio.AbstractEventLoop] = weakref.WeakSet()
+
+
+@dataclass(frozen=True)
+class Spec:
+    name: str
+    version: str
+    graph: Pregel[Any, Any, Any, Any]
+    values: Values
+    context: Any
+    stream: bool
+    prices: Prices | None
+    approval_timeout: float | None
+
+
+class _Draining(RunControl):
+    """Stops the graph between two steps while the agent is stopping."""
+
+    def __init__(self, session: Session) -> None:
+        super().__init__()
+        self._session = session
+
+    @property
+    def drain_requested(self) -> bool:
+        return self._session.grace is not None or super().drain_requested
+
+
+class GraphRun:
+    """A request has no `saver`: its graph runs once, without checkpoints."""
+
+    def __init__(self, spec: Spec, context: Context, saver: TaskSaver | None, emitted: Iterable[str]) -> None:
+        self.spec = spec
+        self.context = context
+        self.attempt = context._attempt
+        self.saver = saver
+        self.runs = Runs(saver.namespaces if saver else {""})
+        self.output = GraphOutput(self.attempt, emitted)
+        self.asks = Asks(context._steps, saver)
+
+    @classmethod
+    async def run(cls, spec: Spec, context: Context, input: Any) -> Any:
+        _widen_executor()
+        if context.requester is None:
+            saver = TaskSaver(context._attempt, spec.values)
+            has_begun, emitted = await saver.open(spec.name, spec.version)
+            return await cls(spec, context, saver, emitted)._run_task(saver, None if has_begun else input)
+        state, asked = await cls(spec, context, None, ())._invoke(input)
+        if asked:
+            raise not_supported(f"Graph '{spec.name}' asked a question, and a request cannot wait", "submit a task")
+        return state
+
+    async def _run_task(self, saver: TaskSaver, input: Any) -> Any:
+        steps = self.context._steps
+        questions = Questions(steps, saver, self.spec.approval_timeout)
+
+        def is_working() -> bool:
+            """A suspension cancels the running nodes, so all of them must be waiting."""
+            waits = [step.variables for step in steps.open_steps]
+            return saver.is_busy or not (questions.is_waiting or self.runs.are_all_in(waits))
+
+        steps.skip_replay(is_working)
+        self.attempt.output.find_run = lambda: node.output if (node := self.runs.current_node) else None
+        while True:
+            answers = await questions.answers()
+            try:
+                state, asked = await self._invoke(Command(resume=answers) if answers else input)
+            except GraphDrained:
+                self.attempt.abort(Stopping(f"Agent '{self.context.agent}' is stopping, and has released the task."))
+                raise
+            except Exception as error:
+                if is_invalid_resume(error):
+                    await questions.reject(error)
+                    continue
+                if not self.attempt.aborted.done():
+                    await self.asks.on_attempt_failed()
+                raise
+            finally:
+                input = None
+            if not asked:
+                return state
+            await questions.ask(asked)
+
+    async def _invoke(self, input: Any) -> tuple[Any, Sequence[Interrupt]]:
+        """The state is partial if there are questions."""
+        spec, observer = self.spec, Observer(self)
+        current_graph.set(self)
+        # Steps that are numbered in the order of their calls would get the results of nodes that do not run again.
+        current.set(None)
+        # A copy, because the same graph may run for several tasks concurrently.
+        graph = spec.graph.with_config(callbacks=[observer], configurable={"thread_id": self.attempt.id})
+        graph.checkpointer = self.saver
+        options: dict[str, Any] = {"context": spec.context}
+        if self.saver is not None:
+            # With less durability, a node that has finished could run again after a crash.
+            options.update(durability="sync", control=_Draining(self.attempt.session))
+        state = None
+        try:
+            # The mode 'messages' makes models stream. The observer receives their tokens.
+            modes: Any = ["values", "messages"] if spec.stream else ["values"]
+            async for mode, chunk in graph.astream(input, stream_mode=modes, **options):
+                state = chunk if mode == "values" else state
+        except GraphRecursionError as error:
+            # Another attempt would take as many steps again.
+            raise NonRetryable(str(error), code=type(error).__name__) from error
+        except Exception:
+            # Retrying the error of a parallel node would resume the graph past the breakpoint.
+            if not observer.has_hit_breakpoint:
+                raise
+        if observer.has_hit_breakpoint:
+            raise not_supported(
+                f"Graph '{spec.name}' stopped at an interrupt_before or interrupt_after, which asks no question",
+                "call interrupt() in a node instead. Replaying this task continues past the breakpoint",
+            )
+        if any(each.id == Interrupt(None).id for each in observer.interrupts):
+            raise not_supported(
+                f"A node of graph '{spec.name}' raised NodeInterrupt, which cannot receive an answer",
+                "call interrupt() in the node instead",
+            )
+        return state, observer.interrupts
+
+
+def _widen_executor() -> None:
+    """LangGraph runs synchronous nodes and callbacks in the loop's default executor, which has only a few threads.
+
+    Nodes that wait for each other would fill it and deadlock. The new executor starts threads only as it needs them.
+    """
+    loop = asyncio.get_running_loop()
+    if loop not in _widened:
+        _widened.add(loop)
+        loop.set_default_executor(ThreadPoolExecutor(_MAX_THREADS, "muster-graph"))

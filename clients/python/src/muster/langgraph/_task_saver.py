@@ -1,0 +1,131 @@
+"""The checkpointer for one attempt of a task. The API rejects its calls once the attempt has ended."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine, Sequence
+from concurrent.futures import Future
+from typing import Any, TypeVar
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import ChannelVersions, Checkpoint, CheckpointMetadata, CheckpointTuple
+from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
+
+from .._attempt import Attempt, Failed
+from ._link import LinkedAttempt, result_of, start
+from ._saver import Json, Place, Saver, supported
+from ._values import Values
+
+T = TypeVar("T")
+
+_FAILURE = (ERROR, "__error_source_node__")
+_NOTE = "#note"
+_MAX_REQUESTS = 8
+
+
+class TaskSaver(Saver):
+    def __init__(self, attempt: Attempt, values: Values) -> None:
+        super().__init__(values)
+        self.namespaces = {""}
+        """Those of the graph, and of its subgraphs that use this checkpointer."""
+        self.notes: dict[str, Any] = {}
+        """Muster's own data about the current step of the root graph. LangGraph does not see it."""
+        self.before_next_question: Callable[[], Coroutine[Any, Any, None]] | None = None
+        """Awaited before it is stored that a node has used an answer and has asked again."""
+        self._attempt = LinkedAttempt(attempt)
+        self._root = Place(attempt.id, "", None)
+        self._prefix = ""
+        self._has_progressed = attempt.task["attempt"] == 1
+        self._pending: set[Future[Any]] = set()
+        self._requests = asyncio.Semaphore(_MAX_REQUESTS)
+
+    async def open(self, name: str, version: str) -> tuple[bool, list[str]]:
+        """Takes over the thread. Returns whether it has a checkpoint, and the runs of nodes that have chunks."""
+        # The graphs of the two languages cannot read each other's state.
+        graph = {"name": name, "version": f"{version} (Python)"}
+        opened = await asyncio.wrap_future(start(supported(self._attempt.call("graph", graph))))
+        self._prefix = opened["prefix"]
+        return await self.aget_tuple(self._root.config) is not None, opened["emitted"]
+
+    @property
+    def is_busy(self) -> bool:
+        return bool(self._pending)
+
+    def settle(self) -> None:
+        """Blocks until the calls in progress have ended. LangGraph starts further work without waiting for them."""
+        for future in self._pending.copy():
+            result_of(future, self._attempt)
+
+    def note(self, key: str, value: Any) -> Future[None]:
+        self.notes[key] = value
+        return self._start(super()._write(self._root, [(_NOTE, value)], f"#{key}", "", number=-1))
+
+    def _start(self, call: Coroutine[Any, Any, T]) -> Future[T]:
+        future = start(self._or_fail(call))
+        self._pending.add(future)
+        future.add_done_callback(self._pending.discard)
+        return future
+
+    def _wait(self, call: Coroutine[Any, Any, T]) -> T:
+        return result_of(self._start(call), self._attempt)
+
+    async def _or_fail(self, call: Coroutine[Any, Any, T]) -> T:
+        try:
+            return await call
+        except Exception as error:
+            # LangGraph would run further nodes, or let one catch the error.
+            self._attempt.abort(Failed(error))
+            raise
+
+    async def _post(self, verb: str, thread: str, body: Json) -> Any:
+        async with self._requests:
+            return await self._attempt.call(f"graph/{verb}", {**body, "namespace": self._prefix + body["namespace"]})
+
+    async def _get(self, place: Place) -> CheckpointTuple | None:
+        self.namespaces.add(place.namespace)
+        if (found := await super()._get(place)) is None:
+            return None
+        writes = found.pending_writes or []
+        if place.namespace == "" and place.id is None and self._root.id is None:
+            self._root = Place.of(found.config)
+            self.notes = {task[1:]: value for task, channel, value in writes if channel == _NOTE}
+        return found._replace(pending_writes=[write for write in writes if write[1] != _NOTE])
+
+    def _tuple_of(self, thread: str, found: Json) -> CheckpointTuple:
+        return super()._tuple_of(thread, {**found, "namespace": found["namespace"].removeprefix(self._prefix)})
+
+    async def _put(
+        self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, changed: ChannelVersions
+    ) -> RunnableConfig:
+        stored = await super()._put(config, checkpoint, metadata, changed)
+        place = Place.of(stored)
+        if place.namespace == "":
+            self._root, self.notes = place, {}
+        # The graph got further than in all earlier attempts, so their failures no longer count.
+        if metadata.get("source") == "loop" and not self._has_progressed:
+            self._has_progressed = True
+            await self._save(place, {"has_progressed": True})
+        return stored
+
+    def _write(
+        self, place: Place, writes: Sequence[tuple[str, Any]], task: str, path: str, number: int | None = None
+    ) -> Coroutine[Any, Any, None]:
+        channels = {channel for channel, _ in writes}
+        # A node may fail after it has written its state and before it has triggered its successors. With those writes,
+        # LangGraph would take it as finished. With the answers that it has used, it would take them as given twice.
+        if ERROR in channels:
+            writes = [write for write in writes if write[0] in _FAILURE]
+        try:
+            saving = super()._write(place, writes, task, path)
+        except Exception as error:
+            self._attempt.abort(Failed(error))
+            raise
+        return self._after_question(saving) if channels >= {INTERRUPT, RESUME} else saving
+
+    async def _after_question(self, saving: Coroutine[Any, Any, None]) -> None:
+        try:
+            if self.before_next_question is not None:
+                await self.before_next_question()
+            await saving
+        finally:
+            saving.close()

@@ -1,0 +1,37 @@
+// The thread of the graph that an HTTP agent runs for a task. Only the running attempt reaches it.
+import type { CheckpointChange, CheckpointSearch, FoundCheckpoint } from '../../features/graphs/contract.js';
+import { findCheckpoint, saveCheckpoint } from '../../features/graphs/remote.js';
+import { openGraphThread } from '../durable/graph-thread.js';
+import { httpAgentsOf } from './agents.js';
+import { nodeOfScope } from './output.js';
+import { type HostRequest, RemoteHost } from './steps/host.js';
+
+/** `emitted`: the runs of nodes that have chunks in the task's stream. */
+export async function openGraph(
+  from: HostRequest,
+  graph: { readonly name: string; readonly version: string },
+): Promise<{ prefix: string; emitted: string[] }> {
+  const host = await RemoteHost.open(from);
+  const prefix = await openGraphThread(host, graph, (call) => call());
+  const segments = await host.client.instance.ports.output.segments(host.id);
+  return { prefix, emitted: [...new Set(segments.flatMap(({ note }) => nodeOfScope(note?.scope) ?? []))] };
+}
+
+/** `hasProgressed`: the graph got further than in all earlier attempts, so their failures no longer count. */
+export async function saveGraph(
+  { client: { instance }, attempt }: HostRequest,
+  change: CheckpointChange,
+  hasProgressed: boolean,
+): Promise<void> {
+  const { task, token } = await httpAgentsOf(instance).running(attempt);
+  await saveCheckpoint(instance, task.id, change, token);
+  if (hasProgressed) await instance.ports.tasks.resetFailureCount(task.id, token);
+}
+
+export async function readGraph(
+  { client: { instance }, attempt }: HostRequest,
+  search: CheckpointSearch,
+): Promise<FoundCheckpoint> {
+  const { task } = await httpAgentsOf(instance).running(attempt);
+  return findCheckpoint(instance.ports.graphs, task.id, search);
+}

@@ -1,0 +1,66 @@
+// Threads that programs name: each tenant has its own, whichever client the saver was given.
+import { Annotation, START, StateGraph } from '@langchain/langgraph';
+import { agent, type Client, capability, connect } from '../../src/index.js';
+import { graphCapability, MusterSaver } from '../../src/langgraph/index.js';
+
+const State = Annotation.Root({ said: Annotation<string[]>({ reducer: (a, b) => a.concat(b), default: () => [] }) });
+const builder = new StateGraph(State).addNode('listen', () => ({})).addEdge(START, 'listen');
+const say = async (checkpointer: MusterSaver, thread_id: string, word: string) =>
+  (await builder.compile({ checkpointer }).invoke({ said: [word] }, { configurable: { thread_id } })).said;
+
+let client: Client;
+let stop: () => Promise<unknown>;
+const chat = async (tenant: string | undefined, thread: string, word: string) =>
+  client.result(await client.submit('chat', { thread, word }, tenant === undefined ? {} : { tenant }));
+
+beforeAll(async () => {
+  client = await connect({ memory: true, settings: { MUSTER_PREFIX: 'tenants', MUSTER_LOG_LEVEL: 'silent' } });
+  const saver = new MusterSaver(client);
+  const offers = [
+    capability('chat').handle((input) => {
+      const { thread, word } = input as { thread: string; word: string };
+      return say(saver, thread, word);
+    }),
+    graphCapability('graph', builder.compile()),
+  ];
+  const worker = await agent('worker', offers).start(client);
+  stop = () => worker.stop();
+});
+afterAll(async () => {
+  await stop();
+  await client.close();
+});
+
+it('keeps threads of the same name apart', async () => {
+  expect(await chat(undefined, 'same', 'none')).toEqual(['none']);
+  expect(await chat('acme', 'same', 'a1')).toEqual(['a1']);
+  expect(await chat('bits', 'same', 'b1')).toEqual(['b1']);
+  expect(await chat('acme', 'same', 'a2')).toEqual(['a1', 'a2']);
+  const ofBits = new MusterSaver(client, { tenant: 'bits' });
+  expect(await say(ofBits, 'same', 'b2')).toEqual(['b1', 'b2']);
+  const listed = new Set<unknown>();
+  for await (const { checkpoint } of ofBits.list({}))
+    for (const word of (checkpoint.channel_values.said ?? []) as string[]) listed.add(word);
+  expect(listed).toEqual(new Set(['b1', 'b2']));
+  await ofBits.deleteThread('same');
+  expect(await chat('bits', 'same', 'b3')).toEqual(['b3']);
+  expect(await chat(undefined, 'same', 'more')).toEqual(['none', 'more']);
+});
+
+it("does not open the thread of another tenant's task by its id", async () => {
+  const task = await client.submit('graph', { said: ['secret'] }, { tenant: 'acme' });
+  await client.result(task);
+  expect(await chat('bits', task.id, 'b')).toEqual(['b']);
+  expect(await chat('acme', task.id, 'a')).toEqual(['secret', 'a']);
+});
+
+it('continues a thread that an earlier version began', async () => {
+  const { graphs } = client.instance.ports;
+  await say(new MusterSaver(client), 'old', 'before');
+  const found = (await graphs.find('old', ''))!;
+  const text = JSON.stringify({ ...JSON.parse(found.text), isSeparate: undefined });
+  await graphs.put(found, { text, uses: Object.keys(found.values), values: {} });
+  expect(await chat('acme', 'old', 'one')).toEqual(['before', 'one']);
+  expect(await say(new MusterSaver(client), 'old', 'two')).toEqual(['before', 'one', 'two']);
+  expect(await chat('acme', 'old', 'three')).toEqual(['before', 'one', 'two', 'three']);
+});
