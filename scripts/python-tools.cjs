@@ -9,7 +9,7 @@ const { fail, root, run, say } = require('./prepare.cjs');
 const PACKAGE = join(root, 'clients/python');
 const ENVIRONMENTS = join(root, '.muster/python');
 /** Debian ships ensurepip, which `python -m venv` needs, in a separate package. */
-const CHECK = 'import sys, ensurepip; assert sys.version_info >= (3, 10)';
+const CHECK = 'import sys, ensurepip; assert sys.version_info >= (3, 11)';
 
 /** Resolves to the path of the interpreter. A change to pyproject.toml leads to a new environment. */
 async function findPython(group = 'test') {
@@ -32,7 +32,7 @@ async function systemPython() {
   const python = find();
   if (python !== undefined) return python;
   throw new Error(
-    'No Python 3.10 or newer with the venv module was found. Next: install it, or set MUSTER_TEST_PYTHON.',
+    'No Python 3.11 or newer with the venv module was found. Next: install it, or set MUSTER_TEST_PYTHON.',
   );
 }
 
