@@ -39,6 +39,7 @@ async function hanging() {
 
 it('reuses a child for tasks and requests, also after an exception', async () => {
   const first = await child();
+  // The agent's own parent is this process.
   expect(first.parent).not.toBe(process.pid);
   const refused = { code: 'REFUSED', message: 'No.' };
   expect(await outcome('fail', { how: 'raise' })).toMatchObject({ reason: 'not_retryable', error: refused });

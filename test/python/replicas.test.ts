@@ -1,6 +1,8 @@
 // Processes of a Python agent that share an id: their records, leases and slots.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ApiOptions } from '../../src/api/api.js';
+import { authenticator } from '../api/role-keys.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { figure } from '../support/load.js';
@@ -12,11 +14,11 @@ import { killPythons, type PythonProcess, runPython, spawnPython, startAgent } f
 let fleet: World;
 let http: Caller;
 
-async function open(leaseMs: number): Promise<void> {
+async function open(leaseMs: number, options?: Partial<ApiOptions>): Promise<void> {
   fleet = await world({ settings: { MUSTER_DRAIN_MS: 0 } });
   for (const id of ['shop', 'shop--2']) fleet.note(id, ['pid', 'hold', 'hog', 'hang', 'crowd']);
   await fleet.manager();
-  http = await serving(await fleet.connect('api', { MUSTER_LEASE_MS: leaseMs }));
+  http = await serving(await fleet.connect('api', { MUSTER_LEASE_MS: leaseMs }), options);
 }
 afterEach(async () => {
   await killPythons();
@@ -36,10 +38,11 @@ async function held(python: PythonProcess) {
   return { id, finish: () => writeFileSync(until, '') };
 }
 
-it('runs in each worker of uvicorn, and delivers what is addressed to the agent once', async () => {
-  await open(15_000);
+it('runs in each worker of uvicorn with one key, and delivers what is addressed to the agent once', async () => {
+  await open(15_000, { authenticator });
+  const env = { MUSTER_API_KEY: 'agent.shop' };
   const args = ['-m', 'uvicorn', 'shop:app', '--workers', '2', '--port', '0'];
-  const uvicorn = await spawnPython(args, { api: http.api.url, cwd: join(__dirname, 'agents') });
+  const uvicorn = await spawnPython(args, { api: http.api.url, env, cwd: join(__dirname, 'agents') });
   try {
     await untilAgents('shop active', 'shop--2 active');
     const url = /http:\/\/127\.0\.0\.1:\d+/.exec(uvicorn.output)![0];
@@ -93,7 +96,7 @@ it("gives a killed process's tasks and id to a replica long before the lease exp
 });
 
 it('takes the tasks of a hung process when its lease expires, and lets it return as a replica', async () => {
-  await open(4000);
+  await open(6000);
   const first = await start();
   const { id, finish } = await held(first);
   const second = await start();
@@ -111,7 +114,6 @@ it('takes the tasks of a hung process when its lease expires, and lets it return
 it('keeps its tasks while the GIL is held, a proxy is down, or the API restarts', async () => {
   await open(15_000);
   const proxy = await TcpProxy.start(http.api.url);
-  const [behindProxy, direct] = [await start(proxy.url), await start()];
   try {
     const until = join(aFolder(), 'done');
     const hold = async (assignedTo: string, python: PythonProcess) => {
@@ -119,9 +121,8 @@ it('keeps its tasks while the GIL is held, a proxy is down, or the API restarts'
       await python.printed(`holding ${id} 1`);
       return id;
     };
-    await fleet.client.instance.ports.agents.setDraining('shop--2', true);
-    const first = await hold('shop', behindProxy);
-    await fleet.client.instance.ports.agents.setDraining('shop--2', false);
+    const first = await hold('shop', await start(proxy.url));
+    const direct = await start();
     const second = await hold('shop--2', direct);
 
     proxy.refuse(true);

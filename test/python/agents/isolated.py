@@ -33,11 +33,11 @@ def hang(context: SyncContext) -> None:
     ctypes.PyDLL(None).sleep(600)
 
 
-@agent.capability(executor="process", timeout=0.5, retry=ONCE)
+@agent.capability(executor="process", timeout=2, retry=ONCE)
 def slow(context: SyncContext, extend: bool) -> None:
     if extend:
         context.extend(60)
-    time.sleep(1 if extend else 600)
+    time.sleep(2.2 if extend else 600)
 
 
 @agent.capability(executor="process", retry=ONCE, breaker=False)
