@@ -102,6 +102,7 @@ function erases(settings: () => Promise<Settings>, stores: readonly string[]): v
         ...['thread_message', 'vote', 'workflow', client.instance.ports.postgres ? 'charge' : 'cost'],
       ].sort(),
     );
+    expect(marked.filter(({ checkpoint }) => checkpoint?.thread === 'chat')).toHaveLength(1);
     const blobs = new Set(marked.filter(({ kind }) => kind === 'blob').map(({ blob }) => `blob ${w.prefix}/${blob}`));
     expect([...blobs].sort()).toEqual(ofA!.filter((place) => place.startsWith('blob')));
 

@@ -14,10 +14,11 @@ from typing import Annotated, Any, TypedDict
 from langchain.agents import create_agent
 from langchain.agents.middleware import HumanInTheLoopMiddleware
 from langchain_openai import ChatOpenAI
+from langgraph.channels import UntrackedValue
 from langgraph.config import get_config
 from langgraph.func import entrypoint, task
 from langgraph.graph import START, MessagesState, StateGraph
-from langgraph.types import RetryPolicy, Send, interrupt
+from langgraph.types import Command, RetryPolicy, Send, interrupt
 from pydantic import BaseModel, field_validator
 
 from muster import Agent, NonRetryable, Retry, SyncContext
@@ -313,6 +314,44 @@ async def delegates(state):
 
 
 offer("delegating", sequence(before=logs("before"), delegates=delegates))
+
+
+class Tally(BaseModel):
+    numbers: Annotated[list[int], operator.add] = []
+    scratch: Annotated[Any, UntrackedValue] = None
+    handled: bool = False
+
+
+def spreads(state):
+    sends = [Send("counts", number) for number in range(200)]
+    return Command(graph=Command.PARENT, goto=sends)
+
+
+async def counts_one(number):
+    return {"numbers": [number]}
+
+
+def gives_up(state):
+    raise ValueError("No")
+
+
+tally = StateGraph(Tally).add_node("inner", sequence(spreads, state=Tally).compile(checkpointer=False))
+tally.add_node("counts", counts_one).add_edge(START, "inner").add_edge("counts", "gives_up")
+tally.add_node(gives_up, error_handler=lambda state: {"handled": True, "scratch": threading.Lock()})
+offer("tally", tally)
+
+
+@task
+async def relays(given):
+    return await ask("echo", given)
+
+
+@entrypoint()
+async def silent(given):
+    interrupt(await asyncio.gather(relays(1), relays(2)))
+
+
+offer("silent", silent)
 
 talk = sequence(a=lambda state: {}).compile(checkpointer=MusterSaver())
 

@@ -70,6 +70,16 @@ describe('a graph', () => {
     expect(await resultOf(task)).toEqual({ log: [true, true, 'c'] });
   });
 
+  together('may use a model as its state, commands, an error handler and untracked values', async () => {
+    expect(await resultOf(await submit('tally', {}))).toEqual({ numbers: [...Array(200).keys()], handled: true });
+  });
+
+  together('may be an async entrypoint without a result', async () => {
+    const task = await submit('silent', {});
+    await stage.approve(task, '[');
+    expect([await resultOf(task), stage.asked.get(task.id)!.sort()]).toEqual([null, [1, 2]]);
+  });
+
   together('serves a request, unless it asks a question', async () => {
     expect(await stage.client.request('grapher', 'plain', { log: [] })).toEqual({ log: ['a'] });
     await expect(stage.client.request('grapher', 'hasty', { log: [] })).rejects.toThrow('a request cannot wait');

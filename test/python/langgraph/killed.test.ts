@@ -100,6 +100,6 @@ it('a stopping agent finishes the running node, and hands the task back without 
   const task = await stage.client.submit('draining', { log: [] }, { retry: { max_attempts: 1 } });
   await stage.hasDone(task, 'waits');
   expect([await stage.agents.at(-1)!.stop(), stage.did(task)]).toEqual([0, ['waits']]);
-  expect(await stage.client.task(task)).toMatchObject({ status: expect.stringMatching(/^(queued|dispatched)$/) });
+  expect(await stage.client.task(task)).toMatchObject({ status: expect.stringMatching(/^(ready|dispatched)$/) });
   expect((await stage.client.instance.ports.graphs.find(task.id, ''))!.text).toContain('waits');
 });

@@ -53,7 +53,7 @@ class Observer(GraphCallbackHandler):
         if run.node is not None and run.is_node:
             self._run.output.begin(run.node)
             if self._run.saver is not None:
-                self._run.saver.settle()
+                self._run.saver.before_node(run.node.namespace.rpartition("|")[0], given["metadata"]["langgraph_step"])
 
     def on_chain_end(self, outputs: Any, *, run_id: UUID, **_: Any) -> None:
         self._end(run_id, None)

@@ -124,15 +124,12 @@ class GraphRun:
         # A copy, because the same graph may run for several tasks concurrently.
         graph = spec.graph.with_config(callbacks=[observer], configurable={"thread_id": self.attempt.id})
         graph.checkpointer = self.saver
-        options: dict[str, Any] = {"context": spec.context}
-        if self.saver is not None:
-            # With less durability, a node that has finished could run again after a crash.
-            options.update(durability="sync", control=_Draining(self.attempt.session))
+        control = None if self.saver is None else _Draining(self.attempt.session)
         state = None
         try:
             # The mode 'messages' makes models stream. The observer receives their tokens.
             modes: Any = ["values", "messages"] if spec.stream else ["values"]
-            async for mode, chunk in graph.astream(input, stream_mode=modes, **options):
+            async for mode, chunk in graph.astream(input, stream_mode=modes, context=spec.context, control=control):
                 state = chunk if mode == "values" else state
         except GraphRecursionError as error:
             # Another attempt would take as many steps again.

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import math
+import threading
 from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import Future
 from typing import Any, TypeVar
@@ -21,6 +23,8 @@ T = TypeVar("T")
 _FAILURE = (ERROR, "__error_source_node__")
 _NOTE = "#note"
 _MAX_REQUESTS = 8
+_PATIENCE = 2
+"""How long LangGraph may take to pass on a checkpoint. A subgraph with the durability 'exit' never does."""
 
 
 class TaskSaver(Saver):
@@ -37,6 +41,9 @@ class TaskSaver(Saver):
         self._prefix = ""
         self._has_progressed = attempt.task["attempt"] == 1
         self._pending: set[Future[Any]] = set()
+        self._steps: dict[str, float] = {}
+        """By namespace: the step of the latest checkpoint that LangGraph has read or passed on."""
+        self._stepped = threading.Condition()
         self._requests = asyncio.Semaphore(_MAX_REQUESTS)
 
     async def open(self, name: str, version: str) -> tuple[bool, list[str]]:
@@ -51,8 +58,25 @@ class TaskSaver(Saver):
     def is_busy(self) -> bool:
         return bool(self._pending)
 
-    def settle(self) -> None:
-        """Blocks until the calls in progress have ended. LangGraph starts further work without waiting for them."""
+    def before_node(self, namespace: str, step: int) -> None:
+        """Blocks until everything that precedes a node of this step is stored, so that a crash cannot repeat it.
+
+        LangGraph's durability 'sync' does not wait for the results of tasks, and fails in a subgraph that has no
+        checkpointer.
+        """
+        self._settle()
+        if namespace in self.namespaces:
+            with self._stepped:
+                if not self._stepped.wait_for(lambda: self._steps.get(namespace, -2) >= step - 1, _PATIENCE):
+                    self._steps[namespace] = math.inf
+            self._settle()
+
+    def _reach(self, namespace: str, metadata: CheckpointMetadata) -> None:
+        with self._stepped:
+            self._steps[namespace] = metadata.get("step", math.inf)
+            self._stepped.notify_all()
+
+    def _settle(self) -> None:
         for future in self._pending.copy():
             result_of(future, self._attempt)
 
@@ -85,6 +109,8 @@ class TaskSaver(Saver):
         self.namespaces.add(place.namespace)
         if (found := await super()._get(place)) is None:
             return None
+        if place.id is None:
+            self._reach(place.namespace, found.metadata)
         writes = found.pending_writes or []
         if place.namespace == "" and place.id is None and self._root.id is None:
             self._root = Place.of(found.config)
@@ -97,6 +123,7 @@ class TaskSaver(Saver):
     async def _put(
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, changed: ChannelVersions
     ) -> RunnableConfig:
+        self._reach(Place.of(config).namespace, metadata)
         stored = await super()._put(config, checkpoint, metadata, changed)
         place = Place.of(stored)
         if place.namespace == "":
