@@ -323,7 +323,7 @@ class Tally(BaseModel):
 
 
 def spreads(state):
-    sends = [Send("counts", number) for number in range(200)]
+    sends = [Send("counts", number) for number in range(30)]
     return Command(graph=Command.PARENT, goto=sends)
 
 

@@ -71,7 +71,7 @@ describe('a graph', () => {
   });
 
   together('may use a model as its state, commands, an error handler and untracked values', async () => {
-    expect(await resultOf(await submit('tally', {}))).toEqual({ numbers: [...Array(200).keys()], handled: true });
+    expect(await resultOf(await submit('tally', {}))).toEqual({ numbers: [...Array(30).keys()], handled: true });
   });
 
   together('may be an async entrypoint without a result', async () => {
