@@ -38,13 +38,13 @@ interface StoredText extends Marked {
   readonly checkpoint: Omit<Checkpoint, 'channel_values'>;
   readonly metadata: CheckpointMetadata;
   readonly parent: string | undefined;
-  /** Absent in a thread that began before tenants had their own. Such a thread remains common to all of them. */
-  readonly isSeparate?: true;
 }
 
 export interface SaverOptions {
   readonly serde?: SerializerProtocol;
-  /** Whose threads to use outside the tasks of a tenant. In such a task, it is always that tenant. */
+  /** In the task of a tenant, use that tenant's own threads. Default: all callers share the threads. */
+  readonly perTenant?: boolean;
+  /** Use this tenant's own threads. The tasks of other tenants are refused. */
   readonly tenant?: string;
   readonly token?: number;
 }
@@ -55,8 +55,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   readonly #client: Client;
   readonly #token: Token;
   readonly #ownTenant: string | undefined;
-  /** The threads that were found without `isSeparate`. */
-  readonly #common = new Set<string>();
+  readonly #isPerTenant: boolean;
 
   /**
    * `token` is the fencing token of the task attempt, set by graphCapability(). Writes from earlier attempts are then
@@ -67,42 +66,29 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     this.#client = client;
     this.#token = options.token;
     this.#ownTenant = options.tenant === undefined ? undefined : validate(tenantName, options.tenant, 'The tenant');
+    this.#isPerTenant = options.perTenant === true || options.tenant !== undefined;
   }
 
   get #store(): GraphStore {
     return this.#client.instance.ports.graphs;
   }
 
-  /** undefined also for the thread of an attempt, which has the id of its task. */
   get #tenant(): string | undefined {
-    if (this.#token !== undefined) return undefined;
+    if (!this.#isPerTenant) return undefined;
     const [tenant, own] = [this.#client.marks.tenant, this.#ownTenant];
     if (tenant === undefined || own === undefined || tenant === own) return tenant ?? own;
     throw InvalidInput(`The saver of the tenant '${own}'`, `a task of the tenant '${tenant}' cannot use it`);
   }
 
   /** The name under which the caller's thread of this name is stored. */
-  async #stored(thread: string): Promise<string> {
+  #stored(thread: string): string {
     const tenant = this.#tenant;
-    if (tenant === undefined) return thread;
-    const own = tenantPrefix(tenant) + thread;
-    if ((await this.#store.list(own, { limit: 1 })).length > 0) return own;
-    const found = await this.#store.find(thread, '');
-    if (found === undefined) return own;
-    const task = await this.#client.instance.ports.tasks.find(thread);
-    if (task !== undefined) return task.tenant === tenant ? thread : own;
-    return (await this.#textOf(found)).isSeparate ? own : thread;
+    return tenant === undefined ? thread : tenantPrefix(tenant) + thread;
   }
 
-  async #placeOf(config: RunnableConfig): Promise<ReturnType<typeof placeOf>> {
+  #placeOf(config: RunnableConfig): ReturnType<typeof placeOf> {
     const place = placeOf(config);
-    return { ...place, thread: await this.#stored(place.thread) };
-  }
-
-  async #textOf({ thread, text }: StoredCheckpoint): Promise<StoredText> {
-    const stored = (await this.#load(text)) as StoredText;
-    if (stored.isSeparate === undefined) this.#common.add(thread);
-    return stored;
+    return { ...place, thread: this.#stored(place.thread) };
   }
 
   override getNextVersion(current: number | undefined): number {
@@ -111,7 +97,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
-    const { thread, namespace, id } = await this.#placeOf(config);
+    const { thread, namespace, id } = this.#placeOf(config);
     const found = await this.#store.find(thread, namespace, id);
     return found === undefined ? undefined : this.#tuple(found);
   }
@@ -140,7 +126,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   async *#threads(config: RunnableConfig): AsyncGenerator<string> {
     const thread = config.configurable?.thread_id;
-    if (thread !== undefined) return yield await this.#stored(checked('thread_id', thread));
+    if (thread !== undefined) return yield this.#stored(checked('thread_id', thread));
     const tenant = this.#tenant;
     if (tenant !== undefined) {
       const prefix = tenantPrefix(tenant);
@@ -173,7 +159,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     metadata: CheckpointMetadata,
     newVersions: ChannelVersions,
   ): Promise<RunnableConfig> {
-    const { thread, namespace, id: parent } = await this.#placeOf(config);
+    const { thread, namespace, id: parent } = this.#placeOf(config);
     const { channel_values: state, ...rest } = checkpoint;
     const changed = Object.entries(newVersions).filter(([channel]) => state[channel] !== undefined);
     const values = changed.map(async ([channel, version]) => [
@@ -184,7 +170,6 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       checkpoint: rest,
       metadata,
       parent,
-      ...(!this.#common.has(thread) && { isSeparate: true }),
       ...marked(await this.#markAfter(thread, namespace, parent)),
     };
     const stored = await this.#store.put(
@@ -216,7 +201,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   }
 
   async putWrites(config: RunnableConfig, writes: PendingWrite[], taskId: string, taskPath = ''): Promise<void> {
-    const { thread, namespace, id } = await this.#placeOf(config);
+    const { thread, namespace, id } = this.#placeOf(config);
     if (id === undefined) throw InvalidInput('A node write', 'its config has no checkpoint_id');
     const task = checked('task id', taskId);
     const { mark } = this.#client.marks;
@@ -233,16 +218,14 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   }
 
   async deleteThread(threadId: string): Promise<void> {
-    const thread = await this.#stored(checked('thread_id', threadId));
-    await this.#store.delete(thread);
-    this.#common.delete(thread);
+    await this.#store.delete(this.#stored(checked('thread_id', threadId)));
   }
 
   async #tuple(found: StoredCheckpoint): Promise<CheckpointTuple> {
     const { thread, namespace, id } = found;
     const { marks } = this.#client;
     if (marks.isReader) await marks.read(await this.#markOf(found));
-    const { checkpoint, metadata, parent } = await this.#textOf(found);
+    const { checkpoint, metadata, parent } = (await this.#load(found.text)) as StoredText;
     const values = Object.entries(found.values).map(async ([name, text]) => [
       name.slice(0, name.lastIndexOf(' ')),
       await this.#load(text),

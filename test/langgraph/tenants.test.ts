@@ -1,4 +1,4 @@
-// Threads that programs name: each tenant has its own, whichever client the saver was given.
+// Threads that programs name: with `perTenant` each tenant has its own, whichever client the saver was given.
 import { Annotation, START, StateGraph } from '@langchain/langgraph';
 import { agent, type Client, capability, connect } from '../../src/index.js';
 import { graphCapability, MusterSaver } from '../../src/langgraph/index.js';
@@ -15,12 +15,13 @@ const chat = async (tenant: string | undefined, thread: string, word: string) =>
 
 beforeAll(async () => {
   client = await connect({ memory: true, settings: { MUSTER_PREFIX: 'tenants', MUSTER_LOG_LEVEL: 'silent' } });
-  const saver = new MusterSaver(client);
+  const saver = new MusterSaver(client, { perTenant: true });
   const offers = [
     capability('chat').handle((input) => {
       const { thread, word } = input as { thread: string; word: string };
       return say(saver, thread, word);
     }),
+    capability('common').handle((word) => say(new MusterSaver(client), 'common', word as string)),
     graphCapability('graph', builder.compile()),
   ];
   const worker = await agent('worker', offers).start(client);
@@ -51,16 +52,9 @@ it("does not open the thread of another tenant's task by its id", async () => {
   const task = await client.submit('graph', { said: ['secret'] }, { tenant: 'acme' });
   await client.result(task);
   expect(await chat('bits', task.id, 'b')).toEqual(['b']);
-  expect(await chat('acme', task.id, 'a')).toEqual(['secret', 'a']);
 });
 
-it('continues a thread that an earlier version began', async () => {
-  const { graphs } = client.instance.ports;
-  await say(new MusterSaver(client), 'old', 'before');
-  const found = (await graphs.find('old', ''))!;
-  const text = JSON.stringify({ ...JSON.parse(found.text), isSeparate: undefined });
-  await graphs.put(found, { text, uses: Object.keys(found.values), values: {} });
-  expect(await chat('acme', 'old', 'one')).toEqual(['before', 'one']);
-  expect(await say(new MusterSaver(client), 'old', 'two')).toEqual(['before', 'one', 'two']);
-  expect(await chat('acme', 'old', 'three')).toEqual(['before', 'one', 'two', 'three']);
+it('without the option, a program outside a task reads what the task of a tenant wrote', async () => {
+  await client.result(await client.submit('common', 'inside', { tenant: 'acme' }));
+  expect(await say(new MusterSaver(client), 'common', 'outside')).toEqual(['inside', 'outside']);
 });

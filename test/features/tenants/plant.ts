@@ -58,7 +58,9 @@ const offers = [
     );
     const state = { ...emptyCheckpoint(), channel_values: { marker }, channel_versions: { marker: 1 } };
     const metadata = { source: 'input', step: -1, parents: {} } as const;
-    await new MusterSaver(client).put({ configurable: { thread_id: 'chat' } }, state, metadata, { marker: 1 });
+    await new MusterSaver(client, { perTenant: true }).put({ configurable: { thread_id: 'chat' } }, state, metadata, {
+      marker: 1,
+    });
     const cache = new Answers(client.instance, { tenant, capability: 'talk', ttlMs: HOUR_MS, key: 'k' }, client.marks);
     await cache.keep({ model: {}, digest: 'question' } as never, { answer: { content: [marker] } } as never);
     return action.id;
