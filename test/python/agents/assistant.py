@@ -87,6 +87,10 @@ async def delegate(prompt: str) -> str:
     return (await build().run(prompt)).output
 
 
+async def share(ctx: RunContext[Any], prompt: str) -> str:
+    return (await build().run(prompt, usage=ctx.usage)).output
+
+
 class Rating(BaseModel):
     stars: int
 
@@ -105,6 +109,7 @@ def build(**spec: Any) -> Agent[Any, Any]:
         Tool(flaky),
         Tool(slow),
         Tool(delegate),
+        Tool(share),
         Tool(delegate, name="delegate_durably", durable=False),
     ]
     toolsets = []
@@ -138,6 +143,9 @@ async def ask(spec: dict[str, Any], history: Any = None) -> Any:
     if how == "chat":
         first = await agent.run(prompt)
         return (await agent.run("And then?", message_history=first.all_messages())).output
+    if how == "usage":
+        usage = (await agent.run(prompt)).usage
+        return [usage.requests, usage.total_tokens, usage.tool_calls]
     if how == "toolset":
         return (await agent.run(prompt, toolsets=[FunctionToolset([picky]).prefixed("extra")])).output
     try:

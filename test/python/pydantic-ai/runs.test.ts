@@ -99,6 +99,13 @@ describe('steps', () => {
     expect([s.server.calls.length, (await s.client.task(id))?.cost?.tokens]).toEqual([9, 9 * 15]);
   });
 
+  it('a replay counts the usage of the agents that parallel tools have run', async () => {
+    const share = (word: string): [string, object] => ['share', { prompt: plan([search(word)]) }];
+    const id = await s.submit([{ prompt: plan([share('a'), share('b')]), how: 'usage' }, 'pause']);
+    await resume(id);
+    expect(await s.result(id)).toEqual([[6, 6 * 15, 4]]);
+  });
+
   it('repeats only the tool that has raised, with the same key', async () => {
     const id = await s.submit([{ prompt: plan([search('a'), ['flaky', {}]]) }], { retry: { base_ms: 10 } });
     expect(await s.result(id)).toEqual([`${found(1)}, recovered`]);

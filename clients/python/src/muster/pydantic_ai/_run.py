@@ -37,6 +37,7 @@ from ._conversations import Conversations, Start, identity_step
 from ._history import BOOKKEEPING
 from ._messages import digest_of, instructions_of, new_messages, schemas_of, shown, shown_answer, text_of
 from ._metered import Try, tries
+from ._usage import catch_up, usage_of
 
 Body = Callable[[], Awaitable[Any]]
 """Performs an operation, and returns its result as JSON."""
@@ -162,15 +163,20 @@ class Run:
         emits = self._emits
 
         async def call() -> Json:
+            before = usage_of(ctx.usage)
             value = await body()
+            after = usage_of(ctx.usage)
             output, error = _outcome_of(value)
             if emits and value["kind"] not in ("approval_required", "call_deferred"):
                 await self._emit(
                     _chunks.tool_error(stream_id, error) if error else _chunks.tool_output(stream_id, output)
                 )
-            return {"tool": name, "input": input, "output": output, "value": _packed(value)}
+            used = present(usage=None if after == before else after)
+            return {"tool": name, "input": input, "output": output, "value": _packed(value), **used}
 
-        return json.loads((await self._step(step, call, records_start=True))["value"])
+        record = await self._step(step, call, records_start=True)
+        catch_up(ctx.usage, record.get("usage", {}))
+        return json.loads(record["value"])
 
     async def approve(self, calls: Sequence[ToolCallPart], ctx: RunContext[Any]) -> dict[str, Any]:
         """The decisions, by the id of each call."""
