@@ -7,7 +7,7 @@ from typing import Any
 
 import anyio
 
-from muster import Agent, Flow
+from muster import Agent, Context, Flow
 
 agent = Agent("timers", concurrency=50)
 first = asyncio.FIRST_COMPLETED
@@ -86,6 +86,34 @@ async def own_requests(flow: Flow) -> None:
 async def outside(flow: Flow) -> str:
     """A limit on something that is not a step does not suspend the workflow."""
     return str(await asyncio.wait_for(asyncio.to_thread(os.popen("sleep 2; echo done").read), 60)).strip()
+
+
+@agent.workflow
+async def clock(flow: Flow) -> float:
+    began = asyncio.get_running_loop().time()
+    await flow.sleep("wait", 2)
+    return asyncio.get_running_loop().time() - began
+
+
+@agent.workflow
+async def unordered(how: str, as_tasks: bool, flow: Flow) -> list[int]:
+    async def branch(number: int) -> int:
+        if how == "timer":
+            return await asyncio.wait_for(flow.step(f"step {number}", lambda: number), 60)
+        if how == "later lock":
+            await flow.step(f"first {number}", lambda: None)
+        async with flow.lock(f"own:{number}" if how == "own lock" else "one:lock"):
+            return number
+
+    branches = [asyncio.create_task(branch(number)) if as_tasks else branch(number) for number in range(3)]
+    return sorted([await each for each in asyncio.as_completed(branches)])
+
+
+@agent.capability
+async def handler(is_limited: bool, context: Context) -> None:
+    await asyncio.wait_for(asyncio.sleep(0.001), 60)
+    wait = context.sleep("rest", 0.01)
+    await (asyncio.wait_for(wait, 60) if is_limited else wait)
 
 
 @agent.workflow

@@ -77,6 +77,31 @@ describe.each(['asyncio', 'uvloop'])('on %s', (loop) => {
     expect(JSON.stringify(history)).not.toMatch(/#timer|#sleep/);
   });
 
+  it('the clock of a replay includes the waits', async () => {
+    expect(await client.result(await client.submit('clock'), LIMIT)).toBeGreaterThan(1.99);
+  });
+
+  it('as_completed() is refused only where its random order would number locks or timers', async () => {
+    const outcome = async (how: string, as_tasks: boolean) => {
+      const flow = await client.submit('unordered', { how, as_tasks });
+      return (await client.outcome(flow, LIMIT)).error?.code ?? client.result(flow);
+    };
+    for (const how of ['lock', 'timer'])
+      expect([await outcome(how, false), await outcome(how, true)]).toEqual(['NOT_SUPPORTED', [0, 1, 2]]);
+    for (const how of ['own lock', 'later lock']) expect(await outcome(how, false)).toEqual([0, 1, 2]);
+  });
+
+  it('a handler is warned of a limit around a wait', async () => {
+    const logged = async (is_limited: boolean) => {
+      const task = await client.submit('handler', { is_limited });
+      await client.result(task, LIMIT);
+      const lines = [];
+      for await (const line of client.logs(task.id)) lines.push(line);
+      return JSON.stringify(lines).includes('A time limit of asyncio');
+    };
+    expect([await logged(false), await logged(true)]).toEqual([false, true]);
+  });
+
   it('a sleep beyond the longest wait fails the workflow', async () => {
     expect(await client.outcome(await client.submit('endless'), LIMIT)).toMatchObject({
       status: 'dead',
@@ -93,6 +118,6 @@ describe.each(['asyncio', 'uvloop'])('on %s', (loop) => {
     );
     await client.cancel(flow);
     await python.printed('released 7');
-    expect(python.output).not.toMatch(/never retrieved|destroyed but/);
+    expect(python.output).not.toContain('coro=<undone');
   });
 });

@@ -15,6 +15,7 @@ from ._blocking import Jobs, wait_on
 from ._codec import encode_refusal
 from ._json import present
 from ._locks import Lock, attempt_lock, held_tickets, workflow_lock
+from ._loop import unordered_branch
 from ._options import TaskOptions
 from ._outcomes import refused_result
 from ._schema import schema_of
@@ -145,6 +146,7 @@ class Durable:
         steps, mode = self._steps, "shared" if shared else "exclusive"
         if steps.versions is None or idempotency_key.get() is not None:
             return attempt_lock(steps, name, mode, optional_seconds(timeout))
+        steps.require_order(f"take the lock '{name}'", unordered_branch.get())
         return workflow_lock(steps, name, _count(steps.counts, "lock", name), mode, optional_seconds(timeout))
 
     async def hand_off(

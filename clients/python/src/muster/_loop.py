@@ -6,12 +6,14 @@ would see the same, but its code could not share connections or locks with steps
 
 import asyncio
 import contextvars
+import inspect
 import weakref
 from collections.abc import Callable, Coroutine, Generator, Iterator
 from contextlib import contextmanager
 from typing import Any
 
 _MAX_SPINS = 1000
+_LIMITING_MODULES = ("asyncio.tasks", "asyncio.timeouts", "anyio.")
 
 Callback = Callable[..., object]
 SetTimer = Callable[[float, Callback, tuple[Any, ...], contextvars.Context], Any]
@@ -42,6 +44,16 @@ class Observer:
 
 observer: contextvars.ContextVar[Observer | None] = contextvars.ContextVar("muster.observer", default=None)
 """Marks the observed code, and the tasks and callbacks that it creates."""
+
+unordered_branch: contextvars.ContextVar[object | None] = contextvars.ContextVar("muster.branch", default=None)
+"""Identifies a task of a workflow that asyncio has started from a set, whose order differs between runs."""
+
+_limits: contextvars.ContextVar[tuple[asyncio.TimerHandle, ...]] = contextvars.ContextVar("muster.limits", default=())
+
+
+def has_time_limit() -> bool:
+    """Whether a handler's code is within asyncio.wait_for(), asyncio.timeout() or a deadline of AnyIO."""
+    return any(not limit.cancelled() for limit in _limits.get())
 
 
 @contextmanager
@@ -96,24 +108,43 @@ def _wrap(loop: Any) -> None:
             owner.scheduled += 1
         return soon(callback, *args, context=context)
 
-    def call_later(delay: float, callback: Callback, *args: Any, context: contextvars.Context | None = None) -> Any:
-        if (owner := observer_of(context)) and owner.set_timer:
-            return call_at(time() + delay, callback, *args, context=context)
-        return later(delay, callback, *args, context=context)
+    def intercepted(schedule: Callback, start: Callable[[], float]) -> Callback:
+        def call(offset: float, callback: Callback, *args: Any, context: contextvars.Context | None = None) -> Any:
+            owner = observer_of(context)
+            if owner and owner.set_timer:
+                variables = contextvars.copy_context() if context is None else context
+                return owner.set_timer(start() + offset, callback, args, variables)
+            handle: Any = schedule(offset, callback, *args, context=context)
+            if owner and (getattr(callback, "__module__", None) or "").startswith(_LIMITING_MODULES):
+                _limits.set((*(limit for limit in _limits.get() if not limit.cancelled()), handle))
+            return handle
 
-    def call_at(when: float, callback: Callback, *args: Any, context: contextvars.Context | None = None) -> Any:
-        if (owner := observer_of(context)) and owner.set_timer:
-            return owner.set_timer(when, callback, args, contextvars.copy_context() if context is None else context)
-        return at(when, callback, *args, context=context)
+        return call
 
     def time() -> float:
         owner = observer_of(None)
         return float(now() + owner.time_ahead if owner else now())
 
     def create_task(coro: Coroutine[Any, Any, Any], **options: Any) -> Any:
-        if observer_of(options.get("context")) and loop.get_task_factory() is None:
-            return ObservedTask(coro, loop=loop, **options)
-        return create(coro, **options)
+        owner = observer_of(options.get("context"))
+        token = unordered_branch.set(object()) if owner and owner.set_timer and _is_started_from_set() else None
+        try:
+            if owner and loop.get_task_factory() is None:
+                return ObservedTask(coro, loop=loop, **options)
+            return create(coro, **options)
+        finally:
+            if token is not None:
+                unordered_branch.reset(token)
 
-    for method in (call_soon, call_later, call_at, time, create_task):
-        setattr(loop, method.__name__, method)
+    loop.call_soon, loop.time, loop.create_task = call_soon, time, create_task
+    loop.call_later, loop.call_at = intercepted(later, time), intercepted(at, lambda: 0)
+
+
+def _is_started_from_set() -> bool:
+    """Whether asyncio.as_completed(), or wait() before Python 3.11, is creating a task."""
+    frame = inspect.currentframe()
+    while frame is not None and frame.f_globals.get("__name__") in (__name__, "asyncio.tasks"):
+        if frame.f_code.co_name in ("as_completed", "wait"):
+            return True
+        frame = frame.f_back
+    return False

@@ -5,6 +5,7 @@ The API decides everything else. Each turn reports the open steps, and returns w
 
 import asyncio
 import contextvars
+import logging
 from collections import Counter, defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -17,7 +18,7 @@ from ._failure import failure_of
 from ._interrupted import report_when_ended
 from ._json import present
 from ._listing import MAX_OPEN
-from ._loop import ObservedTask, Observer, observer, pause
+from ._loop import ObservedTask, Observer, has_time_limit, observer, pause
 from ._outcomes import instead_of, outcome_of
 from ._step_code import Code, idempotency_key, not_supported, running_step
 from ._step_errors import causes_of, rebuilt_error
@@ -32,6 +33,10 @@ _GAP = 0.5
 """How long the code may take to reach the next step of the history. After that, it is assumed to have changed."""
 _OUTRUN = 10
 """How long a failing attempt waits for code that may have lost a race."""
+_UNRECORDED_LIMIT = (
+    "A time limit of asyncio surrounds the wait '%s'. A handler does not record it: a suspension ends the limit, and "
+    "the next run forgets that it expired. Next: use the wait's own `timeout`, or a workflow."
+)
 
 held_locks: contextvars.ContextVar[tuple[str, ...]] = contextvars.ContextVar("muster.locks", default=())
 
@@ -88,6 +93,8 @@ class Steps:
         """A step has begun, or its code has ended, since the last turn."""
         self._tasks: set[asyncio.Task[Any]] = set()
         self._driver: asyncio.Task[None] | None = None
+        self._numbered: dict[str, object] = {}
+        self._has_warned = False
         self._holds = 0
         self._draining: list[str | None] = []
         self._gap = _GAP
@@ -109,6 +116,9 @@ class Steps:
             if len(self._open) >= MAX_OPEN:
                 what = f"Step '{name}' cannot begin while {MAX_OPEN} steps are open"
                 raise not_supported(what, "use flow.map(), or limit the concurrency with an asyncio.Semaphore")
+            if code is None and not self._has_warned and has_time_limit():
+                self._has_warned = True
+                logging.getLogger("muster.task").warning(_UNRECORDED_LIMIT, name)
             # A section that an error ends is not a reaction to that error.
             if not command.get("failed"):
                 self._finalize_failures()
@@ -126,6 +136,12 @@ class Steps:
         self._expected_waits.discard(step.command["name"])
         self._news.set()
         self._start()
+
+    def require_order(self, action: str, branch: object | None) -> None:
+        """Locks and timers are numbered in the order of their calls, which must be the same in a replay."""
+        if branch is not None and self._numbered.setdefault(action, branch) is not branch:
+            what = f"Two coroutines of asyncio.as_completed() {action}, but it starts them in a random order"
+            raise not_supported(what, "pass each through asyncio.create_task() first")
 
     def abandon(self, name: str) -> None:
         """The code no longer waits for this sleep step."""
@@ -248,6 +264,7 @@ class Steps:
 
     async def _own(self, code: Awaitable[T]) -> T:
         current.set(self)
+        self._timers.start()
         token = observer.set(self.observer)
         try:
             return await code
@@ -389,7 +406,8 @@ class Steps:
             return False
         if self._open.pop(name, None) is not None:
             self._received += 1
-            self._timers.received(name)
+            self._numbered.clear()
+            self._timers.received(completion)
             self._last = (name, self.attempt.loop.time())
             self._is_outrun |= completion["kind"] in ("sleep", "event", "approval") and bool(self._running())
             self.attempt.is_replaying &= bool(self._expected or self._expected_waits)

@@ -12,7 +12,8 @@ import math
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from ._loop import Callback, unobserved
+from ._loop import Callback, unobserved, unordered_branch
+from .errors import MusterError
 
 if TYPE_CHECKING:
     from ._steps import Json, Steps
@@ -38,6 +39,11 @@ class Timer:
     step: str | None = None
     is_cancelled: bool = False
 
+    @property
+    def is_long_sleep(self) -> bool:
+        """Unordered branches cannot have durable timers, and need none while no step is open."""
+        return self.is_sleep and self.seconds >= _LONG_SLEEP and self.context.get(unordered_branch) is None
+
     def when(self) -> float:
         return self.due
 
@@ -59,6 +65,12 @@ class Timers:
         self._settling: asyncio.Task[None] | None = None
         self._after = ""
         self._count = 0
+        self._began = 0.0
+
+    def start(self) -> None:
+        """Call this when the code starts."""
+        with unobserved():
+            self._began = self._loop.time()
 
     def add(self, when: float, callback: Callback, args: tuple[Any, ...], context: contextvars.Context) -> Timer:
         is_sleep = getattr(callback, "__module__", None) == "asyncio.futures"
@@ -82,22 +94,29 @@ class Timers:
         if timer.step is not None:
             self._steps.abandon(timer.step)
 
-    def received(self, name: str) -> None:
-        """Timers are numbered from the last completion, so that a change to the code renames only those near it."""
-        if not name.startswith((_SLEEP, _LIMIT)):
+    def received(self, completion: Json) -> None:
+        """Advances the code's clock to the end of the step, so that a replay computes the same deadlines."""
+        observer = self._steps.observer
+        behind = self._began + completion.get("elapsed_seconds", 0) - self._loop.time()
+        observer.time_ahead = max(observer.time_ahead, behind)
+        # Timers are numbered from the last completion, so that a change to the code renames only those near it.
+        if not (name := completion["name"]).startswith((_SLEEP, _LIMIT)):
             self._after, self._count = f" after {name}", 0
 
     def settle(self) -> None:
         """Call this whenever the code has come to rest."""
         if not self._steps.is_running:
             return
-        has_long_sleep = any(timer.is_sleep and timer.seconds >= _LONG_SLEEP for timer in self._ordinary)
-        are_durable = self._steps.is_waiting or has_long_sleep
-        for timer in list(self._ordinary):
-            if are_durable:
-                self._begin(timer)
-            else:
-                self._set(timer)
+        are_durable = self._steps.is_waiting or any(timer.is_long_sleep for timer in self._ordinary)
+        try:
+            for timer in list(self._ordinary):
+                if are_durable:
+                    self._begin(timer)
+                else:
+                    self._set(timer)
+        except MusterError as error:
+            # The code that has set the timer is no longer there to catch it.
+            self._steps.attempt.fail(error)
 
     def close(self) -> None:
         """Code that waits for a durable timer is cancelled, like code that waits for any other step."""
@@ -123,6 +142,7 @@ class Timers:
             else:
                 self._fire(timer)
 
+        self._steps.require_order("set a timer", timer.context.get(unordered_branch))
         self.remove(timer)
         self._durable.add(timer)
         self._count += 1

@@ -15,7 +15,7 @@ _MAX_WAIT = 20
 _FEW_STEPS = 8
 """So few are listed whole, which needs no API process to know an earlier turn."""
 _MAX_LAG = 32
-_OPTIONAL = {"stopping", "from"}
+_OPTIONAL = {"stopping", "from", "timed"}
 """The fields that are left out for an earlier API."""
 
 
@@ -49,7 +49,7 @@ class Turns:
             is_whole = "since" in self._unknown
             listed = self._list_whole() if is_whole else self._listing.changes(self._since(is_last), self.number)
             if not is_whole and self._versions is not None:
-                listed["reports_interrupted"] = True
+                listed.update(reports_interrupted=True, timed=True)
             try:
                 answer = await self.call(
                     "steps", {**report, **listed, **present(turn=self.number, versions=self._versions)}

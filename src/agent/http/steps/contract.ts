@@ -171,6 +171,7 @@ export const turnFields = {
     description: 'wait: respond when there is news, or the task is idle. suspend: the same, but suspend an idle task.',
   }),
   stopping: stopping.optional(),
+  timed: z.boolean().optional().meta({ description: 'True: completions have `elapsed_seconds`.' }),
   reports_interrupted: z.boolean().optional().meta({
     description: "True if the agent sends the end 'interrupted'. Compensation then waits for its running steps.",
   }),
@@ -207,6 +208,7 @@ const completion = z.strictObject({
   kind: z.string(),
   output: json.optional().meta({ description: 'Absent if the step failed, has no result, or its wait expired.' }),
   error: stepError.optional(),
+  elapsed_seconds: z.number().optional().meta({ description: 'From the start of a workflow to the end of the step.' }),
 });
 export type Completion = z.output<typeof completion>;
 

@@ -16,7 +16,7 @@ import { awaitUndoTask, submitUndoTask } from '../../workflow/undo-task.js';
 import { httpAgentsOf } from '../agents.js';
 import { Commands } from './commands.js';
 import { completionOf, replayable, stepError, thrownBy } from './completions.js';
-import type { Command, TurnRequest, TurnResponse } from './contract.js';
+import type { Command, Completion, TurnRequest, TurnResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { recordInterrupted } from './interrupted.js';
 import { StepNames } from './names.js';
@@ -99,14 +99,20 @@ async function droppedChunks(host: RemoteHost, { history }: Opened): Promise<str
 }
 
 /** `delivered`: the step that the engine has chosen for the code. Later ones may be recorded already. */
-function replayFrom({ history: { progress } }: Opened, request: TurnRequest, delivered?: string): TurnResponse {
+function replayFrom({ history }: Opened, request: TurnRequest, delivered?: string): TurnResponse {
+  const { progress } = history;
+  const timed = (completion: Completion): Completion => {
+    const { at } = progress.steps.get(completion.name)!;
+    if (at === undefined || !request.timed) return completion;
+    return { ...completion, elapsed_seconds: (at - history.workflow.startedAt) / 1000 };
+  };
   const first = delivered === undefined ? undefined : progress.steps.get(delivered)!;
   const { completions, isAll } = replayable(progress, first);
   const open = new Set(request.steps.map(({ name }) => name));
   // The code has reached the earlier waits before, and has abandoned those that are not open.
   const later = [...progress.waits.values()].filter(({ number }) => first === undefined || number > placeOf(first));
   return {
-    completions: first === undefined ? completions : [completionOf(first), ...completions],
+    completions: (first === undefined ? completions : [completionOf(first), ...completions]).map(timed),
     waiting: isAll ? later.map(({ step }) => step).filter((name) => !open.has(name)) : [],
   };
 }
