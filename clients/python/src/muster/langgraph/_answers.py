@@ -1,5 +1,6 @@
 """Converts the questions of interrupt() to approvals, and decisions to the values that interrupt() returns."""
 
+import hashlib
 import json
 import re
 from collections.abc import Mapping
@@ -26,11 +27,16 @@ def text_of(question: Interrupt) -> str:
         return repr(question.value)
 
 
+def digest_of(question: Interrupt) -> str:
+    """Depends on the position and the text of the question."""
+    return hashlib.sha256(f"{question.id}{text_of(question)}".encode(errors="replace")).hexdigest()[:24]
+
+
 def key_of(question: Interrupt) -> str:
-    """The question's text and a part of its id, since a graph may ask the same question again."""
+    """The start of the question's text and of its digest, since a graph may ask the same question again."""
     units = re.sub(r"[\s\x00-\x1f\x7f-\x9f]+", " ", text_of(question)).strip().encode("utf-16-le", "replace")
     short = units if len(units) <= 2 * _MAX_TEXT else units[: 2 * _MAX_TEXT - 2] + "…".encode("utf-16-le")
-    return f"{short.decode('utf-16-le', 'ignore')} ({question.id[:8]})".strip()
+    return f"{short.decode('utf-16-le', 'ignore')} ({digest_of(question)[:8]})".strip()
 
 
 def data_schema_of(question: Interrupt) -> Mapping[str, Any] | None:
@@ -49,7 +55,7 @@ def answer_of(question: Interrupt, decision: Mapping[str, Any]) -> Any:
     verdict = {"type": "approve"} if is_approved else {"type": "reject", **({"message": reason} if reason else {})}
     if _is_tool_approval(value):
         return decision["data"] if has_data else verdict
-    if isinstance(value, dict) and value.keys() == {"action_requests", "review_configs"}:
+    if _is_tool_batch(value):
         reviews = value["review_configs"]
         return _checked(decision["data"] if has_data else {"decisions": [verdict for _ in reviews]}, reviews)
     if not is_approved:
@@ -62,6 +68,22 @@ def answer_of(question: Interrupt, decision: Mapping[str, Any]) -> Any:
     if kind is not None and not isinstance(answer, kind):
         raise Misfit(f"it needs a {kind.__name__}")
     return answer
+
+
+def is_about_tools(question: Interrupt) -> bool:
+    return _is_tool_approval(question.value) or _is_tool_batch(question.value)
+
+
+def is_consent(question: Interrupt, answer: Any) -> bool:
+    """Whether the answer says nothing but yes."""
+    if not is_about_tools(question) or not isinstance(answer, dict):
+        return answer is True
+    verdicts = answer["decisions"] if _is_tool_batch(question.value) else [answer]
+    return all(verdict.get("type") == "approve" for verdict in verdicts)
+
+
+def _is_tool_batch(value: object) -> bool:
+    return isinstance(value, dict) and value.keys() == {"action_requests", "review_configs"}
 
 
 def _note_type_of(question: Interrupt) -> type | None:

@@ -55,6 +55,11 @@ def graph_capability(
         )
     if any(isinstance(channel, TranscriptChannel) for channel in compiled.channels.values()):
         raise not_supported(f"Graph '{name}' has a TranscriptChannel", "use add_messages")
+    if "thread_id" in (compiled.config or {}).get("configurable", {}):
+        raise not_supported(
+            f"Graph '{name}' has a thread_id in its config, but each task has its own thread",
+            "remove it. For a conversation, see 'Conversations' in docs/integrations/python-langgraph.md",
+        )
     values = Values([input, output, *_roots_of(compiled)])
     spec = Spec(name, version, compiled, values, context, stream, prices, optional_seconds(approval_timeout))
 

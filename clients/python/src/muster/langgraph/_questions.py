@@ -5,7 +5,7 @@ delivered only to the questions in the note 'questions', which is cleared before
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from langgraph.types import Interrupt
@@ -14,11 +14,13 @@ from .._json import present
 from .._steps import Steps
 from .._transport import log
 from .._worker import Stopping
-from ..errors import WaitTimeout
-from ._answers import Misfit, answer_of, data_schema_of, key_of, text_of
+from ..errors import NonRetryable, WaitTimeout
+from ._answers import Misfit, answer_of, data_schema_of, digest_of, is_about_tools, is_consent, key_of, text_of
+from ._delivery import Seen
 from ._task_saver import TaskSaver
 
 _QUESTIONS = "questions"
+_MAX_CHANGES = 3
 _GATHER = 0.1
 """How long to wait for further answers. Each delivery runs all interrupted nodes again."""
 
@@ -26,6 +28,8 @@ _GATHER = 0.1
 class Questions:
     def __init__(self, steps: Steps, saver: TaskSaver, timeout: float | None) -> None:
         self.is_waiting = False
+        self.seen: dict[str, Seen] = {}
+        """By id: the questions of the latest answers."""
         self._steps = steps
         self._saver = saver
         self._timeout = timeout
@@ -34,9 +38,18 @@ class Questions:
         self._expired: set[str] = set()
         saver.before_next_question = self._forget
 
-    async def ask(self, questions: Sequence[Interrupt]) -> None:
+    async def ask(self, questions: Sequence[Interrupt], changed: Collection[str]) -> None:
+        """`changed`: the ids of those that differ from the questions that were answered."""
         # An entrypoint repeats the question of a task that it awaits.
         await asyncio.wrap_future(self._saver.note(_QUESTIONS, list({each.id: each for each in questions}.values())))
+        for question in (each for each in questions if each.id in changed):
+            changes = self._saver.notes.get(f"changes {question.id}", 0) + 1
+            await asyncio.wrap_future(self._saver.note(f"changes {question.id}", changes))
+            advice = "compute what varies, such as a time or a model's answer, in an earlier node or in once()"
+            if changes >= _MAX_CHANGES:
+                what = f"The question '{key_of(question)}' has changed after each of {changes} answers"
+                raise NonRetryable(f"{what}. Next: {advice}, and replay the task.", code="GRAPH_CHANGED")
+            log.warning("A question has changed, and is asked anew: '%s'. If it recurs, %s.", key_of(question), advice)
 
     async def _forget(self) -> None:
         # A RetryPolicy would pass the answers to a subgraph again.
@@ -46,7 +59,7 @@ class Questions:
     async def answers(self) -> dict[str, Any]:
         """By the ids of their questions. Waits for at least one, unless the graph has no open question."""
         questions: list[Interrupt] = self._saver.notes.get(_QUESTIONS, [])
-        self._given, self._validated = {}, None
+        self._given, self.seen, self._validated = {}, {}, None
         while questions and not self._given:
             for question, decision in await self._decisions(questions):
                 await self._accept(question, decision)
@@ -66,10 +79,11 @@ class Questions:
                 wait.cancel()
 
     def _begin(self, question: Interrupt) -> Any:
-        name, text = f"#graph question:{question.id}/{self._round_of(question)}", text_of(question)
-        before = self._steps.begun.get(name)
-        if before is not None and before.command["question"] != text:
-            # The answer to the earlier text must not count. The next attempt replaces that request.
+        position, text = f"#graph question:{question.id}/", text_of(question)
+        name = f"{position}{digest_of(question)}/{self._round_of(question)}"
+        requests = [step.command for step in self._steps.open_steps if step.command["name"].startswith(position)]
+        if any(request["question"] != text for request in requests):
+            # The next attempt withdraws the request with the earlier text.
             self._steps.attempt.abort(Stopping("A question of the graph has changed."))
             self._steps.attempt.check()
         terms = present(question=text, schema=data_schema_of(question), expires_seconds=self._timeout)
@@ -89,6 +103,8 @@ class Questions:
                 return
             self._validated = question
         self._given[question.id] = answer
+        terms = is_consent(question, answer), is_about_tools(question)
+        self.seen[question.id] = Seen(question.id, text_of(question), *terms)
 
     async def reject(self, problem: Exception) -> None:
         """LangGraph has refused an answer."""

@@ -23,6 +23,7 @@ from .._step_code import not_supported
 from .._worker import Stopping
 from ..errors import NonRetryable
 from ._asks import Asks
+from ._delivery import Delivery
 from ._observer import Observer
 from ._output import GraphOutput
 from ._questions import Questions
@@ -97,8 +98,9 @@ class GraphRun:
         self.attempt.output.find_run = lambda: node.output if (node := self.runs.current_node) else None
         while True:
             answers = await questions.answers()
+            saver.delivery = delivery = Delivery(self.spec.graph, saver, self.runs, questions.seen)
             try:
-                state, asked = await self._invoke(Command(resume=answers) if answers else input)
+                state, asked = await self._invoke(Command(resume=answers) if answers else input, delivery)
             except GraphDrained:
                 self.attempt.abort(Stopping(f"Agent '{self.context.agent}' is stopping, and has released the task."))
                 raise
@@ -111,18 +113,18 @@ class GraphRun:
                 raise
             finally:
                 input = None
-            if not asked:
+            if not (asked := [each for each in asked if each.id not in delivery.foreign]):
                 return state
-            await questions.ask(asked)
+            await questions.ask(asked, delivery.changed)
 
-    async def _invoke(self, input: Any) -> tuple[Any, Sequence[Interrupt]]:
+    async def _invoke(self, input: Any, *guards: Delivery) -> tuple[Any, Sequence[Interrupt]]:
         """The state is partial if there are questions."""
         spec, observer = self.spec, Observer(self)
         current_graph.set(self)
         # Steps that are numbered in the order of their calls would get the results of nodes that do not run again.
         current.set(None)
         # A copy, because the same graph may run for several tasks concurrently.
-        graph = spec.graph.with_config(callbacks=[observer], configurable={"thread_id": self.attempt.id})
+        graph = spec.graph.with_config(callbacks=[*guards, observer], configurable={"thread_id": self.attempt.id})
         graph.checkpointer = self.saver
         control = None if self.saver is None else _Draining(self.attempt.session)
         state = None

@@ -14,6 +14,7 @@ from langgraph.checkpoint.base import ChannelVersions, Checkpoint, CheckpointMet
 from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
 
 from .._attempt import Attempt, Failed
+from ._delivery import Delivery
 from ._link import LinkedAttempt, result_of, start
 from ._saver import Json, Place, Saver, supported
 from ._values import Values
@@ -36,6 +37,9 @@ class TaskSaver(Saver):
         """Muster's own data about the current step of the root graph. LangGraph does not see it."""
         self.before_next_question: Callable[[], Coroutine[Any, Any, None]] | None = None
         """Awaited before it is stored that a node has used an answer and has asked again."""
+        self.delivery: Delivery | None = None
+        """That of the graph's current run."""
+        self._stopped: Exception | None = None
         self._attempt = LinkedAttempt(attempt)
         self._root = Place(attempt.id, "", None)
         self._prefix = ""
@@ -76,13 +80,25 @@ class TaskSaver(Saver):
             self._steps[namespace] = metadata.get("step", math.inf)
             self._stepped.notify_all()
 
+    def stop(self, error: Exception) -> Exception:
+        """Fails the attempt. Nothing more is stored and no node begins, even if the graph catches the error."""
+        self._stopped = self._stopped or error
+        self._attempt.abort(Failed(self._stopped))
+        return error
+
     def _settle(self) -> None:
+        if self._stopped is not None:
+            raise self._stopped
         for future in self._pending.copy():
             result_of(future, self._attempt)
 
     def note(self, key: str, value: Any) -> Future[None]:
         self.notes[key] = value
         return self._start(super()._write(self._root, [(_NOTE, value)], f"#{key}", "", number=-1))
+
+    def note_now(self, key: str, value: Any) -> None:
+        """Blocks."""
+        result_of(self.note(key, value), self._attempt)
 
     def _start(self, call: Coroutine[Any, Any, T]) -> Future[T]:
         future = start(self._or_fail(call))
@@ -103,6 +119,8 @@ class TaskSaver(Saver):
 
     async def _post(self, verb: str, thread: str, body: Json) -> Any:
         async with self._requests:
+            if self._stopped is not None:
+                raise self._stopped
             return await self._attempt.call(f"graph/{verb}", {**body, "namespace": self._prefix + body["namespace"]})
 
     async def _get(self, place: Place) -> CheckpointTuple | None:
@@ -115,6 +133,8 @@ class TaskSaver(Saver):
         if place.namespace == "" and place.id is None and self._root.id is None:
             self._root = Place.of(found.config)
             self.notes = {task[1:]: value for task, channel, value in writes if channel == _NOTE}
+        if self.delivery is not None and place.id is None:
+            writes = self.delivery.load(place.namespace, found)
         return found._replace(pending_writes=[write for write in writes if write[1] != _NOTE])
 
     def _tuple_of(self, thread: str, found: Json) -> CheckpointTuple:
@@ -137,17 +157,17 @@ class TaskSaver(Saver):
     def _write(
         self, place: Place, writes: Sequence[tuple[str, Any]], task: str, path: str, number: int | None = None
     ) -> Coroutine[Any, Any, None]:
-        channels = {channel for channel, _ in writes}
         # A node may fail after it has written its state and before it has triggered its successors. With those writes,
         # LangGraph would take it as finished. With the answers that it has used, it would take them as given twice.
-        if ERROR in channels:
+        if any(channel == ERROR for channel, _ in writes):
             writes = [write for write in writes if write[0] in _FAILURE]
         try:
+            writes = writes if self.delivery is None else self.delivery.store(task, writes)
             saving = super()._write(place, writes, task, path)
         except Exception as error:
             self._attempt.abort(Failed(error))
             raise
-        return self._after_question(saving) if channels >= {INTERRUPT, RESUME} else saving
+        return self._after_question(saving) if {INTERRUPT, RESUME} <= {name for name, _ in writes} else saving
 
     async def _after_question(self, saving: Coroutine[Any, Any, None]) -> None:
         try:

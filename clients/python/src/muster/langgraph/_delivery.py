@@ -1,0 +1,198 @@
+"""Watches one run of a graph, and checks that each decision reaches the question that the person saw.
+
+LangGraph matches answers by their position in a node, and ignores those that the node does not read. So each answer is
+stored with its question, and is compared with the code's question at the moment that interrupt() reads it.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+from uuid import UUID
+
+from langgraph.callbacks import GraphCallbackHandler, GraphInterruptEvent, GraphResumeEvent
+from langgraph.checkpoint.base import CheckpointTuple, PendingWrite
+from langgraph.checkpoint.serde.types import INTERRUPT, RESUME, TASKS
+from langgraph.errors import ParentCommand
+from langgraph.pregel import Pregel
+from langgraph.types import Interrupt, Send, interrupt
+
+from .._step_code import not_supported
+from ..errors import NonRetryable
+from ._answers import text_of
+from ._runs import Runs
+
+if TYPE_CHECKING:
+    from ._task_saver import TaskSaver
+
+
+class Seen(NamedTuple):
+    """The question that a person has decided."""
+
+    id: str
+    text: str
+    is_consent: bool
+    """The answer only lets the graph continue."""
+    is_about_tools: bool
+
+
+class _Answers(list[Any]):
+    """The answers of one node. interrupt() has no hook, and tells its question to nobody if it has an answer."""
+
+    def __init__(self, delivery: Delivery, task: str, stored: Sequence[Any], open: Sequence[Seen]) -> None:
+        super().__init__(answer for answer, *_ in stored)
+        self.seen = [Seen(*seen) for _, *seen in stored]
+        self.open = open
+        """The decisions for the questions at which this node, or a node within it, has stopped."""
+        self.read = 0
+        self.has_changed = False
+        self._delivery = delivery
+        self._task = task
+
+    def append(self, answer: Any) -> None:
+        if self.open:
+            super().append(answer)
+            self.seen.append(self.open[0])
+            self._delivery.nodes[self._task] = self
+
+    def __getitem__(self, index: Any) -> Any:
+        caller = (frame := inspect.currentframe()) and frame.f_back
+        if isinstance(index, int) and caller and caller.f_code is interrupt.__code__:
+            self._delivery.nodes[self._task] = self
+            self._check(index, caller.f_locals["value"], caller.f_locals["response_schema"])
+        return super().__getitem__(index)
+
+    def _check(self, index: int, value: Any, schema: Any) -> None:
+        if text_of(Interrupt(value)) == self.seen[index].text:
+            self.read = max(self.read, index + 1)
+            self._delivery.settle(self.seen[index])
+            return
+        # A new question about some of the calls would let the others run.
+        self._delivery.require_tools_read(self.seen[index:])
+        self._delivery.changed.add(self.seen[index].id)
+        del self[index:], self.seen[index:]
+        self.has_changed = True
+        interrupt(value, response_schema=schema)
+
+
+class Delivery(GraphCallbackHandler):
+    """It must precede the handler that updates `runs`."""
+
+    raise_error = True
+    run_inline = True
+
+    def __init__(self, graph: Pregel[Any, Any, Any, Any], saver: TaskSaver, runs: Runs, given: Mapping[str, Seen]):
+        self.nodes: dict[str, _Answers] = {}
+        """By task id."""
+        self.changed: set[str] = set()
+        """The ids of the answered questions that the code now asks differently."""
+        self.foreign: set[str] = set()
+        """The ids of the questions of graphs that have their own threads."""
+        self._graph = graph
+        self._saver = saver
+        self._runs = runs
+        self._given = given
+        self._unresumed: set[str] = set()
+
+    def load(self, namespace: str, found: CheckpointTuple) -> list[PendingWrite]:
+        """The pending writes for LangGraph."""
+        self._require_nodes(namespace, found)
+        writes = found.pending_writes or []
+        stored = {task: value for task, channel, value in writes if channel == RESUME}
+        asked = {task: value for task, channel, value in writes if channel == INTERRUPT}
+        loaded = [write for write in writes if write[1] != RESUME]
+        for task in {**stored, **asked}:
+            open = [seen for each in asked.get(task, ()) if (seen := self._given.get(each.id))]
+            answers = _Answers(self, task, stored.get(task, ()), open)
+            self.nodes.setdefault(task, answers)
+            loaded.append((task, RESUME, answers))
+        return loaded
+
+    def store(self, task: str, writes: Sequence[tuple[str, Any]]) -> list[tuple[str, Any]]:
+        """The writes of a node for the store."""
+        used = [value for channel, value in writes if channel == RESUME]
+        answers = self.nodes.get(task)
+        if not used and not (answers is not None and answers.has_changed):
+            return list(writes)
+        values = used[-1] if used else []
+        if answers is None or len(values) > answers.read:
+            raise not_supported("Muster cannot check the questions of this version of LangGraph", "upgrade Muster")
+        rest = [write for write in writes if write[0] != RESUME]
+        return [*rest, (RESUME, [[value, *seen] for value, seen in zip(values, answers.seen, strict=False)])]
+
+    def settle(self, seen: Seen) -> None:
+        """After a crash, the node that has read the answer may have finished, and the node around it may not."""
+        if f"read {seen.id}" not in self._saver.notes:
+            self._saver.note_now(f"read {seen.id}", True)
+
+    def require_tools_read(self, unread: Sequence[Seen]) -> None:
+        for seen in unread:
+            if seen.is_about_tools and not seen.is_consent:
+                raise self._lost(seen)
+
+    def on_tool_start(self, serialized: Any, input_str: str, *, parent_run_id: UUID | None = None, **_: Any) -> None:
+        run = self._runs.get(parent_run_id) if parent_run_id else None
+        if run and run.node and (answers := self.nodes.get(run.node.task_id)) is not None:
+            self.require_tools_read(answers.seen[answers.read :])
+
+    def on_interrupt(self, event: GraphInterruptEvent) -> None:
+        if event.interrupts and (task := self._task_around(event.run_id)):
+            self.foreign.update(each.id for each in event.interrupts)
+            self._unresumed.add(task)
+
+    def on_resume(self, event: GraphResumeEvent) -> None:
+        self._unresumed.discard(self._task_around(event.run_id))
+
+    def _task_around(self, id: UUID | None) -> str:
+        run = self._runs.get(id) if id else None
+        return run.node.task_id if run and run.node else ""
+
+    def on_chain_error(self, error: BaseException, *, run_id: UUID, **_: Any) -> None:
+        if isinstance(error, ParentCommand):
+            self.on_chain_end(None, run_id=run_id)
+
+    def on_chain_end(self, outputs: Any, *, run_id: UUID, **_: Any) -> None:
+        run = self._runs.get(run_id)
+        if run is None or run.node is None or not run.is_node:
+            return
+        if run.node.task_id in self._unresumed:
+            what = f"Node '{run.node.name}' ran a graph with its own thread_id, whose question cannot receive an answer"
+            raise self._saver.stop(not_supported(what, "invoke that graph without a thread_id"))
+        if (answers := self.nodes.get(run.node.task_id)) is None:
+            return
+        for seen in answers.seen[answers.read :]:
+            if not seen.is_consent:
+                raise self._lost(seen)
+            self.settle(seen)
+        for seen in answers.open:
+            if f"read {seen.id}" not in self._saver.notes and seen.id not in self.changed:
+                raise self._lost(seen)
+
+    def _require_nodes(self, namespace: str, found: CheckpointTuple) -> None:
+        """LangGraph skips a node that no longer exists, and all that would follow it."""
+        graph: object = self._graph
+        for part in filter(None, namespace.split("|")):
+            node = graph.nodes.get(part.partition(":")[0]) if isinstance(graph, Pregel) else None
+            graph = node and node.bound
+        if not isinstance(graph, Pregel):
+            return
+        written = [(channel, value) for _, channel, value in found.pending_writes or ()]
+        for channel, value in [*found.checkpoint["channel_values"].items(), *written]:
+            names = []
+            if channel == TASKS:
+                sends = value if isinstance(value, list | tuple) else [value]
+                names = [send.node for send in sends if isinstance(send, Send) and send.node not in graph.nodes]
+            elif channel not in graph.channels:
+                arrived = value[0] if isinstance(value, tuple) and value else value
+                if channel.startswith("branch:to:") or (channel.startswith("join:") and arrived):
+                    names = [channel.rpartition(":")[2]]
+            if names:
+                raise self._stop(f"Node '{names[0]}' has yet to run, but the graph no longer leads to it")
+
+    def _lost(self, seen: Seen) -> Exception:
+        return self._stop(f"A person has decided '{seen.text[:200]}', but the graph no longer asks that")
+
+    def _stop(self, what: str) -> Exception:
+        advice = "The state was kept. Next: replay the task with the earlier graph, or submit it again."
+        return self._saver.stop(NonRetryable(f"{what}. {advice}", code="GRAPH_CHANGED"))

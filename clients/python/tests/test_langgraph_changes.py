@@ -1,0 +1,211 @@
+"""Decisions and conversations of graphs, across deployments and retries."""
+
+import itertools
+import operator
+from collections.abc import Callable
+from typing import Annotated, Any, TypedDict
+
+import pytest
+from langchain.agents import create_agent
+from langchain.agents.middleware import HumanInTheLoopMiddleware
+from langchain_core.language_models import BaseChatModel
+from langchain_core.messages import AIMessage, ToolMessage
+from langchain_core.outputs import ChatGeneration, ChatResult
+from langgraph.graph import START, StateGraph
+from langgraph.types import Command, Send, interrupt
+
+from muster import Agent, MusterError, Retry, TaskFailed
+from muster.langgraph import MusterSaver, graph_capability
+from muster.testing import World
+
+did: list[str] = []
+
+
+@pytest.fixture(autouse=True)
+def forget() -> None:
+    did.clear()
+
+
+class Log(TypedDict):
+    log: Annotated[list[Any], operator.add]
+
+
+def deployed(graph: Any) -> Agent:
+    agent = Agent("shop")
+    graph_capability(agent, "graph", graph, retry=Retry(max_attempts=2, base=0.01))
+    return agent
+
+
+def sequence(**nodes: Any) -> Any:
+    return StateGraph(Log).add_sequence(list(nodes.items())).add_edge(START, next(iter(nodes)))
+
+
+def asks(*questions: str) -> Any:
+    return lambda state: {"log": [[question, interrupt(question)] for question in questions]}
+
+
+def pay(state: Any) -> None:
+    did.append("pay")
+
+
+def in_node(graph: Any) -> Any:
+    inner = [graph.compile()]
+    return sequence(outer=lambda state: inner[0].invoke(state))
+
+
+SHAPES = pytest.mark.parametrize("shape", [lambda it: it, lambda it: sequence(outer=it.compile()), in_node])
+Shape = Callable[[Any], Any]
+
+
+def waiting(world: World, graph: Any, input: Any = None) -> str:
+    with deployed(graph):
+        task = world.client.submit("graph", input or {"log": []})
+        world.approval(task)
+    return task
+
+
+def approve(world: World, task: str, question: str, **answer: Any) -> None:
+    assert world.approval(task).question == question
+    world.client.approve(task, **answer)
+
+
+def fails(world: World, task: str, code: str = "GRAPH_CHANGED") -> None:
+    with pytest.raises(TaskFailed):
+        world.result(task)
+    assert (world.client.task(task)["error"]["code"], did) == (code, [])
+
+
+@SHAPES
+def test_a_changed_question_is_asked_anew(muster_world: World, shape: Shape) -> None:
+    task = waiting(muster_world, shape(sequence(check=asks("Pay 10?"))))
+    with deployed(shape(sequence(check=asks("Pay 5000?")))):
+        approve(muster_world, task, "Pay 10?", data="old")
+        approve(muster_world, task, "Pay 5000?", data="new")
+        assert muster_world.result(task) == {"log": [["Pay 5000?", "new"]]}
+
+
+@SHAPES
+def test_an_inserted_question_gets_no_stored_answer(muster_world: World, shape: Shape) -> None:
+    with deployed(shape(sequence(check=asks("A?", "B?")))):
+        task = muster_world.client.submit("graph", {"log": []})
+        approve(muster_world, task, "A?", data="old")
+        muster_world.approval(task)
+    with deployed(shape(sequence(check=asks("New?", "A?")))):
+        approve(muster_world, task, "B?", data="old")
+        approve(muster_world, task, "New?", data=1)
+        approve(muster_world, task, "A?", data=2)
+        assert muster_world.result(task) == {"log": [["New?", 1], ["A?", 2]]}
+
+
+def test_a_question_that_always_varies_fails(muster_world: World) -> None:
+    numbers = itertools.count()
+    with deployed(sequence(check=lambda state: interrupt(f"{next(numbers)}?"), pay=pay)):
+        task = muster_world.client.submit("graph", {"log": []})
+        for number in range(3):
+            approve(muster_world, task, f"{number}?")
+        fails(muster_world, task)
+
+
+@SHAPES
+@pytest.mark.parametrize("changed", [{"check": asks()}, {"renamed": asks("Pay?")}])
+def test_a_lost_refusal_stops_the_task_and_keeps_its_state(muster_world: World, shape: Shape, changed: Any) -> None:
+    original = shape(sequence(check=asks("Pay?"), pay=pay))
+    task = waiting(muster_world, original)
+    with deployed(shape(sequence(**changed, pay=pay))):
+        muster_world.client.refuse(task, "No")
+        fails(muster_world, task)
+    with deployed(original):
+        muster_world.client.retry(task)
+        assert muster_world.result(task) == {"log": [["Pay?", False]]}
+
+
+@SHAPES
+def test_an_approval_that_is_no_longer_needed_lets_the_task_continue(muster_world: World, shape: Shape) -> None:
+    task = waiting(muster_world, shape(sequence(check=asks("Pay?"), pay=pay)))
+    with deployed(shape(sequence(check=asks(), pay=pay))):
+        muster_world.client.approve(task)
+        assert (muster_world.result(task), did) == ({"log": []}, ["pay"])
+
+
+@SHAPES
+def test_a_refusal_survives_the_failure_of_a_later_node(muster_world: World, shape: Shape) -> None:
+    def flaky(state: Any) -> None:
+        did.append("flaky")
+        if len(did) == 1:
+            raise ConnectionError("down")
+
+    with deployed(shape(sequence(check=asks("Pay?"), flaky=flaky))):
+        task = muster_world.client.submit("graph", {"log": []})
+        muster_world.approval(task)
+        muster_world.client.refuse(task, "No")
+        assert muster_world.result(task) == {"log": [["Pay?", False]]}
+
+
+@pytest.mark.parametrize("is_sent", [False, True])
+def test_a_pending_node_that_was_renamed_stops_the_task(muster_world: World, is_sent: bool) -> None:
+    def graph(name: str) -> Any:
+        route = sequence(check=asks("Pay?")).add_node(name, pay).add_edge(START, "route")
+        return route.add_node("route", lambda state: Command(goto=Send(name, {}) if is_sent else name))
+
+    task = waiting(muster_world, graph("pay"))
+    with deployed(graph("renamed")):
+        muster_world.client.approve(task)
+        fails(muster_world, task)
+
+
+class Refunder(BaseChatModel):
+    @property
+    def _llm_type(self) -> str:
+        return "refunder"
+
+    def bind_tools(self, *_: Any, **__: Any) -> Any:
+        return self
+
+    def _generate(self, messages: Any, *_: Any, **__: Any) -> ChatResult:
+        calls = [{"name": name, "args": {}, "id": name} for name in messages[0].text.split()]
+        message = AIMessage("Done", tool_calls=[] if isinstance(messages[-1], ToolMessage) else calls)
+        return ChatResult(generations=[ChatGeneration(message=message)])
+
+
+def refund() -> None:
+    """Refunds."""
+    did.append("refund")
+
+
+def mail() -> None:
+    """Mails."""
+
+
+def refunder(*gated: str, mode: Any = "batched", checkpointer: Any = None) -> Any:
+    review = HumanInTheLoopMiddleware(dict.fromkeys(gated, True), interrupt_mode=mode)
+    return create_agent(Refunder(), [refund, mail], middleware=[review], checkpointer=checkpointer)
+
+
+@pytest.mark.parametrize(("mode", "calls"), [("batched", "refund"), ("batched", "refund mail"), ("per_call", "refund")])
+def test_a_refused_tool_does_not_run_when_it_is_no_longer_reviewed(muster_world: World, mode: str, calls: str) -> None:
+    task = waiting(muster_world, refunder("refund", "mail", mode=mode), {"messages": [["user", calls]]})
+    with deployed(refunder("mail", mode=mode)):
+        muster_world.client.refuse(task, "Fraud")
+        fails(muster_world, task)
+
+
+@pytest.mark.parametrize("resumes", [False, True])
+def test_nobody_is_asked_the_question_of_another_thread(muster_world: World, resumes: bool) -> None:
+    inner, config = refunder("refund", checkpointer=MusterSaver()), {"configurable": {"thread_id": "ann"}}
+
+    async def delegates(state: Any) -> None:
+        await inner.ainvoke({"messages": [("user", "refund")]}, config)
+        if resumes:
+            await inner.ainvoke(Command(resume={"decisions": [{"type": "reject"}]}), config)
+
+    with deployed(sequence(delegates=delegates, pay=pay)):
+        task = muster_world.client.submit("graph", {"log": []})
+        if resumes:
+            assert (muster_world.result(task), did) == ({"log": []}, ["pay"])
+        else:
+            fails(muster_world, task, "NOT_SUPPORTED")
+
+
+def test_a_configured_thread_is_refused() -> None:
+    with pytest.raises(MusterError, match="each task has its own thread"):
+        graph_capability(Agent("shop"), "graph", sequence(pay=pay), config={"configurable": {"thread_id": "ann"}})
