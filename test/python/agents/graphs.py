@@ -8,11 +8,14 @@ import sys
 import threading
 import time
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Annotated, Any, TypedDict
 
 from langchain.agents import create_agent
-from langchain.agents.middleware import HumanInTheLoopMiddleware
+from langchain.agents.middleware import HumanInTheLoopMiddleware, ModelRetryMiddleware
+from langchain_core.callbacks import BaseCallbackHandler
 from langchain_openai import ChatOpenAI
 from langgraph.channels import UntrackedValue
 from langgraph.config import get_config
@@ -21,7 +24,7 @@ from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import Command, RetryPolicy, Send, interrupt
 from pydantic import BaseModel, field_validator
 
-from muster import Agent, NonRetryable, Retry, SyncContext
+from muster import Agent, Flow, NonRetryable, Retry, SyncContext
 from muster.langgraph import MusterSaver, ask, ask_sync, graph_capability, sync_task_context, task_context
 
 agent = Agent("grapher", concurrency=50)
@@ -109,6 +112,75 @@ async def narrates(state):
 
 offer("blocking", sequence(calls_model, blocks_loop), stream=True)
 offer("narrating", sequence(narrates), stream=True)
+
+
+class Count(BaseModel):
+    count: int
+
+
+def parses(state):
+    with suppress(Exception):
+        model.model_copy(update={"max_tokens": 700}).with_structured_output(Count).invoke("Hi")
+
+
+def detours(state, config):
+    own = {"callbacks": [BaseCallbackHandler()]}
+    model.invoke("Hi", own)
+    (model | str).invoke("Hi", own)
+    with ThreadPoolExecutor() as pool:
+        pool.submit(model.invoke, "Hi", config).result()
+
+
+async def other_framework(state):
+    from pydantic_ai import Agent
+    from pydantic_ai.models.openai import OpenAIChatModel
+    from pydantic_ai.providers.openai import OpenAIProvider
+
+    from muster.pydantic_ai import MusterDurability
+
+    other = OpenAIChatModel("gpt-4o", provider=OpenAIProvider(base_url=os.environ["MODEL_URL"], api_key="test"))
+    with suppress(Exception):
+        await Agent(other, capabilities=[MusterDurability()]).run("Hi")
+
+
+def forgives(state):
+    try:
+        return calls_model(state)
+    except Exception:
+        return {"log": ["forgiven"]}
+
+
+async def forgives_on_loop(state):
+    return sequence(forgives).compile().invoke({"log": []})
+
+
+forgiving = create_agent(model, middleware=[ModelRetryMiddleware(initial_delay=0.01)])
+offer("parsing", sequence(parses))
+offer("parsing-stream", sequence(parses), stream=True)
+offer("detours", sequence(detours))
+offer("other-framework", sequence(before=logs("before"), other_framework=other_framework))
+offer("forgiving", sequence(before=logs("before"), forgives=forgives))
+offer("forgiving-on-loop", sequence(before=logs("before"), forgives=forgives_on_loop))
+offer("forgiving-agent", forgiving)
+
+
+@agent.capability
+async def crowd() -> None:
+    own = {"metadata": {"muster_prices": {"gpt-4o": {"input": 1000, "output": 0}}}}
+    await asyncio.gather(*(model.ainvoke("Hi", own, max_tokens=1000) for _ in range(40)))
+
+
+@agent.capability
+def embeds(context: SyncContext) -> str:
+    return context.once("reply", lambda: forgiving.invoke({"messages": ["Hi"]})["messages"][-1].text)
+
+
+@agent.workflow
+async def stepwise(flow: Flow) -> str:
+    async def blocks():
+        return model.invoke("Hi").text
+
+    return await flow.step("threaded", lambda: model.invoke("Hi").text) + await flow.step("blocks", blocks)
 
 
 def slow(state):

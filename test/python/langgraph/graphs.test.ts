@@ -215,6 +215,61 @@ describe('models', () => {
     ]);
   });
 
+  const costOf = async (name: string, input: object = { log: [] }, tokens = 100_000) =>
+    (await stage.reaches(await submit(name, input, { budget: { tokens } }), 'completed')).cost;
+
+  it('are charged for answers that cannot be parsed, but not for refusals', async () => {
+    stage.model.reset('{"count": "many"}');
+    expect(await costOf('parsing')).toMatchObject({ tokens: 15 });
+    expect((await costOf('parsing-stream'))!.tokens).toBeGreaterThan(15);
+    stage.model.reset({ text: '{"cou', ending: 'truncated' });
+    expect(await costOf('parsing')).toMatchObject({ tokens: 15 });
+    expect((await costOf('parsing-stream'))!.tokens).toBeGreaterThan(700);
+    stage.model.reset({ status: 400 });
+    expect((await costOf('parsing'))?.tokens).toBeUndefined();
+  });
+
+  it.each([
+    ['detours', { detours: 45 }],
+    ['other-framework', { other_framework: 15 }],
+    ['stepwise', { threaded: 15, blocks: 15 }],
+  ])('are charged once, however they are called (%s)', async (name, steps) => {
+    stage.model.reset();
+    const task = await submit(name, name === 'stepwise' ? {} : { log: [] }, { budget: { tokens: 100_000 } });
+    await resultOf(task);
+    const { items } = await stage.client.costs({ by: 'step', root: task.id });
+    expect(Object.fromEntries(items.map(({ key, cost }) => [key, cost.tokens]))).toEqual(steps);
+  });
+
+  it('take turns in an ordinary handler whose budget has room for only a few', async () => {
+    stage.model.reset();
+    expect(await costOf('crowd', {}, 3000)).toMatchObject({ tokens: 600, usd: 0.4 });
+  });
+
+  it.each([
+    ['forgiving', { log: [] }, ['before']],
+    ['forgiving-on-loop', { log: [] }, ['before']],
+    ['other-framework', { log: [] }, ['before']],
+    ['forgiving-agent', HELLO, []],
+    ['embeds', {}, []],
+  ])('stop the task at a spent budget even if a node catches the error (%s)', async (name, input, done) => {
+    stage.model.reset();
+    const task = await submit(name, input, { budget: { tokens: 1 } });
+    expect(await errorOf(task)).toMatchObject({ code: 'BUDGET_SPENT' });
+    expect(stage.model.calls).toHaveLength(0);
+    await stage.client.budgets.raise(task.id, { tokens: 100_000 }, { replay: true });
+    expect((await stage.reaches(task, 'completed')).cost).toMatchObject({ tokens: 15 });
+    expect(stage.did(task)).toEqual(done);
+  });
+
+  it.each(['embeds', 'stepwise'])('suspend other code whose budget asks for more (%s)', async (name) => {
+    stage.model.reset();
+    const task = await submit(name, {}, { budget: { tokens: 1 }, onBudgetSpent: 'ask' });
+    await suspended(task);
+    await stage.client.budgets.raise(task.id, { tokens: 100_000 });
+    expect(await resultOf(task)).toContain('Hello');
+  });
+
   it('are not called once the budget is spent, and continue when it is raised', async () => {
     const usage = { input: 15_000, output: 0 };
     const script = ({ index }: ModelCall) =>

@@ -3,7 +3,7 @@
 import asyncio
 import contextvars
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
@@ -16,6 +16,8 @@ from ._untrusted import Mark, passed_on
 from .errors import LeaseLost, Suspended, TaskTimeout
 
 current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("muster.attempt", default=None)
+before_handler: list[Callable[["Attempt"], object]] = []
+"""Integrations set their context variables here."""
 
 
 class Failed(BaseException):

@@ -45,6 +45,11 @@ def failure_of(error: Any) -> dict[str, Any]:
     )
 
 
+def is_refusal(error: BaseException) -> bool:
+    """Whether the exception or one of its causes holds a server's error response."""
+    return any(map(_response_in, _chain_of(error)))
+
+
 def _is_outage(error: BaseException) -> bool:
     response = _response_in(error)
     if response is None:

@@ -5,16 +5,21 @@ loop of the attempt.
 """
 
 import asyncio
+import re
 import uuid
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import asdict, dataclass, field
 from typing import Any, Literal
 
-from ._attempt import Attempt
+from ._attempt import Attempt, Failed
 from ._current import current_steps
-from ._failure import failure_of
+from ._failure import failure_of, is_refusal
 from ._json import present
+from ._loop import unobserved
 from ._step_code import not_supported
+from ._steps import Steps
 from .errors import BudgetSpent, MusterError, RateLimited
 
 Prices = Mapping[str, Mapping[str, float]]
@@ -22,8 +27,14 @@ Prices = Mapping[str, Mapping[str, float]]
 `input_audio`, `output_audio` and `output_image`. `web_search` is per thousand searches."""
 
 _WAIT = 30
+_MAX_DRAIN = 300
 _SAMPLES, _SAMPLE_LENGTH = 16, 500
 _MAX_RECEIVED = 4_000_000
+# In the names of exception classes. UserError is Pydantic AI's, and ClientError is that of boto3 and aiohttp.
+_UNSENT = re.compile("Connect|Transport|Credentials|^(OS|User|Client|ModelAPI|Muster)Error$")
+
+node_name: ContextVar[Callable[[], str | None] | None] = ContextVar("muster.node_name", default=None)
+"""Set in a graph, for the calls of other frameworks."""
 
 
 @dataclass(frozen=True)
@@ -79,7 +90,11 @@ class Charge:
 
 
 class ModelCall:
-    """Costs are recorded under `step`. A request has no budget, so its calls are neither reserved nor charged."""
+    """Costs are recorded under `step`. A request has no budget, so its calls are neither reserved nor charged.
+
+    With `is_in_graph`, a refusal by the budget fails the attempt: middleware would turn the exception into an answer,
+    and the graph would store it. `prices_syntax` shows the user how to state a price.
+    """
 
     def __init__(
         self,
@@ -90,11 +105,15 @@ class ModelCall:
         step: str | None = None,
         prices: Prices | None = None,
         reason: Literal["preferred", "fallback"] = "preferred",
+        is_in_graph: bool = False,
+        prices_syntax: str = "prices=%s",
     ) -> None:
         self.charge = Charge()
         """Set by end() and fail()."""
         self._attempt = attempt
         self._model = model
+        self._is_in_graph = is_in_graph
+        self._prices_syntax = prices_syntax
         self._call = present(
             model=present(**asdict(model)),
             prompt=_described(prompt),
@@ -110,8 +129,10 @@ class ModelCall:
 
         Raises BudgetSpent, RateLimited while the fleet pauses the model, or PRICE_UNKNOWN under a budget in usd.
         """
-        if self._attempt.requester is not None:
-            return None
+        with self._enforced():
+            return None if self._attempt.requester is not None else await self._reserve()
+
+    async def _reserve(self) -> int | None:
         self._call["key"], self._received = uuid.uuid4().hex, 0
         steps = current_steps()
         terms = present(wait_seconds=_WAIT, default_output_tokens=self._lowered, may_suspend=steps is None)
@@ -121,7 +142,7 @@ class ModelCall:
                 if "paused_seconds" in grant:
                     raise RateLimited(f"Calls of model '{self._model.name}' are paused.", after=grant["paused_seconds"])
                 if steps is not None and grant.get("would_suspend"):
-                    await steps.drain()
+                    await self._drain(steps)
                     body["may_suspend"] = True
         except asyncio.CancelledError:
             # The API may have granted the request, and the attempt may continue.
@@ -136,12 +157,35 @@ class ModelCall:
         self._grant = grant
         return self._limit
 
+    async def _drain(self, steps: Steps) -> None:
+        """The caller may be on another loop, and may be blocking that of the steps."""
+        draining = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(steps.drain(), self._attempt.loop))
+        try:
+            with unobserved():
+                await asyncio.wait([draining], timeout=_MAX_DRAIN)
+        finally:
+            draining.cancel()
+
+    @contextmanager
+    def _enforced(self) -> Iterator[None]:
+        try:
+            yield
+        except MusterError as error:
+            if self._is_in_graph and error.code in ("BUDGET_SPENT", "PRICE_UNKNOWN"):
+                self._attempt.abort(Failed(error))
+                self._attempt.stopped.set()
+            raise
+
     def receive(self, text: str) -> None:
         """Counts a part of the answer, from which the API estimates output that the provider has not reported."""
         self._received += len(text.encode(errors="replace"))
 
     async def end(self, usage: Usage | None, *, is_cut_off: bool = False) -> Charge:
         """Charges an answer, unless `usage` is None. One that is cut off fails if the limit came from begin()."""
+        with self._enforced():
+            return await self._settle(usage, is_cut_off)
+
+    async def _settle(self, usage: Usage | None, is_cut_off: bool) -> Charge:
         if (await self._end(usage, None)).get("lacks_price"):
             raise self._price_unknown()
         if is_cut_off and "uncapped" in self._grant:
@@ -196,9 +240,10 @@ class ModelCall:
 
     def _price_unknown(self) -> MusterError:
         name = self._model.name
+        example = self._prices_syntax % repr({name: {"input": 1, "output": 4}})
         return MusterError(
             f"The price of the model '{name}' is unknown, so its calls cannot be charged to a budget in usd. Next: "
-            f"state it in USD per million tokens, as prices={{'{name}': {{'input': 1, 'output': 4}}}}.",
+            f"state it in USD per million tokens, as {example}.",
             code="PRICE_UNKNOWN",
         )
 
@@ -237,7 +282,12 @@ def _status_of(error: BaseException) -> int | None:
 
 
 def _was_accepted(error: BaseException) -> bool:
-    """A provider charges for the prompt of a request that was aborted or has timed out."""
+    """A provider charges for the prompt of a request that was aborted or has timed out.
+
+    Any other error that is neither a refusal nor a failure to connect, such as one of parsing, has followed an answer.
+    """
     names = {kind.__name__ for each in _causes(error) for kind in type(each).__mro__}
     is_late = not names.isdisjoint({"CancelledError", "TimeoutError", "ReadTimeout", "APITimeoutError"})
-    return is_late and names.isdisjoint({"ConnectTimeout", "PoolTimeout"})
+    if is_late:
+        return names.isdisjoint({"ConnectTimeout", "PoolTimeout"})
+    return not (is_refusal(error) or (_status_of(error) or 0) >= 400 or any(map(_UNSENT.search, names)))

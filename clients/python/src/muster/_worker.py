@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from ._attempt import Attempt, Failed, current_attempt
+from ._attempt import Attempt, Failed, before_handler, current_attempt
 from ._blocking import cancel
 from ._failure import error_record, failure_of
 from ._results import Results
@@ -196,6 +196,8 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
     name = task["capability"]
     current_attempt.set(attempt)
     current_work.set(attempt)
+    for prepare in before_handler:
+        prepare(attempt)
     try:
         offer = offers.get(name)
         if offer is None:

@@ -8,8 +8,9 @@ import asyncio
 import functools
 import os
 import threading
+import weakref
 from collections.abc import Coroutine, Mapping
-from concurrent.futures import Future, wait
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from typing import Any, TypeVar
 
 from .._attempt import Attempt
@@ -21,7 +22,9 @@ from ..errors import LeaseLost, Suspended
 T = TypeVar("T")
 
 _POLL = 0.2
+_MAX_THREADS = 10_000
 _starting = threading.Lock()
+_widened: weakref.WeakSet[asyncio.AbstractEventLoop] = weakref.WeakSet()
 
 
 @functools.cache
@@ -54,6 +57,17 @@ def result_of(future: Future[T], attempt: Attempt) -> T:
     return future.result()
 
 
+def widen_executor() -> None:
+    """LangGraph runs synchronous nodes and callbacks in the loop's default executor, which has only a few threads.
+
+    Nodes that wait for each other would fill it and deadlock. The new executor starts threads only as it needs them.
+    """
+    loop = asyncio.get_running_loop()
+    if loop not in _widened:
+        _widened.add(loop)
+        loop.set_default_executor(ThreadPoolExecutor(_MAX_THREADS, "muster-graph"))
+
+
 class LinkedAttempt(Attempt):
     """A view of an attempt for the calls that start() runs."""
 
@@ -68,6 +82,9 @@ class LinkedAttempt(Attempt):
     async def call(self, verb: str, body: Mapping[str, Any], *, wait: float = 0, even_if_ended: bool = False) -> Any:
         if not even_if_ended:
             self.check()
+            # The loop has not yet processed abort().
+            if self.stopped.is_set():
+                raise Suspended(f"The attempt at task '{self.id}' has ended.")
         own = self.session.transport
         fenced = {**body, "token": self.token, "instance": self.instance}
         try:

@@ -66,6 +66,31 @@ def usage_of(result: LLMResult) -> Usage:
     )
 
 
+def usage_in(error: Any, result: LLMResult | None, limit: int | None) -> Usage | None:
+    """The usage of an answer that OpenAI's client could not parse. `result` is what LangChain reports with `error`."""
+    if hasattr(getattr(error, "completion", None), "model_dump"):
+        body = error.completion.model_dump(warnings=False)
+    else:
+        messages = [getattr(each, "message", None) for part in (result.generations if result else ()) for each in part]
+        body = next(filter(None, (each.response_metadata.get("body") for each in messages if each)), None)
+    used = body.get("usage") if isinstance(body, dict) else None
+    if not isinstance(used, dict):
+        # The client stops reading a stream before its usage arrives.
+        return Usage(output=limit) if type(error).__name__ == "LengthFinishReasonError" else None
+    read = used.get("prompt_tokens_details") or used.get("input_tokens_details") or {}
+    written = used.get("completion_tokens_details") or used.get("output_tokens_details") or {}
+    return Usage(
+        input=used.get("prompt_tokens", used.get("input_tokens")),
+        output=used.get("completion_tokens", used.get("output_tokens")),
+        cache_read=read.get("cached_tokens"),
+        reasoning=written.get("reasoning_tokens"),
+        input_audio=read.get("audio_tokens"),
+        output_audio=written.get("audio_tokens"),
+        model=body.get("model"),
+        tier=body.get("service_tier"),
+    )
+
+
 def _detail(counts: Mapping[str, int], name: str) -> int | None:
     """langchain-openai puts the service tier before the name."""
     return next((count for key, count in counts.items() if key.endswith(name)), None)

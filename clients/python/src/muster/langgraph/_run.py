@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
-import weakref
 from collections.abc import Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
@@ -17,13 +14,15 @@ from langgraph.types import Command, Interrupt
 
 from .._context import Context
 from .._current import current
-from .._model_calls import Prices
+from .._model_calls import Prices, node_name
 from .._session import Session
 from .._step_code import not_supported
 from .._worker import Stopping
 from ..errors import NonRetryable
 from ._asks import Asks
 from ._delivery import Delivery
+from ._link import widen_executor
+from ._meter import Meter, current_meter
 from ._observer import Observer
 from ._output import GraphOutput
 from ._questions import Questions
@@ -32,9 +31,6 @@ from ._task_saver import TaskSaver
 from ._values import Values
 
 current_graph: ContextVar[GraphRun | None] = ContextVar("muster.graph", default=None)
-
-_MAX_THREADS = 10_000
-_widened: weakref.WeakSet[asyncio.AbstractEventLoop] = weakref.WeakSet()
 
 
 @dataclass(frozen=True)
@@ -75,7 +71,7 @@ class GraphRun:
 
     @classmethod
     async def run(cls, spec: Spec, context: Context, input: Any) -> Any:
-        _widen_executor()
+        widen_executor()
         if context.requester is None:
             saver = TaskSaver(context._attempt, spec.values)
             has_begun, emitted = await saver.open(spec.name, spec.version)
@@ -121,6 +117,8 @@ class GraphRun:
         """The state is partial if there are questions."""
         spec, observer = self.spec, Observer(self)
         current_graph.set(self)
+        current_meter.set(Meter(self.attempt, self))
+        node_name.set(lambda: node.name if (node := self.runs.current_node) else None)
         # Steps that are numbered in the order of their calls would get the results of nodes that do not run again.
         current.set(None)
         # A copy, because the same graph may run for several tasks concurrently.
@@ -151,14 +149,3 @@ class GraphRun:
                 "call interrupt() in the node instead",
             )
         return state, observer.interrupts
-
-
-def _widen_executor() -> None:
-    """LangGraph runs synchronous nodes and callbacks in the loop's default executor, which has only a few threads.
-
-    Nodes that wait for each other would fill it and deadlock. The new executor starts threads only as it needs them.
-    """
-    loop = asyncio.get_running_loop()
-    if loop not in _widened:
-        _widened.add(loop)
-        loop.set_default_executor(ThreadPoolExecutor(_MAX_THREADS, "muster-graph"))

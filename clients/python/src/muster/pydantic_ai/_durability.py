@@ -30,6 +30,7 @@ from pydantic_ai.tools import DeferredToolRequests, DeferredToolResults, ToolDef
 from pydantic_ai.toolsets import AbstractToolset, ExternalToolset
 
 from .. import _step_code
+from .._attempt import current_attempt
 from .._current import current_steps
 from .._model_calls import Prices
 from .._options import Retry
@@ -234,9 +235,9 @@ class MusterDurability(BaseDurabilityCapability[Any]):
             conversations.end(start)
 
     def get_wrapper_model(self, model: Model) -> Model | None:
-        steps = current_steps()
+        attempt = current_attempt.get()
         # Outside a step, the model only answers questions about itself.
-        return None if steps is None or self.in_durable_context else metered(model, steps.attempt, self._prices)
+        return None if attempt is None or self.in_durable_context else metered(model, attempt, self._prices)
 
     def get_wrapper_toolset(self, toolset: AbstractToolset[Any]) -> AbstractToolset[Any] | None:
         wrapped = super().get_wrapper_toolset(toolset)

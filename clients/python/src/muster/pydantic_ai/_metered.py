@@ -19,7 +19,7 @@ from pydantic_ai.settings import ModelSettings
 from .. import _model_calls
 from .._attempt import Attempt
 from .._failure import failure_of
-from .._model_calls import Charge, ModelCall, Prices, Usage
+from .._model_calls import Charge, ModelCall, Prices, Usage, node_name
 from .._step_code import running_step
 from ..errors import RateLimited
 from ._messages import prompt_of, written_in
@@ -136,12 +136,13 @@ class _Metered(WrapperModel):
     def _call(
         self, messages: list[ModelMessage], settings: ModelSettings | None, parameters: ModelRequestParameters
     ) -> ModelCall:
-        model = self.wrapped
+        model, node = self.wrapped, node_name.get()
         return ModelCall(
             self._attempt,
             _model_calls.Model(model.system, model.model_name, model.base_url),
             prompt_of(messages, {**(model.settings or {}), **(settings or {})}, parameters),
-            step=running_step.get(),
+            step=running_step.get() if node is None else node(),
+            is_in_graph=node is not None,
             prices=self._prices,
             reason="fallback" if tries.get() else "preferred",
         )

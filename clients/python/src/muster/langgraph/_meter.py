@@ -1,0 +1,150 @@
+"""Reserves, charges and streams the calls of LangChain models that the code of a task makes.
+
+Invariant: each call has exactly one Meter. LangChain adds that of the context to every run that has not inherited one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from contextvars import ContextVar, copy_context
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+from uuid import UUID
+
+from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.messages import BaseMessage, HumanMessage
+from langchain_core.outputs import LLMResult
+from langchain_core.tracers.context import register_configure_hook
+from langgraph.constants import TAG_NOSTREAM
+
+from .._attempt import Attempt, before_handler, current_attempt
+from .._current import current
+from .._model_calls import ModelCall
+from .._step_code import running_step
+from ._link import LinkedAttempt, result_of, start, widen_executor
+from ._metering import model_of, prompt_of, usage_in, usage_of
+from ._output import ModelText
+
+if TYPE_CHECKING:
+    from ._run import GraphRun
+
+
+@dataclass
+class _Call:
+    metered: ModelCall
+    limit: int | None
+    text: ModelText | None = None
+    has_streamed: bool = False
+
+
+class Meter(BaseCallbackHandler):
+    """Its methods block, like those of Observer. `graph` is None in an ordinary handler or workflow."""
+
+    # A spent budget must stop the call.
+    raise_error = True
+    ignore_chain = ignore_agent = ignore_retriever = ignore_retry = ignore_custom_event = True
+
+    def __init__(self, attempt: Attempt, graph: GraphRun | None = None) -> None:
+        self._attempt = attempt
+        self._graph = graph
+        self._loop_thread = threading.get_ident()
+        self._calls: dict[UUID, _Call] = {}
+
+    def on_llm_start(self, serialized: Any, prompts: list[str], *, run_id: UUID, **given: Any) -> None:
+        self.on_chat_model_start(serialized, [[HumanMessage(text) for text in prompts]], run_id=run_id, **given)
+
+    def on_chat_model_start(
+        self, serialized: Any, messages: list[list[BaseMessage]], *, run_id: UUID, **given: Any
+    ) -> None:
+        # Code that a handler has left running is no longer part of its task.
+        if self._attempt.has_returned:
+            return
+        if (graph := self._graph) is None:
+            self._attempt.loop.call_soon_threadsafe(widen_executor)
+            self._begin(run_id, serialized, messages[0], given, running_step.get())
+            return
+        # A call with callbacks of its own has no parent.
+        node = graph.runs.begin(run_id, given.get("parent_run_id")).node or graph.runs.current_node
+        try:
+            call = self._begin(run_id, serialized, messages[0], given, node.name if node else None)
+        except BaseException:
+            self._forget(run_id)
+            raise
+        is_streamed = graph.spec.stream and self._attempt.requester is None
+        if node and is_streamed and TAG_NOSTREAM not in (given.get("tags") or ()):
+            call.text = graph.output.text_of(node, run_id.hex)
+        # Its node was cancelled while the call waited for the budget.
+        if graph.runs.get(run_id) is None:
+            self.on_llm_error(InterruptedError("The call was not made."), run_id=run_id)
+
+    def _begin(self, id: UUID, serialized: Any, messages: list[BaseMessage], given: Any, step: str | None) -> _Call:
+        metadata, parameters = given.get("metadata") or {}, given.get("invocation_params") or {}
+        graph, prompt = self._graph, prompt_of(messages, metadata, parameters)
+        metered = ModelCall(
+            LinkedAttempt(self._attempt),
+            model_of(serialized or {}, metadata, parameters),
+            prompt,
+            step=step or metadata.get("langgraph_node"),
+            prices={**((graph and graph.spec.prices) or {}), **metadata.get("muster_prices", {})} or None,
+            is_in_graph=graph is not None or "langgraph_node" in metadata,
+            prices_syntax="prices=%s" if graph else "metadata={'muster_prices': %s} of the model",
+        )
+        variables = copy_context()
+        # Other steps cannot finish before a suspension while this call blocks their loop.
+        if threading.get_ident() == self._loop_thread:
+            variables.run(current.set, None)
+        result_of(variables.run(start, metered.begin()), self._attempt)
+        self._calls[id] = _Call(metered, prompt.max_output_tokens)
+        return self._calls[id]
+
+    def on_llm_new_token(self, token: Any, *, run_id: UUID, **given: Any) -> None:
+        if (call := self._calls.get(run_id)) is None:
+            return
+        message = getattr(given.get("chunk"), "message", None)
+        text = str(token if message is None else message.text)
+        call.has_streamed = True
+        call.metered.receive(text + "".join(part["args"] or "" for part in getattr(message, "tool_call_chunks", ())))
+        if call.text is not None:
+            call.text.add(text)
+
+    def on_llm_end(self, response: LLMResult, *, run_id: UUID, **_: Any) -> None:
+        if (call := self._calls.pop(run_id, None)) is None:
+            return
+        try:
+            if not call.has_streamed:
+                for answer in response.generations[0][:1]:
+                    call.metered.receive(answer.text + str(getattr(getattr(answer, "message", None), "tool_calls", "")))
+                    if call.text is not None:
+                        call.text.add(answer.text)
+            if call.text is not None:
+                call.text.end("done")
+            result_of(start(call.metered.end(usage_of(response))), self._attempt)
+        finally:
+            self._forget(run_id)
+
+    def on_llm_error(self, error: BaseException, *, run_id: UUID, **given: Any) -> None:
+        if (call := self._calls.pop(run_id, None)) is None:
+            return
+        # The code has read a part of a stream, and has closed it.
+        is_closed = isinstance(error, GeneratorExit)
+        if call.text is not None:
+            call.text.end("done" if is_closed else "failed")
+        try:
+            usage = usage_in(error, given.get("response"), call.limit)
+            result_of(start(call.metered.fail(asyncio.CancelledError() if is_closed else error, usage)), self._attempt)
+        finally:
+            self._forget(run_id)
+
+    def _forget(self, id: UUID) -> None:
+        if self._graph is not None:
+            self._graph.runs.end(id)
+
+
+current_meter: ContextVar[Meter | None] = ContextVar("muster.meter", default=None)
+
+register_configure_hook(current_meter, inheritable=True, handle_class=Meter)
+before_handler.append(lambda attempt: current_meter.set(Meter(attempt)))
+# A handler is importing this module.
+if (_importer := current_attempt.get()) is not None:
+    current_meter.set(Meter(_importer))
