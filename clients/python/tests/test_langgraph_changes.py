@@ -30,9 +30,9 @@ class Log(TypedDict):
     log: Annotated[list[Any], operator.add]
 
 
-def deployed(graph: Any) -> Agent:
+def deployed(graph: Any, **options: Any) -> Agent:
     agent = Agent("shop")
-    graph_capability(agent, "graph", graph, retry=Retry(max_attempts=2, base=0.01))
+    graph_capability(agent, "graph", graph, retry=Retry(max_attempts=2, base=0.01), **options)
     return agent
 
 
@@ -209,3 +209,53 @@ def test_nobody_is_asked_the_question_of_another_thread(muster_world: World, res
 def test_a_configured_thread_is_refused() -> None:
     with pytest.raises(MusterError, match="each task has its own thread"):
         graph_capability(Agent("shop"), "graph", sequence(pay=pay), config={"configurable": {"thread_id": "ann"}})
+
+
+def chat() -> Agent:
+    def answer(state: Any) -> Any:
+        did.append(word := state["log"][-1])
+        if word == "broken" or (word == "flaky" and did.count(word) == 1):
+            raise ConnectionError("down")
+        return {"log": [interrupt(word) if word.endswith("?") else word.upper()]}
+
+    return deployed(sequence(answer=answer), thread=lambda input: input["user"])
+
+
+def say(world: World, word: str, user: str = "ann", **options: Any) -> str:
+    return world.client.submit("graph", {"user": user, "log": [word]}, **options)
+
+
+def test_a_conversation_has_each_finished_turn_once(muster_world: World) -> None:
+    with chat():
+        tasks = [say(muster_world, word, order_key="ann") for word in ["a", "flaky", "broken", "ok?", "b"]]
+        approve(muster_world, tasks[3], "ok?")
+        log = ["a", "A", "flaky", "FLAKY", "ok?", True, "b", "B"]
+        assert muster_world.result(tasks[-1]) == {"log": log}
+        for other in [say(muster_world, "c", "bob"), say(muster_world, "c", tenant="acme")]:
+            assert muster_world.result(other) == {"log": ["c", "C"]}
+    stored = sequence(answer=pay).compile(checkpointer=MusterSaver()).get_state({"configurable": {"thread_id": "ann"}})
+    assert stored.values == {"log": log}
+
+
+def test_a_turn_that_was_added_before_a_failure_is_not_added_again(muster_world: World) -> None:
+    graph = sequence(answer=lambda state: {"log": ["answer"]})
+    with deployed(graph, thread=lambda input: input["user"], output=int):
+        fails(muster_world, task := say(muster_world, "a"), "INVALID_INPUT")
+    with deployed(graph, thread=lambda input: input["user"]):
+        muster_world.result(say(muster_world, "b"))
+        muster_world.client.retry(task)
+        assert muster_world.result(task) == {"log": ["a", "answer"]}
+        assert muster_world.result(say(muster_world, "c"))["log"][::2] == ["a", "b", "c"]
+
+
+def test_concurrent_turns_never_replace_each_other(muster_world: World) -> None:
+    with chat():
+        tasks = {word: say(muster_world, word) for word in "abcdef"}
+        finished = []
+        for word, task in tasks.items():
+            try:
+                muster_world.result(task)
+                finished.append(word)
+            except TaskFailed:
+                assert muster_world.client.task(task)["error"]["code"] == "GRAPH_CHANGED"
+        assert sorted(muster_world.result(say(muster_world, "z"))["log"][::2]) == [*finished, "z"]

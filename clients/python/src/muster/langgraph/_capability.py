@@ -1,10 +1,11 @@
 """Offers a graph as a capability of an agent."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.channels import UntrackedValue
+from langgraph.channels.delta import DeltaChannel
 from langgraph.channels.transcript import TranscriptChannel
 from langgraph.graph import StateGraph
 from langgraph.pregel import Pregel
@@ -31,6 +32,7 @@ def graph_capability(
     input: Any = Any,
     output: Any = Any,
     version: str = "1",
+    thread: Callable[[Any], str] | None = None,
     config: RunnableConfig | None = None,
     context: Any = None,
     stream: bool = False,
@@ -45,7 +47,8 @@ def graph_capability(
     The task's input, as the type `input`, is the graph's. The result is the final state as JSON, or the part of it that
     the type `output` names. interrupt() waits for a person without holding a slot, for at most `approval_timeout`.
     With `stream`, the text of models goes to the task's stream. `config` and `context` apply to every run. Change
-    `version` if the graph cannot resume from older checkpoints. Other options are those of Agent.capability().
+    `version` if the graph cannot resume from older checkpoints. `thread` takes the input, and names a conversation that
+    the task continues. Other options are those of Agent.capability().
     """
     compiled = (graph.compile() if isinstance(graph, StateGraph) else graph).with_config(config)
     if compiled.interrupt_before_nodes or compiled.interrupt_after_nodes:
@@ -58,10 +61,12 @@ def graph_capability(
     if "thread_id" in (compiled.config or {}).get("configurable", {}):
         raise not_supported(
             f"Graph '{name}' has a thread_id in its config, but each task has its own thread",
-            "remove it. For a conversation, see 'Conversations' in docs/integrations/python-langgraph.md",
+            "remove it, and name a conversation with `thread=lambda input: ...`",
         )
+    if thread and any(isinstance(channel, DeltaChannel) for channel in compiled.channels.values()):
+        raise not_supported(f"Graph '{name}' has a DeltaChannel, which `thread` cannot continue", "use a reducer")
     values = Values([input, output, *_roots_of(compiled)])
-    spec = Spec(name, version, compiled, values, context, stream, prices, optional_seconds(approval_timeout))
+    spec = Spec(name, version, compiled, values, context, stream, prices, optional_seconds(approval_timeout), thread)
 
     async def handle(given: Any, /, context: Context) -> Any:
         return _result_of(spec, await GraphRun.run(spec, context, given), output)

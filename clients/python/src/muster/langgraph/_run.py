@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
@@ -20,6 +20,7 @@ from .._step_code import not_supported
 from .._worker import Stopping
 from ..errors import NonRetryable
 from ._asks import Asks
+from ._conversation import Conversation
 from ._delivery import Delivery
 from ._link import widen_executor
 from ._meter import Meter, current_meter
@@ -43,6 +44,7 @@ class Spec:
     stream: bool
     prices: Prices | None
     approval_timeout: float | None
+    thread: Callable[[Any], str] | None
 
 
 class _Draining(RunControl):
@@ -75,7 +77,15 @@ class GraphRun:
         if context.requester is None:
             saver = TaskSaver(context._attempt, spec.values)
             has_begun, emitted = await saver.open(spec.name, spec.version)
-            return await cls(spec, context, saver, emitted)._run_task(saver, None if has_begun else input)
+            conversation = spec.thread and Conversation(spec.thread(input), context, saver, spec.values)
+            if conversation:
+                has_begun = await conversation.join()
+            state = await cls(spec, context, saver, emitted)._run_task(saver, None if has_begun else input)
+            if conversation:
+                await conversation.add_turn()
+            return state
+        if spec.thread:
+            raise not_supported(f"Graph '{spec.name}' continues a thread, which a request cannot do", "submit a task")
         state, asked = await cls(spec, context, None, ())._invoke(input)
         if asked:
             raise not_supported(f"Graph '{spec.name}' asked a question, and a request cannot wait", "submit a task")

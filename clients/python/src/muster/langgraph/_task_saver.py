@@ -37,6 +37,8 @@ class TaskSaver(Saver):
         """Muster's own data about the current step of the root graph. LangGraph does not see it."""
         self.before_next_question: Callable[[], Coroutine[Any, Any, None]] | None = None
         """Awaited before it is stored that a node has used an answer and has asked again."""
+        self.metadata: Any = {}
+        """Added to that of every checkpoint."""
         self.delivery: Delivery | None = None
         """That of the graph's current run."""
         self._stopped: Exception | None = None
@@ -144,7 +146,7 @@ class TaskSaver(Saver):
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, changed: ChannelVersions
     ) -> RunnableConfig:
         self._reach(Place.of(config).namespace, metadata)
-        stored = await super()._put(config, checkpoint, metadata, changed)
+        stored = await super()._put(config, checkpoint, metadata | self.metadata, changed)
         place = Place.of(stored)
         if place.namespace == "":
             self._root, self.notes = place, {}
