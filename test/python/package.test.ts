@@ -21,6 +21,14 @@ test.each([
   await runPython(['-m', ...command.split(' ')], { cwd: PACKAGE });
 });
 
+const PYTEST = ['-m', 'pytest', '-q', '-p', 'no:cacheprovider'];
+// Together with the others, these would come near the time limit of a test.
+const GRAPH_CHANGES = 'tests/test_langgraph_changes.py';
+
+test(`${GRAPH_CHANGES} passes`, async () => {
+  await runPython([...PYTEST, GRAPH_CHANGES], { cwd: PACKAGE });
+});
+
 test('the tests in clients/python/tests pass, and the quick start prints what it says', async () => {
   const settings = { MUSTER_BLOBS: pathToFileURL(aFolder()).href, MUSTER_MAX_VALUE: 4_000_000 };
   const fleet = await world({ settings });
@@ -30,7 +38,7 @@ test('the tests in clients/python/tests pass, and the quick start prints what it
   await fleet.manager();
   const { api, stop } = await serving(fleet.client);
   try {
-    await runPython(['-m', 'pytest', '-q', '-p', 'no:cacheprovider', 'tests'], { cwd: PACKAGE, api: api.url });
+    await runPython([...PYTEST, 'tests', '--ignore', GRAPH_CHANGES], { cwd: PACKAGE, api: api.url });
     const examples = { cwd: join(ROOT, 'examples/python'), api: api.url };
     await spawnPython(['reviewer.py'], examples);
     const shown = await runPython(['ask_reviewer.py'], examples);

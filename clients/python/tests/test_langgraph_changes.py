@@ -11,6 +11,7 @@ from langchain.agents.middleware import HumanInTheLoopMiddleware
 from langchain_core.language_models import BaseChatModel
 from langchain_core.messages import AIMessage, ToolMessage
 from langchain_core.outputs import ChatGeneration, ChatResult
+from langgraph.func import entrypoint
 from langgraph.graph import START, StateGraph
 from langgraph.types import Command, Send, interrupt
 
@@ -259,3 +260,17 @@ def test_concurrent_turns_never_replace_each_other(muster_world: World) -> None:
             except TaskFailed:
                 assert muster_world.client.task(task)["error"]["code"] == "GRAPH_CHANGED"
         assert sorted(muster_world.result(say(muster_world, "z"))["log"][::2]) == [*finished, "z"]
+
+
+def test_agents_and_entrypoints_continue_their_threads(muster_world: World) -> None:
+    @entrypoint()
+    def words(given: Any, *, previous: Any = None) -> Any:
+        return [*(previous or []), *given["log"]]
+
+    with deployed(words, thread=lambda input: input["user"]):
+        assert [muster_world.result(say(muster_world, word)) for word in "ab"] == [["a"], ["a", "b"]]
+    with deployed(refunder("mail"), thread=lambda input: input["user"]):
+        for _ in range(2):
+            task = muster_world.client.submit("graph", {"user": "bob", "messages": [["user", "refund"]]})
+            state = muster_world.result(task)
+        assert [message["type"] for message in state["messages"]] == ["human", "ai", "tool", "ai"] * 2
