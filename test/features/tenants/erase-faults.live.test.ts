@@ -256,7 +256,8 @@ describeWithPostgres('after Redis has lost its data', () => {
     const [, ofB] = await placesWith(w, markerOf(A), markerOf(B));
 
     expect(await erase(A)).toMatchObject({ problems: [], counts: { histories: 1, decisions: 1 } });
-    expect(await placesWith(w, markerOf(A), markerOf(B))).toEqual([[], ofB]);
+    // The other tenant's workflow may have been recovered into Redis by now.
+    expect(await placesWith(w, markerOf(A), markerOf(B))).toEqual([[], expect.arrayContaining(ofB!)]);
     await decide(A, A);
     await journal.drain();
     expect(await placesWith(w, markerOf(A))).toEqual([['redis journal']]);
