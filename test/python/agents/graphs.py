@@ -15,6 +15,7 @@ from typing import Annotated, Any, TypedDict
 
 from langchain.agents import create_agent
 from langchain.agents.middleware import HumanInTheLoopMiddleware, ModelRetryMiddleware
+from langchain_core.caches import InMemoryCache
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_openai import ChatOpenAI
 from langgraph.channels import UntrackedValue
@@ -131,6 +132,12 @@ def detours(state, config):
         pool.submit(model.invoke, "Hi", config).result()
 
 
+def cached(state):
+    remembering = model.model_copy(update={"cache": InMemoryCache()})
+    for _ in range(3):
+        remembering.invoke("Hi")
+
+
 async def other_framework(state):
     from pydantic_ai import Agent
     from pydantic_ai.models.openai import OpenAIChatModel
@@ -158,6 +165,7 @@ forgiving = create_agent(model, middleware=[ModelRetryMiddleware(initial_delay=0
 offer("parsing", sequence(parses))
 offer("parsing-stream", sequence(parses), stream=True)
 offer("detours", sequence(detours))
+offer("cached", sequence(cached))
 offer("other-framework", sequence(before=logs("before"), other_framework=other_framework))
 offer("forgiving", sequence(before=logs("before"), forgives=forgives))
 offer("forgiving-on-loop", sequence(before=logs("before"), forgives=forgives_on_loop))

@@ -231,6 +231,7 @@ describe('models', () => {
 
   it.each([
     ['detours', { detours: 45 }],
+    ['cached', { cached: 15 }],
     ['other-framework', { other_framework: 15 }],
     ['stepwise', { threaded: 15, blocks: 15 }],
   ])('are charged once, however they are called (%s)', async (name, steps) => {

@@ -41,7 +41,8 @@ def prompt_of(messages: Sequence[BaseMessage], metadata: Mapping[str, Any], para
     )
 
 
-def usage_of(result: LLMResult) -> Usage:
+def usage_of(result: LLMResult) -> Usage | None:
+    """None for an answer that has cost nothing."""
     message = getattr(next(iter(result.generations[0]), None), "message", None)
     about = {**(result.llm_output or {}), **getattr(message, "response_metadata", {})}
     labels = {"model": about.get("model_name") or about.get("model"), "tier": about.get("service_tier")}
@@ -50,7 +51,7 @@ def usage_of(result: LLMResult) -> Usage:
         return Usage(counts.get("prompt_tokens"), counts.get("completion_tokens"), **labels)
     # LangChain marks an answer from its cache in this way.
     if used.get("total_cost") == 0:
-        return Usage(0, 0, **labels)
+        return None
     read, written = used.get("input_token_details") or {}, used.get("output_token_details") or {}
     hour = read.get("ephemeral_1h_input_tokens")
     return Usage(
