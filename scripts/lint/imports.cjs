@@ -61,6 +61,7 @@ const FEATURES = [
   'sessions',
   'graphs',
   'workflows',
+  'conversations',
   'triggers',
   'exposure',
   'autonomy',

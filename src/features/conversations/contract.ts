@@ -1,0 +1,46 @@
+// Schemas of conversations, their turns and their messages.
+import { z } from 'zod';
+
+/** A part of a message, as the AI SDK's UI messages have it. */
+export const messagePart = z.looseObject({ type: z.string().min(1) });
+export type MessagePart = z.infer<typeof messagePart>;
+
+export const chatMessage = z.object({
+  id: z.string().min(1).max(200),
+  role: z.enum(['user', 'assistant']),
+  parts: z.array(messagePart),
+  metadata: z.unknown().optional(),
+});
+export type ChatMessage = z.infer<typeof chatMessage>;
+
+export const conversation = z.object({
+  id: z.string().meta({ description: 'Derived from the chat, the tenant, the owner and the key.' }),
+  chat: z.string().meta({ description: 'The capability that answers.' }),
+  tenant: z.string().optional(),
+  owner: z.string().meta({ description: 'The end user or group that the conversation belongs to.' }),
+  key: z.string().meta({ description: 'The id that the page uses.' }),
+  title: z.string().meta({ description: 'The beginning of the first message.' }),
+  turns: z.int().meta({ description: 'The number of the latest turn.' }),
+  revision: z.int().meta({ description: 'Increases with every change.' }),
+  started_at: z.string(),
+  updated_at: z.string(),
+  expires_at: z.string(),
+});
+export type Conversation = z.infer<typeof conversation>;
+
+export const TURN_STATES = ['open', 'completed', 'stopped', 'failed'] as const;
+export type TurnState = (typeof TURN_STATES)[number];
+
+export const turn = z.object({
+  number: z.int().meta({ description: 'From 1, without gaps.' }),
+  task: z.string().meta({ description: 'The workflow that answers.' }),
+  user: z.string().meta({ description: 'The end user who sent the message.' }),
+  at: z.string(),
+  state: z.enum(TURN_STATES),
+  question: chatMessage,
+  answer: chatMessage.meta({ description: 'While the turn is open, the store has only the parts that it began with.' }),
+  error: z.object({ code: z.string(), message: z.string() }).optional().meta({ description: 'Why the turn failed.' }),
+  replaced: z.literal(true).optional().meta({ description: 'An edit or a new answer has replaced this turn.' }),
+  submission: z.record(z.string(), z.unknown()).meta({ description: 'The input and options of the workflow.' }),
+});
+export type Turn = z.infer<typeof turn>;
