@@ -35,6 +35,7 @@ import * as budgetErrors from './budgets/errors.js';
 import { budgetEvents } from './budgets/events.js';
 import { budgetKeys } from './budgets/keys.js';
 import { configurationKeys } from './configuration/keys.js';
+import { conversationKeys } from './conversations/keys.js';
 import { coordinationEvents } from './coordination/events.js';
 import { syncKeys } from './coordination/keys.js';
 import { costEvents } from './costs/events.js';
@@ -177,6 +178,7 @@ export const KEYS = {
   ...exposureKeys,
   ...graphKeys,
   ...threadKeys,
+  ...conversationKeys,
   ...throughputKeys,
   ...autonomyKeys,
   ...riskKeys,

@@ -14,6 +14,7 @@ import { MemoryBlobIndex, MemoryBlobStore } from './blobs/memory-store.js';
 import { MemoryBreakerStore, MemoryBreakerWorld } from './breakers/memory-store.js';
 import { isFleetWide } from './breakers/rules.js';
 import { MemoryBudgetStore } from './budgets/memory-store.js';
+import { MemoryConversationStore } from './conversations/memory-store.js';
 import { MemorySyncStore } from './coordination/memory-store.js';
 import { MemoryDeadLetterStore, MemoryLetterWorld } from './dead-letters/memory-store.js';
 import { MemoryReplayStore } from './dead-letters/replays/memory-store.js';
@@ -80,6 +81,8 @@ export class MemoryWorld {
   readonly sessions: MemorySessionStore;
   /** @deprecated Use `ManualWorld.client`. */
   readonly graphs: MemoryGraphStore;
+  /** @internal */
+  readonly conversations: MemoryConversationStore;
   /** @deprecated Use `ManualWorld.client`. */
   readonly journal: MemoryJournal;
   /** @deprecated Use `ManualWorld.client`. */
@@ -169,6 +172,7 @@ export class MemoryWorld {
     this.replays = new MemoryReplayStore(this.clock);
     this.sessions = new MemorySessionStore(this.clock, this.agents, retention);
     this.graphs = new MemoryGraphStore(this.clock, retention);
+    this.conversations = new MemoryConversationStore(this.clock);
     this.blobIndex = new MemoryBlobIndex(this.clock);
     this.journal = new MemoryJournal(this.clock);
     for (const store of [this.tasks, this.budgets, this.sessions]) store.recordDecision = this.journal.record;
@@ -237,6 +241,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     replays: world.replays,
     sessions: world.sessions,
     graphs: world.graphs,
+    conversations: world.conversations,
     journal: world.journal,
     apiKeys: world.apiKeys,
     tenants: world.tenants,

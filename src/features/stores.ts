@@ -19,6 +19,7 @@ import type { BreakerStore } from './breakers/store.js';
 import type { BudgetStore } from './budgets/store.js';
 import type { Keys } from './catalog.js';
 import type { ConfigurationStore } from './configuration/store.js';
+import type { ConversationStore } from './conversations/store.js';
 import type { SyncStore } from './coordination/store.js';
 import type { ChargeStore, CostStore } from './costs/store.js';
 import type { ReplayStore } from './dead-letters/replays/store.js';
@@ -92,6 +93,7 @@ export interface Stores {
   readonly replays: ReplayStore;
   readonly sessions: SessionStore;
   readonly graphs: GraphStore;
+  readonly conversations: ConversationStore;
   readonly journal: Journal;
   readonly apiKeys: KeyStore;
   readonly streamTokens: StreamTokenStore;
@@ -257,6 +259,11 @@ function storesOn(connections: StoreConnections): Stores {
       const { joinGraphStores } = require('./graphs/joined-store.js') as typeof import('./graphs/joined-store.js');
       const remainder = remainderIn(redis, keys.graphs, keys.graph, 'graphs');
       return joinGraphStores(new PostgresGraphStore(postgres, options), inRedis, remainder);
+    }),
+    conversations: atFirstUse(() => {
+      const { RedisConversationStore } =
+        require('./conversations/redis-store.js') as typeof import('./conversations/redis-store.js');
+      return new RedisConversationStore(redis, subscriber, keys);
     }),
     budgets: atFirstUse(() => {
       const { RedisBudgetStore } = require('./budgets/redis-store.js') as typeof import('./budgets/redis-store.js');

@@ -142,6 +142,7 @@ const CHANNELS: readonly KeyName[] = [
   'voteChannel',
   'votesDueChannel',
   'messageChannel',
+  'conversationChannel',
   'syncChannel',
   'outputChannel',
 ];
@@ -179,7 +180,7 @@ function agent(prefix: string, { id, pool }: RosterAgent): string[] {
   const all = keysFor(prefix);
   const patterns = patternsOf(all);
   // Excludes the sets of held tasks: a claim in another agent's name would have to write to that agent's set.
-  const keys = [...patterns].filter(([name]) => name !== 'held').map(([, pattern]) => `~${pattern}`);
+  const keys = new Set([...patterns].filter(([name]) => name !== 'held').map(([, pattern]) => `~${pattern}`));
   const held = patterns.get('held')!;
   return [
     ...keys,
@@ -197,7 +198,7 @@ function agent(prefix: string, { id, pool }: RosterAgent): string[] {
 function client(prefix: string): string[] {
   const all = keysFor(prefix);
   const patterns = patternsOf(all);
-  const keys = [...patterns.values()].map((pattern) => `~${pattern}`);
+  const keys = new Set([...patterns.values()].map((pattern) => `~${pattern}`));
   return [...keys, ...readable(all), ...channels(all), ...allowed(COMMANDS)];
 }
 

@@ -14,6 +14,7 @@ const REDIS = {
     'sessions session sessionMembers sessionFindings sessionCategory sessionActions sessionQuestions sessionAsking',
     'vote ballots votes openVotes votesDue voteTimes',
     'thread threadLog threadReads threadSends threads threadsBy threadsUnread unread threadTimes',
+    'conversation currentTurns openTurns conversations openConversations conversationTimes',
     'journal keptDecisions outbox feed streamCopy blobs blobTrees blobChecks answer helped given trials notifications',
     'budget budgetReservations taskCosts spenders spendingSteps dayCosts dayValues daySplits daySplitBucket',
     'graphs graph graphNames workflow workflowLog workflowOnce workflows workflowsUnderway workflowChecks',
