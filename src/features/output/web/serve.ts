@@ -21,10 +21,8 @@ import {
   tokenMs,
 } from './contract.js';
 import { END_ID, entryEvents } from './events.js';
-import { UI_HEADERS, uiEvents } from './ui-events.js';
-
-/** The events of small chunks are many times as large as their page, and a stalled client's write stays in memory. */
-const ENTRIES_PER_WRITE = 256;
+import { uiChunks } from './read.js';
+import { EVENTS_PER_WRITE, UI_HEADERS, uiEvents } from './ui-events.js';
 
 export interface StreamRequest {
   readonly format: StreamFormat;
@@ -57,11 +55,13 @@ export async function openStream(
   for await (const _ of readStreamPages(instance, id, { after, tree, follow: false })) break;
   async function* pages(signal: AbortSignal): AsyncGenerator<readonly StreamEntry[]> {
     for await (const page of readStreamPages(instance, id, { after, tree, signal, onRead }))
-      for (let at = 0; at < page.length; at += ENTRIES_PER_WRITE)
-        yield projectEntries(projection, page.slice(at, at + ENTRIES_PER_WRITE));
+      for (let at = 0; at < page.length; at += EVENTS_PER_WRITE)
+        yield projectEntries(projection, page.slice(at, at + EVENTS_PER_WRITE));
   }
+  const chunks = (signal: AbortSignal) =>
+    uiChunks(instance, id, { tree, signal, onRead, projection, continues: continues !== undefined });
   return format === 'ai-sdk'
-    ? { headers: UI_HEADERS, events: (signal) => uiEvents({ task: id, continues }, pages(signal), signal) }
+    ? { headers: UI_HEADERS, events: (signal) => uiEvents(continues ?? id, chunks(signal)) }
     : { headers: {}, events: (signal) => entryEvents(pages(signal), signal) };
 }
 

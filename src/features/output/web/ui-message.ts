@@ -3,12 +3,10 @@
 // Invariant: a client that applies the output holds the content of exactly the chunks that were not discarded. The
 // protocol can only retract what follows the last step boundary (`reset-step`), so no part stays open across a boundary,
 // and discard() reports the resets that reach further back.
+import type { UiChunk } from './builder.js';
 import { type Origin, Passages } from './passages.js';
 
-export interface UiChunk {
-  readonly type: string;
-  readonly [field: string]: unknown;
-}
+export type { UiChunk };
 
 export interface Emitted extends Origin {
   readonly data: unknown;

@@ -1,0 +1,34 @@
+// Withholds reasoning, tool results or the work of sub-agents from a page. The message stays valid input for a model.
+import { compact, type UiChunk, type UiPart } from './builder.js';
+import { isClosingText } from './closing.js';
+
+export const HIDDEN = ['reasoning', 'tool-results', 'sub-agents'] as const;
+export type Hidden = (typeof HIDDEN)[number];
+
+const PLACEHOLDER = '[hidden]';
+
+/** `inner`: hides the same in the parts of a sub-agent. Undefined if the whole chunk is withheld. */
+export function hiddenChunk(
+  chunk: UiChunk,
+  hide: readonly Hidden[],
+  inner: (parts: readonly UiPart[]) => UiPart[],
+): UiChunk | undefined {
+  const { type } = chunk;
+  if (type === 'data-agent') {
+    if (hide.includes('sub-agents')) return undefined;
+    const data = Object(chunk.data);
+    return Array.isArray(data.parts) ? { ...chunk, data: { ...data, parts: inner(data.parts) } } : chunk;
+  }
+  const hidesResults = hide.includes('tool-results');
+  if (!hidesResults && !hide.includes('reasoning')) return chunk;
+  if (type.startsWith('reasoning-') && hide.includes('reasoning')) return undefined;
+  // Providers copy reasoning and results into the metadata of other parts, and refer from it to the withheld ones.
+  const { providerMetadata: _, ...shown }: UiPart = chunk;
+  if (!hidesResults) return shown;
+  if ('output' in shown) shown.output = PLACEHOLDER;
+  if (type.startsWith('tool-') && 'errorText' in shown && !isClosingText(shown.errorText))
+    shown.errorText = PLACEHOLDER;
+  // A provider would reject the placeholder as the result of its own tool.
+  if (/^tool-(output-(available|error)|input-error)$/.test(type)) shown.providerExecuted = false;
+  return compact({ ...shown, citations: undefined });
+}
