@@ -36,6 +36,7 @@ x-muster: &muster
   environment: &environment
     AMQP_URL: ${MUSTER_AMQP_URL:-amqp://rabbitmq:5672}
     REDIS_URL: ${MUSTER_REDIS_URL:-redis://redis:6379}
+    MUSTER_REQUIRE_SERVERS: ${MUSTER_REQUIRE_SERVERS:-true}
     MUSTER_POSTGRES_URL: ${MUSTER_POSTGRES_URL-}
     # 30 days with PostgreSQL. Redis alone could not hold that, and keeps the default of one day.
     MUSTER_RETENTION_MS: ${MUSTER_RETENTION_MS:-${MUSTER_POSTGRES_URL:+2592000000}}

@@ -26,7 +26,7 @@ import type { Manager } from '../manager/manager.js';
 import { createLog, type LogLevel, logged } from '../telemetry/log.js';
 import type { Tracing } from '../telemetry/tracing-sdk.js';
 import { Client } from './client.js';
-import { warnInMemory } from './memory-warning.js';
+import { checkFallback, reportFallback } from './memory-fallback.js';
 import { openPartitions } from './partitions.js';
 import { endOnSignal } from './signals.js';
 import { storageUse } from './storage-use.js';
@@ -34,7 +34,7 @@ import { storageUse } from './storage-use.js';
 export interface ConnectOptions {
   /** Settings by their names in docs/reference/settings.md. They override environment variables. */
   readonly settings?: Partial<Record<keyof Config, string | number>>;
-  /** Run in memory, even if AMQP_URL and REDIS_URL are set. */
+  /** Run in memory, even if AMQP_URL and REDIS_URL or MUSTER_REQUIRE_SERVERS are set. */
   readonly memory?: boolean;
   /** The first part of the connection's name in `muster agent list` and RabbitMQ. Default: 'client'. */
   readonly name?: string;
@@ -106,6 +106,8 @@ export async function openPorts(
   component = 'client',
   service = name,
 ): Promise<Ports> {
+  const isFallback = !memory && config.REDIS_URL === undefined;
+  if (isFallback) checkFallback(config);
   const mode = traceMode(config);
   const tracing = mode === 'none' ? undefined : await openTracing(config, mode, service);
   const level = logLevelOf(config);
@@ -119,7 +121,7 @@ export async function openPorts(
   const closeTelemetry = async (): Promise<void> => {
     await Promise.all([tracing?.shutdown(), logSink?.close()]);
   };
-  if (!memory && config.REDIS_URL === undefined && level !== 'silent') warnInMemory();
+  if (isFallback) reportFallback(level, component, logSink);
   try {
     const ports =
       memory || config.REDIS_URL === undefined

@@ -19,6 +19,7 @@ configMapGenerator:
   - name: muster-settings
     literals:
       - MUSTER_ENV=kubernetes
+      - MUSTER_REQUIRE_SERVERS=true
       - MUSTER_LOG_LEVEL=info
       - MUSTER_METRICS_HOST=0.0.0.0
       - MUSTER_METRICS_PORT=9464

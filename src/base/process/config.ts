@@ -76,6 +76,10 @@ export const settings = z.object({
       description:
         'Redis URL: a single server or a cluster node. Several nodes: `redis+cluster://host:port,host:port`. Sentinels: `redis+sentinel://host:port,host:port/name`.',
     }),
+  MUSTER_REQUIRE_SERVERS: z.enum(['true', 'false']).default('false').meta({
+    description:
+      'true: without AMQP_URL and REDIS_URL, fail instead of running in memory. Set it in production. It does not affect `memory: true` or `muster/testing`.',
+  }),
   MUSTER_POSTGRES_URL: z
     .string()
     .regex(/^postgres(ql)?:\/\//, 'must begin with postgres:// or postgresql://')
