@@ -2,11 +2,15 @@
 import { generateText, stepCountIs, tool } from 'ai';
 import { agent, connect, workflow } from 'muster';
 import { durable } from 'muster/ai';
+import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
-import { standInModel } from './stand-in-model.mjs';
 
 // Replace it with a real model, such as openai('gpt-5').
-const model = standInModel(['lookUp', { order: 7 }], ['refund', { usd: 25 }]);
+const model = scriptedModel([
+  { toolCalls: [{ name: 'lookUp', input: { order: 7 } }] },
+  { toolCalls: [{ name: 'refund', input: { usd: 25 } }] },
+  'Done: refunded $25',
+]);
 const lookUp = tool({ inputSchema: z.object({ order: z.number() }), execute: () => ({ usd: 25 }) });
 const refund = tool({ inputSchema: z.object({ usd: z.number() }), execute: ({ usd }) => `refunded $${usd}` });
 

@@ -1,20 +1,12 @@
 // A small model answers first, a large one replaces an invalid answer, and a cache answers the repetition.
 import { generateText, Output } from 'ai';
-import { MockLanguageModelV3 } from 'ai/test';
 import { agent, connect, workflow } from 'muster';
 import { durable } from 'muster/ai';
+import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
 
 // Scripted stand-ins for openai('gpt-5-mini') and openai('gpt-5').
-const scripted = (modelId, text) =>
-  new MockLanguageModelV3({
-    modelId,
-    doGenerate: {
-      content: [{ type: 'text', text }],
-      finishReason: { unified: 'stop' },
-      usage: { inputTokens: { total: 1000 }, outputTokens: { total: 100 } },
-    },
-  });
+const scripted = (modelId, text) => scriptedModel(() => ({ text, usage: { input: 1000, output: 100 } }), { modelId });
 const models = [scripted('small', 'Quite good.'), { model: scripted('large', '{"stars":4}'), complexity: 'high' }];
 const prices = { small: { input: 0.2, output: 2 }, large: { input: 1, output: 10 } };
 

@@ -3,14 +3,18 @@ import { Agent, run, setTracingDisabled, tool } from '@openai/agents';
 import { aisdk } from '@openai/agents-extensions/ai-sdk';
 import { agent, connect, workflow } from 'muster';
 import { durable } from 'muster/ai';
+import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
-import { standInModel } from './stand-in-model.mjs';
 
 // The SDK would upload a trace to OpenAI for every replay.
 setTracingDisabled(true);
 
 // Replace it with a real model, such as openai('gpt-5') of @ai-sdk/openai.
-const model = standInModel(['lookUp', { order: 7 }], ['refund', { usd: 25 }]);
+const model = scriptedModel([
+  { toolCalls: [{ name: 'lookUp', input: { order: 7 } }] },
+  { toolCalls: [{ name: 'refund', input: { usd: 25 } }] },
+  'Done: refunded $25',
+]);
 const lookUp = { description: 'Finds an order', parameters: z.object({ order: z.number() }), execute: () => '$25' };
 const refund = {
   description: 'Pays money back',
@@ -42,6 +46,6 @@ const task = await client.submit(support, { prompt: 'Order 7 arrived broken.' })
 while ((await client.task(task.id)).status !== 'suspended') await new Promise((resolve) => setTimeout(resolve, 50));
 await client.approve(task);
 console.log(await client.result(task));
-console.log(`${model.calls} model calls, ${(await client.budgets.get(task)).spent.tokens} tokens`);
+console.log(`${model.requests.length} model calls, ${(await client.budgets.get(task)).spent.tokens} tokens`);
 await helpdesk.stop();
 await client.close();

@@ -22,6 +22,10 @@ export interface Price {
   readonly webSearch?: number;
 }
 
+/** The provider of scriptedModel(). Its price is invented, so that budgets in `usd` can be tested. */
+export const SCRIPTED_PROVIDER = 'muster.scripted';
+const SCRIPTED_PRICE: Price = { input: 1, output: 5 };
+
 /** How a request is served. */
 export interface Service {
   /** OpenAI's service tier. */
@@ -67,6 +71,7 @@ export function pricingOf(
   const { provider, modelId } = model;
   const stated = [answeredBy, modelId].find((id) => Object.hasOwn(prices ?? {}, id));
   if (stated !== undefined) return statedPricing(prices![stated]!);
+  if (provider === SCRIPTED_PROVIDER) return statedPricing(SCRIPTED_PRICE);
   const { calcPrice, findProvider } = loadPrices();
   const timestamp = new Date(nowMs);
   // The URL comes first, since createOpenAI() addresses many other providers.

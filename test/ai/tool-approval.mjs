@@ -1,9 +1,9 @@
 // Prints how a task ends for each status of `toolApproval`, a setting of version 7 of the AI SDK. For killed.live.test.ts.
-import { generateText, simulateStreamingMiddleware, stepCountIs, streamText, wrapLanguageModel } from 'ai';
+import { generateText, stepCountIs, streamText } from 'ai';
 import { agent, connect, workflow } from 'muster';
 import { durable } from 'muster/ai';
+import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
-import { standInModel } from '../../examples/stand-in-model.mjs';
 
 let refunds = 0;
 const refund = { inputSchema: z.object({}), execute: () => ++refunds };
@@ -11,7 +11,7 @@ const support = workflow('support', async ({ streams, status }, flow) => {
   const ai = durable(flow);
   const result = await (streams ? streamText : generateText)({
     model: ai.model(
-      wrapLanguageModel({ model: standInModel(['refund', {}]), middleware: simulateStreamingMiddleware() }),
+      scriptedModel(({ toolResults }) => (toolResults[0] ? 'Done' : { toolCalls: [{ name: 'refund' }] })),
     ),
     tools: ai.tools({ refund }),
     toolApproval: { refund: status },

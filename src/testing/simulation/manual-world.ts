@@ -3,11 +3,12 @@
 import { TimedOut } from '../../base/errors/errors.js';
 import { loadConfig } from '../../base/process/config.js';
 import { ManualClock } from '../../base/time/manual-clock.js';
-import { Client } from '../../client/client.js';
+import { Client, type TaskHandle } from '../../client/client.js';
 import { Instance } from '../../features/instance.js';
 import { MemoryWorld, portsOf } from '../../features/memory-stores.js';
 import { startManager } from '../../manager/manager.js';
 import { FastForward } from './fast-forward.js';
+import { type PendingApproval, pendingApproval } from './pending-approval.js';
 
 const HOUR_MS = 3_600_000;
 /** The default limit of until(). */
@@ -58,15 +59,30 @@ export class ManualWorld {
       isSettled = true;
     };
     promise.then(settled, settled);
+    await this.#advanceUntil('The promise passed to ManualWorld.until()', () => isSettled || undefined, limitMs);
+    return promise;
+  }
+
+  /**
+   * Advances the clock until `task` or one of its descendants waits for an approval, and returns that approval. Without
+   * `task`, any task counts. Rejects if the task ends first, and with TIMED_OUT like until().
+   */
+  approval(task?: TaskHandle | string, limitMs?: number): Promise<PendingApproval> {
+    const id = task === undefined ? undefined : String(task);
+    return this.#advanceUntil('ManualWorld.approval()', () => pendingApproval(this.client, id), limitMs);
+  }
+
+  async #advanceUntil<T>(subject: string, find: () => T | undefined | Promise<T | undefined>, limitMs?: number) {
     const start = this.clock.now();
     const end = start + (limitMs ?? MAX_WAIT_MS);
     this.#time.wake();
     for (let steps = 0; ; steps++) {
       await flushPromises();
-      if (isSettled) return promise;
+      const found = await find();
+      if (found !== undefined) return found;
       const elapsedMs = this.clock.now() - start;
       const isEndless = limitMs === undefined && steps >= MAX_STEPS && elapsedMs >= HOUR_MS;
-      if (isEndless || this.clock.now() >= end) throw neverSettled(elapsedMs, this.#time.hasDeadline());
+      if (isEndless || this.clock.now() >= end) throw neverSettled(subject, elapsedMs, this.#time.hasDeadline());
       this.#time.step(end, { awaitsPromise: true });
     }
   }
@@ -88,8 +104,8 @@ export class ManualWorld {
   }
 }
 
-function neverSettled(elapsedMs: number, hasDeadline: boolean): Error {
-  const error = TimedOut('The promise passed to ManualWorld.until()', elapsedMs);
+function neverSettled(subject: string, elapsedMs: number, hasDeadline: boolean): Error {
+  const error = TimedOut(subject, elapsedMs);
   error.message += hasDeadline
     ? ' Timers are still pending. To wait longer, pass a limit in ms as the second argument.'
     : ' No timer is pending. Check that an agent offers the capability, and that the test sends the event or approval' +
