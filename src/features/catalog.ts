@@ -35,6 +35,7 @@ import * as budgetErrors from './budgets/errors.js';
 import { budgetEvents } from './budgets/events.js';
 import { budgetKeys } from './budgets/keys.js';
 import { configurationKeys } from './configuration/keys.js';
+import * as conversationErrors from './conversations/errors.js';
 import { conversationKeys } from './conversations/keys.js';
 import { coordinationEvents } from './coordination/events.js';
 import { syncKeys } from './coordination/keys.js';
@@ -137,6 +138,7 @@ const errors = [
   exposureErrors,
   graphErrors,
   threadErrors,
+  conversationErrors,
   riskErrors,
   workflowErrors,
   patternErrors,

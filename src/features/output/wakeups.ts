@@ -10,14 +10,14 @@ const POLL_MS = 2000;
 type Listener = (isPoll: boolean) => void;
 
 export class Wakeups {
-  readonly #store: OutputStore;
+  readonly #store: Pick<OutputStore, 'onChange'>;
   readonly #clock: Clock;
   readonly #emitter: Emitter;
   readonly #listeners = new Map<string, Set<Listener>>();
   #subscribed: Promise<Cancel | undefined> | undefined;
   #cancelPoll: Cancel | undefined;
 
-  constructor(store: OutputStore, clock: Clock, emitter: Emitter) {
+  constructor(store: Pick<OutputStore, 'onChange'>, clock: Clock, emitter: Emitter) {
     this.#store = store;
     this.#clock = clock;
     this.#emitter = emitter;

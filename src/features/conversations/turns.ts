@@ -1,0 +1,139 @@
+// Keeps the turns of a conversation in step with their tasks.
+//
+// Invariant: every stored turn ends, with the message that the stream of its task had at that time. A turn is stored
+// before its task is submitted, and a cancelled or dead task runs no code, so any process may do what remains.
+import { errorRecord, propertyOf } from '../../base/errors/record.js';
+import type { Instance } from '../instance.js';
+import { chunksOf, messageOf } from '../output/web/parts.js';
+import { readMessage } from '../output/web/read.js';
+import { submitTask } from '../tasks/client.js';
+import { isFinal, type SingleTaskSpec } from '../tasks/contract.js';
+import { untrustedFrom } from '../tasks/untrusted/contract.js';
+import type { ChatMessage, Turn } from './contract.js';
+import { TurnLost } from './errors.js';
+import type { TurnChange, TurnQuery } from './store.js';
+
+/** After this time, a turn without a task fails: its user has given up, or the task has run and expired. */
+const MAX_UNSUBMITTED_MS = 10 * 60_000;
+const STATES = { completed: 'completed', cancelled: 'stopped', dead: 'failed' } as const;
+
+export type Submission = {
+  readonly spec: SingleTaskSpec;
+  /** How many parts the answer has taken over from the turn that it replaces. */
+  readonly kept: number;
+};
+
+export const submissionOf = (turn: Turn): Submission => turn.submission as Submission;
+
+/** The answer before the turn's task has added to it. */
+export const keptOf = (turn: Turn): ChatMessage => ({
+  ...turn.answer,
+  parts: turn.answer.parts.slice(0, submissionOf(turn).kept),
+});
+
+/** Submits what is missing, cancels what is replaced, and saves what has ended. Resolves to the turns still open. */
+export async function settleConversation(instance: Instance, id: string): Promise<Turn[]> {
+  const turns = await instance.ports.conversations.openTurns(id);
+  const open: Turn[] = [];
+  // One at a time: the order of submission is the order of the answers.
+  for (const turn of turns) {
+    const settled = await settleTurn(instance, id, turn);
+    if (settled?.state === 'open') open.push(settled);
+  }
+  return open;
+}
+
+async function settleTurn(instance: Instance, id: string, turn: Turn): Promise<Turn | undefined> {
+  if (turn.replaced) return stopTurn(instance, id, turn, instance.identity);
+  const { tasks, clock } = instance.ports;
+  const [task] = await tasks.findTreeTasks([turn.task]);
+  if (task !== undefined) return isFinal(task.status) ? saveEnded(instance, id, turn) : turn;
+  if (clock.now() - Date.parse(turn.at) < MAX_UNSUBMITTED_MS) return submitTurn(instance, id, turn);
+  return (await instance.backup?.recover(turn.task)) ? turn : fail(instance, id, turn, TurnLost(turn.task));
+}
+
+/** Safe to repeat. If the task is refused for good, the turn fails. */
+export async function submitTurn(instance: Instance, id: string, turn: Turn): Promise<Turn | undefined> {
+  const { spec } = submissionOf(turn);
+  try {
+    await submitTask(instance, spec, undefined, { id: turn.task, untrusted: untrustedFrom(`chat:${spec.capability}`) });
+    return turn;
+  } catch (error) {
+    const status = propertyOf(error, 'status');
+    if (propertyOf(error, 'retryable') !== false || status === 401 || Number(status) >= 500) throw error;
+    return fail(instance, id, turn, error);
+  }
+}
+
+/** Cancels an open turn with its subtasks, and saves what it has answered. `by`: who stops it. */
+export async function stopTurn(instance: Instance, id: string, turn: Turn, by: string): Promise<Turn | undefined> {
+  try {
+    await instance.taskCommands.trees.cancelTask(turn.task, by);
+  } catch (error) {
+    if (propertyOf(error, 'code') !== 'TASK_NOT_FOUND') throw error;
+    // If the task is being submitted, it will find its turn closed.
+    return instance.ports.conversations.change(id, turn.number, 'open', { state: 'stopped', answer: turn.answer });
+  }
+  return saveEnded(instance, id, turn);
+}
+
+/** Stops the open turns from the number `from` on. */
+export async function stopTurns(instance: Instance, id: string, by: string, from = 0): Promise<void> {
+  const open = await instance.ports.conversations.openTurns(id);
+  // The latest first, so that stopping a turn does not start the next.
+  for (const turn of open.toReversed()) if (turn.number >= from) await stopTurn(instance, id, turn, by);
+}
+
+async function saveEnded(instance: Instance, id: string, turn: Turn): Promise<Turn | undefined> {
+  const change = await progressOf(instance, turn);
+  return change.state === 'open' ? turn : instance.ports.conversations.change(id, turn.number, 'open', change);
+}
+
+function fail({ ports }: Instance, id: string, turn: Turn, thrown: unknown): Promise<Turn | undefined> {
+  const { code, message } = errorRecord(thrown);
+  return ports.conversations.change(id, turn.number, 'open', {
+    state: 'failed',
+    answer: turn.answer,
+    error: { code, message },
+  });
+}
+
+/** The state and answer of a turn according to its task. */
+export async function progressOf(instance: Instance, turn: Turn): Promise<TurnChange> {
+  const kept = keptOf(turn);
+  const { end, ...added } = await readMessage(instance, turn.task, { tree: 'tools' }).catch(async (error) => {
+    const code = propertyOf(error, 'code');
+    if (code === 'TASK_NOT_FOUND') return { parts: [], end: undefined };
+    if (code !== 'OUTPUT_GONE') throw error;
+    const task = await instance.ports.tasks.find(turn.task);
+    return {
+      parts: [{ type: 'data-omitted', data: { reason: 'The answer was lost before it was saved.' } }],
+      end: task && isFinal(task.status) ? { state: task.status as keyof typeof STATES, error: task.error } : undefined,
+    };
+  });
+  const content = kept.parts.length === 0 ? added : messageOf(chunksOf(added), kept);
+  const error = end?.state === 'dead' && end.error ? { code: end.error.code, message: end.error.message } : undefined;
+  return {
+    state: end === undefined ? 'open' : STATES[end.state],
+    answer: { id: kept.id, role: 'assistant', ...content },
+    ...(error && { error }),
+  };
+}
+
+/** Like the store's turns(), but an open turn has its answer so far, and one whose task has ended is saved first. */
+export async function readTurns(instance: Instance, id: string, query: TurnQuery): Promise<Turn[]> {
+  const { conversations } = instance.ports;
+  const current = async (turn: Turn): Promise<Turn> => {
+    if (turn.state !== 'open') return turn;
+    const change = await progressOf(instance, turn);
+    const saved = change.state === 'open' ? undefined : await conversations.change(id, turn.number, 'open', change);
+    return saved ?? { ...turn, ...change };
+  };
+  return Promise.all((await conversations.turns(id, query)).map(current));
+}
+
+/** Returns false if the conversation does not exist. */
+export async function deleteConversation(instance: Instance, id: string, by = instance.identity): Promise<boolean> {
+  await stopTurns(instance, id, by);
+  return instance.ports.conversations.delete(id);
+}
