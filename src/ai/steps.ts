@@ -12,6 +12,7 @@ import type { RetryPolicy } from '../base/async/retry.js';
 import { NotSupported } from '../base/errors/errors.js';
 import { digestOf } from '../base/json/digest.js';
 import type { StepRun } from '../features/output/segments.js';
+import { toolErrorLine } from '../features/tasks/rules/tool-errors.js';
 import { policyOf } from '../features/tasks/rules/verdict.js';
 import { Progress, type StepEntry } from '../features/workflows/history.js';
 
@@ -58,6 +59,8 @@ export interface Steps {
   effect: Steps['code'];
   decision(name: string, options: DecisionOptions): Promise<Decision>;
   task(name: string, capability: Named, input: unknown, options: SubtaskOptions): Promise<unknown>;
+  /** See Attempt.reportToolError. A request only logs it. */
+  reportToolError(tool: string, error: unknown): void;
   /** Discards the chunks that the calling step has emitted so far. */
   retract(): void;
   /** Keeps the task from being suspended until the promise is settled. */
@@ -116,6 +119,7 @@ export function stepsOf(target: Flow | Context): Steps {
       return requested.has(name) || namesOf(name).some((each) => steps.has(each) || waits.has(each));
     },
     isUnhandled: (name: string) => progress().steps.get(name)?.error !== undefined && !progress().isFinal(name),
+    reportToolError: (tool: string, error: unknown) => attempt.reportToolError(tool, error),
     retract: () => attempt.retractChunks(),
     holding: <T>(promise: Promise<T>) => promise.finally(execution?.hold()),
     enforce(given: Rules) {
@@ -188,6 +192,7 @@ function unrecorded(context: Context): Steps {
     effect: code,
     decision: (name, options) => context.decision(name, options),
     task: (name, capability, input, options) => context.subtask(name, capability as never, input, options),
+    reportToolError: (tool, error) => context.log.warn(toolErrorLine(tool, error), error),
     retract: () => undefined,
     holding: (promise) => promise,
     enforce: () => undefined,

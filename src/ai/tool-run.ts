@@ -230,13 +230,19 @@ export class ToolRun {
     const steps = this.#steps;
     const step = this.step('tool');
     const recorded = steps.ended(step);
+    const failed = (error: unknown): never => {
+      if (!steps.context.signal.aborted && !isControlError(error)) steps.reportToolError(this.#name, error);
+      throw error;
+    };
     if (recorded === undefined ? task === undefined : recorded.kind === 'step')
       return fromExact(
-        await steps.effect(step, (key) => this.#runCode(tool, input, { ...options, idempotencyKey: key })),
+        await steps.effect(step, (key) =>
+          this.#runCode(tool, input, { ...options, idempotencyKey: key }).catch(failed),
+        ),
       );
     const output =
       recorded === undefined
-        ? await steps.task(step, task!.capability, task!.inputOf(input), { step: `tool ${this.#name}` })
+        ? await steps.task(step, task!.capability, task!.inputOf(input), { step: `tool ${this.#name}` }).catch(failed)
         : taskResult(await steps.recall(step), task?.capability);
     await this.#report('report', (id) => toolOutput(id, output));
     return { output, told: null };

@@ -32,6 +32,7 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   lock_wait: 'hold',
   trigger_stopped: 'alert',
   notification_failing: 'alert',
+  tool_errors: 'alert',
   paused: 'hold',
   limit_blocked: 'hold',
   tenant_spent: 'hold',
@@ -143,6 +144,8 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     case 'no_agent':
     case 'stalled':
       return <ViewLink to={at(['work'], { capability, state: 'ready' })} />;
+    case 'tool_errors':
+      return <ViewLink to={at(['work'], { capability, text: 'tool error' })} />;
     case 'paused':
       return <Action label="Resume" run={doing(`/api/v1/queues/${encodeURIComponent(capability)}/resume`)} />;
     case 'breaker_open':

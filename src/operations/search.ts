@@ -37,7 +37,7 @@ export const listExecutions = storeQuery({
     capability: name.optional().meta({ description: "The capability of one of the root's own tasks." }),
     text: z.string().min(1).max(500).optional().meta({
       description:
-        "A case-insensitive substring of the id, capability, pattern name, label values or error message of one of the root's own tasks.",
+        "A case-insensitive substring of the id, capability, pattern name, label values, error message or tool errors of one of the root's own tasks.",
     }),
     since: time.meta({ description: 'The earliest submission: an ISO 8601 time, or an age such as `15m` or `7d`.' }),
     until: time.meta({ description: 'The latest submission, in the same form.' }),

@@ -233,7 +233,7 @@ const listTasks = storeQuery({
     }),
     text: z.string().min(1).max(500).optional().meta({
       description:
-        'A case-insensitive substring of the id, capability, pattern or step name, label values or error message.',
+        'A case-insensitive substring of the id, capability, pattern or step name, label values, error message or tool errors.',
     }),
   }),
   output: taskPage,

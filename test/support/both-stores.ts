@@ -112,6 +112,8 @@ async function carryOut(
       return store.once(command.id, command.token, command.key, command.result);
     case 'markUntrusted':
       return store.markUntrusted(command.id, command.token, command.mark);
+    case 'addToolError':
+      return store.addToolError(command.id, command.token, command.line);
     case 'resetFailureCount':
       return store.resetFailureCount(command.id, command.token);
     case 'progress':

@@ -141,6 +141,8 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
     }
     if (chance.hit(0.3))
       return commands(() => ({ do: 'resetFailureCount', id, token: model.tasks.get(id)?.token ?? 1 }));
+    if (chance.hit(0.3))
+      return commands(() => ({ do: 'addToolError', id, token, line: `tool error in é: ${chance.below(3)}` }));
     return commands(() => ({
       do: 'progress',
       id,

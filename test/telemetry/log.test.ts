@@ -70,6 +70,7 @@ it("lets an event's agent override the agent in the base fields", () => {
 
 // Every field that an event may have, so that each message in the table can be formatted.
 const everything = {
+  tool: 'refund',
   tenant: 'acme',
   resets_at: '2026-02-01T00:00:00.000Z',
   effect: 'tasks wait',
@@ -227,6 +228,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'task.started',
       'task.submitted',
       'task.suspended',
+      'task.tool_failed',
       'workflow.step.completed',
     ],
     warn: [

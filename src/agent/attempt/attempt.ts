@@ -22,6 +22,7 @@ import type { TaskMessage } from '../../features/tasks/contract.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import { inTree } from '../../features/tasks/events.js';
 import { originBelow } from '../../features/tasks/lineage.js';
+import { toolErrorLine } from '../../features/tasks/rules/tool-errors.js';
 import { type Untrusted, untrustedFrom } from '../../features/tasks/untrusted/contract.js';
 import type { Values } from '../../features/values/values.js';
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
@@ -416,6 +417,15 @@ export class Attempt implements Context, Host {
     const { tasks, emitter } = this.#deps;
     inBackground(emitter, 'count attempts anew', tasks.resetFailureCount(this.id, this.token));
   };
+
+  /** The model receives the error and the task may complete, so nothing else would show it to an operator. */
+  reportToolError(tool: string, error: unknown): void {
+    const { tasks, emitter } = this.#deps;
+    const line = toolErrorLine(tool, error);
+    this.log.warn(line, error);
+    emitter.emit('task.tool_failed', { task: this.id, capability: this.capability, tool });
+    inBackground(emitter, 'store a tool error', tasks.addToolError(this.id, this.token, line));
+  }
 
   suspend(end: EarlyEnd): Error {
     return this.#lifetime.suspend(end);

@@ -62,6 +62,8 @@ export function TimelineRow({ row, index, tree, viewport, critical, unit, usd, l
   const isParent = !isFold(entry) && entry.children.length > 0;
   const hasTime = members.some(hasBegun);
   const [left, right] = hasTime ? [Math.max(0, viewport.x(entry.from)), Math.min(1, viewport.x(entry.to))] : [0, 0];
+  const place = note === undefined ? undefined : noteStyle(left, right);
+  const isInLabel = note !== undefined && place === undefined;
   return (
     // biome-ignore lint/a11y/useFocusableInteractive lint/a11y/useKeyWithClickEvents: the tree has the focus and handles the keys.
     <div
@@ -84,8 +86,8 @@ export function TimelineRow({ row, index, tree, viewport, critical, unit, usd, l
         <span class="name" title={name}>
           {name}
         </span>{' '}
-        <span class="detail" title={detail}>
-          {detail}
+        <span class={isInLabel ? 'detail is-note' : 'detail'} title={isInLabel ? note : detail}>
+          {isInLabel ? note : detail}
         </span>{' '}
         {attempts !== undefined && (
           <span class="attempt-count">
@@ -105,8 +107,8 @@ export function TimelineRow({ row, index, tree, viewport, critical, unit, usd, l
         {isCritical && !(isParent && isOpen) && left <= right && (
           <i class="span critical" style={between(left, right)} />
         )}
-        {note !== undefined && (
-          <span class="note" style={noteStyle(left, right)}>
+        {place !== undefined && (
+          <span class="note" style={place}>
             <span title={note}>{note}</span>
           </span>
         )}
@@ -121,10 +123,10 @@ export function TimelineRow({ row, index, tree, viewport, critical, unit, usd, l
   );
 }
 
-/** On the side of the bars that has more room, or else over their beginning, because the end shows the outcome. */
+/** On the side of the bars that has more room. undefined if neither has enough: a note never covers a bar. */
 function noteStyle(from: number, to: number) {
   const [left, right] = [Math.min(from, 1), Math.max(to, 0)];
-  if (Math.max(left, 1 - right) < 0.3) return between(left, Math.max(left + 0.3, right - 0.1));
+  if (Math.max(left, 1 - right) < 0.3) return undefined;
   return left > 1 - right ? { ...between(0, left), justifyContent: 'end' } : between(right, 1);
 }
 

@@ -32,7 +32,7 @@ export function Executions({ view }: { readonly view: View }) {
         {(items) => (
           <Table
             label="Executions"
-            wide={[3, 4, 5, 6]}
+            wide={[3, 5, 6]}
             head={[
               'Name',
               'State',
@@ -75,7 +75,7 @@ function Row({ execution, view }: { readonly execution: ListedExecution; readonl
   };
   return (
     <tr>
-      <NameCell id={id} name={name} error={error} />
+      <NameCell id={id} name={name} summary={execution.summary} error={error} warning={execution.tool_error} />
       <StateCell state={stateOfExecution(execution)} />
       <td class="soft">{progressOf(execution)}</td>
       <td class="labels">

@@ -49,7 +49,12 @@ function Row({ task }: { readonly task: Task }) {
   const attempt = lastAttemptOf(task);
   return (
     <tr>
-      <NameCell id={id} name={titleOf(task)} error={status === 'completed' ? undefined : error?.message} />
+      <NameCell
+        id={id}
+        name={titleOf(task)}
+        error={status === 'completed' ? undefined : error?.message}
+        warning={task.tool_errors?.at(-1)}
+      />
       <StateCell state={markOf(status, waiting_for)} />
       <td>{capability}</td>
       <td class="mono">{agent}</td>

@@ -13,6 +13,7 @@ export const NEED_KINDS = [
   'trigger_stopped',
   'notification_failing',
   'server_degraded',
+  'tool_errors',
   'paused',
   'limit_blocked',
   'tenant_spent',
@@ -25,7 +26,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory or may evict data.',
+      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory or may evict data.',
   }),
   title: z.string().meta({ description: 'A one-sentence summary of the problem, without a full stop.' }),
   detail: z.string().optional().meta({
@@ -35,7 +36,12 @@ export const need = z.strictObject({
   since: z.string().optional(),
   last_at: z.string().optional().meta({ description: 'The time of the latest occurrence.' }),
   until: z.string().optional().meta({ description: 'When it expires.' }),
-  count: z.int().meta({ description: 'The number of affected tasks; for a vote, the number of pending voters.' }),
+  count: z
+    .int()
+    .meta({
+      description:
+        'The number of affected tasks; for a vote, the number of pending voters; for tool errors, the number of calls.',
+    }),
   count_is_more: z.literal(true).optional().meta({ description: 'Set if `count` is a lower bound.' }),
   capability: z.string().optional(),
   agent: z.string().optional(),

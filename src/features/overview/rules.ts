@@ -29,6 +29,7 @@ import { sessionActionNeed } from './session-actions.js';
 import { shellQuote } from './shell-quote.js';
 import { spentTenantNeed } from './spent-tenants.js';
 import { type Stall, stallsOf } from './stalls.js';
+import { toolErrorNeeds } from './tool-errors.js';
 
 /** The minutes of history per capability, including the current minute. */
 export const MINUTES = 20;
@@ -153,6 +154,7 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   lock_wait: 2,
   trigger_stopped: 1,
   notification_failing: 2,
+  tool_errors: 3,
   paused: 3,
   limit_blocked: 3,
   tenant_spent: 3,
@@ -192,6 +194,7 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...fleet.servers.map(degradedNeed),
     ...breakerNeeds(fleet),
     ...lockWaitNeeds(fleet.locks, fleet.nowMs),
+    ...toolErrorNeeds(fleet.minutes),
     ...[...fleet.paused].map(([capability, pause]) => pausedNeed(capability, pause, fleet)),
     ...blockedLimitNeeds(fleet.limited, fleet.nowMs),
     ...(fleet.spentTenants ?? []).map(spentTenantNeed),

@@ -25,6 +25,7 @@ const POLL_MS = 5000;
 
 /** Methods whose first argument is the id of a task or run. */
 const BY_ID = [
+  'addToolError',
   'approve',
   'body',
   'cancel',

@@ -22,6 +22,11 @@ export const listedExecution = z.strictObject({
     .meta({ description: 'Set if the root is a run: its own tasks. `done` includes `failed`.' }),
   descendants: z.int().meta({ description: 'The number of tasks that handlers have submitted below the root.' }),
   error: z.string().optional().meta({ description: 'The start of the error message of its first dead task.' }),
+  tool_error: z
+    .string()
+    .optional()
+    .meta({ description: "The latest error of a tool call in one of the root's first 20 tasks." }),
+  summary: z.string().optional().meta({ description: 'The input of its first task, as one short line.' }),
   cost: z.record(z.string(), z.number()).meta({ description: 'What the whole tree has spent, by unit.' }),
   tenant: z.string().optional().meta({ description: "The tenant of the root's first task." }),
   labels: z.record(z.string(), z.string()),

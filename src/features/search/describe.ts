@@ -7,6 +7,7 @@ import { patternNameOf, RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import { shorten } from '../tasks/rules/why-snapshot.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { ListedExecution } from './contract.js';
+import { summaryOf } from './summary.js';
 
 export interface SearchStores {
   readonly tasks: TaskStore;
@@ -26,12 +27,18 @@ export async function describeRoot({ tasks, budgets }: SearchStores, id: string)
   ]);
   if (run === undefined || own.length === 0) return undefined;
   const single = own.find((task) => task.id === id);
-  const [name, ending] = await Promise.all([nameOf(tasks, own, single), endingOf(tasks, run)]);
+  const [first, ending] = await Promise.all([tasks.find((single ?? own[0]!).id), endingOf(tasks, run)]);
+  const isPattern = first?.capability === RUN_PATTERN;
+  const name = (isPattern && single !== undefined ? patternNameOf(first) : undefined) ?? nameOf(own);
+  const summary = summaryOf(isPattern ? Object(first.parameters).input : first?.parameters);
+  const toolError = own.flatMap((task) => task.tool_errors ?? []).at(-1);
   const { total, done, failed, labels, submitted_at, finished_at } = run;
   return {
     id,
     name,
     ...ending,
+    ...(toolError !== undefined && { tool_error: toolError }),
+    ...(summary !== undefined && { summary }),
     ...(single === undefined
       ? { run: { total, done, failed } }
       : { task: { status: single.status, waiting_for: single.waiting_for } }),
@@ -44,11 +51,7 @@ export async function describeRoot({ tasks, budgets }: SearchStores, id: string)
   };
 }
 
-async function nameOf(tasks: TaskStore, own: readonly Task[], single: Task | undefined): Promise<string> {
-  if (single?.capability === RUN_PATTERN) {
-    const name = patternNameOf((await tasks.find(single.id)) ?? single);
-    if (name !== undefined) return name;
-  }
+function nameOf(own: readonly Task[]): string {
   const names = [...new Set(own.filter(isOfRoot).map(({ capability }) => capability))];
   return [...names.slice(0, MAX_NAMES), ...(names.length > MAX_NAMES ? ['…'] : [])].join(', ');
 }

@@ -370,6 +370,9 @@ export const task = z.strictObject({
   result: json.optional(),
   result_blob: valueRef.optional().meta({ description: 'Replaces a large result that was not loaded, as in lists.' }),
   error: errorRecord.optional(),
+  tool_errors: z.array(z.string()).optional().meta({
+    description: 'The last 10 distinct errors of its tool calls, oldest first. They do not fail the task.',
+  }),
   submitted_at: z.string(),
   ready_at: z.string().optional(),
   started_at: z.string().optional(),

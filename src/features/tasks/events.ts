@@ -83,6 +83,11 @@ export const taskEvents = {
     level: 'debug',
     message: (e) => `task ${e.task} is ${Math.round(e.fraction * 100)} % done`,
   }),
+  'task.tool_failed': event<OfTask & { readonly tool: string }>({
+    // The handler's log has the warning, with the error.
+    level: 'debug',
+    message: (e) => `a call of tool ${e.tool} failed in task ${e.task}`,
+  }),
   'task.completed': event<
     OfTask &
       InTree & {

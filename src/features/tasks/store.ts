@@ -80,6 +80,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   settle(settlement: Settlement): Promise<SettleAnswer>;
   /** Stores the progress of an attempt, from 0 to 1. Returns false if the token is stale. */
   progress(id: string, token: number, fraction: number, note: string | undefined): Promise<boolean>;
+  /** Adds a result of toolErrorLine() to the task. Returns false if the token is stale. */
+  addToolError(id: string, token: number, line: string): Promise<boolean>;
   /**
    * Marks a running task as untrusted, unless it has a mark. Its body, grants and outcome then carry the mark, and its
    * dependents get it when they are released. Returns false if the token is stale.

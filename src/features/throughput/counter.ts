@@ -91,4 +91,5 @@ const READ: Readonly<Record<string, (data: EventData) => Counts>> = {
   }),
   'task.dead': ({ reason }) => ({ ...nothing(), dead: 1, fallen: reason === 'dependency_failed' ? 1 : 0 }),
   'task.retrying': () => ({ ...nothing(), retried: 1 }),
+  'task.tool_failed': () => ({ ...nothing(), toolErrors: 1 }),
 };

@@ -13,14 +13,16 @@ export const nothing = (): Counts => ({
   dead: 0,
   fallen: 0,
   retried: 0,
+  toolErrors: 0,
   durations: new Map(),
 });
 
-export function addTo(sum: Counts, { completed, dead, fallen, retried, durations }: Counts): void {
+export function addTo(sum: Counts, { completed, dead, fallen, retried, toolErrors, durations }: Counts): void {
   sum.completed += completed;
   sum.dead += dead;
   sum.fallen += fallen;
   sum.retried += retried;
+  sum.toolErrors += toolErrors;
   for (const [bucket, count] of durations) sum.durations.set(bucket, (sum.durations.get(bucket) ?? 0) + count);
 }
 
@@ -46,23 +48,25 @@ export function percentileMs(histogram: Iterable<readonly [number, number]>, per
 }
 
 /**
- * The stored format: '12 3 1 28:7 29:5 f2:0'. The last part is `fallen`. Earlier versions read it as an empty bucket,
- * which is harmless.
+ * The stored format: '12 3 1 28:7 29:5 -4:0 f2:0'. The last parts are `toolErrors` and `fallen`. Earlier versions
+ * read them as empty buckets, which is harmless.
  */
-export function toText({ completed, dead, fallen, retried, durations }: Counts): string {
+export function toText({ completed, dead, fallen, retried, toolErrors, durations }: Counts): string {
   const buckets = [...durations].map(([bucket, count]) => `${bucket}:${count}`);
+  if (toolErrors > 0) buckets.push(`-${toolErrors}:0`);
   return [completed, dead, retried, ...buckets, ...(fallen > 0 ? [`f${fallen}:0`] : [])].join(' ');
 }
 
 export function fromText(text: string): Counts {
   const [completed, dead, retried, ...others] = text.split(' ');
-  const fallen = /^f(\d+):/.exec(others.at(-1) ?? '')?.[1];
-  const buckets = fallen === undefined ? others : others.slice(0, -1);
+  const marked = (mark: string): number => Number(others.find((part) => part.startsWith(mark))?.slice(1, -2) ?? 0);
+  const buckets = others.filter((part) => /^\d/.test(part));
   return {
     completed: Number(completed),
     dead: Number(dead),
-    fallen: Number(fallen ?? 0),
+    fallen: marked('f'),
     retried: Number(retried),
+    toolErrors: marked('-'),
     durations: new Map(buckets.map((pair) => pair.split(':').map(Number) as [number, number])),
   };
 }

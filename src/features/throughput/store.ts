@@ -9,6 +9,8 @@ export interface Counts {
   /** The number of dead tasks that never ran because a dependency failed. */
   fallen: number;
   retried: number;
+  /** The number of tool calls that failed. */
+  toolErrors: number;
   /** A histogram of attempt durations, by bucket number (see rules.ts). */
   readonly durations: Map<number, number>;
 }

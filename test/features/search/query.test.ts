@@ -1,6 +1,7 @@
 // The search syntax, and `muster search`'s operation on a fleet in memory.
 import { agent, capability, connect, workflow } from 'muster';
 import { parseSearch, timeOf } from '../../../src/features/search/rules.js';
+import { summaryOf } from '../../../src/features/search/summary.js';
 import { serving } from '../../support/http.js';
 
 it.each([
@@ -75,3 +76,14 @@ it('lists a workflow once, with the cost or error of its steps', async () => {
     await client.close();
   }
 });
+
+it.each([
+  [{}, undefined],
+  [null, undefined],
+  ['two\n  lines', 'two lines'],
+  [{ order: 17, items: ['a'], password: 'hunter2' }, 'order: 17, items: ["a"], password: [redacted]'],
+  [{ messages: ['first', 'last'].map((content) => ({ role: 'user', content })), customer: 'ann' }, 'last'],
+  [{ question: { role: 'user', parts: [{ type: 'file' }, { type: 'text', text: 'Is it late?' }] } }, 'Is it late?'],
+  [{ role: 'user', name: 'ann' }, 'role: user, name: ann'],
+  [{ text: 'long '.repeat(99) }, `text: ${'long '.repeat(30)}lon…`],
+])('summarizes the input %j', (input, summary) => expect(summaryOf(input)).toBe(summary));

@@ -617,6 +617,18 @@ function testSettling(stage: () => Stage): void {
       expect(await store.once('s', token, '#call:a')).toEqual({ outcome: 'kept', result: '1' });
     });
 
+    it('keeps the latest distinct tool errors of a task, and finds it by them', async () => {
+      const { store } = stage();
+      const { token } = await stage().claim('s');
+      const line = (n: number) => `tool error in pay: Déclined #${n}.`;
+      for (const n of [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 0, 10]) await store.addToolError('s', token, line(n));
+      await stage().settle('s', COMPLETE);
+      expect(await store.addToolError('s', token, line(11))).toBe(false);
+      expect((await store.find('s'))?.tool_errors).toEqual([2, 3, 4, 5, 6, 7, 8, 9, 0, 10].map(line));
+      const found = async (text: string) => (await store.page({ text, limit: 5 })).tasks.map(({ id }) => id);
+      expect([await found('déclined #2.'), await found('déclined #1.')]).toEqual([['s'], []]);
+    });
+
     it('records the progress of the current attempt', async () => {
       const { store } = stage();
       const { token } = await stage().claim('s');

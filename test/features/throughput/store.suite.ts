@@ -13,6 +13,7 @@ export const counts = (completed: number, dead = 0, retried = 0, ms: readonly nu
   dead,
   fallen,
   retried,
+  toolErrors: 2 * retried,
   durations: new Map(ms.map((one) => [bucketOf(one), 1])),
 });
 
@@ -43,6 +44,7 @@ export function testThroughputStore(make: () => Promise<ThroughputWorld>): void 
       dead: 1,
       fallen: 0,
       retried: 1,
+      toolErrors: 2,
       durations: new Map([
         [bucketOf(10), 2],
         [bucketOf(9000), 1],

@@ -39,7 +39,26 @@ function queryOf(terms: readonly string[]): Record<string, string | string[]> {
   return query;
 }
 
-function row({ id, name, state, cost, labels, error = '', submitted_at, finished_at }: ListedExecution): string[] {
+function row({
+  id,
+  name,
+  state,
+  cost,
+  labels,
+  error,
+  tool_error,
+  submitted_at,
+  finished_at,
+}: ListedExecution): string[] {
   const took = finished_at === undefined ? '' : formatDuration(Date.parse(finished_at) - Date.parse(submitted_at));
-  return [id, name, painted(state), took, amountsText(cost), submitted_at, labelsText(labels), error];
+  return [
+    id,
+    name,
+    painted(state),
+    took,
+    amountsText(cost),
+    submitted_at,
+    labelsText(labels),
+    error ?? tool_error ?? '',
+  ];
 }

@@ -2,6 +2,7 @@
 // latest. The model of progress.lua, extend.lua and once.lua.
 
 import { CALL, MAX_CALL_RECORDS, MAX_EFFECTS } from '../rules/reserved-keys.js';
+import { MAX_TOOL_ERRORS } from '../rules/tool-errors.js';
 import type { OnceAnswer } from '../store-types.js';
 import type { TaskModel, TaskRecord } from './model.js';
 
@@ -14,6 +15,16 @@ export function progress(model: TaskModel, id: string, token: number, fraction: 
   const record = running(model, id, token);
   if (record === undefined) return false;
   record.progress = { fraction, ...(note === undefined || note === '' ? {} : { note }) };
+  return true;
+}
+
+/** The model of add-tool-error.lua. */
+export function addToolError(model: TaskModel, id: string, token: number, line: string): boolean {
+  const record = running(model, id, token);
+  if (record === undefined) return false;
+  record.toolErrors = [...(record.toolErrors ?? []).filter((earlier) => earlier !== line), line].slice(
+    -MAX_TOOL_ERRORS,
+  );
   return true;
 }
 

@@ -27,7 +27,7 @@ import type {
 import type { Untrusted } from '../untrusted/contract.js';
 import { approve } from './approvals.js';
 import { setOpenings } from './assign.js';
-import { extend, forgetEffects, once, progress, resetFailureCount } from './attempt-reports.js';
+import { addToolError, extend, forgetEffects, once, progress, resetFailureCount } from './attempt-reports.js';
 import { claim, overdue, rescue, settle } from './attempts.js';
 import { copyMarks, covered, dueSweeps, finishSweep, markCancelled, postponeSweep } from './cancel-marks.js';
 import { release, releaseDependents } from './dependents.js';
@@ -66,6 +66,8 @@ const commands = {
   settle: (model: TaskModel, c: { settlements: readonly Settlement[] }) => settle(model, c.settlements),
   markUntrusted: (model: TaskModel, c: { id: string; token: number; mark: Untrusted }) =>
     markUntrusted(model, c.id, c.token, c.mark),
+  addToolError: (model: TaskModel, c: { id: string; token: number; line: string }) =>
+    addToolError(model, c.id, c.token, c.line),
   resetFailureCount: (model: TaskModel, c: { id: string; token: number }) => resetFailureCount(model, c.id, c.token),
   progress: (model: TaskModel, c: { id: string; token: number; fraction: number; note?: string }) =>
     progress(model, c.id, c.token, c.fraction, c.note),

@@ -87,6 +87,7 @@ export interface TaskRecord {
   /** The last `dueAt` whose message RabbitMQ confirmed. */
   confirmedDueAt?: number;
   progress?: { readonly fraction: number; readonly note?: string };
+  toolErrors?: readonly string[];
   /** An attempt has stored chunks. Set by the output store. */
   emitted?: true;
   /** The error of the last failed attempt. */

@@ -242,6 +242,10 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.carryOut({ do: 'markUntrusted', id, token, mark });
   }
 
+  async addToolError(id: string, token: number, line: string): Promise<boolean> {
+    return this.#world.carryOut({ do: 'addToolError', id, token, line });
+  }
+
   async resetFailureCount(id: string, token: number): Promise<boolean> {
     return this.#world.carryOut({ do: 'resetFailureCount', id, token });
   }

@@ -100,6 +100,7 @@ function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'
     progress: progress?.fraction,
     progress_note: progress?.note,
     error: record.error,
+    tool_errors: record.toolErrors?.join('\n'),
     ready_at: record.readyAt,
     started_at: record.startedAt,
     finished_at: record.finishedAt,

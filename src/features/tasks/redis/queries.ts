@@ -362,7 +362,9 @@ export class TaskQueries {
 
   /** Keeps the tasks with a searched string that contains `text`. */
   async #withText(ids: readonly string[], text: string): Promise<readonly string[]> {
-    const fields = [TASK.capability, TASK.state, TASK.error, TASK.step, TASK.labels].map((field) => field.stored);
+    const fields = [TASK.capability, TASK.state, TASK.error, TASK.step, TASK.labels, TASK.tool_errors].map(
+      (field) => field.stored,
+    );
     const pipeline = this.redis.pipeline();
     for (const id of ids) pipeline.hmget(this.keys.task(id), ...fields);
     const stored = (await replies(pipeline)) as (string | null)[][];
@@ -374,10 +376,13 @@ export class TaskQueries {
     const bodies = patterns.length === 0 ? [] : await this.redis.mget(patterns.map((id) => this.keys.body(id)));
     const inputOf = new Map(patterns.map((id, i) => [id, JSON.parse(bodies[i] ?? '{}').parameters]));
     return ids.filter((id, i) => {
-      const [capability, , error, step, labels] = stored[i]!;
+      const [capability, , error, step, labels, toolErrors] = stored[i]!;
       const task = { id, capability: capability ?? '', step: step ?? '', labels: JSON.parse(labels ?? '{}') };
       return hasText(
-        searchedStrings({ ...task, parameters: inputOf.get(id) }, errorOf.get(id) ?? messageIn(error, 'error')),
+        searchedStrings(
+          { ...task, parameters: inputOf.get(id), tool_errors: toolErrors?.split('\n') },
+          errorOf.get(id) ?? messageIn(error, 'error'),
+        ),
         text,
       );
     });

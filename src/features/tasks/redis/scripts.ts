@@ -75,6 +75,7 @@ export const scripts = {
   approve: taskScript('approve', OUTBOX, SUSPENDED, 'open-approvals'),
   setPriority: taskScript('set-priority'),
   progress: taskScript('progress'),
+  addToolError: taskScript('add-tool-error'),
   markUntrusted: taskScript('mark-untrusted', UNTRUSTED),
   resetFailureCount: taskScript('reset-failure-count'),
   extend: taskScript('extend'),

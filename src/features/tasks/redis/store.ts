@@ -196,6 +196,10 @@ export class RedisTaskStore extends TaskCancellation implements TaskStore {
     return (await this.#run('markUntrusted', [id, token, markJson(mark)])) === 1;
   }
 
+  async addToolError(id: string, token: number, line: string): Promise<boolean> {
+    return (await this.#run('addToolError', [id, token, line])) === 1;
+  }
+
   async resetFailureCount(id: string, token: number): Promise<boolean> {
     return (await this.#run('resetFailureCount', [id, token])) === 1;
   }
