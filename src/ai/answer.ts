@@ -86,11 +86,14 @@ function finished(answer: Answer, hadOutput: boolean): Answer {
   throw new BrokenStream(`it ended with the finish reason '${raw ?? unified}'`, answer, hadOutput);
 }
 
-/** The parts of a stream that yields this answer. */
-export function partsOf({ content, warnings, response, ...finish }: Answer): Part[] {
+/** The parts of a stream that yields this answer. `idOf`: names a block of text by its place in the content. */
+export function partsOf(
+  { content, warnings, response, ...finish }: Answer,
+  idOf: (index: number) => string = String,
+): Part[] {
   const streamed = content.flatMap((part, i): Part[] => {
     const { type, text, ...rest } = part;
-    const id = String(i);
+    const id = idOf(i);
     if (type === 'text' || type === 'reasoning')
       return [
         { type: `${type}-start`, id, providerMetadata: rest.providerMetadata },

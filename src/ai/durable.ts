@@ -5,11 +5,13 @@ import type { Flow } from '../agent/workflow/flow.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import type { Models } from './call.js';
 import { type DurableEmbeddingModel, durableEmbeddingModel, type EmbeddingOptions } from './embedding.js';
+import { explain } from './explain.js';
 import { type DurableModel, durableModel, type ModelOptions } from './model.js';
 import type { EmbeddingModel, Model } from './protocol.js';
 import { rulesOf } from './rules.js';
 import { Session } from './session.js';
 import { isFlow, type Steps, stepsOf } from './steps.js';
+import { type StreamSource, stream } from './stream.js';
 import { durableApproval } from './tool-approval.js';
 import { durableTools, type ToolsOptions } from './tools.js';
 
@@ -22,6 +24,11 @@ export interface Durable {
   tools<Tools extends Readonly<Record<string, object>>>(this: void, tools: Tools, options?: ToolsOptions): Tools;
   /** Wraps the setting `toolApproval` of version 7 of the SDK, so that a call which needs a person waits for one. */
   toolApproval<const Policy extends object | undefined>(this: void, policy: Policy): Policy;
+  /**
+   * Emits the application's stream, after its transforms, to the task's stream. The models and tools that `make` calls
+   * then emit nothing of their own, except approvals and sub-agents. Resolves to the text of the last step.
+   */
+  stream(this: void, make: () => StreamSource | PromiseLike<StreamSource>): Promise<string>;
 }
 
 const byContext = new WeakMap<Context, Session>();
@@ -42,10 +49,12 @@ export function durable(target: Flow | Context): Durable {
   const session = byContext.get(context) ?? new Session(steps);
   byContext.set(context, session);
   steps.enforce(rulesOf(steps, session));
+  if (context.kind === 'task') (context as Attempt).explain = explain;
   return {
     model: (models, options = {}) => durableModel(steps, session, models, options) as never,
     embeddingModel: (model, options = {}) => durableEmbeddingModel(steps, model, options) as never,
     tools: (tools, options = {}) => durableTools(steps, session.calls, tools, options) as never,
     toolApproval: (policy) => durableApproval(steps, session.calls, policy) as never,
+    stream: (make) => stream(steps, session.pipes, make),
   };
 }

@@ -6,6 +6,7 @@ export type { DurableEmbeddingModel, EmbeddingOptions } from './embedding.js';
 export type { DurableModel, ModelOptions, ModelRecord } from './model.js';
 export type { Price } from './prices.js';
 export type { EmbeddingModel, Model } from './protocol.js';
+export type { StreamSource } from './stream.js';
 export type { DurableToolOptions } from './tool-options.js';
 export type { ToolApproval, ToolRecord } from './tool-run.js';
 export type { ToolsOptions } from './tools.js';

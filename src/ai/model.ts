@@ -18,7 +18,9 @@ import { AnswerChunks } from './chunks.js';
 import { isControlError, isMusterError } from './control.js';
 import { modelStep, positionOf } from './conversations.js';
 import { fromExact, toExact } from './exact.js';
+import { Feed } from './feed.js';
 import { digestsOf, type PromptDigests } from './identity.js';
+import type { Pipe } from './pipe.js';
 import { type Answer, type Model, type ModelRequest, type Part, toolCallsIn } from './protocol.js';
 import { Receipts } from './receipts.js';
 import type { Session } from './session.js';
@@ -69,29 +71,35 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
   warnIfUncached(context, all, options);
   const retry = { ...steps.policy, ...options.retry };
 
-  /** `position`: set if the answer is emitted. */
+  /** `output`: receives the answer while it arrives. */
   async function run(
     request: ModelRequest,
     isStreamed: boolean,
-    position: string | undefined,
+    output: AnswerChunks | Feed | undefined,
     receipts: Receipts | undefined,
   ): Promise<CallResult> {
     const abortSignal = AbortSignal.any([context.signal, request.abortSignal ?? []].flat());
-    const chunks = position === undefined ? undefined : new AnswerChunks(steps, position);
     let streamed: Answer | undefined;
     const send = async (model: Model, sent: ModelRequest): Promise<Answer> => {
       streamed = undefined;
-      chunks?.restart();
+      output?.restart();
       if (!isStreamed) return generate(model, sent);
-      streamed = await collect(model, sent, async (part) => chunks?.add(part));
+      streamed = await collect(model, sent, async (part) => output?.add(part)).catch((error) => {
+        // Partial text stays after an abort.
+        if (output instanceof Feed && !abortSignal.aborted) output.restart();
+        throw error;
+      });
       return streamed;
     };
     const result = await callModel({ context, models, options, request: { ...request, abortSignal }, receipts, send });
-    if (result.answer !== streamed) await chunks?.replaceWith(partsOf(result.answer));
+    if (result.answer === streamed) return result;
+    if (output instanceof Feed) output.restart();
+    else await output?.replaceWith(partsOf(result.answer));
     return result;
   }
 
-  async function call(sent: ModelRequest, isStreamed: boolean): Promise<Answer> {
+  /** `pipe`: set inside ai.stream(). */
+  async function call(sent: ModelRequest, isStreamed: boolean, pipe?: Pipe, feed?: Feed): Promise<Answer> {
     const needsAnswer = isStreamed && !options.optional;
     throwIfAborted(steps, sent.abortSignal, needsAnswer);
     await steps.recorded();
@@ -101,12 +109,15 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       ? conversations.continue(previous.turn, request, digests, previous.isPast)
       : await conversations.begin(request, digests, options);
     const position = positionOf(turn);
-    const emits = context.kind === 'task' && (options.emit ?? isStreamed);
+    feed?.place(position);
+    const live = pipe?.isLive ? feed : undefined;
+    const emits = context.kind === 'task' && pipe === undefined && (options.emit ?? isStreamed);
     let receipts: Receipts | undefined;
     const act = async (guard: Guard): Promise<ModelRecord> => {
       receipts = Receipts.of(context);
       try {
-        const result = await guard(() => run(request, isStreamed, emits ? position : undefined, receipts));
+        const output = emits ? new AnswerChunks(steps, position) : live;
+        const result = await guard(() => run(request, isStreamed, output, receipts));
         return toExact({
           ...result,
           prompt: turn.prompt,
@@ -130,7 +141,8 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     const callsTools = toolCallsIn(answer.content).length > 0;
     session.instructions = recorded.instructions;
     conversations.answered(turn, callsTools);
-    calls.answered(turn, sent, record);
+    if (record.emitted) pipe?.skip(position);
+    calls.answered(turn, sent, record, context.kind === 'task' && !record.emitted ? pipe : undefined);
     session.demands.answered(step, request, answer, forgetter(request));
     // The SDK will reject the recorded answer, which must not fail a workflow that has already used it.
     if (steps.isWorkflow && recorded.format !== digests.format && !callsTools && !isValid(request, answer))
@@ -169,6 +181,27 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     return { stream: ReadableStream.from(parts()) };
   }
 
+  /** The SDK gets the answer only once it is recorded: it could not take back the text of a try that breaks off. */
+  const recordedStream = (request: ModelRequest) =>
+    call(request, true).then((answer) => ({ stream: ReadableStream.from(partsOf(answer)) }), failedStream);
+
+  async function pipedStream(request: ModelRequest, pipe: Pipe): Promise<{ stream: ReadableStream<Part> }> {
+    const feed = new Feed(pipe);
+    const failed = async (error: unknown): Promise<void> => {
+      pipe.failure = { error };
+      const isStopped = context.signal.aborted || request.abortSignal?.aborted;
+      if (!isStopped) feed.restart();
+      // The replay gets the recorded failure without the deltas. Muster's own errors end the attempt anyway.
+      const mayContinue = !isControlError(error) || propertyOf(error, 'code') === 'MODEL_CALL_FAILED';
+      const cause = feed.isBroken && mayContinue && !isStopped ? await steps.replay().catch((end) => end) : error;
+      await feed.fail((await failedStream(cause)).stream);
+    };
+    void call(request, true, pipe, feed)
+      .then((answer) => (feed.isBroken ? steps.replay() : feed.end(answer)))
+      .catch(failed);
+    return { stream: await feed.stream };
+  }
+
   return {
     specificationVersion,
     provider,
@@ -176,10 +209,17 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     get supportedUrls() {
       return all.length === 1 ? all[0]!.supportedUrls : urlsOfList();
     },
-    doGenerate: (request: ModelRequest) => call(request, false),
-    // The SDK gets the answer only once it is recorded: it could not take back the text of a try that breaks off.
-    doStream: (request: ModelRequest) =>
-      call(request, true).then((answer) => ({ stream: ReadableStream.from(partsOf(answer)) }), failedStream),
+    doGenerate(request: ModelRequest) {
+      const pipe = session.pipes.current;
+      return call(request, false, pipe).catch((error) => {
+        if (pipe !== undefined) pipe.failure = { error };
+        throw error;
+      });
+    },
+    doStream(request: ModelRequest) {
+      const pipe = session.pipes.current;
+      return pipe === undefined ? recordedStream(request) : pipedStream(request, pipe);
+    },
   };
 }
 

@@ -1,5 +1,6 @@
 // What the models and tools of one attempt share, however often the code calls durable().
 import { Conversations } from './conversations.js';
+import { Pipes } from './pipes.js';
 import type { Steps } from './steps.js';
 import { ToolCalls } from './tool-calls.js';
 import { Demands } from './unusable.js';
@@ -7,6 +8,7 @@ import { Demands } from './unusable.js';
 export class Session {
   readonly conversations: Conversations;
   readonly calls: ToolCalls;
+  readonly pipes: Pipes;
   readonly demands = new Demands();
   /** By step: the errors of streamed calls whose answers the task needs. */
   readonly failedStreams = new Map<string, { readonly modelId: string; readonly error: unknown }>();
@@ -15,6 +17,7 @@ export class Session {
 
   constructor(steps: Steps) {
     this.conversations = new Conversations(steps);
+    this.pipes = new Pipes(steps);
     this.calls = new ToolCalls(steps, this.conversations);
   }
 }

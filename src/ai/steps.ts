@@ -39,6 +39,10 @@ export interface Steps {
   discard(name: string, keepsPlace?: true): Promise<void>;
   /** Whether the code has reached the last step of the history. */
   hasCaughtUp(): boolean;
+  /** The position in the history of the step whose end the code has received last. */
+  reached(): number;
+  /** Suspends the task as soon as no step is running, and resumes it immediately. */
+  replay(): Promise<never>;
   /** See Probation.assume. */
   assume(doubt: Error, others: readonly string[]): void;
   /** Whether a step has failed, and the code has begun no step since. Call it after recorded(). */
@@ -98,6 +102,8 @@ export function stepsOf(target: Flow | Context): Steps {
         keepsPlace,
       ),
     hasCaughtUp: () => execution?.probation.hasCaughtUp ?? false,
+    reached: () => execution?.reached ?? 0,
+    replay: () => execution!.suspendFor({ until: execution!.now(), isReplay: true }),
     assume: (doubt: Error, others: readonly string[]) => execution?.probation.assume(doubt, others),
     capability: attempt.capability,
     isWorkflow: isFlow(target) || execution !== undefined,
@@ -182,6 +188,8 @@ function unrecorded(context: Context): Steps {
     recall: (name) => Promise.reject(NotSupported(`A request has no step '${name}'`, 'Submit a task instead')),
     discard: async () => undefined,
     hasCaughtUp: () => true,
+    reached: () => 0,
+    replay: () => Promise.reject(NotSupported('A request cannot be replayed', 'Submit a task instead')),
     assume: () => undefined,
     hasBegun: () => false,
     isUnhandled: () => false,

@@ -9,6 +9,7 @@ import { type Conversations, modelStep, positionOf, type Turn } from './conversa
 import { Corrections } from './corrections.js';
 import { exactDigest } from './exact.js';
 import type { ModelRecord } from './model.js';
+import type { Pipe } from './pipe.js';
 import { type Message, type ModelRequest, type Part, parsedInput, type ToolCallPart, toolCallsIn } from './protocol.js';
 import { type Offer, offerOf, StandIns } from './stand-ins.js';
 import type { Steps } from './steps.js';
@@ -71,8 +72,8 @@ export class ToolCalls {
     this.#conversations = conversations;
   }
 
-  /** `request`: as the SDK sent it. */
-  answered(turn: Turn, request: ModelRequest, { answer, prompt: digests, emitted }: ModelRecord): void {
+  /** `request`: as the SDK sent it. `pipe`: set if the application's stream shows the answer. */
+  answered(turn: Turn, request: ModelRequest, { answer, prompt: digests, emitted }: ModelRecord, pipe?: Pipe): void {
     const parts = toolCallsIn(answer.content);
     if (parts.length === 0) return;
     const { prompt, abortSignal } = request;
@@ -83,7 +84,8 @@ export class ToolCalls {
       (part, i): Pending => ({
         part,
         position: `${positionOf(turn)}/${i + 1}`,
-        streamId: emitted && streamIdOf(this.#steps.context.id, positionOf(turn), part.toolCallId),
+        streamId: (emitted ?? pipe) && streamIdOf(this.#steps.context.id, positionOf(turn), part.toolCallId),
+        pipe,
         round,
         recordsInput: digests.request !== undefined,
         asked,
@@ -197,7 +199,7 @@ export class ToolCalls {
         output = rejected[place + 1] = this.#rejectionOf(call) ?? derived;
         this.#invalid.add(toolCallId);
         await run.withdraw();
-        await reportRejected(this.#steps, call, output);
+        if (call.pipe === undefined) await reportRejected(this.#steps, call, output);
       }
       this.corrections.addOutput(sent[place]!, derived, output);
     };

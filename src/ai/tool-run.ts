@@ -17,6 +17,8 @@ import { Chunks, toolError, toolOutput } from './chunks.js';
 import { isControlError } from './control.js';
 import type { Corrections } from './corrections.js';
 import { copyOf, type Exact, fingerprintOf, fromExact, isPlain, toExact } from './exact.js';
+import type { Pipe } from './pipe.js';
+import { outsidePipes } from './pipes.js';
 import { type Part, parsedInput, type ToolCallPart } from './protocol.js';
 import type { Recorded } from './stand-ins.js';
 import type { Steps } from './steps.js';
@@ -26,6 +28,8 @@ import type { Caller } from './tool-calls.js';
 const NAME_IN_STEP = 32;
 /** A larger result of toModelOutput() is usually an image, which the step would store twice. */
 const MAX_TOLD_CHARACTERS = 32_000;
+/** How long an idle source may keep a call from running, or from asking a person, because it has not shown the call. */
+const UNSHOWN_MS = { tool: 200, approval: 2000 };
 
 export type ToolApproval = Pick<ApprovalStepOptions, 'expiresMs' | 'risk'>;
 
@@ -70,6 +74,8 @@ export interface Requested {
   readonly position: string;
   /** Its id in the task's stream. Undefined if the model's answer was not emitted. */
   readonly streamId: string | undefined;
+  /** Set if the application's stream shows the call and its result. */
+  readonly pipe?: Pipe | undefined;
   /** The following are unset if no durable model has asked for the call. */
   readonly part?: ToolCallPart;
   readonly round?: Round;
@@ -213,6 +219,7 @@ export class ToolRun {
   async #approve({ approval }: Definition, input: unknown): Promise<void> {
     const steps = this.#steps;
     const key = this.step('approve');
+    if (this.#call.pipe !== undefined && !steps.hasBegun(key)) await this.#shown(UNSHOWN_MS.approval);
     await this.#report('ask', approvalPart(steps.context.id, key, 'waiting'));
     // Otherwise the engine would ask again if the question or the risk has changed.
     const isPast = steps.ended(key) !== undefined && (this.hasEnded || steps.hasBegun(this.step('tool')));
@@ -234,10 +241,11 @@ export class ToolRun {
       if (!steps.context.signal.aborted && !isControlError(error)) steps.reportToolError(this.#name, error);
       throw error;
     };
+    if (recorded === undefined && this.#call.pipe !== undefined) await this.#shown(UNSHOWN_MS.tool);
     if (recorded === undefined ? task === undefined : recorded.kind === 'step')
       return fromExact(
         await steps.effect(step, (key) =>
-          this.#runCode(tool, input, { ...options, idempotencyKey: key }).catch(failed),
+          outsidePipes(() => this.#runCode(tool, input, { ...options, idempotencyKey: key })).catch(failed),
         ),
       );
     const output =
@@ -250,7 +258,7 @@ export class ToolRun {
 
   async #runCode(tool: Tool, input: unknown, options: CallOptions): Promise<Exact<ToolRecord>> {
     const { context } = this.#steps;
-    const { streamId } = this.#call;
+    const streamId = this.#call.pipe === undefined ? this.#call.streamId : undefined;
     const chunks = new Chunks(context);
     const abortSignal = AbortSignal.any([context.signal, options.abortSignal ?? []].flat());
     // flow.step() refuses a step that its code begins synchronously, and the tool may begin one.
@@ -268,10 +276,14 @@ export class ToolRun {
     return toExact({ tool: this.#name, input, output, ...(told !== undefined && { told }) });
   }
 
+  #shown(idleMs: number): Promise<void> | undefined {
+    return this.#call.pipe?.reach(this.#call.streamId!, idleMs);
+  }
+
   /** Emits a chunk about the call in a step of its own. */
   async #report(kind: 'ask' | 'answer' | 'report', chunk: (streamId: string) => Part): Promise<void> {
     const [steps, { streamId }] = [this.#steps, this.#call];
-    if (streamId === undefined) return;
+    if (streamId === undefined || (kind === 'report' && this.#call.pipe !== undefined)) return;
     await steps.code(this.step(kind), () => new Chunks(steps.context).emit(chunk(streamId))).catch(steps.abort);
   }
 }

@@ -63,6 +63,13 @@ export interface AttemptDeps extends WaitDeps {
   readonly clientFor: (origin: Origin, during: Await, holder: LockHolder, calls: Calls) => Client;
 }
 
+/** Follows the code of an attempt's steps. */
+export interface RunWatcher {
+  onBegun(run: StepRun): void;
+  /** The code has returned or thrown. What the watcher emits until it resolves is stored before the step's end. */
+  onEnding(run: StepRun, failure?: { readonly error: unknown }): Promise<void>;
+}
+
 /** The methods of `Context` are bound, so that handlers can destructure them: `({ progress }) => ...`. */
 export class Attempt implements Context, Host {
   readonly kind = 'task';
@@ -80,6 +87,8 @@ export class Attempt implements Context, Host {
   flow: Flow | undefined;
   /** Set if a budget of the task suspends it once it is spent. */
   workGuard: WorkGuard | undefined;
+  /** Set by a library that can say more about the error with which the attempt fails. It amends the error. */
+  explain: ((error: unknown) => void) | undefined;
   readonly #deps: AttemptDeps;
   readonly #offered: OfferedTask;
   readonly #task: ClaimedTask;
@@ -90,6 +99,7 @@ export class Attempt implements Context, Host {
   #effects: Effects | undefined;
   #log: Log | undefined;
   #calls: RecordedCalls | undefined;
+  #watchers: Set<RunWatcher> | undefined;
   #untrusted: Untrusted | undefined;
   #isFailureCountReset = false;
 
@@ -236,13 +246,20 @@ export class Attempt implements Context, Host {
     }
   };
 
+  get watchers(): Set<RunWatcher> {
+    this.#watchers ??= new Set();
+    return this.#watchers;
+  }
+
   async emitting<T>(run: StepRun, code: () => T | Promise<T>): Promise<T> {
     this.#resources.chunks?.discardStep(run);
+    for (const watcher of this.#watchers ?? []) watcher.onBegun(run);
     try {
       const value = await this.calls.withRun(run, code);
       run.hasEnded = true;
       run.returned = { value };
       if (run.verify !== undefined) await run.verify();
+      for (const watcher of this.#watchers ?? []) await watcher.onEnding(run);
       if (this.#resources.chunks !== undefined) await this.#resources.chunks.finishStep(run);
       return value;
     } catch (error) {
@@ -251,6 +268,8 @@ export class Attempt implements Context, Host {
       if (this.#lifetime.isAborted) throw error;
       this.#resources.chunks?.discardStep(run);
       run.onDiscarded?.();
+      for (const watcher of this.#watchers ?? []) await watcher.onEnding(run, { error });
+      if (this.#watchers?.size) await this.#resources.chunks?.stored();
       throw error;
     }
   }

@@ -98,6 +98,15 @@ export class AttemptChunks {
     return this.#flush();
   }
 
+  /** Ends a run that is not a step. Later attempts keep its chunks, and find `memo` with memos(). */
+  keep(run: StepRun, memo: unknown): void {
+    this.#segments.finishStep(run, memo);
+  }
+
+  memos(prefix: string): Map<string, unknown> {
+    return this.#segments.memos(prefix);
+  }
+
   /** Resolves in the order of the calls. Never rejects: the next chunk or the end of the handler reports a refusal. */
   stored(): Promise<unknown> {
     return this.#appender.flush();

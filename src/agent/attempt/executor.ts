@@ -159,6 +159,7 @@ export class Executor {
     const error = resources.files?.explain(thrown) ?? thrown;
     if (resources.marking !== undefined) await Promise.allSettled([resources.marking]);
     const failure = resources.steps === undefined ? error : await resources.steps.threw(error);
+    this.attempt.explain?.(failure);
     return failureOf(failure, this.#deps.clock.now());
   }
 

@@ -331,6 +331,11 @@ export class Execution implements Engine {
     return this.#history.progress;
   }
 
+  /** The position in the history of the end that the code has received last. */
+  get reached(): number {
+    return this.#lastDelivered?.number ?? 0;
+  }
+
   /** Whether the calling code is workflow code, outside steps, that an earlier attempt has already run. */
   get isReplaying(): boolean {
     return this.#replay?.isReplaying === true && !this.#isOver && this.#workflow!.enclosingStep() === undefined;

@@ -20,6 +20,8 @@ export interface OutsideWait {
   readonly target?: string;
   /** By the clock of the task store. */
   readonly until?: number | undefined;
+  /** The code only waits to be replayed. */
+  readonly isReplay?: true;
 }
 
 export interface SuspenderDeps {
@@ -111,6 +113,7 @@ export class Suspender {
     const { host, isWorkflow, waits, outside, now } = this.#deps;
     const isOnlyOutside = waits.size === 0 && [...outside].every(({ target }) => target !== undefined);
     if (this.#isCrowded || host.stopping.aborted || this.#deps.handsOver() || isOnlyOutside) return IMMEDIATELY_MS;
+    if ([...outside].some(({ isReplay }) => isReplay)) return IMMEDIATELY_MS;
     const soon = now() + SOON_MS;
     const isShort = ({ step, entry }: OpenWait): boolean => step.kind === 'sleep' && entry.until! <= soon;
     if (this.#waitsForWork() || [...waits.values()].some(isShort))

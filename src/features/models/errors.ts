@@ -16,6 +16,13 @@ export const ModelTimedOut = defineError(
     `A streamed call timed out before its answer was complete: ${why}. Raise the timeout. If the task may complete without the answer, pass { optional: true } to ai.model().`,
 );
 
+export const StreamFailed = defineError(
+  'STREAM_FAILED',
+  { status: 502, retryable: true },
+  (errorText: string) =>
+    `The stream that was passed to ai.stream() reported an error: "${errorText}". Its cause goes only to the onError callback of createUIMessageStream() or toUIMessageStream(). Log it there, or return its message.`,
+);
+
 /** Defers the task, since another agent may still have the code that made the recorded call, or have it again. */
 export const PromptChanged = defineError(
   'PROMPT_CHANGED',

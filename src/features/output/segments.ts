@@ -99,11 +99,18 @@ export class Segments {
   }
 
   /** The code of a step has returned. */
-  finishStep(run: StepRun): void {
+  finishStep(run: StepRun, memo?: unknown): void {
     const own = this.#byRun.get(run);
     if (own === undefined || !this.#live.has(own)) return;
     run.hasChunks = true;
+    if (memo !== undefined) own.note = { ...own.note, memo };
     this.#markDone(own);
+  }
+
+  /** The memos of the finished runs whose scopes have this prefix, in order, by scope. */
+  memos(prefix: string): Map<string, unknown> {
+    const found = [...this.#byScope].filter(([scope, { note }]) => scope.startsWith(prefix) && note.memo !== undefined);
+    return new Map(found.map(([scope, { note }]) => [scope, note.memo]));
   }
 
   /** These steps have finished with chunks. If the store has lost any, it is told, once. */

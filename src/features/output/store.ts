@@ -20,6 +20,8 @@ export interface SegmentNote {
   readonly capability?: string;
   readonly count?: number;
   readonly crc?: number;
+  /** JSON by which the code that emitted the segment recognizes it in later attempts. */
+  readonly memo?: unknown;
 }
 
 /** Items in order. Each is JSON. Without items, only the note is stored. */
