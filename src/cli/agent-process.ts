@@ -1,12 +1,13 @@
 /**
- * Entry point of the child process of `muster agent run`: `agent-process.js FILE [ID]`. It loads the file, starts the
- * agents when the parent sends 'start', and stops them on a signal, on 'stop', or when the parent exits.
+ * Entry point of the child process of `muster agent run`: `agent-process.js FILE [ID] [--watch]`. It loads the file,
+ * starts the agents when the parent sends 'start', and stops them on a signal, on 'stop', or when the parent exits.
  */
 import type { RunningAgent } from '../agent/agent.js';
 import type { AgentDefinition } from '../agent/define.js';
 import { errorRecord } from '../base/errors/record.js';
 import { AgentReplaced } from '../features/registry/errors.js';
 import { agentsOf } from './commands/agent/agent-file.js';
+import { reportImports } from './commands/agent/report-imports.js';
 
 export type ParentMessage = 'start' | 'stop';
 export interface StartedAgent {
@@ -19,7 +20,7 @@ export type ChildMessage =
   | { readonly kind: 'started'; readonly agents: readonly StartedAgent[] }
   | { readonly kind: 'failed'; readonly code: string; readonly message: string };
 
-const [file = '', id] = process.argv.slice(2);
+const [file = '', id] = process.argv.slice(2).filter((word) => word !== '--watch');
 let running: readonly RunningAgent[] = [];
 let stopping: Promise<void> | undefined;
 
@@ -63,6 +64,7 @@ process.on('disconnect', () => {
   void stop(1);
 });
 
+if (process.argv.includes('--watch')) reportImports(file);
 agentsOf(file, id)
   .then(async (agents) => {
     const started = new Promise<void>((resolve, reject) => {

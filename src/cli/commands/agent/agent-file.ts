@@ -1,10 +1,11 @@
 // Loads the file for `muster agent run` and finds its agents. Bare capability handlers are combined into one agent.
-import { basename, extname } from 'node:path';
+import { basename, dirname, extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Offer } from '../../../agent/capability.js';
 import { type AgentDefinition, agent } from '../../../agent/define.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { fileNotRun } from './file-not-run.js';
+import { manifestOf } from './report-imports.js';
 
 /** `id`: the agent id, if the file exports only handlers. Throws FILE_NOT_RUN with advice on fixing the file. */
 export async function agentsOf(file: string, id: string | undefined): Promise<readonly AgentDefinition[]> {
@@ -41,8 +42,9 @@ async function load(file: string): Promise<Record<string, unknown>> {
       file.endsWith('.cjs') || (!/\.m?js$/.test(file) && require.extensions[extname(file)] !== undefined);
     return isRequired ? { default: require(file) } : await importModule(pathToFileURL(file).href);
   } catch (error) {
-    if (error instanceof SyntaxError && !hasPosition(error)) return throwUncaught(error);
-    throw fileNotRun(file, `it cannot be loaded: ${whereOf(error)}`, nextOf(error), error);
+    const advice = manifestAdvice(file, error);
+    if (advice === undefined && error instanceof SyntaxError && !hasPosition(error)) return throwUncaught(error);
+    throw fileNotRun(file, `it cannot be loaded: ${whereOf(error)}`, advice ?? nextOf(error), error);
   }
 }
 
@@ -56,7 +58,7 @@ function throwUncaught(error: Error): Promise<never> {
 
 /** Whether a stack frame is from user code rather than from Node or Muster. */
 const isUserCode = (line: string): boolean =>
-  !/node:internal|[\\/](dist|src)[\\/]cli[\\/](commands[\\/]agent[\\/])?agent-/.test(line);
+  !/node:internal|[\\/](dist|src)[\\/]cli[\\/](commands[\\/]agent[\\/])?(agent-|report-imports)/.test(line);
 const hasPosition = ({ stack = '' }: Error): boolean =>
   stack.split('\n').some((line) => isUserCode(line) && /:\d+/.test(line));
 
@@ -112,11 +114,35 @@ function whereOf(error: unknown): string {
     .join('\n  ');
 }
 
+/** What Node and tsx say about the syntax of an ES module in a file that they load as CommonJS. */
+const LOADED_AS_COMMONJS =
+  /Cannot use (import statement|'import\.meta') outside a module|Unexpected token 'export'|Top-level await is currently not supported with the "cjs"/;
+
+/** The next step if a package.json is at fault, rather than the code. */
+function manifestAdvice(file: string, error: unknown): string | undefined {
+  if (!(error instanceof Error)) return undefined;
+  const { code, message, stack = '' } = error as NodeJS.ErrnoException;
+  if (code === 'ERR_INVALID_PACKAGE_CONFIG' || /^Error parsing:? .*package\.json/.test(message))
+    return 'correct that package.json';
+  if (code === 'ERR_PACKAGE_PATH_NOT_EXPORTED') return 'correct the import, or "exports" in that package.json';
+  if (code === 'ERR_PACKAGE_IMPORT_NOT_DEFINED') return 'correct the import, or "imports" in that package.json';
+  if (/is not defined in ES module scope.*"type": "module"/s.test(message))
+    return 'use import and export, or remove "type": "module" from that package.json';
+  if (!LOADED_AS_COMMONJS.test(message)) return undefined;
+  // The error may be in an imported file, which can belong to another package.
+  const failed = /^((?:\/|[A-Z]:\\).*?):\d+/m.exec(stack)?.[1] ?? file;
+  if (/\.c[jt]s$/.test(failed)) return undefined;
+  const manifest = manifestOf(failed);
+  return manifest === undefined
+    ? `create ${join(dirname(failed), 'package.json')} with {"type": "module"}`
+    : `set "type": "module" in ${manifest}`;
+}
+
 function nextOf(error: unknown): string {
   const { code, message = '' } = (error ?? {}) as { code?: string; message?: string };
   if (code === 'ERR_MODULE_NOT_FOUND' || code === 'MODULE_NOT_FOUND') {
     const name = /Cannot find (?:package|module) '([^']+)'/.exec(message)?.[1] ?? '';
-    if (/^[./]|^file:/.test(name)) return 'correct the import path';
+    if (/^[./~#]|^@\/|^file:/.test(name)) return 'correct the import path';
     return `install it in the folder of the file: npm install ${name}`;
   }
   return 'correct the file';

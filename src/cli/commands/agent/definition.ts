@@ -10,7 +10,7 @@ export function registerAgents(program: Command): void {
       .command('run')
       .argument('<file>', 'a JavaScript or TypeScript file that exports an agent or capability handlers')
       .description('run the agents that a file exports, until Ctrl-C')
-      .option('-w, --watch', 'reload the file whenever a source file in its folder changes')
+      .option('-w, --watch', 'reload the file when a file that it imports, or a source file in its folder, changes')
       .option('--id <id>', "the agent's id, if the file exports only handlers (default: the file's name)"),
     async () => (await import('./run.js')).agentRun,
   );

@@ -4,6 +4,8 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, dirname, relative, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { similarNames } from '../../../base/validation/closest.js';
 import type { ChildMessage, ParentMessage, StartedAgent } from '../../agent-process.js';
@@ -14,8 +16,9 @@ import { EXITS } from '../../program/exits.js';
 import { exitOnInterrupt, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
 import { checkServers, retryWhileUnreachable } from '../../runtime/retry-while-unreachable.js';
 import { FILE_NOT_RUN, fileNotRun } from './file-not-run.js';
+import { IMPORTS_FD, type ImportReport } from './report-imports.js';
 import { typescriptFlags } from './typescript-flags.js';
-import { watchSources } from './watch-sources.js';
+import { type Imports, Watch } from './watch.js';
 
 export async function agentRun(
   output: Output,
@@ -33,16 +36,15 @@ export async function agentRun(
     () => undefined,
   );
   const isWatching = options.watch === true;
-  const load = (): AgentProcess => new AgentProcess(file, id, flags);
-  const runner = new Runner(load, output, isWatching);
+  const load = (): AgentProcess => new AgentProcess(file, id, flags, isWatching);
+  const runner = new Runner(load, output);
   interruption.signal.addEventListener('abort', () => runner.abortLoading(), { once: true });
   // Start watching first, so that a change during loading is not missed.
-  const stopWatching = isWatching ? watchFolderOf(file, runner, output) : undefined;
+  if (isWatching) runner.watch(file);
   await runner.reload();
   const ended = untilInterrupted(interruption);
   // Without --watch, the command ends when the child process ends.
   await (isWatching ? ended : Promise.race([ended, runner.ended()]));
-  stopWatching?.();
   const { isRequested } = interruption;
   if (isRequested)
     output.note('Stopping: waiting for running tasks. Tasks that take too long are released to other agents.');
@@ -70,31 +72,32 @@ function findFile(given: string): string {
   return file;
 }
 
-/** Reloads the file whenever a source file in its folder changes. Returns a function that stops watching. */
-function watchFolderOf(file: string, runner: Runner, output: Output): () => void {
-  const folder = dirname(file);
-  return watchSources(folder, (changed) => {
-    output.note(`${relative(folder, changed)} changed`);
-    void runner.reload();
-  });
-}
-
 /** Manages the child process that runs the agents, and replaces it when the file changes. */
 class Runner {
   readonly #load: () => AgentProcess;
   readonly #output: Output;
-  readonly #isWatching: boolean;
+  #watch: Watch | undefined;
   #current: AgentProcess | undefined;
+  /** Differs from `#current` while it loads, and if it failed to load. */
+  #latest: AgentProcess | undefined;
   #reloading: Promise<void> | undefined;
   /** A file changed during a reload, so another reload must follow. */
   #again = false;
   #loading: AgentProcess | undefined;
   #isStopping = false;
 
-  constructor(load: () => AgentProcess, output: Output, isWatching: boolean) {
+  constructor(load: () => AgentProcess, output: Output) {
     this.#load = load;
     this.#output = output;
-    this.#isWatching = isWatching;
+  }
+
+  /** Reloads after each change, until `stop()`. */
+  watch(file: string): void {
+    const imports = (): Imports[] => [...new Set([this.#latest, this.#current])].flatMap((one) => one?.imports ?? []);
+    this.#watch = new Watch(file, imports, (changed) => {
+      this.#output.note(`${relative(dirname(file), changed)} changed`);
+      void this.reload();
+    });
   }
 
   /** Loads the file in a new process that replaces the current one. Calls during a reload coalesce into one more. */
@@ -115,9 +118,11 @@ class Runner {
   async #reload(): Promise<void> {
     const next = this.#load();
     this.#loading = next;
+    this.#latest = next;
     try {
       await next.receive('loaded');
       this.#loading = undefined;
+      this.#watch?.setUnresolved(false);
       await this.#current?.stop();
       this.#current = next;
       const { agents } = await next.start();
@@ -125,8 +130,9 @@ class Runner {
     } catch (error) {
       await next.stop();
       if (this.#isStopping) return;
-      if (!this.#isWatching) throw error;
+      if (this.#watch === undefined) throw error;
       const { message } = error as Error;
+      this.#watch.setUnresolved(/Cannot find (module|package)/.test(message));
       const isRunning = this.#current !== undefined && this.#current !== next;
       if (!isRunning) this.#current = undefined;
       this.#output.error(message, { code: (error as MusterError).code, message });
@@ -145,7 +151,7 @@ class Runner {
   }
 
   #printStarted(agents: readonly StartedAgent[]): void {
-    const more = this.#isWatching ? '; watching for changes' : '';
+    const more = this.#watch === undefined ? '' : '; watching for changes';
     this.#output.item({ agents }, () =>
       agents
         .map(
@@ -160,6 +166,7 @@ class Runner {
   }
 
   async stop(): Promise<void> {
+    this.#watch?.stop();
     await this.#reloading?.catch(() => undefined);
     await this.#current?.stop();
   }
@@ -173,18 +180,25 @@ class AgentProcess {
   readonly #file: string;
   readonly #child: ChildProcess;
   readonly exited: Promise<void>;
+  /** Empty without --watch. */
+  readonly imports: Imports = new Map();
   readonly #messages: ChildMessage[] = [];
   #onMessage: () => void = () => undefined;
   #hasExited = false;
 
-  constructor(file: string, id: string | undefined, flags: readonly string[]) {
+  constructor(file: string, id: string | undefined, flags: readonly string[], isWatched: boolean) {
     this.#file = file;
-    const args = id === undefined ? [file] : [file, id];
+    const args = [file, ...(id === undefined ? [] : [id]), ...(isWatched ? ['--watch'] : [])];
     this.#child = fork(require.resolve('../../agent-process.js'), args, {
       execArgv: [...process.execArgv, ...flags],
       // agent-process.ts handles signals itself, so the SDK must not.
       env: { ...process.env, MUSTER_SIGNALS: 'off' },
+      stdio: ['inherit', 'inherit', 'inherit', 'ipc', isWatched ? 'pipe' : 'ignore'],
     });
+    if (isWatched)
+      createInterface(this.#child.stdio[IMPORTS_FD] as Readable).on('line', (line) =>
+        this.imports.set(...(JSON.parse(line) as ImportReport)),
+      );
     this.exited = new Promise((resolve) => {
       this.#child.once('exit', () => {
         this.#hasExited = true;
