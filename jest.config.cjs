@@ -52,6 +52,8 @@ const common = {
   // Sources import './x.js' as Node will see them after the build; Jest reads the .ts beside it.
   moduleNameMapper: {
     '^muster$': '<rootDir>/src/index.ts',
+    '^muster/chat$': '<rootDir>/src/chat/index.ts',
+    '^muster/chat/browser$': '<rootDir>/src/chat/browser/index.ts',
     '^muster/a2a$': '<rootDir>/src/a2a/index.ts',
     '^muster/ai$': '<rootDir>/src/ai/index.ts',
     '^muster/langgraph$': '<rootDir>/src/langgraph/index.ts',
@@ -95,7 +97,7 @@ module.exports = {
     project('smoke', SMOKE, [], withServers),
     project('integration', INTEGRATION, [...EXTENDED, ...SMOKE], withServers),
     project('unit', ['.'], [...EXTENDED, ...INTEGRATION], withoutServers),
-    project('ai-7', ['ai/'], [...EXTENDED, ...INTEGRATION], withAi7),
+    project('ai-7', ['ai/', 'chat/'], [...EXTENDED, ...INTEGRATION], withAi7),
   ],
   // Longer than the deadline of eventually(), whose failure shows the last value that it saw.
   testTimeout: 120_000,

@@ -14,6 +14,7 @@ const FOLDERS = [
   'client',
   'agent',
   'ai',
+  'chat',
   'a2a',
   'planner',
   'reference',

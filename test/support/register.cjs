@@ -9,6 +9,8 @@ const root = resolve(__dirname, '../..');
 const CACHE = join(root, 'node_modules/.cache/muster-sources');
 const entries = {
   muster: 'src/index.ts',
+  'muster/chat': 'src/chat/index.ts',
+  'muster/chat/browser': 'src/chat/browser/index.ts',
   'muster/a2a': 'src/a2a/index.ts',
   'muster/ai': 'src/ai/index.ts',
   'muster/langgraph': 'src/langgraph/index.ts',

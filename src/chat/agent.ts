@@ -1,0 +1,119 @@
+// chat(): the workflow that answers one message of a conversation. It reads the earlier turns, and never replays them.
+import type { UIMessage } from 'ai';
+import { z } from 'zod';
+import { capability } from '../agent/capability.js';
+import type { Flow } from '../agent/workflow/flow.js';
+import { type Workflow, type WorkflowOptions, workflow } from '../agent/workflow/workflow.js';
+import { type Durable, durable } from '../ai/durable.js';
+import { checkOptions } from '../base/validation/options.js';
+import { validate } from '../base/validation/validate.js';
+import type { CapabilityOptions } from '../client/contract.js';
+import type { Turn } from '../features/conversations/contract.js';
+import { TurnClosed } from '../features/conversations/errors.js';
+import { keptOf, progressOf, settleConversation } from '../features/conversations/turns.js';
+import type { Instance } from '../features/instance.js';
+import { isFinal } from '../features/tasks/contract.js';
+import { historyOf } from './history.js';
+
+const windowTurns = z.int().min(0).max(1000).default(20);
+
+const turnInput = z.object({
+  conversation: z.string(),
+  /** The beginning of the message, for lists of tasks. */
+  message: z.string(),
+  user: z.string(),
+  tenant: z.string().optional(),
+  data: z.unknown().optional(),
+});
+export type TurnInput = z.infer<typeof turnInput>;
+
+export interface ChatTurn<Message extends UIMessage = UIMessage, Data = unknown> {
+  /** The turns within the window, and then the new message. Pass them to convertToModelMessages(). */
+  readonly messages: Message[];
+  /** Whether the conversation has earlier turns than those. */
+  readonly isTruncated: boolean;
+  readonly ai: Omit<Durable, 'stream'>;
+  readonly flow: Flow;
+  /** The id of the conversation in Muster. */
+  readonly conversation: string;
+  /** `user`, `tenant` and `data` are those that the route's `authorize` returned for this message. */
+  readonly user: string;
+  readonly tenant: string | undefined;
+  readonly data: Data;
+}
+
+/** Returns the result of streamText() or of an agent's stream(), or a stream of UI message chunks. */
+export type Answering<Message extends UIMessage = UIMessage, Data = unknown> = (
+  turn: ChatTurn<Message, Data>,
+) => ReturnType<Parameters<Durable['stream']>[0]>;
+
+export interface ChatOptions
+  extends WorkflowOptions,
+    Pick<CapabilityOptions<z.ZodType, z.ZodType>, 'description' | 'timeoutMs' | 'retry' | 'breaker' | 'limits'> {
+  /** How many earlier turns `messages` contains at most, from 0 to 1000. Default: 20. */
+  readonly window?: number;
+}
+
+/** Defines the agent of a chat. `answer` is workflow code: it runs again after a crash or a long wait. */
+export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
+  name: string,
+  answer: Answering<Message, Data>,
+  options: ChatOptions = {},
+): Workflow<TurnInput, unknown> {
+  const own = { window: true, version: true, previous: true, errors: true } as const;
+  checkOptions('chat', options, {
+    ...own,
+    description: true,
+    timeoutMs: true,
+    retry: true,
+    breaker: true,
+    limits: true,
+  });
+  const { window: given, version, previous, errors, ...described } = options;
+  const window = validate(windowTurns, given, `The window of chat '${name}'`);
+
+  async function run({ conversation, user, tenant, data }: TurnInput, flow: Flow): Promise<unknown> {
+    const { instance } = flow.context.client;
+    const turn = await admit(instance, conversation, flow.id);
+    const history = await flow.step('history', (): unknown => readHistory(instance, conversation, turn!, window));
+    const ai = durable(flow);
+    const seen = history as Pick<ChatTurn<Message>, 'messages' | 'isTruncated'>;
+    const text = await ai.stream(() => answer({ ...seen, ai, flow, conversation, user, tenant, data: data as Data }));
+    await flow.step('save answer', () => save(instance, conversation, turn!));
+    return text;
+  }
+  return workflow(capability(name, { ...described, input: turnInput }), run, { version, previous, errors });
+}
+
+/**
+ * Runs before every replay, since a dead letter may be replayed after the conversation has moved on. Undefined only
+ * during compensation, in which no step runs.
+ */
+async function admit({ ports }: Instance, id: string, task: string): Promise<Turn | undefined> {
+  const { conversations } = ports;
+  const turn = await conversations.turnOf(id, task);
+  if (turn !== undefined && !turn.replaced && (turn.state === 'open' || turn.state === 'completed')) return turn;
+  const [stored] = await ports.tasks.findTreeTasks([task]);
+  if (stored === undefined || isFinal(stored.status)) return turn;
+  if (turn === undefined) throw TurnClosed(id, 'the conversation does not exist. Only its route can start a turn');
+  if (turn.state === 'stopped') throw TurnClosed(id, 'it was stopped');
+  if ((await conversations.find(id))?.turns !== turn.number) throw TurnClosed(id, 'the user has written since');
+  return conversations.change(id, turn.number, 'failed', { state: 'open', answer: keptOf(turn) });
+}
+
+async function readHistory(instance: Instance, id: string, turn: Turn, window: number) {
+  const read = () => instance.ports.conversations.turns(id, { before: turn.number, limit: window + 1 });
+  let earlier = await read();
+  // By the order key, their tasks have ended.
+  if (earlier.some(({ state }) => state === 'open')) earlier = await settleConversation(instance, id).then(read);
+  const isTruncated = earlier.length > window;
+  return { messages: historyOf(earlier.slice(isTruncated ? 1 : 0), turn), isTruncated };
+}
+
+async function save(instance: Instance, id: string, turn: Turn): Promise<void> {
+  const { answer } = await progressOf(instance, turn);
+  const change = (from: Turn['state']) =>
+    instance.ports.conversations.change(id, turn.number, from, { state: 'completed', answer });
+  // A reader may have saved the failure of this task while its dead letter was being replayed.
+  if ((await change('open'))?.state === 'failed') await change('failed');
+}

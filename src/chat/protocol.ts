@@ -1,0 +1,47 @@
+// What the route of a chat and its transport send to each other. Browsers import this file.
+//
+//   GET  ?id=ID                a Snapshot of the latest turns
+//   GET  ?id=ID&revision=N     the same once the revision differs, or 204 after a while
+//   GET  ?id=ID&before=N       a Snapshot of earlier turns
+//   GET  ?id=ID&turn=TASK      the TurnEvents of that turn, from its beginning. 'latest': those of the open turn, or 204
+//   POST a Command             for 'send', the TurnEvents of the new turn, or 204 if there is nothing to answer
+import type { ChatMessage } from '../features/conversations/contract.js';
+import type { UiChunk } from '../features/output/web/parts.js';
+
+/** The header of TurnEvents that names their turn. */
+export const TURN_HEADER = 'muster-turn';
+
+export interface Snapshot {
+  /** 0 if the conversation does not exist. */
+  readonly revision: number;
+  readonly messages: readonly ChatMessage[];
+  /** The value of `before` for the turns that precede these messages, if there are any. */
+  readonly before?: number;
+  /** Whether the latest turn is open. */
+  readonly isOpen: boolean;
+}
+
+/** Sent as server-sent events. They are complete if the last chunk is `finish`, `abort` or `error`. */
+export type TurnEvent =
+  /** The messages up to the turn's question, whenever the page may lack some of them. */
+  | { readonly type: 'messages'; readonly messages: readonly ChatMessage[]; readonly before?: number }
+  /** The id of the answer, and the parts that it has taken over from an earlier turn. */
+  | { readonly type: 'start'; readonly id: string; readonly kept: readonly UiChunk[] }
+  | { readonly type: 'chunks'; readonly chunks: readonly UiChunk[] }
+  /** Some of the chunks so far were discarded. */
+  | { readonly type: 'reset' };
+
+/** The data of a part of the type `data-approval`. */
+export interface ChatApproval {
+  readonly task: string;
+  readonly key: string;
+  readonly state: 'waiting' | 'approved' | 'refused' | 'expired' | 'withdrawn';
+  readonly toolCallId: string;
+  readonly toolName: string;
+  readonly input: unknown;
+}
+
+/** The data of the part `data-ending`, the last one of an answer that was stopped or has failed. */
+export type ChatEnding =
+  | { readonly state: 'stopped' }
+  | { readonly state: 'failed'; readonly code: string; readonly message: string };

@@ -1,0 +1,153 @@
+// Turns a message, an edit, a request for a new answer or the results of a page's tools into a turn.
+import { clip } from '../../base/clip.js';
+import type { ChatMessage, MessagePart, Turn } from '../../features/conversations/contract.js';
+import { ConversationBusy } from '../../features/conversations/errors.js';
+import {
+  readTurns,
+  type Submission,
+  settleConversation,
+  stopTurns,
+  submitTurn,
+} from '../../features/conversations/turns.js';
+import { closedParts, messageOf } from '../../features/output/web/parts.js';
+import { toSpec } from '../../features/tasks/client.js';
+import type { TurnInput } from '../agent.js';
+import { isCall } from '../history.js';
+import { idOf } from './access.js';
+import { refuseWaiting } from './approvals.js';
+import type { Sending } from './requests.js';
+import type { Visit } from './visit.js';
+
+const MAX_OPEN_TURNS = 10;
+const MAX_TITLE_CHARS = 120;
+const SEARCH_PAGE = 50;
+const NO_RESULT = 'The page gave this call no result.';
+
+interface Plan {
+  readonly task: string;
+  readonly question: ChatMessage;
+  /** What the answer begins with. */
+  readonly answer?: Partial<ChatMessage>;
+  readonly replaces?: number;
+}
+
+export interface Sent {
+  readonly turn: Turn;
+  /** Whether it is known that no earlier turn is open. */
+  readonly isFirst: boolean;
+}
+
+/** Safe to repeat. Undefined if there is nothing to answer. */
+export async function send(visit: Visit, sending: Sending): Promise<Sent | undefined> {
+  const { instance, conversation, access, retentionMs } = visit;
+  const { conversations } = instance.ports;
+  const task = idOf(conversation.id, sending.request);
+  const [repeated, open] = await Promise.all([
+    conversations.turnOf(conversation.id, task),
+    conversations.openTurns(conversation.id),
+  ]);
+  if (repeated !== undefined) return { turn: repeated, isFirst: false };
+  const plan = sending.kind === 'results' ? await withResults(visit, sending) : await planOf(visit, sending, task);
+  if (plan === undefined) return undefined;
+  const submission = submissionFor(visit, plan);
+  if (open.length > 0 && plan.replaces === undefined) {
+    const waiting = await settleConversation(instance, conversation.id);
+    if (waiting.length >= MAX_OPEN_TURNS) throw ConversationBusy(waiting.length);
+    if (waiting[0] !== undefined) await refuseWaiting(visit, waiting[0]);
+  }
+  const { question, replaces } = plan;
+  const answer: ChatMessage = { id: plan.task, role: 'assistant', parts: [], ...plan.answer };
+  const turn = await conversations.append(
+    conversation,
+    { task: plan.task, user: access.user, question, answer, submission },
+    { title: titleOf(question), retentionMs, replaces },
+  );
+  // Another request may have added a turn meanwhile, whose task must be submitted first.
+  const isFirst = (await conversations.openTurns(conversation.id))[0]?.number === turn.number;
+  if (isFirst) return { turn: (await submitTurn(instance, conversation.id, turn)) ?? turn, isFirst };
+  await settleConversation(instance, conversation.id);
+  return { turn, isFirst };
+}
+
+async function planOf(
+  visit: Visit,
+  { kind, message }: Exclude<Sending, { kind: 'results' }>,
+  task: string,
+): Promise<Plan> {
+  const { instance, conversation, access } = visit;
+  const found = kind === 'new' ? undefined : await findQuestion(visit, message.id);
+  // The page has a message that never arrived.
+  if (found === undefined) return { task, question: message };
+  await stopTurns(instance, conversation.id, access.user, found.number);
+  if (kind === 'edit') return { task, question: message, replaces: found.number };
+  const stopped = (await instance.ports.conversations.turnOf(conversation.id, found.task)) ?? found;
+  return { task, question: found.question, replaces: found.number, answer: { parts: callsOf(stopped.answer) } };
+}
+
+async function findQuestion({ instance, conversation }: Visit, id: string): Promise<Turn | undefined> {
+  for (let before: number | undefined; ; ) {
+    const turns = await instance.ports.conversations.turns(conversation.id, { before, limit: SEARCH_PAGE });
+    const found = turns.findLast(({ question }) => question.id === id);
+    if (found !== undefined || turns.length < SEARCH_PAGE) return found;
+    before = turns[0]!.number;
+  }
+}
+
+/** An answer up to the end of its last step with a tool call. A model that did not see a call would make it again. */
+function callsOf({ parts }: ChatMessage): MessagePart[] {
+  const last = parts.findLastIndex(isCall);
+  if (last === -1) return [];
+  const end = parts.findIndex(({ type }, index) => index > last && type === 'step-start');
+  return closedParts(end === -1 ? parts : parts.slice(0, end), NO_RESULT);
+}
+
+/** A page can give results only to the calls that the latest answer has left to it. */
+async function withResults(
+  { instance, conversation }: Visit,
+  { answer: id, results }: Extract<Sending, { kind: 'results' }>,
+): Promise<Plan | undefined> {
+  const [turn] = await readTurns(instance, conversation.id, { limit: 1 });
+  if (turn?.state !== 'completed' || turn.answer.id !== id) return undefined;
+  const open = new Set(
+    turn.answer.parts.flatMap((part) => (isCall(part) && part.state === 'input-available' ? [part.toolCallId] : [])),
+  );
+  const chunks = results
+    .filter(({ toolCallId }) => open.has(toolCallId))
+    .map((result) => ({ type: 'errorText' in result ? 'tool-output-error' : 'tool-output-available', ...result }));
+  if (chunks.length === 0) return undefined;
+  const { parts, ...rest } = messageOf(chunks, turn.answer);
+  return {
+    // Two tabs that run the same tool continue the answer once.
+    task: idOf(conversation.id, 'results', turn.task),
+    question: turn.question,
+    answer: { id, parts: closedParts(parts, NO_RESULT), ...rest },
+    replaces: turn.number,
+  };
+}
+
+function submissionFor({ conversation, access }: Visit, { question, answer }: Plan): Submission {
+  const { user, tenant, data, labels, budget, priority, limits } = access;
+  const input: TurnInput = {
+    conversation: conversation.id,
+    message: titleOf(question),
+    user,
+    ...(tenant !== undefined && { tenant }),
+    ...(data !== undefined && { data }),
+  };
+  const options = { tenant, budget, priority, limits, orderKey: `chat:${conversation.id}` };
+  return {
+    spec: toSpec(conversation.chat, input, { ...options, labels: { ...labels, conversation: conversation.id } }),
+    kept: answer?.parts?.length ?? 0,
+  };
+}
+
+function titleOf({ parts }: ChatMessage): string {
+  const text = parts.map((part) => part.text ?? part.filename ?? '').join(' ');
+  return clip(
+    text
+      .slice(0, 10 * MAX_TITLE_CHARS)
+      .replace(/[\s\p{Cc}\p{Cs}]+/gu, ' ')
+      .trim(),
+    MAX_TITLE_CHARS,
+  );
+}

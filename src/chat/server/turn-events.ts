@@ -1,0 +1,83 @@
+// Streams one turn to a page: the answers that it waits for, and then its own.
+import { sleep } from '../../base/time/clock.js';
+import type { ChatMessage, Turn } from '../../features/conversations/contract.js';
+import { keptOf, settleConversation } from '../../features/conversations/turns.js';
+import { chunksOf, hiddenParts, type UiChunk } from '../../features/output/web/parts.js';
+import { uiChunks } from '../../features/output/web/read.js';
+import type { TurnEvent } from '../protocol.js';
+import type { Sent } from './send.js';
+import { endingOf, messagesOf, PAGE_TURNS, readPage } from './snapshot.js';
+import type { Visit } from './visit.js';
+
+/** useChat streams only the last message, so earlier answers are sent whole, at most this often. */
+const UPDATE_MS = 200;
+
+/** `isCurrent`: the page has all earlier messages. Ends without a last chunk if the page should connect again. */
+export async function* turnEvents(
+  visit: Visit,
+  { turn: given, isFirst }: Sent,
+  isCurrent: boolean,
+  signal: AbortSignal,
+): AsyncGenerator<TurnEvent> {
+  const { instance, conversation, hide } = visit;
+  const reread = () => instance.ports.conversations.turnOf(conversation.id, given.task);
+  if (!isCurrent) yield await messagesUpTo(visit, given, PAGE_TURNS);
+  if (!isFirst) yield* earlierAnswers(visit, given, signal);
+  const turn = isFirst ? given : await reread();
+  if (turn === undefined || turn.replaced) return yield { type: 'reset' };
+  const kept = keptOf(turn);
+  yield { type: 'start', id: kept.id, kept: finishedChunks(visit, kept) };
+  for await (const chunks of uiChunks(instance, turn.task, { hide, tree: 'tools', signal })) {
+    if (chunks.some(({ type }) => type === 'reset-step')) return yield { type: 'reset' };
+    if (!['abort', 'error'].includes(chunks.at(-1)!.type)) {
+      yield { type: 'chunks', chunks };
+      continue;
+    }
+    if (signal.aborted || instance.closed) return;
+    await settleConversation(instance, conversation.id);
+    const ended = await reread();
+    // The error is the reader's, not the task's.
+    if (ended === undefined || ended.state === 'open') return yield { type: 'reset' };
+    yield { type: 'chunks', chunks: [...chunks.slice(0, -1), ...lastChunks(ended)] };
+  }
+}
+
+async function* earlierAnswers(visit: Visit, turn: Turn, signal: AbortSignal): AsyncGenerator<TurnEvent> {
+  const { instance, conversation } = visit;
+  for (;;) {
+    signal.throwIfAborted();
+    const [first] = await settleConversation(instance, conversation.id);
+    if (first === undefined || first.number >= turn.number) break;
+    for await (const _ of uiChunks(instance, first.task, { tree: 'tools', signal })) {
+      yield await messagesUpTo(visit, turn, Math.min(PAGE_TURNS, turn.number - first.number + 1));
+      await sleep(instance.ports.clock, UPDATE_MS);
+    }
+  }
+  yield await messagesUpTo(visit, turn, PAGE_TURNS);
+}
+
+async function messagesUpTo(visit: Visit, { number }: Turn, limit: number): Promise<TurnEvent> {
+  const { turns, ...earlier } = await readPage(visit, number + 1, limit);
+  const messages = turns.flatMap((turn) => (turn.number === number ? turn.question : messagesOf(visit, turn)));
+  return { type: 'messages', messages, ...earlier };
+}
+
+/** The page passes each call to `onToolCall`, unless it is marked as the provider's until its result arrives. */
+function finishedChunks({ hide }: Visit, { parts, metadata }: ChatMessage): UiChunk[] {
+  const chunks = chunksOf({ parts: hiddenParts(parts, hide), metadata });
+  const isResult = ({ type }: UiChunk): boolean => type === 'tool-output-available' || type === 'tool-output-error';
+  const finished = new Set(chunks.filter(isResult).map(({ toolCallId }) => toolCallId));
+  return chunks.map((chunk) => {
+    if (!finished.has(chunk.toolCallId)) return chunk;
+    return { ...chunk, providerExecuted: !isResult(chunk) || chunk.providerExecuted === true };
+  });
+}
+
+function lastChunks(turn: Turn): UiChunk[] {
+  const data = endingOf(turn);
+  if (data === undefined) return [{ type: 'finish' }];
+  return [
+    { type: 'data-ending', data },
+    data.state === 'stopped' ? { type: 'abort' } : { type: 'error', errorText: data.message },
+  ];
+}

@@ -1,0 +1,15 @@
+// What the parts of the route share while they serve one authorized request.
+import type { Client } from '../../client/client.js';
+import type { ConversationName } from '../../features/conversations/store.js';
+import type { Instance } from '../../features/instance.js';
+import type { Hidden } from '../../features/output/web/parts.js';
+import type { ChatAccess } from './access.js';
+
+export interface Visit {
+  readonly client: Client;
+  readonly instance: Instance;
+  readonly conversation: ConversationName;
+  readonly access: ChatAccess;
+  readonly hide: readonly Hidden[];
+  readonly retentionMs: number;
+}
