@@ -45,6 +45,13 @@ export type {
 } from './features/budgets/contract.js';
 export type { Reservation } from './features/budgets/reservations.js';
 export { type EventName, type EventRecord, errorTable } from './features/catalog.js';
+export type {
+  ChatConversation,
+  ConversationListOptions,
+  Conversations,
+  TranscriptOptions,
+} from './features/conversations/client.js';
+export type { Transcript } from './features/conversations/contract.js';
 export type { Coordination, Split, SplitOptions, SyncOptions } from './features/coordination/client.js';
 export type { CostQuery } from './features/costs/client.js';
 export type { CostReport } from './features/costs/contract.js';

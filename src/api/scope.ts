@@ -6,6 +6,7 @@ import { Forbidden } from '../base/errors/http-errors.js';
 import { splitTaskId } from '../base/names.js';
 import type { Scope } from '../features/access/contract.js';
 import { forbiddenCapability, tenantWithin } from '../features/access/rules.js';
+import { ConversationNotFound } from '../features/conversations/errors.js';
 import { LetterNotFound } from '../features/dead-letters/errors.js';
 import type { DeadLetterStore } from '../features/dead-letters/store.js';
 import { TaskNotFound } from '../features/tasks/errors.js';
@@ -17,10 +18,15 @@ import type { Scoping, Work } from '../operations/scoping.js';
 import type { Call, Route, RouteResponse } from './route.js';
 
 type Fields = Readonly<Record<string, unknown>>;
-type Filters = { readonly tenant?: string; readonly capability?: string };
+type Filters = Readonly<Record<string, string | undefined>>;
 type AnyCall = Call<never, never, never>;
 
-const NOT_FOUND = { task: TaskNotFound, workflow: WorkflowNotFound, letter: LetterNotFound } as const;
+const NOT_FOUND = {
+  task: TaskNotFound,
+  workflow: WorkflowNotFound,
+  letter: LetterNotFound,
+  conversation: ConversationNotFound,
+} as const;
 
 /** Calls `handle` with the filters of the caller's scope. Rejects with FORBIDDEN, INVALID_INPUT or a 404 error. */
 export async function handleInScope(
@@ -32,7 +38,7 @@ export async function handleInScope(
   if (scope === undefined) return handle(call);
   const what = `'${route.id}'`;
   const { work, filters, calls, refuses } = scopingOf(route);
-  const { tasks, letters } = call.client.instance.ports;
+  const { tasks, letters, conversations } = call.client.instance.ports;
   const part = route.method === 'GET' ? 'query' : 'body';
   const input = (route.bodyType === undefined ? call[part] : undefined) as Fields | undefined;
   const given = { ...input, ...(call.params as Fields) } as never;
@@ -41,17 +47,20 @@ export async function handleInScope(
   const why = refuses?.(given, scope) ?? forbiddenCapability(scope.capabilities, called);
   if (why !== undefined) throw Forbidden(what, why);
   for (const named of work?.(given) ?? [])
-    if (named !== undefined && !(await isOwnLetter(letters, scope, named)))
+    if (named?.kind === 'conversation') {
+      const found = await conversations.find(named.id);
+      if (found === undefined || !covers(scope, found.tenant, found.chat)) throw ConversationNotFound(named.id);
+    } else if (named !== undefined && !(await isOwnLetter(letters, scope, named)))
       await requireWork(tasks, scope, named, what);
   if (filters === undefined || filters.unless?.(given) === true) return handle(call);
 
-  const { in: field, item } = filters;
+  const { in: field, item, capability = 'capability' } = filters;
   const schema = route[part] as z.ZodObject;
   const { shape } = (field === undefined ? schema : schema.shape[field]) as z.ZodObject;
   const own = ((field === undefined ? input : input?.[field]) ?? {}) as Filters;
   const forced = {
     ...(scope.tenants && { tenant: tenantWithin(scope, own.tenant, what) }),
-    ...(scope.capabilities && item === undefined && { capability: capabilityWithin(scope, own.capability, what) }),
+    ...(scope.capabilities && item === undefined && { [capability]: capabilityWithin(scope, own[capability], what) }),
   };
   // A handler ignores a filter that its schema lacks.
   const lacking = Object.keys(forced).find((name) => !(name in shape));
@@ -83,11 +92,13 @@ export function scopeGuard({ principal: { scope }, client }: Pick<Call, 'princip
 }
 
 /** A dead letter may outlast its task. It is then judged as the lists of dead letters judge it. */
-async function isOwnLetter(letters: DeadLetterStore, { tenants, capabilities }: Scope, work: Work): Promise<boolean> {
+async function isOwnLetter(letters: DeadLetterStore, scope: Scope, work: Work): Promise<boolean> {
   const letter = work.kind === 'letter' ? await letters.find(work.id) : undefined;
-  if (letter === undefined) return false;
-  const isOfTenant = tenants?.some((tenant) => tenant === letter.tenant) ?? true;
-  return isOfTenant && (capabilities?.includes(letter.capability) ?? true);
+  return letter !== undefined && covers(scope, letter.tenant, letter.capability);
+}
+
+function covers({ tenants, capabilities }: Scope, tenant: string | undefined, capability: string): boolean {
+  return (tenants?.some((one) => one === tenant) ?? true) && (capabilities?.includes(capability) ?? true);
 }
 
 async function requireWork(tasks: TaskStore, scope: Scope, work: Work, what: string): Promise<void> {

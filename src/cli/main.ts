@@ -13,6 +13,7 @@ import { registerAudit } from './commands/audit/definition.js';
 import { registerAutonomy } from './commands/autonomy/definition.js';
 import { registerBreakers } from './commands/breaker/definition.js';
 import { registerBudgets } from './commands/budget/definition.js';
+import { registerConversations } from './commands/conversation/definition.js';
 import { registerCost } from './commands/cost/definition.js';
 import { registerDemo } from './commands/demo/definition.js';
 import { registerDeadLetters } from './commands/dlq/definition.js';
@@ -78,6 +79,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerSessions,
     registerVotes,
     registerWorkflows,
+    registerConversations,
     registerThreads,
     registerBreakers,
     registerDeadLetters,

@@ -17,6 +17,7 @@ import type { Artifacts } from '../features/artifacts/client.js';
 import type { Autonomy } from '../features/autonomy/client.js';
 import { type BreakerOptions, underBreaker } from '../features/breakers/dependency-call.js';
 import type { Amounts } from '../features/budgets/contract.js';
+import type { Conversations } from '../features/conversations/client.js';
 import type { Coordination } from '../features/coordination/client.js';
 import type { CostQuery } from '../features/costs/client.js';
 import type { CostReport } from '../features/costs/contract.js';
@@ -107,6 +108,7 @@ export class Client {
   readonly #holder: LockHolder | undefined;
   #votes: Votes | undefined;
   #threads: Threads | undefined;
+  #conversations: Conversations | undefined;
   #workflows: Workflows | undefined;
   #coordination: Coordination | undefined;
 
@@ -177,6 +179,17 @@ export class Client {
       });
     }
     return this.#threads;
+  }
+
+  /** The conversations of chats with their end users. */
+  get conversations(): Conversations {
+    if (this.#conversations === undefined) {
+      const { Conversations } =
+        require('../features/conversations/client.js') as typeof import('../features/conversations/client.js');
+      const conversations = new Conversations(this.#instance, this.identity, this.marks);
+      this.#conversations = forOperators('conversations', conversations, this.marks, ['get', 'list']);
+    }
+    return this.#conversations;
   }
 
   /** The files that tasks have stored with `context.artifact()`. */

@@ -263,7 +263,14 @@ function storesOn(connections: StoreConnections): Stores {
     conversations: atFirstUse(() => {
       const { RedisConversationStore } =
         require('./conversations/redis-store.js') as typeof import('./conversations/redis-store.js');
-      return new RedisConversationStore(redis, subscriber, keys);
+      const inRedis = new RedisConversationStore(redis, subscriber, keys);
+      if (postgres === undefined) return inRedis;
+      const { PostgresConversationStore } =
+        require('./conversations/postgres-store.js') as typeof import('./conversations/postgres-store.js');
+      const { joinConversationStores } =
+        require('./conversations/joined-store.js') as typeof import('./conversations/joined-store.js');
+      const remainder = remainderIn(redis, keys.conversations('all'), keys.conversation, 'conversations');
+      return joinConversationStores(new PostgresConversationStore(postgres, inRedis.notify), inRedis, remainder);
     }),
     budgets: atFirstUse(() => {
       const { RedisBudgetStore } = require('./budgets/redis-store.js') as typeof import('./budgets/redis-store.js');

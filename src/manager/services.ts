@@ -6,6 +6,7 @@ import { riskApprover } from '../features/autonomy/risk/approver.js';
 import { routingTuner } from '../features/autonomy/routing/tuner.js';
 import { blobSweeper } from '../features/blobs/sweeper.js';
 import { configurationKeeper } from '../features/configuration/keeper.js';
+import { conversationKeepers } from '../features/conversations/keeper.js';
 import { indexSyncOf } from '../features/dead-letters/dead-letters.js';
 import { letterIndexer } from '../features/dead-letters/indexer.js';
 import { successRecorder } from '../features/dead-letters/last-success.js';
@@ -70,6 +71,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     graphSweeper(instance),
     blobSweeper(instance),
     workflowKeeper(instance),
+    ...conversationKeepers(instance),
     ...archiveServices(instance),
     reaper(instance, (holder, cause) => rescueAll(settling, holder, cause)),
     lockSweeper(instance),

@@ -120,6 +120,12 @@ export const FEATURES: readonly Feature[] = [
     files: () => [require('./threads.js')],
   },
   {
+    tag: 'conversations',
+    about: 'The conversations of chats with their end users.',
+    command: 'conversation',
+    files: () => [require('./conversations.js')],
+  },
+  {
     tag: 'workflows',
     about: 'Durable functions whose steps are recorded.',
     command: 'workflow',

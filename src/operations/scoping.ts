@@ -4,7 +4,7 @@ import type { Scope } from '../features/access/contract.js';
 
 /** Stored work that an input names. */
 export interface Work {
-  /** A task, run, workflow or dead letter. */
+  /** A task, run, workflow, dead letter or conversation. */
   readonly id: string;
   /**
    * What the operation reads or changes. self (default): the task, or the tasks of the run. run: its whole run. below:
@@ -12,7 +12,7 @@ export interface Work {
    */
   readonly reach?: 'self' | 'run' | 'below' | 'tree';
   /** Selects the error for work that is missing or outside the scope. Default: task. */
-  readonly kind?: 'task' | 'workflow' | 'letter';
+  readonly kind?: 'task' | 'workflow' | 'letter' | 'conversation';
 }
 
 /** An empty declaration says that the operation returns no stored work, and changes none except by submitting tasks. */
@@ -23,6 +23,8 @@ export interface Scoping<In> {
   readonly filters?: {
     /** The input field that holds the filters `tenant` and `capability`. Default: the input itself. */
     readonly in?: string;
+    /** The name of the filter `capability`, if it has another. */
+    readonly capability?: string;
     /** The field of each item that names its task or run. Without it, the filter `capability` is restricted. */
     readonly item?: string;
     /** With such an input, `work` has named everything that the operation reads. */

@@ -26,6 +26,7 @@ import { WORKFLOW } from '../../src/features/workflows/keys.js';
 import { MAX_BYTES } from '../../src/features/workflows/store.js';
 import { agent, connect } from '../../src/index.js';
 import { ManualWorld } from '../../src/testing/index.js';
+import { addAnswered, named } from '../features/conversations/stored.js';
 import { fromGitHub, GITHUB, useSecrets } from '../features/triggers/deliveries.js';
 import { Documented, type Given } from '../support/documented.js';
 import { eventually } from '../support/eventually.js';
@@ -824,6 +825,15 @@ describe('every operation', () => {
     expect(found.items).toMatchObject([{ id: thread.id }]);
   });
 
+  it('conversations: list, show, delete', async () => {
+    await addAnswered(fleet.client.instance.ports.conversations, named('c1', { tenant: 'acme' }), 't1');
+    const path = { id: 'c1' };
+    expect((await call('listConversations', { query: { owner: 'ann' } })).body.items).toMatchObject([path]);
+    expect((await call('showConversation', { path, query: { before: 2 } })).body.items).toMatchObject([{ task: 't1' }]);
+    await call('deleteConversation', { path });
+    expect((await call('listConversations')).body.items).toEqual([]);
+  });
+
   it('dead letters: read, edit, replay, discard, export, import, rebuild', async () => {
     const [first, second] = [await aDeath(), await aDeath()];
     expect((await call('listDeadLetters', { query: { limit: 1, capability: 'burn' } })).body).toMatchObject({
@@ -1324,6 +1334,7 @@ describe('every error', () => {
     await fleet.client.instance.ports.votes.cast(late.vote_id, 'ann', { choice: 'no' });
     await meets(url, 'castBallot', 'VOTE_OVER', { path: late, body: yes });
 
+    for (const id of ['showConversation', 'deleteConversation']) await meets(url, id, 'CONVERSATION_NOT_FOUND', never);
     for (const id of ['showThread', 'closeThread', 'listMessages']) await meets(url, id, 'THREAD_NOT_FOUND', never);
     const { body: thread } = await call('openThread', { body: { subject: 'The mill', with: ['ann'] } });
     const message = { thread: thread.id, text: 'Is it on?' };

@@ -4,6 +4,7 @@ import { beginReplay } from '../../src/features/dead-letters/replays/begin.js';
 import type { Stores } from '../../src/features/stores.js';
 import type { Context } from '../../src/index.js';
 import type { Self } from '../../src/testing/index.js';
+import { addAnswered, named } from '../features/conversations/stored.js';
 
 export interface Scenario {
   readonly title: string;
@@ -60,6 +61,15 @@ export const SCENARIOS: readonly Scenario[] = [
       return [(await client.threads.list()).length, (await thread.messages()).map(({ text }) => text)];
     },
     result: [1, ['one', 'two']],
+  },
+  {
+    title: 'a conversation stores each turn once',
+    stores: ['conversations'],
+    async handle({ client }) {
+      for (const task of ['t1', 't2']) await addAnswered(client.instance.ports.conversations, named('c'), task);
+      return (await client.conversations.get('c'))?.items.map(({ task, state }) => `${task} ${state}`);
+    },
+    result: ['t1 completed', 't2 completed'],
   },
   {
     title: 'votes are decided or expire',

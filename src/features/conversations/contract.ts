@@ -1,5 +1,7 @@
 // Schemas of conversations, their turns and their messages.
 import { z } from 'zod';
+import { name, show } from '../../base/names.js';
+import { pageQuery, tenantFilter } from '../../base/paging.js';
 
 /** A part of a message, as the AI SDK's UI messages have it. */
 export const messagePart = z.looseObject({ type: z.string().min(1) });
@@ -44,3 +46,29 @@ export const turn = z.object({
   submission: z.record(z.string(), z.unknown()).meta({ description: 'The input and options of the workflow.' }),
 });
 export type Turn = z.infer<typeof turn>;
+
+export const conversationId = z
+  .string()
+  .regex(/^[\w.:-]{1,200}$/, { error: (issue) => `${show(issue.input)} is not the id of a conversation` });
+
+export const conversationQuery = z.strictObject({
+  chat: name.optional().meta({ description: 'Only the conversations of this chat.' }),
+  tenant: tenantFilter,
+  owner: z
+    .string()
+    .min(1)
+    .max(1000)
+    .optional()
+    .meta({ description: 'Only the conversations of this end user or group.' }),
+  ...pageQuery,
+});
+
+export const transcriptQuery = z.strictObject({
+  before: z.coerce.number().int().min(1).optional().meta({ description: 'Only turns with a lower number.' }),
+  limit: pageQuery.limit.meta({ description: 'How many of the latest turns.' }),
+});
+
+export const transcript = conversation.extend({
+  items: z.array(turn.omit({ submission: true })).meta({ description: 'Its latest turns, oldest first.' }),
+});
+export type Transcript = z.infer<typeof transcript>;

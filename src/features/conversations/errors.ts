@@ -1,6 +1,12 @@
 // Errors of conversations.
 import { defineError } from '../../base/errors/muster-error.js';
 
+export const ConversationNotFound = defineError(
+  'CONVERSATION_NOT_FOUND',
+  { status: 404, retryable: false },
+  (id: string) =>
+    `Conversation '${id}' was not found. It was never started, was deleted, or has expired. Run 'muster conversation list' to list conversations.`,
+);
 export const ConversationBusy = defineError(
   'CONVERSATION_BUSY',
   { status: 409, retryable: false },

@@ -1,8 +1,9 @@
 // What the three stores of conversations share: the stored form of a conversation and of a turn, and the order of lists.
+import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { fromCursor, type Page, toCursor } from '../../base/paging.js';
 import type { Conversation, Turn, TurnState } from './contract.js';
-import type { ConversationName, ConversationQuery, NewTurn, TurnChange } from './store.js';
+import type { ConversationName, ConversationQuery, ConversationStore, NewTurn, TurnChange } from './store.js';
 
 /** Times are in ms since 1970. Users' strings are stored only as JSON, which escapes NUL and lone surrogates. */
 export interface ConversationRecord {
@@ -66,11 +67,18 @@ export function turnFrom({ number, at, state, replaced, request, outcome }: Turn
 
 export const FILTERS = ['owner', 'tenant', 'chat'] as const;
 
+/** Stands for a name of any length and content in an index. */
+export const filterDigest = (field: (typeof FILTERS)[number], value: string): string =>
+  createHash('sha256')
+    .update(JSON.stringify([field, value]))
+    .digest('hex')
+    .slice(0, 24);
+
 export const matches = (one: Conversation, query: ConversationQuery): boolean =>
   FILTERS.every((field) => query[field] === undefined || query[field] === one[field]);
 
 /** Lists are in descending order of this string. */
-export const positionOf = ({ id, updated_at }: Conversation): string => `${updated_at} ${id}`;
+const positionOf = ({ id, updated_at }: Conversation): string => `${updated_at} ${id}`;
 
 /** The time and the id of the conversation at which the previous page ended. Throws INVALID_INPUT. */
 export function previousOf({ cursor }: ConversationQuery): readonly [updated: number, id: string] | undefined {
@@ -83,5 +91,15 @@ export function pageOf(found: readonly Conversation[], limit: number): Page<Conv
   return found.length > limit ? { items, next: cursorAfter(items.at(-1)!) } : { items };
 }
 
-export const cursorAfter = ({ updated_at, id }: Conversation): string =>
+const cursorAfter = ({ updated_at, id }: Conversation): string =>
   toCursor('conversations', [Date.parse(updated_at), id]);
+
+const TURN_PAGE = 50;
+
+/** Yields the turns that a conversation had when it was read, including replaced ones, oldest first. */
+export async function* turnPages(store: Pick<ConversationStore, 'turns'>, { id, turns }: Conversation) {
+  for (let read = 0; read < turns; read += TURN_PAGE) {
+    const limit = Math.min(TURN_PAGE, turns - read);
+    yield await store.turns(id, { before: read + limit + 1, limit, withReplaced: true });
+  }
+}

@@ -1,5 +1,4 @@
 // The ConversationStore on Redis. A conversation is stored in three keys, so that deleting it is one command.
-import { createHash } from 'node:crypto';
 import type { Redis } from 'ioredis';
 import { Channels } from '../../base/redis/channels.js';
 import { storeFull, WATERMARK_PERCENT } from '../../base/redis/memory.js';
@@ -11,6 +10,7 @@ import {
   aboutText,
   conversationFrom,
   FILTERS,
+  filterDigest,
   matches,
   outcomeText,
   pageOf,
@@ -49,12 +49,10 @@ export interface ConversationStoreOptions {
 
 /** The lists of the conversations with these names, the most selective first. */
 function listsOf(names: Pick<ConversationQuery, (typeof FILTERS)[number]>): string[] {
-  const digest = (field: (typeof FILTERS)[number]): string =>
-    createHash('sha256')
-      .update(JSON.stringify([field, names[field]]))
-      .digest('hex')
-      .slice(0, 24);
-  return [...FILTERS.filter((field) => names[field] !== undefined).map(digest), 'all'];
+  return [
+    ...FILTERS.flatMap((field) => (names[field] === undefined ? [] : [filterDigest(field, names[field])])),
+    'all',
+  ];
 }
 
 function readTurn(reply: Reply): Turn {
@@ -161,6 +159,11 @@ export class RedisConversationStore implements ConversationStore {
   async sweep(limit: number) {
     return (await this.#run('sweep', '', limit)) as number;
   }
+
+  /** For a change in another store. Does not wait, since listeners also poll, and the connection reports its failures. */
+  readonly notify = (id: string): void => {
+    this.#redis.publish(this.#keys.conversationChannel, id).catch(() => undefined);
+  };
 
   onChange(listener: (id: string) => void) {
     return this.#changes.listen(this.#keys.conversationChannel, listener);

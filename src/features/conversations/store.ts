@@ -24,7 +24,10 @@ export interface TurnQuery {
   readonly withReplaced?: boolean | undefined;
 }
 
-export interface ConversationQuery extends Partial<Pick<Conversation, 'chat' | 'tenant' | 'owner'>> {
+export interface ConversationQuery {
+  readonly chat?: string | undefined;
+  readonly tenant?: string | undefined;
+  readonly owner?: string | undefined;
   readonly cursor?: string | undefined;
   readonly limit: number;
 }

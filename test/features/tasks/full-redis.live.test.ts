@@ -11,6 +11,7 @@ import { environmentOf, json } from '../../cli/terminal.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { type World, world } from '../../support/world.js';
+import { addAnswered, completed, KEPT, named, newTurn } from '../conversations/stored.js';
 import { fromGitHub, GITHUB, post, useSecrets } from '../triggers/deliveries.js';
 
 useSecrets();
@@ -91,6 +92,16 @@ it('refuses new work below maxmemory, stores nothing of it, and recognizes what 
   expect((await http.ask(`GET /api/v1/budgets/${budgeted.id}`)).body).toMatchObject({ limits: { usd: 2 } });
 });
 
+it('refuses a new turn of a conversation, and saves the answer of an accepted one', async () => {
+  const { conversations } = w.client.instance.ports;
+  const turn = await conversations.append(named('c'), newTurn('t1'), KEPT);
+  await fill();
+  await expect(conversations.append(named('c'), newTurn('t2'), KEPT)).rejects.toMatchObject(FULL);
+  expect(await conversations.append(named('c'), newTurn('t1'), KEPT)).toEqual(turn);
+  await conversations.change('c', 1, 'open', completed('t1'));
+  expect(await w.client.conversations.get('c')).toMatchObject({ items: [{ state: 'completed' }] });
+});
+
 it('finishes accepted work above maxmemory, with agents and managers that start there', async () => {
   const { id } = await w.client.submit('order', {}, { budget: { usd: 5 } });
   await fill();
@@ -149,6 +160,7 @@ it('performs every read and every administrative operation above maxmemory', asy
     () => w.client.instance.ports.letters.count(),
     (count) => count === 2,
   );
+  await addAnswered(w.client.instance.ports.conversations, named('one'), 't1');
   await fill();
 
   const all = FEATURES.flatMap(operationsOf);
@@ -214,6 +226,7 @@ it('performs every read and every administrative operation above maxmemory', asy
   await call('discardDeadLetters', { select: { ids: [discarded] }, reason });
   expect((await call('eraseTenant', { background: false })).body).toMatchObject({ status: 'completed', problems: [] });
   await call('rebuildIndex', {});
+  await call('deleteConversation');
   await call('repairAudit', {});
   await call('postOrStartWorkflow', chat);
   await call('restoreWorkflow', { step: 'one' });

@@ -140,6 +140,7 @@ describe('marked work', () => {
     limits: 'get list',
     locks: 'acquire get list',
     threads: 'open get list unread listen send read close',
+    conversations: 'list get',
     artifacts: 'list get read bytes',
     triggers: 'get list',
     notifications: 'list',

@@ -45,6 +45,7 @@ const POSTGRES = {
   erased: words(
     'journal charges budgets configuration graph_threads graph_checkpoints graph_values graph_writes',
     'workflows workflow_log workflow_submissions workflow_keys',
+    'conversations conversation_turns',
     'archived_trees archived_chunks archived_runs archived_terms',
   ),
   ofTheInstallation: words('journal_head versions'),

@@ -30,6 +30,7 @@ const EVERYWHERE = [
 ];
 const TABLES = ['journal', 'charges', 'workflows', 'workflow_log', 'workflow_submissions', 'graph_values'];
 const ARCHIVE = ['archived_trees', 'archived_runs', 'archived_chunks', 'configuration'];
+const CHATS = ['conversations', 'conversation_turns'];
 
 let planted: Planted;
 let w: World;
@@ -99,6 +100,7 @@ function erases(settings: () => Promise<Settings>, stores: readonly string[]): v
       [
         ...['action', 'answer', 'artifact', 'blob', 'checkpoint', 'chunk', 'dead_letter', 'decision', 'effect'],
         ...['event', 'finding', 'history', 'log', 'notification', 'schedule', 'session', 'task', 'thread'],
+        ...['conversation', 'turn'],
         ...['thread_message', 'vote', 'workflow', client.instance.ports.postgres ? 'charge' : 'cost'],
       ].sort(),
     );
@@ -188,6 +190,6 @@ describe('with Redis alone', () => {
 describeWithPostgres('with PostgreSQL', () => {
   erases(
     async () => ({ MUSTER_POSTGRES_URL: await postgresUrl() }),
-    [...EVERYWHERE, ...[...TABLES, ...ARCHIVE].map((table) => `postgres ${table}`)],
+    [...EVERYWHERE, ...[...TABLES, ...ARCHIVE, ...CHATS].map((table) => `postgres ${table}`)],
   );
 });

@@ -11,6 +11,7 @@ import { capability, workflow } from '../../../src/index.js';
 import { MusterSaver } from '../../../src/langgraph/saver.js';
 import { eventually } from '../../support/eventually.js';
 import { type Settings, type World, world } from '../../support/world.js';
+import { addAnswered, KEPT, named, newTurn } from '../conversations/stored.js';
 
 type Input = {
   readonly marker: string;
@@ -137,6 +138,9 @@ export async function plantFinished(w: World, tenant: string): Promise<string> {
   await client.approve(flow, { note: marker });
   await client.workflows.send(flow.id, 'paid', { marker });
   await client.result(flow);
+  const chat = named(`chat-of-${tenant}`, { tenant, owner: marker, key: marker });
+  await addAnswered(client.instance.ports.conversations, chat, 'turn-1', marker);
+  await addAnswered(client.instance.ports.conversations, chat, 'turn-2', marker, { replaces: 1 });
   const run = await client.run({
     labels: options.labels,
     tasks: [
@@ -168,6 +172,8 @@ export async function plantUnfinished(w: World, tenant: string): Promise<string>
   });
   const running = await client.submit('block', input, options);
   const flow = await client.submit('flow', input, options);
+  const turn = newTurn(flow.id, input.marker, { capability: 'flow', parameters: input, ...options });
+  await client.instance.ports.conversations.append(named(`open-of-${tenant}`, { tenant }), turn, KEPT);
   await Promise.all([
     w.until('task.retrying', { task: retried.id }),
     w.until('task.started', { task: running.id }),

@@ -1,12 +1,12 @@
 // `muster tenant export|erase`.
 import { closeSync, writeFileSync } from 'node:fs';
-import { createInterface } from 'node:readline';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { validate } from '../../../base/validation/validate.js';
 import { tenantName } from '../../../features/tenants/contract.js';
 import type { Counts, Erasure, Problem } from '../../../features/tenants/data/contract.js';
 import { startErasure } from '../../../features/tenants/data/erase.js';
 import { exportTenant } from '../../../features/tenants/data/export.js';
+import { ask } from '../../input/ask.js';
 import { openForWriting } from '../../output/file.js';
 import { type Output, paint, pairs, printableJson, write } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -67,13 +67,8 @@ export async function tenantErase(output: Output, [name]: readonly unknown[], op
 async function confirm(tenant: string): Promise<void> {
   if (process.stdin.isTTY !== true)
     throw InvalidInput('The erasure', 'it cannot be undone; confirm it with --yes, or preview it with --dry-run');
-  const lines = createInterface({ input: process.stdin, output: process.stderr });
-  const answer = await new Promise<string>((resolve) => {
-    lines.once('close', () => resolve(''));
-    lines.question(`This cancels all work of '${tenant}' and permanently deletes its data. Type its name: `, resolve);
-  });
-  lines.close();
-  if (answer.trim() !== tenant) throw InvalidInput('The confirmation', `it is not '${tenant}', so nothing was erased`);
+  const answer = await ask(`This cancels all work of '${tenant}' and permanently deletes its data. Type its name: `);
+  if (answer !== tenant) throw InvalidInput('The confirmation', `it is not '${tenant}', so nothing was erased`);
 }
 
 function erasureText({ tenant, dry_run, counts, problems }: Erasure): string[] {

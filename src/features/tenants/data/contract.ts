@@ -9,6 +9,7 @@ const counts = z.strictObject({
   schedules: count('Schedules that submit its tasks.'),
   triggers: count('Triggers whose task names this tenant literally.'),
   unfinished: count('Unfinished tasks. They are cancelled first, and also count as tasks.'),
+  conversations: count('Conversations of chats, each with its turns.'),
   messages: count('Task messages in RabbitMQ.'),
   events: count('Entries of the event feed.'),
   deliveries: count('Entries in the logs of triggers.'),

@@ -8,6 +8,7 @@ import type { Instance } from '../../instance.js';
 import { isFinal, type Task } from '../../tasks/contract.js';
 import { removeTenant } from '../remove.js';
 import { visitGraphThreads } from './belongings.js';
+import { visitChats } from './chats.js';
 import type { Problem } from './contract.js';
 import { visitHistories, visitLetters } from './letters.js';
 import { Ownership } from './ownership.js';
@@ -38,6 +39,8 @@ export async function walkTenant(instance: Instance, tenant: string, visitor: Vi
   await visitSchedules(visit);
   await visitTriggers(visit);
   const survey = purpose === 'export' ? undefined : await visitUnfinished(visit);
+  // Before the tasks: a manager submits the task of an open turn that has none.
+  await visitChats(visit);
   if (purpose === 'erase' && !(await awaitQuiet(visit, survey!))) return survey!.tasks;
   const isSettled = survey === undefined ? () => true : await emptyQueues(visit, survey);
 
