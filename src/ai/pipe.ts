@@ -5,7 +5,7 @@ import type { Attempt, RunWatcher } from '../agent/attempt/attempt.js';
 import { afterMicrotasks } from '../agent/durable/deliveries.js';
 import type { Cancel } from '../base/time/clock.js';
 import type { StepRun } from '../features/output/segments.js';
-import { isAiStep, parseAiStep } from '../features/workflows/model-steps.js';
+import { isAiStep, isBookkeeping, parseAiStep } from '../features/workflows/model-steps.js';
 import { Chunks, streamIdOf } from './chunks.js';
 import { modelStep } from './conversations.js';
 import type { Part } from './protocol.js';
@@ -31,7 +31,7 @@ interface Block {
 }
 
 export class Pipe implements RunWatcher {
-  /** Why a model call or a step has failed last. The application's stream has only a text about that. */
+  /** Why a model call or a step has failed, until the code continues. The application's stream has only a text about that. */
   failure: { readonly error: unknown } | undefined;
   readonly #steps: Steps;
   readonly #chunks: Chunks;
@@ -95,6 +95,7 @@ export class Pipe implements RunWatcher {
 
   /** The SDK receives a part of the answer at this position. */
   onFed(position: string, { type, id, toolCallId = id, toolName }: Part): void {
+    this.failure = undefined;
     this.#fed.add(position);
     if (type !== 'tool-input-start' && type !== 'tool-call') return;
     const streamId = streamIdOf(this.#steps.context.id, position, String(toolCallId));
@@ -120,6 +121,7 @@ export class Pipe implements RunWatcher {
 
   onBegun(run: StepRun): void {
     this.#running.add(run);
+    if (!isBookkeeping(run.step ?? '')) this.failure = undefined;
     // A step that had ended may be running again.
     this.#shown!.discardOutdated();
   }
@@ -245,6 +247,10 @@ export class Pipe implements RunWatcher {
     const { type } = chunk;
     const isData = type.startsWith('data-');
     const writers = call === undefined ? this.#writers(isData) : [];
+    // A replay has the result of a tool as a preliminary one too, which must not replace the final one.
+    if (chunk.preliminary === true && this.#shown?.has(`output ${call?.streamId}`)) return;
+    // A reader can discard only the last step of a message.
+    if (type === 'start-step' && this.#shown !== undefined) this.#close((each) => each.length === 0);
     const segment = this.#admit(this.#unitOf(chunk, call), writers, false);
     await this.#emit(segment, type.endsWith(' metadata') ? { ...chunk, type: 'message-metadata' } : chunk);
     if (type !== 'finish-step' || writers.length > 0) return;

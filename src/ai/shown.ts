@@ -52,6 +52,8 @@ export class Shown {
   readonly #stored: Map<string, Memo>;
   /** By key: their units that this attempt has not repeated. */
   readonly #earlier = new Map<string, Earlier[]>();
+  /** Those of which it has repeated a unit. They must stay, since the unit was skipped. */
+  readonly #repeated = new Set<string>();
   readonly #open = new Map<unknown, Segment>();
   /** By model call that has contributed to the stream: the segments that have ended while it was not recorded. */
   readonly #dependents = new Map<string, StepRun[]>();
@@ -81,15 +83,17 @@ export class Shown {
         writers.length > 0
           ? writers.some((step) => steps.has(step))
           : needs.every((step) => steps.has(step)) && this.#endedUpTo(length) === ended;
-      if (counts) continue;
+      if (counts || this.#repeated.has(scope)) continue;
       this.#stored.delete(scope);
       this.#attempt.openChunks().discardStep({ scope });
     }
   }
 
-  /** Whether an earlier attempt has shown a unit with this key, which this attempt has not repeated. */
+  /** Whether an earlier attempt has shown a unit with this key, which this attempt has yet to repeat. */
   has(key: string): boolean {
-    return this.#earlier.get(key)?.some(({ scope }) => this.#stored.has(scope)) === true;
+    const found = this.#earlier.get(key)?.find(({ scope }) => this.#stored.has(scope));
+    if (found !== undefined) this.#repeated.add(found.scope);
+    return found !== undefined;
   }
 
   /** Whether this unit repeats one of an earlier attempt. `writers`: the running steps that may have written it. */
@@ -110,7 +114,9 @@ export class Shown {
       writers.length + unit.memo.writers.length === 0 && (!isData || isDue(unit));
     for (const matches of [isSame, isInPlace]) {
       const index = all.findIndex((unit) => this.#stored.has(unit.scope) && matches(unit));
-      if (index >= 0) return all.splice(index, 1).length > 0;
+      if (index < 0) continue;
+      this.#repeated.add(all.splice(index, 1)[0]!.scope);
+      return true;
     }
     return false;
   }

@@ -1,8 +1,10 @@
 // Wraps tools, so that each call is a step or a task, which may first wait for an approval.
+import { isGeneratorFunction } from 'node:util/types';
 import { type Named, namedBy } from '../agent/durable/waits.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { checkOptions } from '../base/validation/options.js';
 import { capabilityTool } from './capability-tool.js';
+import { withPreliminary } from './preliminary.js';
 import { Offer, type ToolSet } from './stand-ins.js';
 import type { Steps } from './steps.js';
 import type { ToolCalls } from './tool-calls.js';
@@ -62,6 +64,16 @@ function wrap(steps: Steps, calls: ToolCalls, set: ToolSet, name: string, defini
   const offer = new Offer(set, tool);
   /** By the id of the call. */
   const outcomes = new Map<unknown, Outcome[]>();
+  async function execute(code: Tool, input: unknown, options: CallOptions): Promise<unknown> {
+    await steps.recorded();
+    const call = definition === undefined ? calls.find(name, input, options) : undefined;
+    if (definition === undefined && !(call && calls.run(name, call).hasEnded))
+      throw new Error(`Model tried to call unavailable tool '${name}'.`);
+    const run = calls.take(name, input, options, definition && offer);
+    const outcome = await run.perform({ ...definition, tool: code }, input, options);
+    outcomes.set(options.toolCallId, [...(outcomes.get(options.toolCallId) ?? []), outcome]);
+    return outcome.output;
+  }
   return {
     ...tool,
     providerOptions: offer.mark,
@@ -78,15 +90,10 @@ function wrap(steps: Steps, calls: ToolCalls, set: ToolSet, name: string, defini
       calls.find(name, input, options, offer, 'cleared')?.stages.add('cleared');
       return false;
     },
-    async execute(input: unknown, options: CallOptions = {}) {
-      await steps.recorded();
-      const call = definition === undefined ? calls.find(name, input, options) : undefined;
-      if (definition === undefined && !(call && calls.run(name, call).hasEnded))
-        throw new Error(`Model tried to call unavailable tool '${name}'.`);
-      const run = calls.take(name, input, options, definition && offer);
-      const outcome = await run.perform(definition ?? { tool }, input, options);
-      outcomes.set(options.toolCallId, [...(outcomes.get(options.toolCallId) ?? []), outcome]);
-      return outcome.output;
+    execute(input: unknown, options: CallOptions = {}) {
+      // The application's stream has preliminary results only if the SDK gets them.
+      const yields = isGeneratorFunction(tool.execute) && calls.find(name, input, options, offer)?.pipe !== undefined;
+      return yields ? withPreliminary(tool, (each) => execute(each, input, options)) : execute(tool, input, options);
     },
     toModelOutput(result: { toolCallId: unknown; input: unknown; output: unknown }) {
       const told = outcomes.get(result.toolCallId)?.findLast(({ output }) => Object.is(output, result.output))?.told;

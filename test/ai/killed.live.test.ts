@@ -47,6 +47,7 @@ let server: ModelServer;
 let child: ChildProcess | undefined;
 
 function testKilled(folder: string, how: string): void {
+  const streams = how === 'streamText' || how === 'ai.stream';
   describe(how, () => {
     beforeEach(async () => {
       w = await world();
@@ -74,7 +75,7 @@ function testKilled(folder: string, how: string): void {
         'model 1',
         'tool search 1/1',
         'model 1.2',
-        ...(how === 'streamText' ? ['ask', 'approve', 'answer'] : ['approve']).map((kind) => `${kind} refund 1.2/1`),
+        ...(streams ? ['ask', 'approve', 'answer'] : ['approve']).map((kind) => `${kind} refund 1.2/1`),
         'tool refund 1.2/1',
         'model 1.3',
       ];
@@ -97,12 +98,14 @@ function testKilled(folder: string, how: string): void {
       const entries: StreamEntry[] = [];
       for await (const entry of w.client.stream(task)) entries.push(entry);
       const streamed = applyEntries(entries).flatMap(({ data }) => Object(data).delta ?? Object(data).output ?? []);
-      expect(streamed.join('')).toBe(how === 'streamText' ? 'search donerefund donesearch done, refund done' : '');
+      expect(streamed.join('')).toBe(streams ? 'search donerefund donesearch done, refund done' : '');
     });
   });
 }
 
-describe('version 6 of the AI SDK', () => testKilled(root, 'streamText'));
+describe('version 6 of the AI SDK', () => {
+  for (const how of ['streamText', 'ai.stream']) testKilled(root, how);
+});
 
 (isInstalled ? describe : describe.skip)('version 7 of the AI SDK', () => {
   for (const how of ['generateText', 'streamText', '@openai/agents']) testKilled(project, how);

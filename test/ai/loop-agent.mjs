@@ -22,6 +22,7 @@ const LOOPS = {
   generateText: async (model, tools) =>
     (await generateText({ model, tools, stopWhen: stepCountIs(5), prompt: 'Go' })).text,
   streamText: (model, tools) => streamText({ model, tools, stopWhen: stepCountIs(5), prompt: 'Go' }).text,
+  'ai.stream': (model, tools, ai) => ai.stream(() => streamText({ model, tools, stopWhen: stepCountIs(5), prompt: 'Go' })),
   async '@openai/agents'(model, tools) {
     const { Agent, run, tool } = agents;
     const converted = Object.entries(tools).map(([name, { description, inputSchema, execute }]) =>
@@ -49,7 +50,7 @@ const support = workflow('support', (_, flow) => {
   const ai = durable(flow);
   const model = ai.model(createOpenAI({ baseURL, apiKey: 'test' }).chat('gpt-4o'));
   const refund = { ...logged('refund'), needsApproval: true };
-  return LOOPS[how](model, ai.tools({ search: logged('search'), refund }));
+  return LOOPS[how](model, ai.tools({ search: logged('search'), refund }), ai);
 });
 
 const client = await connect({ settings });

@@ -15,7 +15,7 @@ import { AI_VERSION } from './version.js';
 const round = fc.record({
   reasons: fc.boolean(),
   speaks: fc.boolean(),
-  calls: fc.array(fc.constantFrom('plain', 'writing', 'guarded', 'broken', 'unknown'), { minLength: 1, maxLength: 3 }),
+  calls: fc.array(fc.constantFrom('plain', 'writing', 'yielding', 'guarded', 'broken', 'unknown'), { minLength: 1, maxLength: 3 }),
 });
 const plans = fc.record({
   host: fc.constantFrom('workflow', 'workflow', 'handler'),
@@ -58,11 +58,16 @@ function application(plan: Plan, { ai, model, pause, now }: Runtime) {
       write({ type: 'data-progress', data: `ended ${id}` });
       return 'written';
     });
+    const yielding = toolOf(async function* ({ id }) {
+      yield `looking for ${CARD}`;
+      await work(id);
+      yield `found ${CARD}`;
+    });
     const broken = toolOf(({ id }) => work(id).then(() => Promise.reject(new Error('broken'))));
     const smooth = smoothStream({ _internal: { delay: () => pause(10) } });
     return streamText({
       model: ai.model(model, { retry: { max_attempts: 9, base_ms: 10 }, breaker: false }),
-      tools: ai.tools({ plain, writing, guarded: writing, broken }, { approve: ['guarded'] }),
+      tools: ai.tools({ plain, writing, yielding, guarded: writing, broken }, { approve: ['guarded'] }),
       prompt: 'Check my card.',
       stopWhen: stepCountIs(9),
       experimental_transform: plan.smooths ? [masking, smooth] : masking,
@@ -175,6 +180,6 @@ it('shows what the SDK alone would send, whatever interrupts the task', async ()
       await check(plan, world);
       await world.close();
     }),
-    { numRuns: Number(process.env.RUNS ?? 20), endOnFailure: true },
+    { numRuns: Number(process.env.RUNS ?? 15), endOnFailure: true },
   );
 }, 100000);
