@@ -196,9 +196,9 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       const cause = feed.isBroken && mayContinue && !isStopped ? await steps.replay().catch((end) => end) : error;
       await feed.fail((await failedStream(cause)).stream);
     };
-    void call(request, true, pipe, feed)
-      .then((answer) => (feed.isBroken ? steps.replay() : feed.end(answer)))
-      .catch(failed);
+    const answered = call(request, true, pipe, feed);
+    pipe.answers.push(answered);
+    void answered.then((answer) => (feed.isBroken ? steps.replay() : feed.end(answer))).catch(failed);
     return { stream: await feed.stream };
   }
 

@@ -33,6 +33,8 @@ interface Block {
 export class Pipe implements RunWatcher {
   /** Why a model call or a step has failed, until the code continues. The application's stream has only a text about that. */
   failure: { readonly error: unknown } | undefined;
+  /** Its streamed model calls. A transform may end the stream before their answers are recorded. */
+  readonly answers: Promise<unknown>[] = [];
   readonly #steps: Steps;
   readonly #chunks: Chunks;
   /** Undefined in a step, whose chunks count as a whole, and where nothing is stored. */
@@ -131,7 +133,7 @@ export class Pipe implements RunWatcher {
     if (failure !== undefined && !isAiStep(run.step ?? '')) this.failure = failure;
     await this.#drained();
     this.#running.delete(run);
-    this.#close((writers) => writers.length === 0 || writers.includes(run.step!));
+    this.#close((writers) => writers.length === 0 || writers.includes(run.scope));
   }
 
   /**
@@ -174,13 +176,13 @@ export class Pipe implements RunWatcher {
     });
   }
 
-  /** `isComplete`: the source has ended without an error. */
-  async end(isComplete: boolean): Promise<void> {
+  /** `isFinal`: a replay would not get further, so the blocks that have not ended stay as they are. */
+  async end(isFinal: boolean): Promise<void> {
     this.#hasEnded = true;
     for (const listener of this.#listeners) listener();
     if (this.#shown === undefined) return;
     this.#attempt.watchers.delete(this);
-    if (isComplete) for (const key of this.#blocks.keys()) this.#endBlock(key);
+    if (isFinal) for (const key of this.#blocks.keys()) this.#endBlock(key);
     this.#close(() => true);
     await this.#attempt.calls.storeOutput();
   }
@@ -189,8 +191,8 @@ export class Pipe implements RunWatcher {
     if (!this.#steps.context.signal.aborted) this.#shown!.close(selects);
   }
 
-  #isRunning(steps: readonly string[]): boolean {
-    return [...this.#running].some(({ step }) => steps.includes(step!));
+  #isRunning(scopes: readonly string[]): boolean {
+    return [...this.#running].some(({ scope }) => scopes.includes(scope));
   }
 
   /** Resolves when the chunks that wait for no timer have been emitted. */
@@ -275,10 +277,10 @@ export class Pipe implements RunWatcher {
     return { key: type, digest: type.startsWith('data-') ? crc32(JSON.stringify(chunk)) : undefined };
   }
 
-  /** The running steps whose code may have written a chunk. The SDK's own chunks come at most from a tool. */
+  /** The scopes of the running steps whose code may have written a chunk. The SDK's own chunks come at most from a tool. */
   #writers(isAnyStep: boolean): string[] {
-    return [...this.#running].flatMap(({ step = '' }) =>
-      (isAiStep(step) ? parseAiStep(step)?.kind === 'tool' : isAnyStep) ? step : [],
+    return [...this.#running].flatMap(({ scope, step = '' }) =>
+      (isAiStep(step) ? parseAiStep(step)?.kind === 'tool' : isAnyStep) ? scope : [],
     );
   }
 

@@ -6,6 +6,7 @@
 //
 // Invariant: a segment counts only while the history has those steps, and a unit of such a segment is not shown again.
 import type { Attempt } from '../agent/attempt/attempt.js';
+import { STEP } from '../agent/durable/code-runner.js';
 import type { StepRun } from '../features/output/segments.js';
 import type { Chunks } from './chunks.js';
 import type { Part } from './protocol.js';
@@ -24,7 +25,7 @@ interface Memo {
   readonly ended: number;
   /** The model calls that had contributed, and were not recorded yet. */
   readonly needs: readonly string[];
-  /** The steps whose code was running, and may have written the units. They count if one of those has ended. */
+  /** The scopes of the steps whose code was running, and may have written the units. They count if one has ended. */
   readonly writers: readonly string[];
 }
 
@@ -81,7 +82,7 @@ export class Shown {
     for (const [scope, { length, ended, needs, writers }] of this.#stored) {
       const counts =
         writers.length > 0
-          ? writers.some((step) => steps.has(step))
+          ? writers.some((writer) => !writer.startsWith(STEP) || steps.has(writer.slice(STEP.length)))
           : needs.every((step) => steps.has(step)) && this.#endedUpTo(length) === ended;
       if (counts || this.#repeated.has(scope)) continue;
       this.#stored.delete(scope);

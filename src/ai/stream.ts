@@ -18,6 +18,7 @@ export type StreamSource =
   | AsyncIterable<{ readonly type: string }>;
 
 const SOURCES = 'Return the result of streamText(), or a UI message stream such as result.toUIMessageStream()';
+const ABORTED = 'The call was aborted';
 
 export async function stream(steps: Steps, pipes: Pipes, make: () => unknown): Promise<string> {
   if (typeof make !== 'function')
@@ -39,13 +40,14 @@ export async function stream(steps: Steps, pipes: Pipes, make: () => unknown): P
 }
 
 async function run(steps: Steps, pipe: Pipe, make: () => unknown): Promise<string> {
-  let isComplete = false;
+  let isFinal = true;
   try {
-    const text = await read(steps, pipe, await make());
-    isComplete = true;
-    return text;
+    return await read(steps, pipe, await make());
+  } catch (error) {
+    isFinal = propertyOf(error, 'name') === 'AbortError';
+    throw error;
   } finally {
-    await pipe.end(isComplete);
+    await pipe.end(isFinal);
   }
 }
 
@@ -63,13 +65,16 @@ async function read(steps: Steps, pipe: Pipe, source: unknown): Promise<string> 
       if (type === 'text-delta') text += chunk.delta;
       if (type === 'finish') finishReason = chunk.finishReason ?? finishReason;
       if (type === 'error') failure ??= { error: errors.get(errorText) ?? causeOf(pipe, String(errorText)) };
+      // A replay has a new signal, and gets the recorded abort as an error.
+      else if (type === 'abort') failure ??= { error: new DOMException(String(chunk.reason ?? ABORTED), 'AbortError') };
       else if (type === 'start' || type === 'finish') {
         if (messageMetadata != null) await pipe.write({ type: `${type} metadata`, messageMetadata });
-      } else if (type !== 'abort') await pipe.write(chunk);
+      } else await pipe.write(chunk);
     }
   } catch (error) {
     failure ??= { error };
   }
+  if (failure === undefined) await Promise.allSettled(pipe.answers);
   // The application has stopped reading a call whose deltas were discarded.
   if (pipe.isBroken && failure === undefined) await steps.replay();
   const timeout = unhandledTimeout(steps);

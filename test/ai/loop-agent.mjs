@@ -22,7 +22,8 @@ const LOOPS = {
   generateText: async (model, tools) =>
     (await generateText({ model, tools, stopWhen: stepCountIs(5), prompt: 'Go' })).text,
   streamText: (model, tools) => streamText({ model, tools, stopWhen: stepCountIs(5), prompt: 'Go' }).text,
-  'ai.stream': (model, tools, ai) => ai.stream(() => streamText({ model, tools, stopWhen: stepCountIs(5), prompt: 'Go' })),
+  'ai.stream': (model, tools, ai) =>
+    ai.stream(() => streamText({ model, tools, stopWhen: stepCountIs(5), prompt: 'Go' })),
   async '@openai/agents'(model, tools) {
     const { Agent, run, tool } = agents;
     const converted = Object.entries(tools).map(([name, { description, inputSchema, execute }]) =>

@@ -15,7 +15,10 @@ import { AI_VERSION } from './version.js';
 const round = fc.record({
   reasons: fc.boolean(),
   speaks: fc.boolean(),
-  calls: fc.array(fc.constantFrom('plain', 'writing', 'yielding', 'guarded', 'broken', 'unknown'), { minLength: 1, maxLength: 3 }),
+  calls: fc.array(fc.constantFrom('plain', 'writing', 'yielding', 'guarded', 'broken', 'unknown'), {
+    minLength: 1,
+    maxLength: 3,
+  }),
 });
 const plans = fc.record({
   host: fc.constantFrom('workflow', 'workflow', 'handler'),
@@ -180,6 +183,6 @@ it('shows what the SDK alone would send, whatever interrupts the task', async ()
       await check(plan, world);
       await world.close();
     }),
-    { numRuns: Number(process.env.RUNS ?? 15), endOnFailure: true },
+    { numRuns: 15, endOnFailure: true },
   );
-}, 100000);
+});

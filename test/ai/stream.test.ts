@@ -1,5 +1,13 @@
 // ai.stream(): what readers see while it runs, after a deployment or a cancellation, and how it fails.
-import { createUIMessageStream, generateText, smoothStream, stepCountIs, streamText, ToolLoopAgent, type UIMessageChunk } from 'ai';
+import {
+  createUIMessageStream,
+  generateText,
+  smoothStream,
+  stepCountIs,
+  streamText,
+  ToolLoopAgent,
+  type UIMessageChunk,
+} from 'ai';
 import { type Flow, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import { delay, offer, outcome, result, useManualWorld, world } from '../agent/manual-workflows.js';
@@ -59,8 +67,17 @@ describe('the stream', () => {
   it('has nothing of other calls, and adds no step to the history', async () => {
     const { id, shown } = await start((ai, flow) =>
       ai.stream(async () => {
-        await generateText({ model: ai.model(scripted(() => 'label'), { emit: true }), prompt: 'Classify.' });
-        await flow.step('draft', () => streamText({ model: ai.model(saying({ text: 'draft' })), prompt: 'Draft.' }).text);
+        await generateText({
+          model: ai.model(
+            scripted(() => 'label'),
+            { emit: true },
+          ),
+          prompt: 'Classify.',
+        });
+        await flow.step(
+          'draft',
+          async () => streamText({ model: ai.model(saying({ text: 'draft' })), prompt: 'Draft.' }).text,
+        );
         return new ToolLoopAgent({ model: ai.model(saying({ text: 'answer' })) }).stream({ prompt: 'Help.' });
       }),
     );
@@ -84,7 +101,9 @@ describe('the stream', () => {
     });
     const { id, shown } = await start((ai) => {
       const model = ai.model(saying({ calls: [['search', {}]] }));
-      return ai.stream(() => streamText({ ...loop, model, tools: ai.tools({ search }), experimental_transform: masking }));
+      return ai.stream(() =>
+        streamText({ ...loop, model, tools: ai.tools({ search }), experimental_transform: masking }),
+      );
     });
     expect(await shown()).toEqual(['tool-search trying ****']);
     await world.until(world.client.cancel(id));
@@ -97,7 +116,11 @@ describe('the stream', () => {
       const tools = ai.tools({ secret: toolOf(() => 'hidden'), pay: toolOf(() => 'ok') }, { approve: ['pay'] });
       let steps = 0;
       const withoutFirstStep = without(({ type }) => (type === 'start-step' ? ++steps : steps) === 1);
-      return ai.stream(() => streamText({ ...loop, model, tools }).toUIMessageStream().pipeThrough(withoutFirstStep));
+      return ai.stream(() =>
+        streamText({ ...loop, model, tools })
+          .toUIMessageStream()
+          .pipeThrough(withoutFirstStep),
+      );
     });
     expect(await finish()).toEqual(['tool-pay ok', 'data-approval approved', 'Paid.']);
     const ids = reader.chunks().flatMap((chunk) => (Object(chunk).data ?? chunk).toolCallId ?? []);
@@ -111,6 +134,7 @@ describe('the stream', () => {
           async execute({ writer }) {
             const note = (data: string) => writer.write({ type: 'data-note', data });
             await flow.step('look', () => note('looked'));
+            await flow.context.once('mail', () => note('mailed'));
             // A replay has one delta.
             const { textStream } = streamText({ ...loop, model: ai.model(saying({ text: 'one two three' })) });
             for await (const _ of textStream) note('writing');
@@ -122,7 +146,7 @@ describe('the stream', () => {
         }),
       ),
     );
-    const before = ['looked', 'writing', 'writing'].map((note) => `data-note ${note}`);
+    const before = ['looked', 'mailed', 'writing', 'writing'].map((note) => `data-note ${note}`);
     expect(await shown()).toEqual(before);
     expect(await finish()).toEqual([...before, 'data-note published', 'data-note looked']);
     expect(resets()).toEqual([]);
@@ -138,7 +162,11 @@ describe('the stream', () => {
             // The SDK's client forgets open text at the end of a step.
             const steps = new Set(['start-step', 'finish-step']);
             for (const text of ['a long answer that ends later', 'short'])
-              writer.merge(say(text).toUIMessageStream().pipeThrough(without(({ type }) => steps.has(type))));
+              writer.merge(
+                say(text)
+                  .toUIMessageStream()
+                  .pipeThrough(without(({ type }) => steps.has(type))),
+              );
           },
         }),
       );
@@ -148,6 +176,26 @@ describe('the stream', () => {
     });
     expect(await finish()).toEqual(['first', 'a long answer that ends later', 'short', 'last']);
     expect(resets()).toEqual([]);
+  });
+
+  it('records an answer that a transform has cut short', async () => {
+    const stopping = () => {
+      const seen: string[] = [];
+      return new TransformStream<UIMessageChunk, UIMessageChunk>({
+        transform: (chunk, controller) =>
+          seen.push(chunk.type) > 4 ? controller.terminate() : controller.enqueue(chunk),
+      });
+    };
+    const { id, shown } = await start((ai) => {
+      const model = ai.model(saying({ text: 'Secret: never show this' }));
+      return ai.stream(() =>
+        streamText({ ...loop, model })
+          .toUIMessageStream()
+          .pipeThrough(stopping()),
+      );
+    });
+    expect([await result(id), await shown()]).toEqual(['Secret:', ['Secret:']]);
+    expect(await world.client.workflows.steps(id)).toMatchObject([{ output: { tokens: { output: 5 } } }]);
   });
 
   it('replaces the answer after a restore', async () => {
@@ -198,7 +246,8 @@ describe('a replay after an approval', () => {
   it('shows nothing twice if a deployment has introduced ai.stream()', async () => {
     let isDeployed = false;
     const { finish } = await start(async (ai) => {
-      const make = () => streamText({ ...loop, model: ai.model(model()), tools: ai.tools({ pay, lookUp }, { approve: ['pay'] }) });
+      const make = () =>
+        streamText({ ...loop, model: ai.model(model()), tools: ai.tools({ pay, lookUp }, { approve: ['pay'] }) });
       return isDeployed ? ai.stream(make) : make().text;
     });
     isDeployed = true;
@@ -261,7 +310,9 @@ describe('a failure', () => {
 
   it("of a step in the application's stream has its cause", async () => {
     const { error } = await ending((ai, flow) =>
-      ai.stream(() => createUIMessageStream({ execute: () => flow.step('load', () => Promise.reject(new Error('no row'))) })),
+      ai.stream(() =>
+        createUIMessageStream({ execute: () => flow.step('load', () => Promise.reject(new Error('no row'))) }),
+      ),
     );
     expect(error!.message).toBe('no row');
   });
@@ -298,6 +349,22 @@ describe('a failure', () => {
       await flow.step('save', () => 1);
     });
     expect(error!.code).toBe('MODEL_TIMED_OUT');
+  });
+
+  it("by the application's own abort rejects in the first run and in a replay, and keeps the partial text", async () => {
+    const caught: string[] = [];
+    const { finish } = await start(async (ai, flow) => {
+      const stop = new AbortController();
+      const model = streaming(
+        () => ({ text: 'Partial answer' }),
+        (part) => delay(5).then(() => part === 3 && (stop.abort() ?? stop.signal.throwIfAborted())),
+      );
+      await ai
+        .stream(() => streamText({ ...loop, model: ai.model(model), abortSignal: stop.signal }))
+        .catch(({ name }) => caught.push(name));
+      await flow.approval('continue');
+    });
+    expect([await finish(), caught]).toEqual([['Partial'], ['AbortError', 'AbortError']]);
   });
 
   it.each<[string, (ai: Durable) => unknown]>([

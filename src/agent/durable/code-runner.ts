@@ -18,7 +18,7 @@ import { encodePartially, encodeValue } from './values.js';
 /** How long a failing attempt waits for code that may have lost a race. */
 const OUTRUN_MS = 10_000;
 /** Precedes the name of a step in the scope of its chunks. */
-const STEP = 'step ';
+export const STEP = 'step ';
 
 export interface CodeRunnerDeps {
   readonly host: Host;
