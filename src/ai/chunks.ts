@@ -1,15 +1,17 @@
 // Emits answers and tool results to the task's stream, as chunks of the AI SDK's UI message stream.
+import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
-import { errorMessage } from '../base/errors/record.js';
+import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { digestOf } from '../base/json/digest.js';
 import { redactText } from '../base/telemetry/redact.js';
-import { MAX_CHUNK_BYTES } from '../features/output/contract.js';
+import { GAP, SUBTASK } from '../features/output/markers.js';
+import { enclosingCall } from './enclosing.js';
+import { fitted, MAX_DELTA, shrunk } from './fit.js';
 import { type Part, parsedInput, type ToolCallPart } from './protocol.js';
 import type { Steps } from './steps.js';
 
-/** JSON takes at most 6 bytes for a UTF-16 code unit. */
-const MAX_DELTA = Math.floor(MAX_CHUNK_BYTES / 8);
-const TOO_LARGE = '[too large for the stream]';
+/** Readers infer the reasons 'stop' and 'tool-calls' from the answer. */
+const UNUSUAL_REASONS: readonly unknown[] = ['length', 'content-filter', 'error', 'other'];
 
 /** Such as 'call_Qm3vXk81LpZr', but not 'call_0' or 'functions.getWeather:0'. */
 const isRandom = (id: string): boolean => /^[\w-]+$/.test(id) && /[a-z\d]{9}/i.test(id);
@@ -24,21 +26,41 @@ export const streamIdOf = (task: string, position: string, id: string): string =
 /** The chunks of one run of a step. */
 export class Chunks {
   readonly #context: Context;
+  /** Set for a sub-agent. */
+  readonly #under: string | undefined;
   #isRefused = false;
 
   constructor(context: Context) {
     this.#context = context;
+    this.#under = enclosingCall(context);
   }
 
-  /** A stream that is full does not fail a call that is being paid for. */
-  async emit(chunk: Part): Promise<void> {
-    if (this.#isRefused) return;
+  /** A stream that is full does not fail a call that is being paid for. Readers are told that something is missing. */
+  async emit(given: Part): Promise<void> {
+    const context = this.#context;
+    const isEssential = given.type === SUBTASK || given.type === 'data-approval';
+    if ((this.#isRefused && !isEssential) || context.kind !== 'task') return;
+    const stream = (context as Attempt).openChunks();
+    const chunk = this.#under === undefined ? given : { ...given, under: this.#under };
     try {
-      for (const each of fitted(chunk)) await this.#context.emit(each);
+      // Nothing may come between the pieces of a chunk.
+      await Promise.all(fitted(chunk, stream.roomForLarge).map((each) => context.emit(each)));
     } catch (error) {
-      this.#context.signal.throwIfAborted();
+      context.signal.throwIfAborted();
       this.#isRefused = true;
-      this.#context.log.warn(`The rest of this step's output is not streamed: ${errorMessage(error)}`);
+      context.log.warn(`The rest of this step's output is not streamed: ${errorMessage(error)}`);
+      if (propertyOf(error, 'code') !== 'OUTPUT_TOO_LARGE') return;
+      const emitAnyway = (each: Part): Promise<boolean> =>
+        stream
+          .withReserve(() => context.emit(each))
+          .then(
+            () => true,
+            () => false,
+          );
+      // If the reserve is used up, it holds such a note already.
+      await emitAnyway(GAP);
+      // A person must be able to answer an approval, also of a subtask, or the task would wait forever.
+      if (isEssential && !(await emitAnyway(fitted(chunk, 0)[0]!))) await emitAnyway(shrunk(chunk)[0]!);
     }
   }
 
@@ -64,9 +86,16 @@ export class AnswerChunks {
 
   /** `part`: of the model's stream. */
   async add(part: Part): Promise<void> {
-    if (part.type === 'finish') return this.#chunks?.emit({ type: 'finish-step' });
+    if (part.type === 'finish') {
+      const finishReason = propertyOf(part.finishReason, 'unified');
+      if (UNUSUAL_REASONS.includes(finishReason)) await this.#emit({ type: 'finish', finishReason });
+      return this.#chunks?.emit({ type: 'finish-step' });
+    }
     const chunk = chunkOf(part, (id) => streamIdOf(this.#steps.context.id, this.#position, String(id)));
-    if (chunk === undefined) return;
+    if (chunk !== undefined) await this.#emit(chunk);
+  }
+
+  async #emit(chunk: Part): Promise<void> {
     if (this.#chunks === undefined) {
       this.#chunks = new Chunks(this.#steps.context);
       await this.#chunks.emit({ type: 'start-step' });
@@ -110,6 +139,14 @@ export async function reportRejected(
   await steps.code(`report ${position}`, () => new Chunks(steps.context).emit(chunk)).catch(steps.abort);
 }
 
+/** Tells readers that a task performs a tool call. Call it before the task is submitted. */
+export async function linkSubtask(context: Context, toolCallId: string, task: string): Promise<void> {
+  if (context.kind !== 'task') return;
+  const attempt = context as Attempt;
+  const emit = () => new Chunks(context).emit({ type: SUBTASK, transient: true, data: { toolCallId, task } });
+  await attempt.openChunks().once(`subtask ${task}`, (run) => attempt.calls.withRun(run, emit));
+}
+
 /** Converts a part of a model's stream. Undefined if readers do not get it. */
 function chunkOf(part: Part, streamId: (id: unknown) => string): Part | undefined {
   const { type, id, delta, toolName, providerExecuted, providerMetadata, dynamic, title, mediaType } = part;
@@ -145,21 +182,4 @@ function urlOf(data: unknown, mediaType: string): string {
   if (ArrayBuffer.isView(data)) return urlOf(Buffer.from(data as Uint8Array).toString('base64'), mediaType);
   const wrapped = data as { readonly data?: unknown; readonly url?: URL };
   return wrapped.url?.href ?? urlOf(wrapped.data, mediaType);
-}
-
-/** The chunk as plain JSON within the size limit: text is split, and any other large value is replaced. */
-function fitted(chunk: Part): Part[] {
-  const field = chunk.type === 'tool-input-delta' ? 'inputTextDelta' : 'delta';
-  const text = chunk[field];
-  if (typeof text === 'string' && text.length > MAX_DELTA)
-    return text.match(new RegExp(`.{1,${MAX_DELTA}}`, 'gsu'))!.map((piece) => shrunk({ ...chunk, [field]: piece }));
-  return [shrunk(chunk)];
-}
-
-function shrunk(chunk: Part): Part {
-  const json = JSON.stringify(chunk);
-  if (Buffer.byteLength(json) <= MAX_CHUNK_BYTES) return JSON.parse(json);
-  if (chunk.providerMetadata !== undefined) return shrunk({ ...chunk, providerMetadata: undefined });
-  if (chunk.type === 'file') return { type: 'data-omitted', data: { mediaType: chunk.mediaType, reason: TOO_LARGE } };
-  return JSON.parse(JSON.stringify({ ...chunk, ['input' in chunk ? 'input' : 'output']: TOO_LARGE }));
 }

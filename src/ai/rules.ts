@@ -35,6 +35,7 @@ export const rulesOf = (steps: Steps, { calls, demands, failedStreams }: Session
           { cause: error },
         );
     const tool = calls.withheldTool();
+    if (tool === undefined) calls.reportUnexecuted();
     if (tool === undefined) return unhandledTimeout(steps);
     return NotSupported(
       `A loop ended because its setting 'toolApproval' withheld a call of the tool '${tool}', and nobody was asked`,

@@ -1,11 +1,12 @@
 // The steps that `muster/ai` needs, in the three places where it can run: a workflow, a plain handler and a request.
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
+import type { OwnSubtaskOptions } from '../agent/durable/context-steps.js';
 import type { Execution, Rules } from '../agent/durable/execution.js';
 import { runWithRetries } from '../agent/durable/run-code.js';
 import { beginExposed, pastStep } from '../agent/durable/step.js';
 import { decodeValue } from '../agent/durable/values.js';
-import type { Decision, DecisionOptions, Named, SubtaskOptions } from '../agent/durable/waits.js';
+import type { Decision, DecisionOptions, Named } from '../agent/durable/waits.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import type { RunningFlow } from '../agent/workflow/running-flow.js';
 import type { RetryPolicy } from '../base/async/retry.js';
@@ -15,6 +16,7 @@ import type { StepRun } from '../features/output/segments.js';
 import { toolErrorLine } from '../features/tasks/rules/tool-errors.js';
 import { policyOf } from '../features/tasks/rules/verdict.js';
 import { Progress, type StepEntry } from '../features/workflows/history.js';
+import { inSameCall } from './enclosing.js';
 
 export interface Steps {
   readonly context: Context;
@@ -62,7 +64,7 @@ export interface Steps {
   /** code() for a model call or tool call: its start is recorded too, so the timeline shows an interrupted call. */
   effect: Steps['code'];
   decision(name: string, options: DecisionOptions): Promise<Decision>;
-  task(name: string, capability: Named, input: unknown, options: SubtaskOptions): Promise<unknown>;
+  task(name: string, capability: Named, input: unknown, options: OwnSubtaskOptions): Promise<unknown>;
   /** See Attempt.reportToolError. A request only logs it. */
   reportToolError(tool: string, error: unknown): void;
   /** Discards the chunks that the calling step has emitted so far. */
@@ -138,9 +140,10 @@ export function stepsOf(target: Flow | Context): Steps {
     return {
       ...common,
       recorded: async () => progress().steps,
-      code: (name, act, retry) => (target as RunningFlow).code(name, act, { retry }) as Promise<never>,
+      code: (name, act, retry) =>
+        (target as RunningFlow).code(name, inSameCall(context, act), { retry }) as Promise<never>,
       effect: (name, act, retry) =>
-        (target as RunningFlow).code(name, act, { retry, recordsStart: true }) as Promise<never>,
+        (target as RunningFlow).code(name, inSameCall(context, act), { retry, recordsStart: true }) as Promise<never>,
       recall: (name) => (target as RunningFlow).recall(ended(name)!),
       decision: target.decision,
       task: target.task as Steps['task'],
@@ -152,7 +155,8 @@ export function stepsOf(target: Flow | Context): Steps {
   };
   const code =
     (recordsStart: boolean): Steps['code'] =>
-    async (name, act, retry) => {
+    async (name, given, retry) => {
+      const act = inSameCall(context, given);
       const read = decodeValue as () => never;
       return beginExposed(await open(), () => ({ kind: 'step', name, act, retry, recordsStart, read }));
     };

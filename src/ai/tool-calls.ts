@@ -4,9 +4,11 @@
 // a call that has finished, or accept one that it had rejected. The history overrules it.
 import { propertyOf } from '../base/errors/record.js';
 import { canonical } from '../base/json/digest.js';
-import { reportRejected, streamIdOf } from './chunks.js';
+import { CLOSING_TEXTS } from '../features/output/web/closing.js';
+import { Chunks, reportRejected, streamIdOf, toolError } from './chunks.js';
 import { type Conversations, modelStep, positionOf, type Turn } from './conversations.js';
 import { Corrections } from './corrections.js';
+import { enclosingCall } from './enclosing.js';
 import { exactDigest } from './exact.js';
 import type { ModelRecord } from './model.js';
 import type { Pipe } from './pipe.js';
@@ -31,6 +33,8 @@ export interface Pending extends Requested {
   readonly asked: string;
   /** The tool of its name in the request. */
   readonly offer: Offer | undefined;
+  /** Whether a sub-agent has asked for it. */
+  readonly isNested: boolean;
   /** The step of the model call that reports its result. */
   readonly next: string;
   /** How far the SDK has taken it. The SDK does not ask for 'cleared' if its setting `toolApproval` decides. */
@@ -91,6 +95,7 @@ export class ToolCalls {
         asked,
         offer: offerOf(request.tools?.find(({ name }) => name === part.toolName)),
         next,
+        isNested: enclosingCall(this.#steps.context) !== undefined,
         stages: new Set(),
       }),
     );
@@ -143,6 +148,19 @@ export class ToolCalls {
     return [...this.#pending].find(
       ({ stages, round }) => stages.has('parsed') && !stages.has('cleared') && !round?.signal?.aborted,
     )?.part.toolName;
+  }
+
+  /**
+   * The code has returned. A loop that ended at an invalid call has reported it to no model, and so not to the stream,
+   * whose readers would take it for a call that the page is to run.
+   */
+  reportUnexecuted(): void {
+    for (const call of this.#pending) {
+      const { streamId, offer, isNested, pipe, part } = call;
+      if (streamId === undefined || offer === undefined || isNested || pipe !== undefined) continue;
+      if (this.run(part.toolName, call).isKnown) continue;
+      void new Chunks(this.#steps.context).emitResult(toolError(streamId, CLOSING_TEXTS.unexecuted));
+    }
   }
 
   /** A repair has asked the model again, and the SDK executes the new call under the id of the invalid one. */

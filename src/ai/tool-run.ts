@@ -3,6 +3,8 @@
 // Invariant: each stage reads the history first, since the code may have changed while the call waited. A call that has
 // ended needs no tool at all.
 import { inspect } from 'node:util';
+import type { Attempt } from '../agent/attempt/attempt.js';
+import { BEFORE_SUBMIT } from '../agent/durable/context-steps.js';
 import { decodeValue } from '../agent/durable/values.js';
 import {
   type ApprovalStepOptions,
@@ -13,9 +15,10 @@ import {
 } from '../agent/durable/waits.js';
 import { errorMessage } from '../base/errors/record.js';
 import { afterWait, inRound, type Round } from './aborts.js';
-import { Chunks, toolError, toolOutput } from './chunks.js';
+import { Chunks, linkSubtask, streamIdOf, toolError, toolOutput } from './chunks.js';
 import { isControlError } from './control.js';
 import type { Corrections } from './corrections.js';
+import { enclosingCall, inCall } from './enclosing.js';
 import { copyOf, type Exact, fingerprintOf, fromExact, isPlain, toExact } from './exact.js';
 import type { Pipe } from './pipe.js';
 import { outsidePipes } from './pipes.js';
@@ -26,6 +29,8 @@ import type { Caller } from './tool-calls.js';
 
 /** Leaves room for the position in the 90 characters of a step's name. */
 const NAME_IN_STEP = 32;
+/** Precedes the name of a tool in the name of its task. */
+const TOOL_TASK = 'tool ';
 /** A larger result of toModelOutput() is usually an image, which the step would store twice. */
 const MAX_TOLD_CHARACTERS = 32_000;
 /** How long an idle source may keep a call from running, or from asking a person, because it has not shown the call. */
@@ -144,7 +149,7 @@ export class ToolRun {
     const steps = this.#steps;
     return inRound(steps, this.#call.round, this.step('abort'), async () => {
       try {
-        const input = await this.#input(parsed);
+        const input = await this.#input(definition.tool, parsed);
         let { abortSignal } = options;
         if (await this.#needsApproval(definition, input, options))
           abortSignal = await afterWait(steps, this.#call.round, abortSignal, () => this.#approve(definition, input));
@@ -153,9 +158,7 @@ export class ToolRun {
         // The SDK would pass any error on to the model, and continue the loop.
         if (steps.context.signal.aborted || isControlError(error)) return steps.abort(error);
         const isDenied = error instanceof NotApproved;
-        await this.#report('report', (id) =>
-          isDenied ? { type: 'tool-output-denied', toolCallId: id } : toolError(id, error),
-        );
+        await this.#report((id) => (isDenied ? { type: 'tool-output-denied', toolCallId: id } : toolError(id, error)));
         throw error;
       }
     });
@@ -174,7 +177,7 @@ export class ToolRun {
     const key = this.step('approve');
     if (!this.#steps.hasBegun(key) || this.#steps.ended(key) !== undefined) return;
     await this.#steps.discard(key);
-    await this.#report('answer', approvalPart(this.#steps.context.id, key, 'expired'));
+    await this.#reportApproval('expired');
   }
 
   #inputSteps(): string[] {
@@ -188,7 +191,7 @@ export class ToolRun {
   }
 
   /** A schema may generate values, such as an id. They are recorded, and hold until a deployment changes the fields. */
-  async #input(parsed: unknown): Promise<unknown> {
+  async #input(tool: Tool, parsed: unknown): Promise<unknown> {
     const [steps, { part }] = [this.#steps, this.#call];
     if (part === undefined) return parsed;
     const names = this.#inputSteps();
@@ -199,9 +202,21 @@ export class ToolRun {
     else if (earlier !== undefined && fieldsOf(earlier.input) === fieldsOf(parsed))
       input = restored(parsed, earlier.input);
     else if (earlier !== undefined || fingerprintOf(parsed) !== fingerprintOf(parsedInput(part)))
-      await steps.code(this.#inputStep(names.length), async () => toExact({ input }));
+      await steps.code(this.#inputStep(names.length), async () => {
+        await this.#showRepaired(tool, part, input);
+        return toExact({ input });
+      });
     if (input !== parsed) this.#corrections.addInput(part.toolCallId, parsed, input);
     return input;
+  }
+
+  /** The stream has the input that the model wrote. If the schema rejects that, the SDK has repaired the call. */
+  async #showRepaired({ inputSchema }: Tool, part: ToolCallPart, input: unknown): Promise<void> {
+    const { streamId: toolCallId, pipe } = this.#call;
+    if (toolCallId === undefined || pipe !== undefined || !isJson(input)) return;
+    if (await isAccepted(inputSchema, parsedInput(part))) return;
+    const chunk = { type: 'tool-input-available', toolCallId, toolName: this.#name, input, dynamic: part.dynamic };
+    await new Chunks(this.#steps.context).emit(chunk);
   }
 
   async #needsApproval({ tool, approval }: Definition, input: unknown, options: CallOptions): Promise<boolean> {
@@ -220,7 +235,7 @@ export class ToolRun {
     const steps = this.#steps;
     const key = this.step('approve');
     if (this.#call.pipe !== undefined && !steps.hasBegun(key)) await this.#shown(UNSHOWN_MS.approval);
-    await this.#report('ask', approvalPart(steps.context.id, key, 'waiting'));
+    await this.#reportApproval('waiting', input);
     // Otherwise the engine would ask again if the question or the risk has changed.
     const isPast = steps.ended(key) !== undefined && (this.hasEnded || steps.hasBegun(this.step('tool')));
     const decision = isPast
@@ -229,7 +244,7 @@ export class ToolRun {
           ...approval,
           question: `Call ${this.#name} with ${shown(input, this.#call.part)}?`,
         });
-    await this.#report('answer', approvalPart(steps.context.id, key, decision.outcome));
+    await this.#reportApproval(decision.outcome);
     if (!decision.approved) throw new NotApproved(decision);
   }
 
@@ -250,9 +265,9 @@ export class ToolRun {
       );
     const output =
       recorded === undefined
-        ? await steps.task(step, task!.capability, task!.inputOf(input), { step: `tool ${this.#name}` }).catch(failed)
+        ? await steps.task(step, task!.capability, task!.inputOf(input), this.#subtaskOptions()).catch(failed)
         : taskResult(await steps.recall(step), task?.capability);
-    await this.#report('report', (id) => toolOutput(id, output));
+    await this.#report((id) => toolOutput(id, output));
     return { output, told: null };
   }
 
@@ -264,13 +279,14 @@ export class ToolRun {
     // flow.step() refuses a step that its code begins synchronously, and the tool may begin one.
     await undefined;
     // A replay could not repeat a change of the input, which the SDK puts into later prompts.
-    let output = await tool.execute!(copyOf(input), { ...options, abortSignal });
-    if (Symbol.asyncIterator in Object(output)) {
-      const outputs = output as AsyncIterable<unknown>;
-      output = undefined;
-      for await (output of outputs)
-        if (streamId !== undefined) await chunks.emit({ ...toolOutput(streamId, output), preliminary: true });
-    }
+    const output = await inCall(context, this.#call.streamId ?? enclosingCall(context), async () => {
+      const outputs = await tool.execute!(copyOf(input), { ...options, abortSignal });
+      if (!(Symbol.asyncIterator in Object(outputs))) return outputs;
+      let last: unknown;
+      for await (last of outputs as AsyncIterable<unknown>)
+        if (streamId !== undefined) await chunks.emit({ ...toolOutput(streamId, last), preliminary: true });
+      return last;
+    });
     if (streamId !== undefined) await chunks.emitResult(toolOutput(streamId, output));
     const told = await toldBy(tool, { toolCallId: options.toolCallId, input, output });
     return toExact({ tool: this.#name, input, output, ...(told !== undefined && { told }) });
@@ -280,11 +296,46 @@ export class ToolRun {
     return this.#call.pipe?.reach(this.#call.streamId!, idleMs);
   }
 
+  #subtaskOptions() {
+    const { context } = this.#steps;
+    const call = this.#call.streamId ?? enclosingCall(context);
+    const step = `${TOOL_TASK}${this.#name}`;
+    return call === undefined ? { step } : { step, [BEFORE_SUBMIT]: (id: string) => linkSubtask(context, call, id) };
+  }
+
+  /**
+   * The SDK's own request for an approval would make a chat send the answer as a new message, and so as a new task.
+   * Readers keep the input of the first chunk.
+   */
+  async #reportApproval(state: 'waiting' | Decision['outcome'], input?: unknown): Promise<void> {
+    const [steps, { streamId, position, part, pipe }] = [this.#steps, this.#call];
+    const { context } = steps;
+    const [key, ask] = [this.step('approve'), this.step('ask')];
+    if (streamId === undefined) {
+      // A sub-agent asks in the chat even if it does not stream, unless its history began without that.
+      const isTool = context.kind === 'task' && (context as Attempt).message.step?.startsWith(TOOL_TASK);
+      const isNew = state === 'waiting' && !steps.knows(key);
+      if (!steps.knows(ask) && !(isNew && (isTool || enclosingCall(context) !== undefined))) return;
+    }
+    const toolCallId = streamId ?? streamIdOf(context.id, position, '');
+    const data = {
+      toolCallId,
+      task: context.id,
+      key,
+      state,
+      toolName: this.#name,
+      // Readers take it from the application's stream, whose transforms may have masked it.
+      ...(pipe === undefined && { input: isJson(input) ? input : shown(input, part) }),
+    };
+    const emit = () => new Chunks(context).emit({ type: 'data-approval', id: toolCallId, data });
+    await steps.code(state === 'waiting' ? ask : this.step('answer'), emit).catch(steps.abort);
+  }
+
   /** Emits a chunk about the call in a step of its own. */
-  async #report(kind: 'ask' | 'answer' | 'report', chunk: (streamId: string) => Part): Promise<void> {
+  async #report(chunk: (streamId: string) => Part): Promise<void> {
     const [steps, { streamId }] = [this.#steps, this.#call];
-    if (streamId === undefined || (kind === 'report' && this.#call.pipe !== undefined)) return;
-    await steps.code(this.step(kind), () => new Chunks(steps.context).emit(chunk(streamId))).catch(steps.abort);
+    if (streamId === undefined || this.#call.pipe !== undefined) return;
+    await steps.code(this.step('report'), () => new Chunks(steps.context).emit(chunk(streamId))).catch(steps.abort);
   }
 }
 
@@ -308,17 +359,24 @@ async function toldBy(
   }
 }
 
-/** The SDK's own request for an approval would make a chat send the answer as a new message, and so as a new task. */
-const approvalPart =
-  (task: string, key: string, state: 'waiting' | Decision['outcome']) =>
-  (toolCallId: string): Part => ({ type: 'data-approval', id: toolCallId, data: { toolCallId, task, key, state } });
+/** Whether a schema of the SDK, or a standard schema such as Zod's, accepts the value. */
+async function isAccepted(schema: unknown, value: unknown): Promise<boolean> {
+  const { '~standard': standard, validate } = Object(schema);
+  try {
+    const result = await (standard?.validate ?? validate)?.(value);
+    return result?.issues === undefined && result?.success !== false;
+  } catch {
+    return false;
+  }
+}
+
+const isJson = (value: unknown): boolean =>
+  typeof value !== 'object' || value === null
+    ? typeof value !== 'bigint'
+    : 'toJSON' in value || ((isPlain(value) || Array.isArray(value)) && Object.values(value).every(isJson));
 
 /** JSON would hide the content of a set, a map or an instance of a class, which a schema may have made. */
 function shown(input: unknown, part: ToolCallPart | undefined): string {
-  const isJson = (value: unknown): boolean =>
-    typeof value !== 'object' || value === null
-      ? typeof value !== 'bigint'
-      : 'toJSON' in value || ((isPlain(value) || Array.isArray(value)) && Object.values(value).every(isJson));
   if (isJson(input)) return JSON.stringify(input);
   const whole = { depth: null, maxArrayLength: null, maxStringLength: null, breakLength: Infinity, compact: true };
   return `${inspect(input, whole)}${part === undefined ? '' : `, made from ${part.input}`}`;

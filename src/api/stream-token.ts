@@ -4,6 +4,7 @@ import { bearerOf } from '../features/access/authenticator.js';
 import type { Credentials } from '../features/access/store.js';
 import { isStreamToken } from '../features/access/stream-tokens.js';
 import { findSubject } from '../features/output/ending.js';
+import type { StreamFormat } from '../features/output/web/contract.js';
 import type { Call } from './route.js';
 
 /** The query may hold it because EventSource cannot set headers. No other kind of credential is accepted there. */
@@ -19,11 +20,14 @@ export async function requireScope(
   { principal: { stream: grant }, client }: Pick<Call, 'principal' | 'client'>,
   task: string,
   tree: boolean,
+  format?: StreamFormat,
 ): Promise<void> {
   if (grant === undefined) return;
   const refuse = (why: string) => Forbidden('Reading this stream', why);
   if (task !== grant.task) throw refuse('the stream token is for another task');
   if (tree && !grant.tree) throw refuse('the stream token is for the task alone, and not for its tree');
+  if (grant.hide !== undefined && format !== 'ai-sdk')
+    throw refuse("the stream token hides parts of the message, so it opens only the format 'ai-sdk'");
   if ((await findSubject(client.instance.ports.tasks, task, tree)).since !== grant.submittedAt)
     throw refuse('the stream token is for an earlier task with this id');
 }

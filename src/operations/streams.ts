@@ -6,7 +6,7 @@ import { flag } from '../base/paging.js';
 import { gives } from '../base/validation/named-schemas.js';
 import { streamEntry } from '../features/output/contract.js';
 import { readChunkPage } from '../features/output/pages.js';
-import { TOKEN_MS, tokenMs } from '../features/output/web/contract.js';
+import { hidden, TOKEN_MS, tokenMs } from '../features/output/web/contract.js';
 import { streamToken } from '../features/output/web/serve.js';
 import { operation } from './operation.js';
 import { OF_OUTPUT } from './scoping.js';
@@ -63,14 +63,17 @@ const createStreamToken = operation({
   params: z.strictObject({ task_id: taskId }),
   input: z.strictObject({
     tree: z.boolean().optional().meta({ description: 'If true, the token also opens the stream with `tree=true`.' }),
+    hide: hidden
+      .optional()
+      .meta({ description: 'What the holder is not shown. Such a token opens only `format=ai-sdk`.' }),
     expires_ms: tokenMs.default(TOKEN_MS).meta({ description: 'How long the token is valid.' }),
   }),
   output: gives('StreamToken', z.strictObject({ token: z.string(), expires_at: z.string() })),
   answer: 'The token. It is not shown again.',
   creates: {},
   errors: ['TASK_NOT_FOUND'],
-  run: ({ client, origin }, { task_id: id, tree, expires_ms: expiresMs }) =>
-    streamToken(client.instance, id, { tree, expiresMs }, origin?.scope),
+  run: ({ client, origin }, { task_id: id, tree, hide, expires_ms: expiresMs }) =>
+    streamToken(client.instance, id, { tree, hide, expiresMs }, origin?.scope),
 });
 
 export const operations = [listChunks, createStreamToken];

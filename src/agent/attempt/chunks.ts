@@ -15,6 +15,8 @@ import { Segments, type StepRun } from '../../features/output/segments.js';
 import type { Author } from '../../features/output/store.js';
 import { type Appender, BATCH_BYTES, type Refusal } from '../../features/output/writer.js';
 
+const MIN_RESERVE = 1024;
+
 export interface ChunksDeps {
   readonly instance: Instance;
   readonly author: Author;
@@ -31,6 +33,9 @@ export class AttemptChunks {
   readonly #appender: Appender;
   readonly #segments: Segments;
   readonly #maxBytes: number;
+  /** The bytes beyond the limit in which Muster's libraries say that the stream is full. */
+  readonly #reserve: number;
+  #usesReserve = false;
   /** By run of a step, or by this object for code outside steps: the first refusal that the code has not seen. */
   readonly #unseen = new WeakMap<object, unknown>();
 
@@ -38,7 +43,8 @@ export class AttemptChunks {
     const { instance, author, capability, isOver } = deps;
     this.#deps = deps;
     this.#maxBytes = instance.config.MUSTER_STREAM_MAX_BYTES;
-    this.#appender = instance.outputWriter.open('chunks', author, { maxBytes: this.#maxBytes, isOver });
+    this.#reserve = Math.max(MIN_RESERVE, Math.floor(this.#maxBytes / 64));
+    this.#appender = instance.outputWriter.open('chunks', author, { maxBytes: this.#maxBytes + this.#reserve, isOver });
     this.#segments = new Segments(author.token, capability, (change) => this.#appender.push(change));
   }
 
@@ -66,10 +72,35 @@ export class AttemptChunks {
     if (json === undefined) throw InvalidInput(what, `JSON cannot represent a value of type ${typeof value}`);
     const bytes = Buffer.byteLength(json);
     if (bytes > MAX_CHUNK_BYTES) throw OutputTooLarge(what, MAX_CHUNK_BYTES, 'Emit it in several parts');
-    const excess = this.#segments.bytes + bytes + ITEM_OVERHEAD - this.#maxBytes;
+    const excess =
+      this.#segments.bytes + bytes + ITEM_OVERHEAD - this.#maxBytes - (this.#usesReserve ? this.#reserve : 0);
     if (excess > 0 && excess > this.#segments.expectedBytes) throw this.#tooLarge('', this.#maxBytes);
     this.#segments.add(json, run);
     return this.#appender.pendingBytes > 2 * BATCH_BYTES ? this.#flush() : undefined;
+  }
+
+  /** The bytes that a large value may take. It must leave a quarter of the stream for the rest of an answer. */
+  get roomForLarge(): number {
+    return this.#maxBytes * 0.75 - this.#segments.bytes;
+  }
+
+  /** What `emit` emits synchronously may exceed the limit of the stream a little. */
+  withReserve<T>(emit: () => T): T {
+    this.#usesReserve = true;
+    try {
+      return emit();
+    } finally {
+      this.#usesReserve = false;
+    }
+  }
+
+  /** Emits chunks that belong to no step, and that last as long as the stream, unless an earlier call has done so. */
+  async once(scope: string, emit: (run: StepRun) => Promise<void>): Promise<void> {
+    if (this.#segments.isDone(scope)) return;
+    const run = { scope };
+    this.discardStep(run);
+    await emit(run);
+    this.#segments.finishStep(run);
   }
 
   retain(counts: (scope: string) => boolean): void {

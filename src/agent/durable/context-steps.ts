@@ -8,6 +8,7 @@ import type { Client } from '../../client/client.js';
 import { failureOfOutcome, outcomeOf } from '../../client/typed.js';
 import type { SubmitOptions, TaskHandle } from '../../features/tasks/client.js';
 import type { TaskMessage, TaskOutcome } from '../../features/tasks/contract.js';
+import { runIdOfKey } from '../../features/tasks/prepare.js';
 import type { Vote } from '../../features/votes/contract.js';
 import type { Context } from '../attempt/context.js';
 import { type AskCallerOptions, askCallerStep, withoutCaller } from './ask-caller.js';
@@ -208,19 +209,24 @@ export function withStep<Options extends SubtaskOptions>(
   return { ...options!, step: number === undefined ? step : `${step} ${number}` };
 }
 
+/** An option of a subtask for Muster's own libraries: a function that gets the id of the task before it is submitted. */
+export const BEFORE_SUBMIT = Symbol('beforeSubmit');
+export type OwnSubtaskOptions = SubtaskOptions & { readonly [BEFORE_SUBMIT]?: (id: string) => Promise<void> };
+
 /** Submits the task of a step under the given idempotency key. */
 export function submission(
   client: Client,
   named: Named,
   input: unknown,
-  options: SubtaskOptions,
+  { [BEFORE_SUBMIT]: beforeSubmit, ...options }: OwnSubtaskOptions,
 ): (key: string) => Promise<unknown> {
   // The code may change the input before the step is registered.
   const [given, how] = snapshotOf([input, options]) as [unknown, SubtaskOptions];
   // The type omits debouncing, but JavaScript may ask for it. The result might be that of another input.
   if (Object((how as SubmitOptions).unique).debounceMs !== undefined)
     return () => Promise.reject(InvalidInput('The task of a step', 'it cannot be debounced: use client.submit()'));
-  return (idempotencyKey) => client.submit(named as never, given, { ...how, idempotencyKey });
+  const submit = (idempotencyKey: string) => client.submit(named as never, given, { ...how, idempotencyKey });
+  return beforeSubmit === undefined ? submit : (key) => beforeSubmit(runIdOfKey(key)).then(() => submit(key));
 }
 
 export const taskFailure = (outcome: TaskOutcome, step?: string): StepEnd =>

@@ -49,11 +49,12 @@ export const streamTask = route({
   async handle(call) {
     const { client, principal, params, query } = call;
     const { format, continues, tree = false } = query;
-    await requireScope(call, params.task_id, tree);
+    await requireScope(call, params.task_id, tree, format);
     const request = {
       format,
       continues,
       tree,
+      hide: principal.stream?.hide,
       after: resumeAfter(call, query.after),
       projection: projectionFor(principal),
       onRead: scopeGuard(call),

@@ -1,7 +1,8 @@
 // Prints the entries of a stream. Text goes to stdout as it arrives, and everything about it to stderr.
 import type { Clock } from '../../base/time/clock.js';
 import type { ChunkEntry, StreamEntry } from '../../features/output/contract.js';
-import { isUiChunk } from '../../features/output/web/ui-message.js';
+import { isMarker } from '../../features/output/markers.js';
+import { isUiChunk } from '../../features/output/web/ui-chunk.js';
 import { type Output, paintErr, printable, printableJson, write } from './output.js';
 import { Untangler } from './untangler.js';
 
@@ -51,12 +52,14 @@ export class StreamPrinter {
   }
 
   #chunk({ data, task, segment }: ChunkEntry): void {
+    if (isMarker(data)) return;
     const ui = isUiChunk(data) ? data : undefined;
     if (ui?.type === 'text-end') this.#endLine();
     const text = ui?.type === 'text-delta' ? ui.delta : data;
     const isToolCall = ui?.type === 'tool-input-available';
     // The other chunks of a model call are shown only with --json.
-    if (typeof text !== 'string' && !isToolCall && /^(text|reasoning|tool)-|-step$/.test(ui?.type ?? '')) return;
+    if (typeof text !== 'string' && !isToolCall && /^(text|reasoning|tool)-|-step$|^finish$/.test(ui?.type ?? ''))
+      return;
     if (task !== this.#task) this.#note(`[${task}]`);
     this.#task = task;
     this.#printed.add(segment);

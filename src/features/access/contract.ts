@@ -57,6 +57,8 @@ export interface StreamGrant {
   /** When the task was submitted, in ms since 1970. Its id may be used again after the task has been deleted. */
   readonly submittedAt: number;
   readonly tree: boolean;
+  /** What the holder is not shown. Never empty. */
+  readonly hide?: readonly ('reasoning' | 'tool-results' | 'sub-agents')[];
   /** The scope of the credentials that created it. */
   readonly scope?: Scope | undefined;
   /** In ms since 1970. */

@@ -7,7 +7,7 @@ import { Unauthenticated } from './errors.js';
 import type { StreamTokenStore } from './store.js';
 
 const PREFIX = 'mss_';
-const FORM = /^mss_[\w-]{43}$/;
+const FORM = /^mss_[\w-]{43,44}$/;
 
 interface Deps {
   readonly streamTokens: StreamTokenStore;
@@ -23,7 +23,8 @@ export async function issueStreamToken(
   scope: Omit<StreamGrant, 'expiresAt'>,
   ms: number,
 ) {
-  const token = `${PREFIX}${randomBytes(32).toString('base64url')}`;
+  // A version that would ignore `hide` rejects the longer form.
+  const token = `${PREFIX}${randomBytes(scope.hide === undefined ? 32 : 33).toString('base64url')}`;
   const expiresAt = clock.now() + ms;
   await streamTokens.put(digestOf(token), { ...scope, expiresAt }, ms);
   return { token, expires_at: new Date(expiresAt).toISOString() };

@@ -7,6 +7,7 @@ import { EVENTS } from '../catalog.js';
 import type { FeedEntry } from '../events/store.js';
 import type { Detail } from '../exposure/contract.js';
 import type { StreamEntry } from './contract.js';
+import { isMarker, PIECE, underOf } from './markers.js';
 
 export interface Projection {
   /** Whether secrets in the payloads of responses and events are hidden. */
@@ -20,15 +21,33 @@ const MEMBER: Projection = { redacts: false, entry: (entry) => entry };
 
 const VIEWER: Projection = {
   redacts: true,
-  entry: (entry) => (entry.type === 'chunk' ? { ...entry, data: redactPayload(entry.data) } : entry),
+  entry(entry) {
+    if (entry.type !== 'chunk') return entry;
+    // A secret that is split between pieces cannot be recognized.
+    return Object(entry.data).type === PIECE ? undefined : { ...entry, data: redactPayload(entry.data) };
+  },
 };
+
+const UNAVAILABLE = 'The service is unavailable at the moment. Try again later.';
+const MESSAGES_FOR_USERS: ReadonlyMap<unknown, string> = new Map([
+  ['BUDGET_SPENT', 'The usage limit has been reached.'],
+  ['BUDGET_RESERVED', 'Other requests are using the rest of the usage limit. Try again later.'],
+  ['MODEL_CALL_FAILED', 'The model could not answer. Try again later.'],
+  ['MODEL_TIMED_OUT', 'The model took too long to answer. Try again.'],
+  ['OUTPUT_TOO_LARGE', 'The answer is too long.'],
+  ['CIRCUIT_OPEN', UNAVAILABLE],
+  ['STORE_UNAVAILABLE', UNAVAILABLE],
+]);
+
+/** What the user of an application is told about the error of a task. */
+export const messageForUser = (code: string | undefined): string => MESSAGES_FOR_USERS.get(code) ?? 'The task failed.';
 
 /** The users of an application, whose page renders tool calls. An error's message may describe its internals. */
 export const APPLICATION_USER: Projection = {
   redacts: true,
   entry(entry) {
     if (entry.type !== 'end' || entry.error === undefined) return entry;
-    return { ...entry, error: { code: entry.error.code, message: 'The task failed.' } };
+    return { ...entry, error: { code: entry.error.code, message: messageForUser(entry.error.code) } };
   },
 };
 
@@ -72,14 +91,21 @@ const DETAIL_TYPES: readonly (readonly [RegExp, Detail])[] = [
   [/^source-/, 'sources'],
 ];
 const SDK_IDS = ['id', 'toolCallId', 'approvalId', 'sourceId'];
-const BOUNDARY_TYPE = /^(text-(start|end)|(start|finish|reset)-step)$/;
+const BOUNDARY_TYPE = /^(text-(start|end)|(start|finish|reset)-step|message-metadata)$/;
 
 /** A chunk that is not a model's was written by the handler for its caller, and is sent unchanged. */
 function chunkForGuest(data: unknown, revealed: readonly Detail[]): unknown {
   if (typeof Object(data).type !== 'string') return data;
+  // The work of a sub-agent is not the answer.
+  if (isMarker(data) || underOf(data) !== undefined) return undefined;
   const { providerMetadata: _, ...chunk } = data as { readonly type: string; readonly [field: string]: unknown };
   if (chunk.type === 'text-delta') return chunk.delta ?? chunk.text ?? chunk;
   if (BOUNDARY_TYPE.test(chunk.type) || (chunk.type === 'error' && 'errorText' in chunk)) return undefined;
+  if (chunk.type === 'finish' && 'finishReason' in chunk) return undefined;
+  if (chunk.type === 'data-approval' && 'toolName' in Object(chunk.data)) {
+    const { toolName: _name, input: _input, ...approval } = Object(chunk.data);
+    return revealed.includes('tools') ? redactPayload(chunk) : { ...chunk, data: approval };
+  }
   const detail = DETAIL_TYPES.find(([type]) => type.test(chunk.type))?.[1];
   if (detail === undefined || (detail !== 'reasoning' && !SDK_IDS.some((field) => field in chunk))) return chunk;
   // A secret that is split between fragments of a tool's input cannot be recognized. The whole input follows.

@@ -31,6 +31,8 @@ export interface OutputSource {
 export interface ReadOptions extends StreamOptions {
   /** false: stops after what is stored now. The entry 'end' then comes only if the task has ended. Default: true. */
   readonly follow?: boolean | undefined;
+  /** With `tree`: ends when the task itself has ended, even if descendants continue. */
+  readonly endsWithTask?: boolean | undefined;
   /** Wraps each wait, so that a handler that reads lends its slot to the task that it reads. */
   readonly during?: Await | undefined;
   /** Gets the tasks of each page before the reader does. */
@@ -65,12 +67,13 @@ export async function* readOutput(
   instance: OutputSource,
   channel: Channel,
   given: string,
-  { after, tree = false, signal, follow = true, during }: ReadOptions = {},
+  { after, tree = false, signal, follow = true, endsWithTask, during }: ReadOptions = {},
 ): AsyncGenerator<readonly OutputEntry[], void> {
   const { tasks, clock, partitions } = instance.ports;
   const positions = fromCursor(after, partitions?.count ?? 1);
   const subject = await findSubject(tasks, given, tree);
   const { id } = subject;
+  const awaited = endsWithTask ? { ...subject, root: undefined } : subject;
   const isOver = (): boolean => !follow || instance.closed || signal?.aborted === true;
   const checkOpen = (): void => {
     signal?.throwIfAborted();
@@ -107,7 +110,7 @@ export async function* readOutput(
       if (!news.hasAny) await (during?.(id, (until) => news.next(until), undefined) ?? news.next());
       checkOpen();
       // Before the read: a task has stored all its chunks when it ends.
-      const end = news.take() ? await call(() => checkEnd(tasks, subject, pending ?? id)) : pending!;
+      const end = news.take() ? await call(() => checkEnd(tasks, awaited, pending ?? id)) : pending!;
       if (follow && typeof end === 'string' && end !== pending) {
         pending = end;
         offNotice?.();

@@ -113,10 +113,14 @@ export class Segments {
     return new Map(found.map(([scope, { note }]) => [scope, note.memo]));
   }
 
+  isDone(scope: string): boolean {
+    return this.#byScope.get(scope)?.note.done === true;
+  }
+
   /** These steps have finished with chunks. If the store has lost any, it is told, once. */
   expect(scopes: readonly string[]): void {
     for (const scope of scopes) {
-      if (this.#byScope.get(scope)?.note.done) continue;
+      if (this.isDone(scope)) continue;
       this.discardStep({ scope });
       const empty = this.#begin({ scope, done: true });
       this.#byScope.set(scope, empty);

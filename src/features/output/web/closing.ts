@@ -6,6 +6,7 @@ export const CLOSING_TEXTS = {
   refused: 'The call was not approved.',
   incomplete: 'The tool was not called, because the answer ended before its input was complete.',
   unapproved: 'The tool was not called, because the answer ended before the call was approved.',
+  unexecuted: 'The tool was not called.',
   unknown: 'The answer ended before the tool returned a result. The call may have taken effect.',
 } as const;
 

@@ -1,8 +1,11 @@
 // The options for serving a stream to browsers.
 import { z } from 'zod';
+import { HIDDEN, type Hidden } from './hiding.js';
 
 export const streamFormat = z.enum(['entries', 'ai-sdk']).default('entries');
 export type StreamFormat = z.output<typeof streamFormat>;
+
+export const hidden = z.array(z.enum(HIDDEN));
 
 /** The default lifetime of a stream token. */
 export const TOKEN_MS = 900_000;
@@ -11,6 +14,8 @@ export const tokenMs = z.int().min(1000).max(86_400_000);
 export interface StreamTokenOptions {
   /** Also opens the stream of the task together with its descendants. */
   readonly tree?: boolean | undefined;
+  /** What the holder is not shown. Such a token opens only the format 'ai-sdk'. */
+  readonly hide?: readonly Hidden[] | undefined;
   /** From one second to one day. Default: 15 minutes. */
   readonly expiresMs?: number | undefined;
 }
@@ -25,8 +30,13 @@ export interface StreamResponseOptions {
    * Default: a new message with the task's id.
    */
   readonly continues?: string | undefined;
-  /** Also sends the chunks of the task's descendants. */
-  readonly tree?: boolean | undefined;
+  /**
+   * Also sends the chunks of the task's descendants. 'tools', for 'ai-sdk': only those that are its tool calls, until the
+   * task itself has ended.
+   */
+  readonly tree?: boolean | 'tools' | undefined;
+  /** For 'ai-sdk': what the page is not sent. */
+  readonly hide?: readonly Hidden[] | undefined;
   /** Ends the response. The task continues. */
   readonly signal?: AbortSignal | undefined;
 }

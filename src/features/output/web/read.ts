@@ -1,13 +1,15 @@
 // Reads the stream of a task as one message of the AI SDK.
 import type { EndEntry, StreamEntry } from '../contract.js';
 import type { End } from '../ending.js';
-import { APPLICATION_USER, type Projection, projectEntries } from '../projections.js';
+import { GAP, omitted } from '../markers.js';
+import { APPLICATION_USER, messageForUser, type Projection, projectEntries } from '../projections.js';
 import type { OutputSource, ReadOptions } from '../reader.js';
 import { applyEntries } from '../rules.js';
 import { readStreamPages } from '../stream.js';
+import { Assembler } from './assembler.js';
 import { finalError } from './events.js';
 import { type Hidden, hiddenChunks, messageOf, type UiChunk, type UiPart } from './parts.js';
-import { UiMessage } from './ui-message.js';
+import { type Emitted, UiMessage } from './ui-message.js';
 
 export interface MessageOptions {
   /** true: with all descendants. 'tools': with those that are tool calls, until the task itself has ended. */
@@ -31,6 +33,10 @@ const RESET = { type: 'reset-step', note: interrupted('Version 6 of the AI SDK c
 
 const failure = (errorText: string): UiChunk => ({ type: 'error', errorText });
 
+/** What an end user is told about a task that is dead. It starts with the code of the error. */
+export const failureText = (error: { readonly code: string } | undefined): string =>
+  `${error?.code ?? 'TASK_DEAD'}: ${messageForUser(error?.code)}`;
+
 /**
  * Yields pages of chunks, none of them empty, without `start`. The last chunk is `finish`, `abort` or `error`, unless
  * `follow` is false and the task has not ended. A reader that cannot continue gets an `error` too.
@@ -41,22 +47,26 @@ export async function* uiChunks(
   { hide = [], tree, continues, projection = APPLICATION_USER, ...options }: UiChunkOptions = {},
 ): AsyncGenerator<readonly UiChunk[], void> {
   const message = new UiMessage(task);
+  const assembler = new Assembler(instance.ports.tasks, task, tree === 'tools');
+  const translate = (entry: StreamEntry): UiChunk[] | undefined => {
+    if (entry.type === 'end') return [...message.close(entry.state), ending(entry, message)];
+    if (entry.type === 'reset') return message.discard(entry.discard);
+    const chunk = assembler.add(entry);
+    return chunk === undefined ? [] : message.add(chunk);
+  };
   if (continues) yield message.add({ data: { type: 'start-step' }, task, segment: '' });
   let thrown: unknown;
   try {
-    for await (const page of readStreamPages(instance, task, { ...options, tree: tree === true })) {
+    for await (const page of readStreamPages(instance, task, { ...options, ...treeOptions(tree) })) {
+      await assembler.prepare(page);
       const out: UiChunk[] = [];
-      let isOver = false;
       for (const entry of projectEntries(projection, page)) {
-        const chunks = translate(message, entry);
-        for (const chunk of chunks ?? [failure(interrupted('Earlier output was discarded'))])
+        const chunks = translate(entry);
+        for (const chunk of hiddenChunks(chunks ?? [failure(interrupted('Earlier output was discarded'))], hide))
           out.push(chunk.type === RESET.type ? RESET : chunk);
-        isOver = chunks === undefined || entry.type === 'end';
-        if (isOver) break;
+        if (chunks === undefined || entry.type === 'end') return yield out;
       }
-      const shown = hiddenChunks(out, hide);
-      if (shown.length > 0) yield shown;
-      if (isOver) return;
+      if (out.length > 0) yield out;
     }
     if (options.follow === false) return;
   } catch (error) {
@@ -64,18 +74,25 @@ export async function* uiChunks(
   }
   // A client would take a stream that just closes for a complete message.
   const error = finalError(thrown, options.signal ?? instance.ending);
-  yield [failure(error ? `${error.code}: ${error.message}` : interrupted('The server ended the stream'))];
+  const closing = error?.code === 'OUTPUT_GONE' ? [...message.add(lost(task)), ...message.close()] : [];
+  yield [
+    ...hiddenChunks(closing, hide),
+    failure(error ? `${error.code}: ${error.message}` : interrupted('The server ended the stream')),
+  ];
 }
 
-function translate(message: UiMessage, entry: StreamEntry): UiChunk[] | undefined {
-  if (entry.type === 'end') return [...message.close(), ending(entry)];
-  return entry.type === 'chunk' ? message.add(entry) : message.discard(entry.discard);
-}
+const treeOptions = (tree: MessageOptions['tree']) => ({ tree: Boolean(tree), endsWithTask: tree === 'tools' });
 
-function ending({ state, error }: EndEntry): UiChunk {
-  if (state === 'completed') return { type: 'finish' };
-  if (state === 'cancelled') return failure('TASK_CANCELLED: The task was cancelled.');
-  return failure(error === undefined ? 'TASK_DEAD: The task failed.' : `${error.code}: ${error.message}`);
+const lost = (task: string): Emitted => ({
+  data: { ...GAP, ...omitted('Parts of this answer are no longer stored.') },
+  task,
+  segment: '',
+});
+
+function ending({ state, error }: EndEntry, { finishReason }: UiMessage): UiChunk {
+  if (state === 'completed') return { type: 'finish', ...(finishReason !== undefined && { finishReason }) };
+  if (state === 'cancelled') return { type: 'abort' };
+  return failure(error === undefined ? failureText(error) : `${error.code}: ${error.message}`);
 }
 
 /** The message as it is stored now, with nothing hidden. `end`: set if the task has ended. Rejects like readOutput(). */
@@ -84,13 +101,18 @@ export async function readMessage(
   task: string,
   { tree }: MessageOptions = {},
 ): Promise<{ parts: UiPart[]; metadata?: unknown; end?: End }> {
+  const assembler = new Assembler(instance.ports.tasks, task, tree === 'tools');
   const entries: StreamEntry[] = [];
-  for await (const page of readStreamPages(instance, task, { tree: tree === true, follow: false }))
+  for await (const page of readStreamPages(instance, task, { ...treeOptions(tree), follow: false })) {
+    await assembler.prepare(page);
     for (const entry of page) entries.push(entry);
-  const last = entries.at(-1);
+  }
   const message = new UiMessage(task);
-  const chunks = applyEntries(entries).flatMap((chunk) => message.add(chunk));
-  if (last?.type !== 'end') return messageOf(chunks);
+  const chunks = applyEntries(entries)
+    .flatMap((entry) => assembler.add(entry) ?? [])
+    .flatMap((chunk) => message.add(chunk));
+  const last = entries.at(-1);
+  if (last?.type !== 'end') return messageOf([...chunks, ...message.flush()]);
   const { state, error } = last;
-  return { ...messageOf([...chunks, ...translate(message, last)!]), end: { state, ...(error && { error }) } };
+  return { ...messageOf([...chunks, ...message.close(state)]), end: { state, ...(error && { error }) } };
 }

@@ -13,6 +13,7 @@ import { APPLICATION_USER, type Projection, projectEntries } from '../projection
 import type { ReadOptions } from '../reader.js';
 import { readStreamPages } from '../stream.js';
 import {
+  hidden,
   type StreamFormat,
   type StreamResponseOptions,
   type StreamTokenOptions,
@@ -21,6 +22,7 @@ import {
   tokenMs,
 } from './contract.js';
 import { END_ID, entryEvents } from './events.js';
+import type { Hidden } from './hiding.js';
 import { uiChunks } from './read.js';
 import { EVENTS_PER_WRITE, UI_HEADERS, uiEvents } from './ui-events.js';
 
@@ -28,7 +30,8 @@ export interface StreamRequest {
   readonly format: StreamFormat;
   readonly after: string | undefined;
   readonly continues?: string | undefined;
-  readonly tree: boolean;
+  readonly tree: boolean | 'tools';
+  readonly hide?: readonly Hidden[] | undefined;
   readonly projection: Projection;
   readonly onRead?: ReadOptions['onRead'];
 }
@@ -45,12 +48,14 @@ export interface OpenedStream {
 export async function openStream(
   instance: Instance,
   id: string,
-  { format, after, continues, tree, projection, onRead }: StreamRequest,
+  { format, after, continues, tree: scope, hide = [], projection, onRead }: StreamRequest,
 ): Promise<OpenedStream | undefined> {
   if (format === 'ai-sdk' && after !== undefined)
     throw InvalidInput('The cursor', "the format 'ai-sdk' always sends the whole message, so omit it");
-  if (format !== 'ai-sdk' && continues !== undefined)
-    throw InvalidInput("The option 'continues'", "it needs the format 'ai-sdk'");
+  const ofMessages = { continues: continues !== undefined, hide: hide.length > 0, 'tree: tools': scope === 'tools' };
+  for (const [option, isSet] of Object.entries(ofMessages))
+    if (isSet && format !== 'ai-sdk') throw InvalidInput(`The option '${option}'`, "it needs the format 'ai-sdk'");
+  const tree = Boolean(scope);
   if (after === END_ID) return undefined;
   for await (const _ of readStreamPages(instance, id, { after, tree, follow: false })) break;
   async function* pages(signal: AbortSignal): AsyncGenerator<readonly StreamEntry[]> {
@@ -59,7 +64,7 @@ export async function openStream(
         yield projectEntries(projection, page.slice(at, at + EVENTS_PER_WRITE));
   }
   const chunks = (signal: AbortSignal) =>
-    uiChunks(instance, id, { tree, signal, onRead, projection, continues: continues !== undefined });
+    uiChunks(instance, id, { tree: scope, hide, signal, onRead, projection, continues: continues !== undefined });
   return format === 'ai-sdk'
     ? { headers: UI_HEADERS, events: (signal) => uiEvents(continues ?? id, chunks(signal)) }
     : { headers: {}, events: (signal) => entryEvents(pages(signal), signal) };
@@ -69,7 +74,8 @@ const responseOptions = z.strictObject({
   format: streamFormat,
   after: z.string().nullish(),
   continues: z.string().min(1).optional(),
-  tree: z.boolean().default(false),
+  tree: z.literal([false, true, 'tools']).default(false),
+  hide: hidden.optional(),
   signal: z.custom<AbortSignal>().optional(),
 });
 
@@ -96,11 +102,19 @@ export async function streamResponse(
   return new Response(toWebStream(body), { headers });
 }
 
-const tokenOptions = z.strictObject({ tree: z.boolean().default(false), expiresMs: tokenMs.default(TOKEN_MS) });
+const tokenOptions = z.strictObject({
+  tree: z.boolean().default(false),
+  hide: hidden.default([]),
+  expiresMs: tokenMs.default(TOKEN_MS),
+});
 
 /** Rejects with TASK_NOT_FOUND, INVALID_INPUT or STORE_UNAVAILABLE. */
 export async function streamToken({ ports }: Instance, id: string, options: StreamTokenOptions, scope?: Scope) {
-  const { tree, expiresMs } = validate(tokenOptions, options, 'The options of streamToken');
+  const { tree, hide, expiresMs } = validate(tokenOptions, options, 'The options of streamToken');
   const { since } = await findSubject(ports.tasks, id, tree);
-  return issueStreamToken(ports, { task: id, submittedAt: since, tree, scope }, expiresMs);
+  return issueStreamToken(
+    ports,
+    { task: id, submittedAt: since, tree, scope, ...(hide.length > 0 && { hide }) },
+    expiresMs,
+  );
 }

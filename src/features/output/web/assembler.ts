@@ -1,0 +1,65 @@
+// Applies the markers of muster/ai: joins the pieces of large chunks, and finds the tool call of each sub-agent's chunk.
+import type { TaskStore } from '../../tasks/store.js';
+import type { ChunkEntry, StreamEntry } from '../contract.js';
+import { PIECE, SUBTASK, underOf } from '../markers.js';
+import type { Emitted } from './ui-message.js';
+
+export class Assembler {
+  readonly #tasks: TaskStore;
+  readonly #subject: string;
+  readonly #onlyTools: boolean;
+  /** By descendant: the tasks from the top of the tree down to it. */
+  readonly #paths = new Map<string, readonly string[]>();
+  /** By subtask: the tool call that it performs. */
+  readonly #calls = new Map<string, string>();
+  /** By segment. */
+  readonly #pieces = new Map<string, string>();
+
+  /** `onlyTools`: omits the descendants that are not part of a tool call of the subject. */
+  constructor(tasks: TaskStore, subject: string, onlyTools: boolean) {
+    this.#tasks = tasks;
+    this.#subject = subject;
+    this.#onlyTools = onlyTools;
+  }
+
+  /** Call it for each page, before add(). */
+  async prepare(page: readonly StreamEntry[]): Promise<void> {
+    const hasSubtasks =
+      this.#calls.size > 0 || page.some((entry) => entry.type === 'chunk' && Object(entry.data).type === SUBTASK);
+    const unknown = new Set(page.map(({ task }) => task).filter((id) => id !== this.#subject && !this.#paths.has(id)));
+    if (!hasSubtasks || unknown.size === 0) return;
+    for (const id of unknown) this.#paths.set(id, [id]);
+    for (const { id, path } of await this.#tasks.findTreeTasks([...unknown])) this.#paths.set(id, [...path, id]);
+  }
+
+  /** Undefined if the message does not get this chunk. */
+  add({ data: stored, task, segment, step }: ChunkEntry): Emitted | undefined {
+    const ofTask = this.#callOf(task);
+    if (this.#onlyTools && task !== this.#subject && ofTask === undefined) return undefined;
+    const { type, data: content } = Object(stored);
+    if (type === PIECE) this.#pieces.set(segment, (this.#pieces.get(segment) ?? '') + content);
+    if (type === SUBTASK) this.#calls.set(String(content?.task), String(content?.toolCallId));
+    if (type === PIECE || type === SUBTASK) return undefined;
+    const data = this.#joined(segment) ?? stored;
+    if (underOf(data) === undefined) return { data, task, segment, step, under: ofTask };
+    const { under, ...chunk } = data as { readonly under: string };
+    return { data: chunk, task, segment, step, under };
+  }
+
+  /** The innermost tool call that this task or one of its ancestors performs. */
+  #callOf(task: string): string | undefined {
+    return this.#calls.get(this.#paths.get(task)?.findLast((id) => this.#calls.has(id)) ?? '');
+  }
+
+  #joined(segment: string): unknown {
+    const json = this.#pieces.get(segment);
+    if (json === undefined) return undefined;
+    this.#pieces.delete(segment);
+    try {
+      return JSON.parse(json);
+    } catch {
+      // The chunk that stands in for the whole says that something is missing.
+      return undefined;
+    }
+  }
+}
