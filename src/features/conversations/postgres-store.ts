@@ -178,7 +178,9 @@ export class PostgresConversationStore implements Omit<ConversationStore, 'onCha
   }
 
   async turns(id: string, { before = Number.MAX_SAFE_INTEGER, limit, withReplaced = false }: TurnQuery) {
-    const selection = `number < $2::bigint ${withReplaced ? '' : 'AND NOT replaced'} ORDER BY number DESC LIMIT $3`;
+    // Given a known limit, the planner expects a conversation to have fewer turns, and reads and sorts all of them.
+    const latest = 'ORDER BY number DESC LIMIT (SELECT $3::integer)';
+    const selection = `number < $2::bigint ${withReplaced ? '' : 'AND NOT replaced'} ${latest}`;
     return (await this.#selectTurns(selection, [id, before, limit])).reverse();
   }
 
