@@ -1,5 +1,5 @@
 // The manager's services for conversations: one ends the turns that no reader ends, and one deletes what has expired.
-import { repeat, type Service } from '../../base/async/service.js';
+import { repeat, reportFailure, type Service } from '../../base/async/service.js';
 import { errorMessage } from '../../base/errors/record.js';
 import type { Instance } from '../instance.js';
 
@@ -41,7 +41,8 @@ function settler(instance: Instance): (signal: AbortSignal) => Promise<void> {
       }
     };
     await Promise.all(Array.from({ length: CONCURRENCY }, work));
-    if (failures.length > 0)
-      throw new Error(`Could not check the turns of ${failures.length} of the conversations, such as ${failures[0]}`);
+    if (failures.length === 0 || signal.aborted) return;
+    const text = `Could not check ${failures.length} of the conversations, such as ${failures[0]}`;
+    reportFailure(instance.emitter, 'turns', text);
   };
 }
