@@ -15,11 +15,14 @@ import {
 import fc from 'fast-check';
 import { agent, type Client, capability, connect, type Flow, type StreamResponseOptions, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
+import { ManualWorld } from 'muster/testing';
 import { z } from 'zod';
+import { loadConfig } from '../../src/base/process/config.js';
 import { guestProjection, projectEntries } from '../../src/features/output/projections.js';
 import { messageOf, type UiChunk, type UiPart } from '../../src/features/output/web/parts.js';
 import { readMessage, uiChunks } from '../../src/features/output/web/read.js';
 import { UiMessage } from '../../src/features/output/web/ui-message.js';
+import { policyOf } from '../../src/features/retention/rules.js';
 import { eventually } from '../support/eventually.js';
 import { type Reply, scripted, toolOf } from './scripted.js';
 import { AI_VERSION } from './version.js';
@@ -30,8 +33,11 @@ const plain = <T>(value: T): T => JSON.parse(JSON.stringify(value));
 const never = () => new Promise<never>(() => undefined);
 
 let client: Client;
-let stop: () => Promise<unknown>;
-afterEach(() => stop?.());
+let stop: (() => Promise<unknown>) | undefined;
+afterEach(async () => {
+  await stop?.();
+  stop = undefined;
+});
 
 async function start(code: Code, { subtask = code, settings = {} } = {}): Promise<string> {
   client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', ...settings } });
@@ -40,7 +46,6 @@ async function start(code: Code, { subtask = code, settings = {} } = {}): Promis
     workflow(billing, (_, flow) => subtask(durable(flow), flow)),
   ]).start(client);
   stop = async () => {
-    stop = async () => undefined;
     await worker.stop({ graceMs: 0 });
     await client.close();
   };
@@ -213,6 +218,19 @@ describe('an ending', () => {
     ]);
     expect((await readMessage(client.instance, task)).end?.error?.message).toContain('is revoked');
   });
+});
+
+it('keeps an answer as long as its task, unless the operator has set a retention', async () => {
+  const world = await ManualWorld.open();
+  stop = () => world.close();
+  const turn = workflow('turn', (_, flow) => streamText(loop(durable(flow), 'Today.', 'When?', {})).text);
+  const worker = await agent('worker', turn).start(world.client);
+  const task = await world.client.submit(turn, {});
+  await world.until(world.client.result(task));
+  await world.until(worker.stop());
+  await world.advance(3_700_000);
+  expect(outline((await world.until(readMessage(world.client.instance, task.id))).parts)).toEqual(['Today.']);
+  expect(policyOf(loadConfig({ MUSTER_STREAM_RETENTION_MS: '3600000' }, '/')).keepsAnswers).toBe(false);
 });
 
 it('shows the input of a repaired call', async () => {

@@ -182,6 +182,15 @@ describe('the format of the AI SDK', () => {
     }
   });
 
+  it('hides what a token hides, which then opens no other format', async () => {
+    const id = await say([{ type: 'reasoning-delta', id: 'r', delta: 'secret' }, 'Hello']);
+    const token = await fleet.client.streamToken(id, { hide: ['reasoning'] });
+    const url = `${one.api.url}/api/v1/tasks/${id}/stream?token=${token}`;
+    expect((await messageOf(() => fetch(`${url}&format=ai-sdk`))).parts).toMatchObject([{ text: 'Hello' }]);
+    expect((await fetch(url)).status).toBe(403);
+    await expect(fleet.client.streamResponse(id, { hide: ['reasoning'] })).rejects.toThrow("needs the format 'ai-sdk'");
+  });
+
   it('reports a failed task, and a stream that ends early', async () => {
     const failed = await say(['a', 'fail']);
     await expect(messageOf(() => fleet.client.streamResponse(failed, { format: 'ai-sdk' }))).rejects.toThrow(

@@ -185,7 +185,8 @@ export const settings = z.object({
       'How long finished work is kept, and sessions after their last change. The longest value among the managers applies to all processes.',
   }),
   MUSTER_STREAM_RETENTION_MS: number(3_600_000, 1000, 31_536_000_000).meta({
-    description: 'How long chunks are kept after their task and its root have ended. Managers apply it.',
+    description:
+      "How long chunks are kept after their task and its root have ended. Unless it is set, a stream with a model's answer is kept as long as its task. Managers apply it.",
   }),
   MUSTER_DEAD_LETTER_RETENTION_MS: number(0, 0, 31_536_000_000).meta({
     description: 'Managers discard dead letters of this age. 0: keep them until they are replayed or discarded.',
@@ -513,7 +514,10 @@ export const settings = z.object({
     .default('info')
     .meta({ description: 'Minimum level of the log lines that are stored with their task. silent: store none.' }),
 });
-export type Config = Readonly<z.infer<typeof settings>>;
+export type Config = Readonly<z.infer<typeof settings>> & {
+  /** MUSTER_STREAM_RETENTION_MS is not set, so the streams with a model's answer are kept as long as their tasks. */
+  readonly keepsAnswers?: boolean;
+};
 
 /** The default rules for circuit breakers. */
 export function breakerRules(config: Config): BreakerRules {
@@ -576,7 +580,7 @@ export function loadConfig(
         '(docs/operations/security.md), or set MUSTER_INSECURE=allow on an isolated network',
     );
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
-  return Object.freeze({ ...config, source, file });
+  return Object.freeze({ ...config, source, file, keepsAnswers: merged.MUSTER_STREAM_RETENTION_MS === undefined });
 }
 
 /** The issuer's origin becomes part of the dashboard's content security policy. */

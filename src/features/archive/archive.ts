@@ -66,13 +66,15 @@ export class PostgresArchive implements Archive {
     return this.marks.overdue(byMs);
   }
 
-  async moveDue(afterMs: number): Promise<Archiving> {
+  async moveDue(afterMs: number, keepsAnswers = false): Promise<Archiving> {
     const { now, more, trees: claims, interrupted, shared } = await this.#trees.claim(afterMs);
     const skipped = shared.map((root) => ({ root, why: 'one of its runs also has tasks of another tree' }));
     let batch: { claim: Claim; tree: WholeTree }[] = [];
     let [trees, tasks, size] = [0, 0, 0];
     const flush = async (): Promise<void> => {
-      const stored = await this.tables.put(await Promise.all(batch.map(({ claim, tree }) => toRow(claim, tree, now))));
+      const stored = await this.tables.put(
+        await Promise.all(batch.map(({ claim, tree }) => toRow(claim, tree, now, keepsAnswers))),
+      );
       for (const { tree } of await this.#trees.delete(batch.filter(({ claim }) => stored.has(claim.root)))) {
         trees += 1;
         tasks += tree.tasks.length;

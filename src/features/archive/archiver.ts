@@ -24,7 +24,10 @@ function archiver({ ports, config, emitter }: Instance, archive: Archive): Servi
   const afterMs = config.MUSTER_ARCHIVE_AFTER_MS;
   let hasFailed = false;
   const iterate = async (signal: AbortSignal): Promise<number> => {
-    const [{ tasksMs }, behind] = await Promise.all([ports.retention.policy(), ports.formats.behind(ARCHIVE_FORMAT)]);
+    const [{ tasksMs, keepsAnswers }, behind] = await Promise.all([
+      ports.retention.policy(),
+      ports.formats.behind(ARCHIVE_FORMAT),
+    ]);
     // Earlier versions do not report the end of a run, so the runs are found again once they have left.
     const isOn = afterMs < tasksMs && behind.length === 0;
     const isBehind = await archive.watchEnds(isOn ? WATCH_MS : 0, afterMs);
@@ -35,7 +38,7 @@ function archiver({ ports, config, emitter }: Instance, archive: Archive): Servi
     hasFailed = true;
     let more = true;
     for (const until = clock.monotonic() + TURN_MS; more && clock.monotonic() < until && !signal.aborted; ) {
-      const { trees, tasks, skipped, ...rest } = await archive.moveDue(afterMs);
+      const { trees, tasks, skipped, ...rest } = await archive.moveDue(afterMs, keepsAnswers);
       if (trees > 0) emitter.emit('archive.stored', { trees, tasks });
       for (const tree of skipped) emitter.emit('archive.skipped', tree);
       more = rest.more;

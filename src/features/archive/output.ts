@@ -13,14 +13,17 @@ export const positionOf = (record: string): string => record.slice(0, record.ind
  * Separates the chunks that MUSTER_STREAM_RETENTION_MS applies to, by the rule of output/sweep.lua. `lasting` is the
  * output after they have expired. Until then, the lines of `expiring` replace their counterparts.
  */
-export function divideOutput({ tree: { root }, runs, tasks }: TreeRecord, output: readonly OutputLine[]) {
+export function divideOutput(
+  { tree: { root }, runs, tasks }: TreeRecord,
+  output: readonly OutputLine[],
+  keepsAnswers: boolean,
+) {
+  const answered = new Set(output.flatMap(({ id, fields }) => (keepsAnswers && fields.answered ? id : [])));
   const states = new Map(tasks.map(({ id, fields }) => [id, fields.state]));
   const rootState = runs.find(({ id }) => id === root)?.fields?.state ?? states.get(root);
-  const mayBeReplayed = (id: string): boolean =>
-    [rootState, states.get(id)].some((s) => s === 'dead' || s === 'failed');
-  const expiring = output.filter(
-    (line) => line.channel === 'chunks' && line.records.length > 0 && !mayBeReplayed(line.id),
-  );
+  const isKept = (id: string): boolean =>
+    answered.has(id) || answered.has(root) || [rootState, states.get(id)].some((s) => s === 'dead' || s === 'failed');
+  const expiring = output.filter((line) => line.channel === 'chunks' && line.records.length > 0 && !isKept(line.id));
   if (expiring.length === 0) return { lasting: output, expiring };
 
   const expired = expiring.map((line) => ({

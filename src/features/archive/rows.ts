@@ -34,10 +34,10 @@ export interface TreeRow {
 }
 
 /** `readAt`: when the tree was claimed. */
-export async function toRow(claim: Claim, whole: WholeTree, readAt: number): Promise<TreeRow> {
+export async function toRow(claim: Claim, whole: WholeTree, readAt: number, keepsAnswers: boolean): Promise<TreeRow> {
   const { root } = claim;
   const tree = new ArchivedTree(whole);
-  const { lasting, expiring } = divideOutput(whole, whole.output);
+  const { lasting, expiring } = divideOutput(whole, whole.output, keepsAnswers);
   const [record, output, chunks] = await Promise.all(
     [[whole.tree, ...whole.runs, ...whole.tasks], lasting, expiring].map(pack),
   );

@@ -27,8 +27,8 @@ export interface Archive {
   checkMarks(): Promise<boolean>;
   /** Updates the terms of some trees that an earlier version archived. Resolves to whether more may remain. */
   completeTerms(): Promise<boolean>;
-  /** Archives some of the trees that ended at least `afterMs` ago. */
-  moveDue(afterMs: number): Promise<Archiving>;
+  /** Archives some of the trees that ended at least `afterMs` ago. `keepsAnswers`: see RetentionPolicy. */
+  moveDue(afterMs: number, keepsAnswers?: boolean): Promise<Archiving>;
   /** The number of runs that have been due for at least `byMs`. Does not need PostgreSQL. */
   overdue(byMs: number): Promise<number>;
   /**

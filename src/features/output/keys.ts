@@ -6,7 +6,7 @@ import { key } from '../../base/redis/keys.js';
 export const outputKeys = {
   outputRecords: key(
     (channel: string, task: string) => `once:#records:${channel}:${task}`,
-    'zset per task, for chunks and for logs; record -> position of its last item; chunks until MUSTER_STREAM_RETENTION_MS after the end, logs with the task',
+    'zset per task, for chunks and for logs; record -> position of its last item; chunks until MUSTER_STREAM_RETENTION_MS after the end, logs and answers with the task',
   ),
   outputState: key(
     (channel: string, task: string) => `once:#output:${channel}:${task}`,
@@ -38,5 +38,6 @@ export const OUTPUT = defineHash('OUTPUT', {
   total: number('t', 'bytes of all chunks, or number of all log lines'),
   expired: number('x', 'last position among the chunks that have expired or were lost'),
   merged: number('m', 'last position among the chunks that a manager has merged or left as they are'),
+  answered: number('a', "1 if the chunks have a model's answer"),
   tree_expired: number('tx', 'for a root: the same for its whole tree'),
 });

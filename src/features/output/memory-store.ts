@@ -3,7 +3,7 @@ import { StoreUnavailable } from '../../base/errors/errors.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import { pathOf } from '../tasks/lineage.js';
 import type { MemoryTaskWorld } from '../tasks/memory/store.js';
-import { DISCARDED_FACTOR, isUnder, MAX_LOG_LINES, runsOf, sizeOf } from './rules.js';
+import { beginsAnswer, DISCARDED_FACTOR, isUnder, MAX_LOG_LINES, runsOf, sizeOf } from './rules.js';
 import {
   type Change,
   type Channel,
@@ -50,6 +50,8 @@ interface TaskOutput {
   expired: number;
   /** The last position that a merge has covered. */
   merged: number;
+  /** Whether the chunks have a model's answer. */
+  answered?: true;
 }
 
 export class MemoryOutputStore implements OutputStore {
@@ -105,6 +107,7 @@ export class MemoryOutputStore implements OutputStore {
       this.#treeOf(output).expired = this.#position;
     }
     for (const change of changes) this.#apply(output, attempt, change);
+    if (changes.some((change) => 'items' in change && change.items.some(beginsAnswer))) output.answered = true;
     const excess = channel === 'logs' ? output.records.length - MAX_LOG_LINES : 0;
     if (excess > 0) {
       output.dropped += excess;
@@ -227,7 +230,7 @@ export class MemoryOutputStore implements OutputStore {
     }
   }
 
-  async sweep(retentionMs: number): Promise<boolean> {
+  async sweep(retentionMs: number, keepsAnswers = false): Promise<boolean> {
     this.#checkAvailable();
     const { tasks, runs } = this.#tasks.model;
     const isOver = (ended: { readonly state: string; readonly finishedAt?: number } | undefined): boolean =>
@@ -236,7 +239,8 @@ export class MemoryOutputStore implements OutputStore {
     for (const [topic, output] of this.#outputs) {
       const { channel, id, root, records } = output;
       const task = tasks.get(id);
-      const hasExpired = channel === 'chunks' && isOver(task) && isOver(runs.get(root) ?? tasks.get(root));
+      const isKept = keepsAnswers && (output.answered || this.#outputs.get(`chunks:${root}`)?.answered);
+      const hasExpired = channel === 'chunks' && !isKept && isOver(task) && isOver(runs.get(root) ?? tasks.get(root));
       if (task !== undefined && !hasExpired) continue;
       if (records.length > 0) {
         const tree = this.#trees.get(`${channel}:${root}`)!;
@@ -251,8 +255,8 @@ export class MemoryOutputStore implements OutputStore {
     return false;
   }
 
-  async *review(retentionMs = Number.POSITIVE_INFINITY): AsyncGenerator<void> {
-    await this.sweep(retentionMs);
+  async *review(retentionMs = Number.POSITIVE_INFINITY, keepsAnswers = false): AsyncGenerator<void> {
+    await this.sweep(retentionMs, keepsAnswers);
     yield;
   }
 

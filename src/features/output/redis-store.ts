@@ -108,24 +108,24 @@ export class RedisOutputStore implements OutputStore {
     await runScript(this.#redis, scripts.merge, args);
   }
 
-  sweep(retentionMs: number): Promise<boolean> {
-    return this.#sweep(retentionMs, []);
+  sweep(retentionMs: number, keepsAnswers = false): Promise<boolean> {
+    return this.#sweep(retentionMs, keepsAnswers, []);
   }
 
-  async *review(retentionMs?: number): AsyncGenerator<void> {
+  async *review(retentionMs?: number, keepsAnswers = false): AsyncGenerator<void> {
     const onlyDeleted = retentionMs === undefined;
     // Deleting chunks leaves a record at their root, which the second pass removes.
     for (let pass = 0; pass < (onlyDeleted ? 2 : 1); pass++)
       for await (const entries of scanMembers(this.#redis, this.#keys.outputDue)) {
-        while (await this.#sweep(retentionMs ?? RECHECK_MS, [onlyDeleted ? 1 : 0, ...entries])) yield;
+        while (await this.#sweep(retentionMs ?? RECHECK_MS, keepsAnswers, [onlyDeleted ? 1 : 0, ...entries])) yield;
         yield;
       }
   }
 
-  async #sweep(retentionMs: number, review: readonly Argument[]): Promise<boolean> {
+  async #sweep(retentionMs: number, keepsAnswers: boolean, review: readonly Argument[]): Promise<boolean> {
     const { retentionMs: taskRetentionMs = RECHECK_MS } = this.#options;
     const recheckMs = Math.min(RECHECK_MS, taskRetentionMs, retentionMs);
-    const args = [this.#keys.prefix, retentionMs, taskRetentionMs, recheckMs, ...review];
+    const args = [this.#keys.prefix, retentionMs, taskRetentionMs, recheckMs, Number(keepsAnswers), ...review];
     return (await runScript(this.#redis, scripts.sweep, args)) === 1;
   }
 

@@ -182,14 +182,14 @@ export interface OutputStore {
   /**
    * Deletes some of the output that is due, and resolves to whether more may be. Log lines go with their task. Chunks
    * go with their task, or `retentionMs` after both the task and its root have ended, unless one of them has failed and
-   * may be replayed.
+   * may be replayed, or has a model's answer that `keepsAnswers` keeps.
    */
-  sweep(retentionMs: number): Promise<boolean>;
+  sweep(retentionMs: number, keepsAnswers?: boolean): Promise<boolean>;
   /**
    * The same for all output, whether or not its check is due. Without `retentionMs`, deletes only the output of deleted
    * tasks. Yields after each step.
    */
-  review(retentionMs?: number): AsyncIterable<void>;
+  review(retentionMs?: number, keepsAnswers?: boolean): AsyncIterable<void>;
   /** Reports '<channel>:<id>' for each task and root with new records. Notices may be lost, so readers also poll. */
   onChange(listener: (topic: string) => void): Promise<Cancel>;
 }

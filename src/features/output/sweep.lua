@@ -2,9 +2,11 @@
 -- Deletes chunks and log lines whose time has come, and schedules the next check of the others.
 --
 -- ARGV[2..4]: how long chunks and tasks are kept after the end, and the time between two checks, all in ms
--- ARGV[5..], for a review: 1 to delete only the output of deleted tasks | 0, then the entries to check, due or not
+-- ARGV[5]: 1 to keep the streams with a model's answer as long as their tasks | 0
+-- ARGV[6..], for a review: 1 to delete only the output of deleted tasks | 0, then the entries to check, due or not
 -- Reply: 1 if more may remain | 0
 local RETENTION, TASK_RETENTION, RECHECK_MS = tonumber(ARGV[2]), tonumber(ARGV[3]), tonumber(ARGV[4])
+local KEEPS_ANSWERS = ARGV[5] == '1'
 local MAX_TASKS, STEP = 250, 100
 local seconds, micros = unpack(redis.call('TIME'))
 local now = seconds * 1000 + math.floor(micros / 1000)
@@ -35,6 +37,8 @@ local function delete_records(channel, id, root)
   return false
 end
 
+local function has_answer(id) return redis.call('HEXISTS', state_key('chunks', id), OUTPUT.answered) == 1 end
+
 -- -> false if records remain
 local function check(member, only_deleted)
   local channel, id = string.match(member, '^(%S+) (.*)$')
@@ -43,13 +47,14 @@ local function check(member, only_deleted)
   local task = HMGET(task_key(id), TASK.state, TASK.finished_at)
   if task.state and only_deleted then return true end
   local expires = task.state and math.huge or 0
-  if task.state and channel == 'chunks' then
+  local expires_early = channel == 'chunks' and not (task.state and KEEPS_ANSWERS and (has_answer(id) or has_answer(root)))
+  if task.state and expires_early then
     expires = math.max(expires_at(task.state, task.finished_at), expires_at(run_or_task(root)))
   end
   if expires <= now and not delete_records(channel, id, root) then return false end
   if task.state or run_or_task(id) then
     local check_at = now + RECHECK_MS
-    if channel == 'chunks' and expires > now then
+    if expires_early and expires > now then
       check_at = math.min(expires, check_at)
     elseif task.finished_at then
       -- Most output belongs to finished tasks, and stays as long as they do.
@@ -64,9 +69,9 @@ local function check(member, only_deleted)
   return true
 end
 
-local is_review = ARGV[5]
-local due = is_review and { unpack(ARGV, 6) } or redis.call('ZRANGEBYSCORE', DUE, '-inf', digits(now), 'LIMIT', 0, MAX_TASKS)
+local is_review = ARGV[6]
+local due = is_review and { unpack(ARGV, 7) } or redis.call('ZRANGEBYSCORE', DUE, '-inf', digits(now), 'LIMIT', 0, MAX_TASKS)
 for _, member in ipairs(due) do
-  if not check(member, ARGV[5] == '1') then return 1 end
+  if not check(member, is_review == '1') then return 1 end
 end
 return not is_review and #due == MAX_TASKS and 1 or 0

@@ -6,8 +6,8 @@ const SWEEP_MS = 10_000;
 
 export function outputSweeper({ ports, config, emitter }: Instance): Service {
   const sweep = async (signal: AbortSignal): Promise<number> => {
-    const { streamsMs } = await ports.retention.policy();
-    while (await ports.output.sweep(streamsMs)) if (signal.aborted) break;
+    const { streamsMs, keepsAnswers } = await ports.retention.policy();
+    while (await ports.output.sweep(streamsMs, keepsAnswers)) if (signal.aborted) break;
     return Math.min(SWEEP_MS, streamsMs);
   };
   const everyMs = Math.min(SWEEP_MS, config.MUSTER_STREAM_RETENTION_MS);

@@ -11,6 +11,8 @@
 -- Reply: 'stored', 'stale' or 'full' for each batch
 local MAX_LINES, DISCARDED_FACTOR = tonumber(ARGV[2]), tonumber(ARGV[3])
 local HEADER, CHANGE = 7, 5
+-- As in rules.ts.
+local ANSWER = '"type":"start-step"'
 local POSITION = PREFIX .. ':once:#position'
 local seconds, micros = unpack(redis.call('TIME'))
 local now_us = seconds * 1000000 + micros
@@ -83,6 +85,7 @@ local function write(from, to, channel, id, token, batch, follows, max)
     end
     if note ~= '' and sizes[segment] then set('n' .. segment, note) end
     if string.find(note, '"done":true', 1, true) then redis.call('ZADD', UNMERGED, 'NX', NOW, id) end
+    if is_chunks and string.find(json, ANSWER, 1, true) then set(OUTPUT.answered, 1) end
     if count ~= '0' then
       position = position + count
       local last = digits(position)

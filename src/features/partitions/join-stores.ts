@@ -165,8 +165,8 @@ function joinOutputStores(stores: readonly OutputStore[]): OutputStore {
     read: async (query) => (stores[query.partition] ?? router.first).read(query),
     takeUnmerged: async (ageMs) => (await router.available((store) => store.takeUnmerged(ageMs))).flat(),
     merge: async (unmerged, replacements) => router.of(unmerged.id).merge(unmerged, replacements),
-    sweep: async (retentionMs) => (await router.available((store) => store.sweep(retentionMs))).includes(true),
-    review: (retentionMs) => concatenate(stores, (store) => store.review(retentionMs)),
+    sweep: async (...terms) => (await router.available((store) => store.sweep(...terms))).includes(true),
+    review: (...terms) => concatenate(stores, (store) => store.review(...terms)),
     async onChange(listener) {
       // Readers poll a partition that is unavailable now.
       const offs = await router.available((store) => store.onChange(listener));

@@ -5,6 +5,7 @@ import type { RetentionPolicy, RetentionStore } from './store.js';
 export const DEFAULT_POLICY: RetentionPolicy = {
   tasksMs: 86_400_000,
   streamsMs: 3_600_000,
+  keepsAnswers: true,
   lettersMs: 0,
   journalMs: 34_560_000_000,
 };
@@ -12,6 +13,7 @@ export const DEFAULT_POLICY: RetentionPolicy = {
 export const policyOf = (config: Config): RetentionPolicy => ({
   tasksMs: config.MUSTER_RETENTION_MS,
   streamsMs: config.MUSTER_STREAM_RETENTION_MS,
+  keepsAnswers: config.keepsAnswers === true,
   lettersMs: config.MUSTER_DEAD_LETTER_RETENTION_MS,
   journalMs: config.MUSTER_JOURNAL_RETENTION_MS,
 });
@@ -19,10 +21,12 @@ export const policyOf = (config: Config): RetentionPolicy => ({
 /** The policy that deletes nothing earlier than any of these would. undefined: there are none. */
 export function longest(policies: readonly RetentionPolicy[]): RetentionPolicy | undefined {
   if (policies.length === 0) return undefined;
-  const max = (period: keyof RetentionPolicy): number => Math.max(...policies.map((policy) => policy[period]));
+  const max = (period: Exclude<keyof RetentionPolicy, 'keepsAnswers'>): number =>
+    Math.max(...policies.map((policy) => policy[period]));
   return {
     tasksMs: max('tasksMs'),
     streamsMs: max('streamsMs'),
+    keepsAnswers: policies.some(({ keepsAnswers }) => keepsAnswers),
     lettersMs: policies.some(({ lettersMs }) => lettersMs === 0) ? 0 : max('lettersMs'),
     journalMs: max('journalMs'),
   };
@@ -31,6 +35,7 @@ export function longest(policies: readonly RetentionPolicy[]): RetentionPolicy |
 export const isSamePolicy = (one: RetentionPolicy, other: RetentionPolicy): boolean =>
   one.tasksMs === other.tasksMs &&
   one.streamsMs === other.streamsMs &&
+  one.keepsAnswers === other.keepsAnswers &&
   one.lettersMs === other.lettersMs &&
   one.journalMs === other.journalMs;
 

@@ -6,6 +6,8 @@ export interface RetentionPolicy {
   readonly tasksMs: number;
   /** The chunks of streams. */
   readonly streamsMs: number;
+  /** `streamsMs` does not apply if the stream of a task or of its root has a model's answer. */
+  readonly keepsAnswers?: boolean | undefined;
   /** Dead letters. 0: until they are replayed or discarded. */
   readonly lettersMs: number;
   /** Decisions and other journal entries. */

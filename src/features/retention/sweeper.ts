@@ -74,7 +74,7 @@ function stages(instance: Instance, policy: RetentionPolicy, signal: AbortSignal
     yield* ports.tasks.review();
     // Before output, histories and graphs, which are deleted once their task is gone.
     await expireRuns(ports, signal);
-    yield* ports.output.review(policy.streamsMs);
+    yield* ports.output.review(policy.streamsMs, policy.keepsAnswers);
     yield* ports.votes.review();
     yield* ports.threads.review();
     yield* ports.sessions.review();

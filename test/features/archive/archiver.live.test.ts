@@ -1,7 +1,9 @@
 // Managers archive automatically, apply the retention policy to the archive, and outlast the loss of either server.
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { capability } from 'muster';
 import { purge } from '../../../src/features/retention/purge.js';
 import { startServices } from '../../../src/local/services.js';
 import { Chance } from '../../../src/testing/index.js';
@@ -74,6 +76,16 @@ describeWithPostgres('the archiver', () => {
       Object.keys(await w.redis.hgetall(`${w.keyPrefix}:once:#archived`)).filter((field) => field[0] !== '#'),
     ).toEqual([]);
     expect(await w.client.task(id)).toBeUndefined();
+  });
+
+  it("keeps a stream with a model's answer as long as its task", async () => {
+    w = await archiveWorld(SOON);
+    await w.join('writer', [capability('answer').handle((_, { emit }) => emit({ type: 'start-step' }))]);
+    const { id } = await w.client.submit('answer', {});
+    await w.client.result(id);
+    await haveLeft([id]);
+    await w.client.instance.ports.archives![0]!.expireChunks(Date.now() + 1000);
+    expect((await w.client.stream(id).next()).value).toMatchObject({ data: { type: 'start-step' } });
   });
 
   it('applies the retention period', async () => {

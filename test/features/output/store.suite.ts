@@ -223,6 +223,24 @@ export function testOutputStore(open: () => Promise<OutputWorld>): void {
     expect([await values('dead'), await values('a', { channel: 'logs' })]).toEqual([[1, 2], ['line']]);
   });
 
+  it("keeps a stream with a model's answer, and those below it, if the policy says so", async () => {
+    const [r, a, plain] = [await start('r'), await start('a', 'r'), await start('plain')];
+    await write(r, [items('s', { type: 'start-step' })]);
+    for (const author of [a, plain]) await write(author, [items('s', '"type":"start-step"')]);
+    for (const author of [a, r, plain]) await settle(author, COMPLETE);
+    const sweep = async () => {
+      while (await w.output.sweep(1, true));
+      return isGone('plain');
+    };
+    await eventually(sweep, Boolean);
+    expect([await isGone('r'), await isGone('a')]).toEqual([false, false]);
+
+    const later = await start('later');
+    await write(later, [items('s', { type: 'start-step' })]);
+    await settle(later, COMPLETE);
+    await sweptUntil(1, () => isGone('later'), true);
+  });
+
   it('refuses the readers before a lost batch, and lets them continue after it', async () => {
     const [r, a] = [await start('r'), await start('a', 'r')];
     await write(a, [items('s', 1)], { batch: 1, follows: 0 });

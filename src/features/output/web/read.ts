@@ -2,7 +2,7 @@
 import type { EndEntry, StreamEntry } from '../contract.js';
 import type { End } from '../ending.js';
 import { GAP, omitted } from '../markers.js';
-import { APPLICATION_USER, messageForUser, type Projection, projectEntries } from '../projections.js';
+import { APPLICATION_USER, type Projection, projectEntries } from '../projections.js';
 import type { OutputSource, ReadOptions } from '../reader.js';
 import { applyEntries } from '../rules.js';
 import { readStreamPages } from '../stream.js';
@@ -32,10 +32,6 @@ const interrupted = (why: string): string => `${INTERRUPTED}: ${why}. The task c
 const RESET = { type: 'reset-step', note: interrupted('Version 6 of the AI SDK cannot remove discarded output') };
 
 const failure = (errorText: string): UiChunk => ({ type: 'error', errorText });
-
-/** What an end user is told about a task that is dead. It starts with the code of the error. */
-export const failureText = (error: { readonly code: string } | undefined): string =>
-  `${error?.code ?? 'TASK_DEAD'}: ${messageForUser(error?.code)}`;
 
 /**
  * Yields pages of chunks, none of them empty, without `start`. The last chunk is `finish`, `abort` or `error`, unless
@@ -92,7 +88,7 @@ const lost = (task: string): Emitted => ({
 function ending({ state, error }: EndEntry, { finishReason }: UiMessage): UiChunk {
   if (state === 'completed') return { type: 'finish', ...(finishReason !== undefined && { finishReason }) };
   if (state === 'cancelled') return { type: 'abort' };
-  return failure(error === undefined ? failureText(error) : `${error.code}: ${error.message}`);
+  return failure(error === undefined ? 'TASK_DEAD: The task failed.' : `${error.code}: ${error.message}`);
 }
 
 /** The message as it is stored now, with nothing hidden. `end`: set if the task has ended. Rejects like readOutput(). */
