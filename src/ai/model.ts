@@ -58,8 +58,8 @@ export interface ModelRecord extends CallResult {
   readonly emitted?: true;
 }
 
-/** A model with the interface version of `M`. */
-export type DurableModel<M extends Model> = Pick<M, keyof Model>;
+/** A model with the interface version of `M`. Unlike Pick, this keeps a union of versions a union. */
+export type DurableModel<M extends Model> = { [K in keyof M as K & keyof Model]: M[K] };
 
 export function durableModel(steps: Steps, session: Session, models: Models, options: ModelOptions): Model {
   checkModelOptions(options);
