@@ -11,7 +11,7 @@ const EXTENDED = [
   'chaos/(chaos|cluster).test.ts',
   '.*/mutants.test.ts',
   // Packaging and deployment.
-  'e2e/(ai-sdk-chat|api-memory|deployed|npm-ci|package).test.ts',
+  'e2e/(ai-sdk-chat|api-memory|deployed|init|npm-ci|package).test.ts',
   'deploy/',
   'faults/backup-restore.test.ts',
   'access/permissions.live.test.ts',

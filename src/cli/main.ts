@@ -20,6 +20,7 @@ import { registerDeadLetters } from './commands/dlq/definition.js';
 import { registerDoctor } from './commands/doctor/definition.js';
 import { registerEvents } from './commands/events/definition.js';
 import { registerHealth } from './commands/health/definition.js';
+import { registerInit } from './commands/init/definition.js';
 import { registerJournal } from './commands/journal/definition.js';
 import { registerLimits } from './commands/limit/definition.js';
 import { registerLocks } from './commands/lock/definition.js';
@@ -55,7 +56,7 @@ import { registerOperationCommands } from './program/operation-commands.js';
 
 /** The headings of `muster --help`, and the functions that register their commands, in order. Add new commands here. */
 const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
-  Start: [registerUp, registerDemo],
+  Start: [registerInit, registerUp, registerDemo],
   Work: [registerSubmit, registerAsk, registerRun, registerRequest, registerSchedules, registerTriggers],
   'Inspect and manage': [
     registerOpen,

@@ -27,6 +27,7 @@ const OTHER_ROUTES: Readonly<Record<string, string>> = {
 };
 
 const ALONE: Readonly<Record<string, string>> = {
+  init: 'writes files on the machine it runs on',
   up: 'starts the servers of this machine',
   demo: 'starts the servers of this machine',
   manager: 'is a process of its own',

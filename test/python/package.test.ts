@@ -16,6 +16,8 @@ afterAll(killPythons);
 test.each([
   'ruff check . ../../examples/python --config pyproject.toml',
   'ruff format --check . ../../examples/python --config pyproject.toml',
+  'ruff check --no-cache ../../templates/python',
+  'ruff format --no-cache --check ../../templates/python',
   'mypy --strict src tests ../../examples/python',
 ])('%s passes', async (command) => {
   await runPython(['-m', ...command.split(' ')], { cwd: PACKAGE });

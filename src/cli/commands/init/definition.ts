@@ -1,0 +1,27 @@
+// Defines the command `muster init`.
+import { Argument, type Command } from 'commander';
+import { withAction } from '../../program/command.js';
+
+/** The folders in templates/, and what each creates. */
+const TEMPLATES = {
+  chat: 'a support chat with Next.js and the AI SDK',
+  worker: 'a background agent in TypeScript',
+  python: 'a background agent in Python',
+};
+
+export function registerInit(program: Command): void {
+  const command = program
+    .command('init')
+    .description('create a project that runs without servers or an API key, and has tests')
+    .addArgument(new Argument('[template]', 'the kind of project').choices(Object.keys(TEMPLATES)).default('chat'))
+    .argument('[directory]', 'where to create it (default: muster-TEMPLATE)')
+    .addHelpText(
+      'after',
+      [
+        '',
+        ...Object.entries(TEMPLATES).map(([name, description]) => `${name}: ${description}.`),
+        'The project depends on a copy of this Muster, in its folder vendor/. No existing file is overwritten.',
+      ].join('\n'),
+    );
+  withAction(command, async () => (await import('./init.js')).init);
+}

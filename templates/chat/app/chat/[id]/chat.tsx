@@ -1,0 +1,93 @@
+'use client';
+import { useChat } from '@ai-sdk/react';
+import { chatTransport } from 'muster/chat/browser';
+import { useEffect, useMemo, useState } from 'react';
+import { type Message, Parts } from './parts.tsx';
+
+const SUGGESTIONS = ['Where is order 1001?', 'Please refund order 1002', 'How do returns work?'];
+
+export function Chat({ id }: { id: string }) {
+  const transport = useMemo(() => chatTransport<Message>({ id }), [id]);
+  const chat = useChat<Message>({ id, transport });
+  // biome-ignore lint/correctness/useExhaustiveDependencies: `chat` is a new object in every render.
+  useEffect(() => transport.follow(chat), [transport]);
+
+  const [draft, setDraft] = useState('');
+  const [problem, setProblem] = useState<Error>();
+  const { messages, status } = chat;
+  const isBusy = status === 'submitted' || status === 'streaming';
+  // An answer that has failed shows its own error.
+  const hasEnding = messages.at(-1)?.parts.at(-1)?.type === 'data-ending';
+  const error = problem ?? (hasEnding ? undefined : chat.error);
+
+  function run(action: Promise<void>) {
+    setProblem(undefined);
+    action.catch(setProblem);
+  }
+
+  return (
+    <>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a keyboard must be able to scroll it. */}
+      <div className="scroller" role="log" aria-label="Conversation" tabIndex={0}>
+        <div className="messages">
+          {transport.hasEarlier && (
+            <button type="button" onClick={() => run(transport.loadEarlier())}>
+              Show earlier messages
+            </button>
+          )}
+          {messages.length === 0 && (
+            <div className="welcome">
+              <h2>How can we help?</h2>
+              {SUGGESTIONS.map((text) => (
+                <button key={text} type="button" onClick={() => run(chat.sendMessage({ text }))}>
+                  {text}
+                </button>
+              ))}
+            </div>
+          )}
+          {messages.map(({ id, role, parts }) => (
+            <article key={id} className={role} aria-label={role === 'user' ? 'You' : 'Support'}>
+              <Parts
+                parts={parts}
+                onDecide={(approval, yes) => run(yes ? transport.approve(approval) : transport.refuse(approval))}
+              />
+            </article>
+          ))}
+          {isBusy && messages.at(-1)?.role === 'user' && <p className="note">Waiting for an answer…</p>}
+          {error && (
+            <p className="error" role="alert">
+              {error.message}
+            </p>
+          )}
+          {!isBusy && messages.length > 0 && (
+            <button type="button" className="quiet" onClick={() => run(chat.regenerate())}>
+              Regenerate
+            </button>
+          )}
+        </div>
+      </div>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          run(chat.sendMessage({ text: draft }));
+          setDraft('');
+        }}
+      >
+        <input
+          aria-label="Message"
+          placeholder="Write a message"
+          value={draft}
+          onChange={(event) => setDraft(event.target.value)}
+        />
+        {isBusy && (
+          <button type="button" onClick={() => run(transport.stop())}>
+            Stop
+          </button>
+        )}
+        <button type="submit" className="primary" disabled={draft.trim() === ''}>
+          Send
+        </button>
+      </form>
+    </>
+  );
+}

@@ -1,0 +1,53 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { readUIMessageStream, type UIMessage } from 'ai';
+import { chatHandler } from 'muster/chat';
+import { chatTransport } from 'muster/chat/browser';
+import { ManualWorld, type ScriptedModel, scriptedModel } from 'muster/testing';
+import { createHelpdesk } from '../agent/support.ts';
+
+/** Runs the agent and its route in memory, and sends one message as the page does. */
+async function ask(t: TestContext, model: ScriptedModel, user: string, text: string) {
+  const world = await ManualWorld.open();
+  const helpdesk = await createHelpdesk(model).start(world.client);
+  t.after(() => world.until(helpdesk.stop()).then(() => world.close()));
+  const route = chatHandler('support', { client: world.client, authorize: () => ({ user }) });
+  const id = 'conversation';
+  const transport = chatTransport({
+    id,
+    api: 'http://localhost/',
+    fetch: (url, init) => route(new Request(url, init)),
+  });
+
+  async function answer(): Promise<string | undefined> {
+    const stream = await transport.sendMessages({
+      chatId: id,
+      trigger: 'submit-message',
+      messageId: undefined,
+      messages: [{ id: 'question', role: 'user', parts: [{ type: 'text', text }] }],
+      abortSignal: undefined,
+    });
+    let last: UIMessage | undefined;
+    for await (last of readUIMessageStream({ stream, terminateOnError: true }));
+    return last?.parts.findLast((part) => part.type === 'text')?.text;
+  }
+  return { world, answer: answer() };
+}
+
+test('a refund is paid only after its approval', async (t) => {
+  const model = scriptedModel([{ toolCalls: [{ name: 'refund', input: { order: '1001', usd: 49 } }] }, 'Refunded.']);
+  const { world, answer } = await ask(t, model, 'ann', 'My lamp is broken.');
+  const approval = await world.approval();
+  assert.equal(model.requests.length, 1);
+
+  await approval.approve();
+  assert.equal(await world.until(answer), 'Refunded.');
+  assert.deepEqual(model.requests[1]?.toolResults, [{ name: 'refund', output: { refundedUsd: 49 }, isError: false }]);
+});
+
+test("a customer cannot read another customer's order", async (t) => {
+  const model = scriptedModel([{ toolCalls: [{ name: 'lookUpOrder', input: { order: '1001' } }] }, 'Sorry.']);
+  const { world, answer } = await ask(t, model, 'bob', 'What is in order 1001?');
+  await world.until(answer);
+  assert.match(String(model.requests[1]?.toolResults[0]?.output), /You have no order 1001/);
+});

@@ -1,0 +1,1 @@
+"""A background agent that answers support tickets."""
