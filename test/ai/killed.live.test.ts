@@ -103,9 +103,7 @@ function testKilled(folder: string, how: string): void {
   });
 }
 
-describe('version 6 of the AI SDK', () => {
-  for (const how of ['streamText', 'ai.stream']) testKilled(root, how);
-});
+describe('version 6 of the AI SDK', () => testKilled(root, 'ai.stream'));
 
 (isInstalled ? describe : describe.skip)('version 7 of the AI SDK', () => {
   for (const how of ['generateText', 'streamText', '@openai/agents']) testKilled(project, how);

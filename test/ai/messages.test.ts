@@ -293,6 +293,12 @@ describe('a sub-agent', () => {
     loop(ai, [['billing', {}]], 'after billing', ai.tools({}, { capabilities: [billing] }));
   const asTask: Code = async (ai) => streamText(delegating(ai)).text;
   const piped: Code = (ai) => ai.stream(() => streamText(delegating(ai)));
+  const pipedTool =
+    (code: Code): Code =>
+    (ai, flow) =>
+      ai.stream(() =>
+        streamText(loop(ai, [['billing', {}]], 'after billing', ai.tools({ billing: toolOf(() => code(ai, flow)) }))),
+      );
   const inner = ['tool-refund output-available', 'SECRET'];
   const middle = ['tool-middle output-available', inner, 'after middle'];
 
@@ -300,6 +306,8 @@ describe('a sub-agent', () => {
     ['in a tool', asTool(streamed), streamed, [inner]],
     ['in a tool of a sub-agent', asTool(asTool(streamed, 'middle')), streamed, [middle]],
     ['in a tool, without streaming', asTool(generated), streamed, []],
+    ['in a tool of ai.stream()', pipedTool(streamed), streamed, [inner]],
+    ['in ai.stream() in a tool', pipedTool((ai) => ai.stream(() => streamText(refunds(ai)))), streamed, [inner]],
     ['in a task', asTask, streamed, [inner]],
     ['in a task of ai.stream()', piped, (ai) => ai.stream(() => streamText(refunds(ai))), [inner]],
     ['in a tool of a task', asTask, asTool(streamed, 'middle'), [middle]],

@@ -8,6 +8,8 @@ import fc from 'fast-check';
 import { agent, type Context, capability, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import { ManualWorld } from 'muster/testing';
+import { canonical } from '../../src/base/json/digest.js';
+import { readMessage, uiChunks } from '../../src/features/output/web/read.js';
 import { interrupt, toolOf } from './scripted.js';
 import { CARD, follow, masking, messageOf, type Said, streaming } from './streamed.js';
 import { AI_VERSION } from './version.js';
@@ -95,13 +97,19 @@ function application(plan: Plan, { ai, model, pause, now }: Runtime) {
   });
 }
 
+const IGNORED = /^(at|id|toolCallId)$/;
+
 /** Without times and ids. The SDK itself orders data by timing. */
 function comparable({ parts, metadata }: UIMessage) {
-  const json = (value: unknown) => JSON.stringify(value, (key, each) => (/^(at|id|toolCallId)$/.test(key) ? 0 : each));
+  const json = (value: unknown) =>
+    canonical(JSON.parse(JSON.stringify(value ?? null, (key, each) => (IGNORED.test(key) ? undefined : each))));
   const isData = ({ type }: { type: string }) => type.startsWith('data-');
   return {
     metadata: json(metadata),
-    parts: parts.filter((part) => !isData(part)).map(json),
+    // Muster stores the input of an invalid call under the name that version 7 uses.
+    parts: parts
+      .filter((part) => !isData(part))
+      .map((part) => json({ ...part, input: Object(part).rawInput ?? Object(part).input, rawInput: undefined })),
     data: parts.flatMap((part) => (isData(part) && part.type !== 'data-approval' ? json(part) : [])).sort(),
   };
 }
@@ -150,6 +158,10 @@ async function check(plan: Plan, world: ManualWorld): Promise<void> {
   const running = await agent('ann', offer).start(client);
   const { id } = await client.submit('turn', {}, { retry: { max_attempts: 1 } });
   const reader = follow(client, id);
+  const page: unknown[] = [];
+  const served = (async () => {
+    for await (const some of uiChunks(client.instance, id)) page.push(...some);
+  })();
   for (let i = 0; i < 30 && reader.entries.at(-1)?.type !== 'end'; i++) {
     await world.advance(3000);
     await world.until(client.approve(id));
@@ -159,7 +171,13 @@ async function check(plan: Plan, world: ManualWorld): Promise<void> {
 
   const chunks = reader.chunks();
   const message = await messageOf(chunks);
-  expect(comparable(message)).toEqual(comparable(await messageOf(await sentBySdk(plan))));
+  const expected = comparable(await messageOf(await sentBySdk(plan)));
+  expect(comparable(message)).toEqual(expected);
+  expect(comparable((await world.until(readMessage(client.instance, id))) as never)).toEqual(expected);
+  await world.until(served);
+  expect(page.at(-1)).toEqual({ type: 'finish', finishReason: 'stop' });
+  // Version 6 cannot discard output, and reads the stream again instead.
+  if (AI_VERSION === 7) expect(comparable(await messageOf(page as never))).toEqual(expected);
   expect(chunks.filter(({ type }) => type === 'finish')).toEqual([{ type: 'finish', finishReason: 'stop' }]);
   const sent = reader.entries.flatMap((entry) => (entry.type === 'chunk' ? [entry] : []));
   expect(JSON.stringify(sent.map(({ data }) => data))).not.toContain('1111');
