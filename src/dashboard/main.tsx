@@ -6,6 +6,8 @@ import { caller, get, key, type Problem, signInReason } from './api.js';
 import { ApprovalCount } from './approvals/count.js';
 import { Approvals } from './approvals/inbox.js';
 import { Charts } from './charts/screen.js';
+import { Conversations } from './conversations/list.js';
+import { ConversationScreen } from './conversations/screen.js';
 import { ExecutionScreen } from './execution/screen.js';
 import { Failures } from './failures.js';
 import { Fleet } from './fleet.js';
@@ -82,6 +84,14 @@ const SCREENS: Readonly<Record<string, Screen>> = {
     list: Work,
     isOfWork: true,
   },
+  conversations: {
+    title: 'Conversations',
+    show: ConversationScreen,
+    subscription: { pattern: WORK },
+    under: 'work',
+    list: Conversations,
+    isOfWork: true,
+  },
   submit: { title: 'New task', show: Submit, subscription: { pattern: ['agent.*'] }, under: 'work', isOfWork: true },
 };
 const isAllowed = ({ isOfWork }: Screen): boolean => isOfWork === true || !isScoped();
@@ -131,7 +141,10 @@ function Dashboard() {
     if (isRefused) go(at(['work']), { replace: true });
   }, [isRefused]);
   const hasScopeBar =
-    screen?.isOfWork && Screen !== ExecutionScreen && (Screen !== Submit || caller.value?.scope?.tenants);
+    screen?.isOfWork &&
+    Screen !== ExecutionScreen &&
+    Screen !== ConversationScreen &&
+    (Screen !== Submit || caller.value?.scope?.tenants);
   const content = () => {
     if (reason !== undefined) return <SignIn reason={reason} />;
     if (caller.value === undefined) return problem !== undefined && <ErrorMessage>{problem}</ErrorMessage>;

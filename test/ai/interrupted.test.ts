@@ -57,6 +57,24 @@ it('shows a call that a lost attempt interrupted, next to its repetition', async
   expect(nodes.find(({ name }) => name.includes('pay'))).toMatchObject({ attempts: 2 });
 });
 
+it('gives a model call that a lost attempt interrupted a bar of its own', async () => {
+  let runs = 0;
+  const id = await startLoop({
+    onModel: (context) =>
+      ++runs === 1 &&
+      delay(10)
+        .then(() => interrupt(context))
+        .then(never),
+  });
+  await result(id);
+  const { nodes } = (await readExecution(storeReader(world.client.instance), id))!;
+  const bars = nodes.find(({ kind }) => kind === 'model')!.segments.filter(({ kind }) => kind === 'running');
+  expect(bars.map(({ attempt, failed }) => [attempt, failed])).toEqual([
+    [1, true],
+    [2, undefined],
+  ]);
+});
+
 it('shows a model call that a cancellation interrupted, but not while it runs', async () => {
   const id = await startLoop({ onModel: never });
   expect(await rows(id)).toEqual([]);

@@ -6,6 +6,7 @@ import type { Execution } from '../../features/executions/contract.js';
 import { save } from '../api.js';
 import { recount } from '../approvals/count.js';
 import { Action, Ago, Mark, post } from '../components.js';
+import { ConversationLink } from '../conversations/link.js';
 import { costText, count, duration, type Mark as MarkKind } from '../format.js';
 import { useLoad } from '../load.js';
 import { at } from '../router.js';
@@ -60,6 +61,7 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
           </a>
         ))}
         <div class="actions">
+          {labels.conversation !== undefined && <ConversationLink id={labels.conversation} />}
           {live && !tree.byId.has(root) && (
             <Action label="Cancel the run" confirm run={() => post(`${path}/cancel`).then(reload)} />
           )}

@@ -2,10 +2,9 @@
 import type { ToolCall, Turn } from '../../features/details/contract.js';
 import type { ChoiceReason } from '../../features/models/contract.js';
 import { decisionText } from '../../features/workflows/decision-text.js';
-import { Mark } from '../components.js';
 import { costText, count } from '../format.js';
+import { Tool } from '../message/tool.js';
 import { at } from '../router.js';
-import { valueText } from './value.js';
 
 const REASONS: Readonly<Record<ChoiceReason, string>> = {
   preferred: 'It is the first choice.',
@@ -65,7 +64,7 @@ function Exchange({ task, turn }: { readonly task: string; readonly turn: Turn }
         </p>
         {answer.map((part, i) =>
           part.type === 'tool' ? (
-            <Tool key={i} task={task} call={part} />
+            <Call key={i} task={task} call={part} />
           ) : part.type === 'text' ? (
             <p key={i} class="said">
               {part.text}
@@ -82,38 +81,16 @@ function Exchange({ task, turn }: { readonly task: string; readonly turn: Turn }
   );
 }
 
-/** Longer values are folded. */
-const MAX_OPEN = 400;
-
-function Tool({ task, call }: { readonly task: string; readonly call: ToolCall }) {
+function Call({ task, call }: { readonly task: string; readonly call: ToolCall }) {
   const { name, input, output, error, decision, step } = call;
   const isRefused = decision !== undefined && decision.outcome !== 'approved';
   const mark = error !== undefined ? 'dead' : output !== undefined ? 'done' : isRefused ? 'off' : 'wait';
   const link = call.task ? at(['runs', call.task]) : step && at(['runs', task], { step: String(step) });
-  const result =
-    output === undefined
-      ? undefined
-      : JSON.stringify(output).length < 80 && typeof output === 'object'
-        ? JSON.stringify(output)
-        : valueText(output);
   return (
-    <div class="tool">
-      <pre>
-        <Mark kind={mark} /> <b>{link ? <a href={link}>{name}</a> : name}</b> {JSON.stringify(input)}
-      </pre>
+    <Tool mark={mark} name={link ? <a href={link}>{name}</a> : name} input={input} output={output} error={error}>
       {decision !== undefined && <p class="soft">{decisionText(decision)}</p>}
-      {error !== undefined && <pre class="level-error">{error}</pre>}
       {mark === 'wait' && <p class="soft">No result</p>}
-      {result !== undefined &&
-        (result.length <= MAX_OPEN ? (
-          <pre class="soft">{result}</pre>
-        ) : (
-          <details>
-            <summary>Result, {count(result.length, 'character')}</summary>
-            <pre>{result}</pre>
-          </details>
-        ))}
-    </div>
+    </Tool>
   );
 }
 

@@ -1,18 +1,20 @@
 // The streamed output and the log of a task. Both are polled from a cursor, since writing them emits no event.
 import type { ComponentChildren } from 'preact';
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { nextRequest, taskRequests } from '../../features/details/requests.js';
 import type { ChunkEntry, StreamEntry } from '../../features/output/contract.js';
 import type { LogLine } from '../../features/output/logs/contract.js';
 import { droppedText, fieldsText } from '../../features/output/logs/text.js';
+import { isUiChunk } from '../../features/output/web/ui-chunk.js';
+import type { Task } from '../../features/tasks/contract.js';
 import { get, Problem } from '../api.js';
+import { Message, tailOf } from '../message/message.js';
+import { partsOf } from '../message/output.js';
 import './output.css';
 import { saved } from '../saved.js';
 import type { Page } from '../types.js';
 
 const POLL_MS = 1000;
-/** Only the end of a longer output is shown. */
-const MAX_TEXT = 100_000;
 const MAX_LINES = 1000;
 
 interface Props {
@@ -61,8 +63,15 @@ function useChannel<Entry extends { readonly type: string; readonly step?: strin
   return state;
 }
 
+interface TailProps {
+  readonly label: string;
+  /** Beside the heading. */
+  readonly control?: ComponentChildren;
+  readonly children: ComponentChildren;
+}
+
 /** A box that stays at its end as it grows, unless the user has scrolled up. */
-function Tail({ label, children }: { readonly label: string; readonly children: ComponentChildren }) {
+function Tail({ label, control, children }: TailProps) {
   const box = useRef<HTMLElement>(null);
   const isAtEnd = useRef(true);
   useLayoutEffect(() => {
@@ -75,6 +84,7 @@ function Tail({ label, children }: { readonly label: string; readonly children: 
   return (
     <div class="code tail">
       <h3>{label}</h3>
+      {control}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a box that scrolls must be reachable with the keyboard. */}
       <section ref={box} tabIndex={0} aria-label={label} onScroll={onScroll}>
         {children}
@@ -89,30 +99,40 @@ function withEntries(before: readonly ChunkEntry[], entries: readonly StreamEntr
   return [...before, ...chunks].filter(({ segment }) => !discarded.has(segment));
 }
 
-/** The chunks of the AI SDK that only frame others. */
-const FRAMING = /^(?:(?:text|reasoning)-(?:start|end)|tool-input-(?:start|delta)|(?:start|finish)-step)$/;
-
-/** Text is joined. Any other chunk gets a line of its own. */
-function textOf(chunks: readonly ChunkEntry[]): string {
-  const parts: string[] = [];
-  for (const { data } of chunks) {
-    const { type, delta } = Object(data) as { type?: unknown; delta?: unknown };
-    const text = type === 'text-delta' || type === 'reasoning-delta' ? delta : data;
-    const lineEnd = parts.at(-1)?.endsWith('\n') === false ? '\n' : '';
-    const part =
-      typeof text === 'string'
-        ? text
-        : lineEnd + (typeof type === 'string' && FRAMING.test(type) ? '' : `${JSON.stringify(data)}\n`);
-    if (part !== '') parts.push(part);
-  }
-  const text = parts.join('');
-  return text.length > MAX_TEXT ? `…${text.slice(-MAX_TEXT)}` : text;
-}
-
-export function Output(props: Props) {
-  const { items, problem } = useChannel(props, 'chunks', withEntries);
-  if (problem === undefined && items.length === 0) return null;
-  return <Tail label="Output">{problem ? <p class="soft">{problem.message}</p> : <pre>{textOf(items)}</pre>}</Tail>;
+export function Output({ task, step }: { readonly task: Task; readonly step?: string }) {
+  const { id, status } = task;
+  const end = status === 'completed' || status === 'dead' || status === 'cancelled' ? status : undefined;
+  const { items, problem } = useChannel({ id, isEnded: end !== undefined, step }, 'chunks', withEntries);
+  const [isRaw, setRaw] = useState(false);
+  const parts = useMemo(() => {
+    if (step === undefined) return partsOf(id, items, end);
+    // The other chunks of a tool call are in other steps, so a step neither ends a call nor shows a lone result.
+    return partsOf(id, items, undefined).filter(({ type, data }) => type !== 'data-chunk' || !isUiChunk(data));
+  }, [items, end]);
+  if (problem !== undefined)
+    return (
+      <Tail label="Output">
+        <p class="soft">{problem.message}</p>
+      </Tail>
+    );
+  if (parts.length === 0) return null;
+  const toggle = (
+    <button type="button" class="small" onClick={() => setRaw(!isRaw)}>
+      {isRaw ? 'Show the message' : 'Show raw chunks'}
+    </button>
+  );
+  return (
+    <Tail label="Output" control={toggle}>
+      {isRaw ? (
+        <pre>{tailOf(items.map(({ data }) => JSON.stringify(data)).join('\n'))}</pre>
+      ) : (
+        // Without a model, the text may be the output of a program.
+        <div class={items.some(({ data }) => isUiChunk(data)) ? '' : 'quoted'}>
+          <Message parts={parts} />
+        </div>
+      )}
+    </Tail>
+  );
 }
 
 function withLines(before: readonly LogLine[], lines: readonly LogLine[]): LogLine[] {

@@ -58,7 +58,7 @@ export function StepView({ details, context, reload }: Props) {
       <Actions offers={offers} reload={reload} />
       <WithData of={loaded}>{(found) => <Outcome {...found} name={name} />}</WithData>
       {conversation.length > 0 && <Conversation task={task.id} turns={conversation} />}
-      {turn === undefined && <Output id={task.id} isEnded={isEnded(task)} step={name} />}
+      {turn === undefined && <Output task={task} step={name} />}
       <Logs id={task.id} isEnded={isEnded(task)} step={name} hasWaited />
       <dl class="facts">
         {turn !== undefined && <ModelFacts turn={turn} />}

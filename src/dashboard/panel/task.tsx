@@ -60,7 +60,7 @@ export function TaskView({ details, context, reload }: Props) {
         blob={task.parameters_blob}
       />
       <Value label="Result" value={task.result} blob={task.result_blob} />
-      <Output id={id} isEnded={isEnded(task)} />
+      <Output task={task} />
       <Logs id={id} isEnded={isEnded(task)} hasWaited={task.suspensions !== undefined} />
       <Artifacts artifacts={artifacts} />
       {!isOnlyAttempt && <Attempts attempts={attempts} />}

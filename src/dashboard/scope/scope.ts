@@ -6,7 +6,7 @@ import { address } from '../router.js';
 export const isScoped = (): boolean => caller.value?.scope !== undefined;
 
 /** The API requires one of the values that the credentials allow, so the first is the default. */
-function chosen(name: string, allowed: readonly string[] | undefined): string | undefined {
+export function chosen(name: string, allowed: readonly string[] | undefined): string | undefined {
   const named = address.value.query.get(name) || undefined;
   return allowed === undefined ? named : (allowed.find((each) => each === named) ?? allowed[0]);
 }

@@ -30,7 +30,10 @@ export async function describeRoot({ tasks, budgets }: SearchStores, id: string)
   const [first, ending] = await Promise.all([tasks.find((single ?? own[0]!).id), endingOf(tasks, run)]);
   const isPattern = first?.capability === RUN_PATTERN;
   const name = (isPattern && single !== undefined ? patternNameOf(first) : undefined) ?? nameOf(own);
-  const summary = summaryOf(isPattern ? Object(first.parameters).input : first?.parameters);
+  const summary = summaryOf(isPattern ? Object(first.parameters).input : first?.parameters, {
+    ...run.labels,
+    tenant: first?.tenant ?? '',
+  });
   const toolError = own.flatMap((task) => task.tool_errors ?? []).at(-1);
   const { total, done, failed, labels, submitted_at, finished_at } = run;
   return {

@@ -81,9 +81,9 @@ it.each([
   [{}, undefined],
   [null, undefined],
   ['two\n  lines', 'two lines'],
-  [{ order: 17, items: ['a'], password: 'hunter2' }, 'order: 17, items: ["a"], password: [redacted]'],
+  [{ order: 17, items: ['a'], password: 'hunter2' }, 'order: 17 · items: ["a"] · password: [redacted]'],
   [{ messages: ['first', 'last'].map((content) => ({ role: 'user', content })), customer: 'ann' }, 'last'],
   [{ question: { role: 'user', parts: [{ type: 'file' }, { type: 'text', text: 'Is it late?' }] } }, 'Is it late?'],
-  [{ role: 'user', name: 'ann' }, 'role: user, name: ann'],
+  [{ role: 'user', name: 'ann' }, 'role: user · name: ann'],
   [{ text: 'long '.repeat(99) }, `text: ${'long '.repeat(30)}lon…`],
 ])('summarizes the input %j', (input, summary) => expect(summaryOf(input)).toBe(summary));

@@ -5,7 +5,7 @@ import { PIECE, SUBTASK, underOf } from '../markers.js';
 import type { Emitted } from './ui-message.js';
 
 export class Assembler {
-  readonly #tasks: TaskStore;
+  readonly #tasks: Pick<TaskStore, 'findTreeTasks'>;
   readonly #subject: string;
   readonly #onlyTools: boolean;
   /** By descendant: the tasks from the top of the tree down to it. */
@@ -16,7 +16,7 @@ export class Assembler {
   readonly #pieces = new Map<string, string>();
 
   /** `onlyTools`: omits the descendants that are not part of a tool call of the subject. */
-  constructor(tasks: TaskStore, subject: string, onlyTools: boolean) {
+  constructor(tasks: Pick<TaskStore, 'findTreeTasks'>, subject: string, onlyTools: boolean) {
     this.#tasks = tasks;
     this.#subject = subject;
     this.#onlyTools = onlyTools;
