@@ -88,8 +88,8 @@ export const CONNECT_OPTIONS: NamesOf<ConnectOptions> = { settings: true, memory
 export function configOf({ settings: given = {}, signals }: ConnectOptions): Config {
   // Ignores copies of environment variables: programs pass { ...process.env, MUSTER_PREFIX: 'a' }.
   const own = Object.fromEntries(Object.entries(given).filter(([name, value]) => value !== process.env[name]));
-  // A whole Config may be given, which also has these two fields.
-  checkOptions<object>('connect: settings', own, { ...settings.shape, source: true, file: true });
+  // A whole Config may be given, which also has these fields.
+  checkOptions<object>('connect: settings', own, { ...settings.shape, source: true, file: true, keepsAnswers: true });
   const all = signals === undefined ? given : { ...given, MUSTER_SIGNALS: signals ? 'drain' : 'off' };
   const set = Object.entries(all).filter(([, value]) => value !== undefined);
   return loadConfig({ ...process.env, ...Object.fromEntries(set.map(([name, value]) => [name, String(value)])) });

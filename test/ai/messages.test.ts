@@ -1,4 +1,5 @@
 // The message that a page builds from a task: its endings, its sub-agents, and what is hidden or left out.
+import { once } from 'node:events';
 import { createAnthropic } from '@ai-sdk/anthropic';
 import { createOpenAI } from '@ai-sdk/openai';
 import {
@@ -8,6 +9,7 @@ import {
   readUIMessageStream,
   stepCountIs,
   streamText,
+  type ToolSet,
   tool,
   type UIMessage,
   validateUIMessages,
@@ -30,7 +32,6 @@ import { AI_VERSION } from './version.js';
 type Code = (ai: Durable, flow: Flow) => Promise<unknown>;
 const billing = capability('billing', { input: z.object({}) });
 const plain = <T>(value: T): T => JSON.parse(JSON.stringify(value));
-const never = () => new Promise<never>(() => undefined);
 
 let client: Client;
 let stop: (() => Promise<unknown>) | undefined;
@@ -46,7 +47,7 @@ async function start(code: Code, { subtask = code, settings = {} } = {}): Promis
     workflow(billing, (_, flow) => subtask(durable(flow), flow)),
   ]).start(client);
   stop = async () => {
-    await worker.stop({ graceMs: 0 });
+    await worker.stop();
     await client.close();
   };
   return (await client.submit('turn', {})).id;
@@ -55,7 +56,7 @@ async function start(code: Code, { subtask = code, settings = {} } = {}): Promis
 /** A loop that makes these calls, and then answers. */
 const loop = (ai: Durable, calls: Reply, answer: string, tools: object) => ({
   model: ai.model(scripted(({ results }) => (results.length === 0 ? calls : answer))),
-  tools: tools as never,
+  tools: tools as ToolSet,
   prompt: answer,
   stopWhen: stepCountIs(5),
   onError: () => undefined,
@@ -164,7 +165,12 @@ describe('an ending', () => {
   });
 
   it('says which calls of a cancelled task may have taken effect, and withdraws its approvals', async () => {
-    const tools = { pay: toolOf(never), refund: toolOf(() => 'refunded') };
+    const tools = {
+      pay: toolOf((_, options) =>
+        once(Object(options).abortSignal, 'abort').then(() => Promise.reject(new Error('aborted'))),
+      ),
+      refund: toolOf(() => 'refunded'),
+    };
     const calls = [['pay', {}] as const, ['refund', { usd: 5 }] as const];
     const task = await start(
       async (ai) => streamText(loop(ai, calls, 'done', ai.tools(tools, { approve: ['refund'] }))).text,
@@ -223,7 +229,7 @@ describe('an ending', () => {
 it('keeps an answer as long as its task, unless the operator has set a retention', async () => {
   const world = await ManualWorld.open();
   stop = () => world.close();
-  const turn = workflow('turn', (_, flow) => streamText(loop(durable(flow), 'Today.', 'When?', {})).text);
+  const turn = workflow('turn', async (_, flow) => streamText(loop(durable(flow), 'Today.', 'When?', {})).text);
   const worker = await agent('worker', turn).start(world.client);
   const task = await world.client.submit(turn, {});
   await world.until(world.client.result(task));

@@ -1,7 +1,7 @@
 // The conversions between chunks and parts, judged by the AI SDK's own message builder.
 import { readUIMessageStream, type UIMessage, type UIMessageChunk, validateUIMessages } from 'ai';
 import fc from 'fast-check';
-import { HIDDEN } from '../../src/features/output/web/hiding.js';
+import { HIDDEN } from '../../src/features/output/web/contract.js';
 import {
   chunksOf,
   closedParts,

@@ -514,10 +514,7 @@ export const settings = z.object({
     .default('info')
     .meta({ description: 'Minimum level of the log lines that are stored with their task. silent: store none.' }),
 });
-export type Config = Readonly<z.infer<typeof settings>> & {
-  /** MUSTER_STREAM_RETENTION_MS is not set, so the streams with a model's answer are kept as long as their tasks. */
-  readonly keepsAnswers?: boolean;
-};
+export type Config = Readonly<z.infer<typeof settings>>;
 
 /** The default rules for circuit breakers. */
 export function breakerRules(config: Config): BreakerRules {
@@ -542,7 +539,11 @@ export function loadConfig(
   environment: Readonly<Record<string, string | undefined>> = process.env,
   directory: string = process.cwd(),
   { allowsRedisOnly = false } = {},
-): Config & { readonly source: 'environment' | 'file' | 'none'; readonly file?: string } {
+): Config & {
+  readonly source: 'environment' | 'file' | 'none';
+  readonly file?: string;
+  readonly keepsAnswers: boolean;
+} {
   const given: Record<string, string> = {};
   for (const name of Object.keys(settings.shape)) {
     const value = cleaned(name, environment[name]);

@@ -10,7 +10,8 @@ export const DEFAULT_POLICY: RetentionPolicy = {
   journalMs: 34_560_000_000,
 };
 
-export const policyOf = (config: Config): RetentionPolicy => ({
+/** loadConfig() sets `keepsAnswers` unless MUSTER_STREAM_RETENTION_MS is given. */
+export const policyOf = (config: Config & { readonly keepsAnswers?: boolean }): RetentionPolicy => ({
   tasksMs: config.MUSTER_RETENTION_MS,
   streamsMs: config.MUSTER_STREAM_RETENTION_MS,
   keepsAnswers: config.keepsAnswers === true,

@@ -1,10 +1,11 @@
 // The options for serving a stream to browsers.
 import { z } from 'zod';
-import { HIDDEN, type Hidden } from './hiding.js';
 
 export const streamFormat = z.enum(['entries', 'ai-sdk']).default('entries');
 export type StreamFormat = z.output<typeof streamFormat>;
 
+export const HIDDEN = ['reasoning', 'tool-results', 'sub-agents'] as const;
+export type Hidden = (typeof HIDDEN)[number];
 export const hidden = z.array(z.enum(HIDDEN));
 
 /** The default lifetime of a stream token. */

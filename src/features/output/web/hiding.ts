@@ -1,9 +1,7 @@
 // Withholds reasoning, tool results or the work of sub-agents from a page. The message stays valid input for a model.
 import { compact, type UiChunk, type UiPart } from './builder.js';
 import { isClosingText } from './closing.js';
-
-export const HIDDEN = ['reasoning', 'tool-results', 'sub-agents'] as const;
-export type Hidden = (typeof HIDDEN)[number];
+import type { Hidden } from './contract.js';
 
 const PLACEHOLDER = '[hidden]';
 

@@ -10,7 +10,8 @@ import {
   type UiPart,
 } from './builder.js';
 import { closingChunks, isOpenCall } from './closing.js';
-import { type Hidden, hiddenChunk } from './hiding.js';
+import type { Hidden } from './contract.js';
+import { hiddenChunk } from './hiding.js';
 
 export type { Hidden, UiChunk, UiPart };
 

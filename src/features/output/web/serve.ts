@@ -13,6 +13,7 @@ import { APPLICATION_USER, type Projection, projectEntries } from '../projection
 import type { ReadOptions } from '../reader.js';
 import { readStreamPages } from '../stream.js';
 import {
+  type Hidden,
   hidden,
   type StreamFormat,
   type StreamResponseOptions,
@@ -22,7 +23,6 @@ import {
   tokenMs,
 } from './contract.js';
 import { END_ID, entryEvents } from './events.js';
-import type { Hidden } from './hiding.js';
 import { uiChunks } from './read.js';
 import { EVENTS_PER_WRITE, UI_HEADERS, uiEvents } from './ui-events.js';
 
