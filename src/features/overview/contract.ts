@@ -36,12 +36,10 @@ export const need = z.strictObject({
   since: z.string().optional(),
   last_at: z.string().optional().meta({ description: 'The time of the latest occurrence.' }),
   until: z.string().optional().meta({ description: 'When it expires.' }),
-  count: z
-    .int()
-    .meta({
-      description:
-        'The number of affected tasks; for a vote, the number of pending voters; for tool errors, the number of calls.',
-    }),
+  count: z.int().meta({
+    description:
+      'The number of affected tasks; for a vote, the number of pending voters; for tool errors, the number of calls.',
+  }),
   count_is_more: z.literal(true).optional().meta({ description: 'Set if `count` is a lower bound.' }),
   capability: z.string().optional(),
   agent: z.string().optional(),
