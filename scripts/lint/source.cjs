@@ -26,6 +26,9 @@ const ENVIRONMENT = [
 const BARE_ERRORS = [
   DASHBOARD,
   'base/errors/muster-error.ts',
+  // A page does not load the table.
+  'chat/browser/route.ts',
+  'chat/browser/transport.ts',
   // Caught two lines later.
   'base/redis/client.ts',
   // An unknown name in a script, which lua-fields.test.ts catches.

@@ -3,7 +3,7 @@ import { onAbort } from '../../base/async/on-abort.js';
 import type { ChatMessage, Turn } from '../../features/conversations/contract.js';
 import { readTurns } from '../../features/conversations/turns.js';
 import type { Instance } from '../../features/instance.js';
-import { APPLICATION_USER } from '../../features/output/projections.js';
+import { messageForUser } from '../../features/output/projections.js';
 import { Wakeups } from '../../features/output/wakeups.js';
 import { hiddenParts } from '../../features/output/web/parts.js';
 import type { ChatEnding, Snapshot } from '../protocol.js';
@@ -38,10 +38,9 @@ export function messagesOf({ hide }: Visit, turn: Turn): ChatMessage[] {
   return parts.length === 0 ? [turn.question] : [turn.question, { ...turn.answer, parts }];
 }
 
-export function endingOf({ state, task, error = { code: 'TASK_DEAD', message: '' } }: Turn): ChatEnding | undefined {
+export function endingOf({ state, error }: Turn): ChatEnding | undefined {
   if (state !== 'failed') return state === 'stopped' ? { state } : undefined;
-  const shown = APPLICATION_USER.entry({ type: 'end', state: 'dead', task, cursor: '', error });
-  return { state, code: error.code, message: Object(shown).error.message };
+  return { state, code: error?.code ?? 'TASK_DEAD', message: messageForUser(error?.code) };
 }
 
 /** Resolves to whether the conversation has left this revision, at the latest after WAIT_MS. */

@@ -39,13 +39,15 @@ const MESSAGES_FOR_USERS: ReadonlyMap<unknown, string> = new Map([
   ['STORE_UNAVAILABLE', UNAVAILABLE],
 ]);
 
+export const messageForUser = (code: string | undefined): string => MESSAGES_FOR_USERS.get(code) ?? 'The task failed.';
+
 /** The users of an application, whose page renders tool calls. An error's message may describe its internals. */
 export const APPLICATION_USER: Projection = {
   redacts: true,
   entry(entry) {
     if (entry.type !== 'end' || entry.error === undefined) return entry;
     const { code } = entry.error;
-    return { ...entry, error: { code, message: MESSAGES_FOR_USERS.get(code) ?? 'The task failed.' } };
+    return { ...entry, error: { code, message: messageForUser(code) } };
   },
 };
 
